@@ -28,8 +28,11 @@ pub(crate) fn run(with_setup: bool, with_agents: bool) -> Result<()> {
         command::run(&mut command::cargo(&demo))
     })?;
     stage("doc", || {
-        let mut doc = command::cargo(&["doc", "--workspace", "--no-deps"]);
-        command::run(doc.env("RUSTDOCFLAGS", "-D warnings"))
+        // The test of the public items follows the links to the pages of core, which must be there first.
+        ["--package=agentcoord-core", "--workspace"].into_iter().try_for_each(|packages| {
+            let mut doc = command::cargo(&["doc", packages, "--no-deps"]);
+            command::run(doc.env("RUSTDOCFLAGS", "-D warnings"))
+        })
     })?;
     stage("test", || test::run_with(&[], matrix.as_deref()))?;
     let mut not_run = Vec::new();

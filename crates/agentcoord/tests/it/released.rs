@@ -15,9 +15,12 @@ const PARTS: [&str; 7] =
 
 /// Generates the documentation, with the command of `cargo xtask ci`, so it is there already.
 fn documentation() -> PathBuf {
-    let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["doc", "--workspace", "--no-deps", "--quiet"]).env("RUSTDOCFLAGS", "-D warnings");
-    assert!(cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status().unwrap().success());
+    // Pages link only to those that are there already, and cargo does not wait for them.
+    for packages in ["--package=agentcoord-core", "--workspace"] {
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.args(["doc", packages, "--no-deps", "--quiet"]).env("RUSTDOCFLAGS", "-D warnings");
+        assert!(cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status().unwrap().success());
+    }
     let binary = std::env::current_exe().unwrap();
     // The binary is in target/debug/deps.
     binary.ancestors().nth(3).unwrap().join("doc")
