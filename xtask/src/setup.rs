@@ -34,7 +34,7 @@ const MANAGERS: [Manager; 5] = [
         install: &["install", "-y", "-qq", "--no-install-recommends"],
         server: SERVER,
         browser: &["chromium", "chromium-driver"],
-        windows: &["gcc-mingw-w64-x86-64", "wine64"],
+        windows: &["gcc-mingw-w64-x86-64", "wine", "wine64"],
         as_root: true,
     },
     Manager {
