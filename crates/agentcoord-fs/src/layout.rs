@@ -68,6 +68,12 @@ pub(crate) fn is_purged(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(PURGED))
 }
 
+/// Returns the file that is written to after a commit that concerns the tickets of a client. Clients share 256 files, so a
+/// killed process leaves nothing to delete.
+pub(crate) fn wakes_of(waiters: &Path, client: &Id) -> PathBuf {
+    waiters.join(&client.as_str()[..2])
+}
+
 /// The files of one namespace.
 #[derive(Clone, Debug)]
 pub(crate) struct Files {
@@ -95,6 +101,8 @@ pub(crate) struct Files {
     pub(crate) sessions: PathBuf,
     /// Written to after a commit that concerns waiters.
     pub(crate) wakes: PathBuf,
+    /// Directory of the files of [`wakes_of`].
+    pub(crate) waiters: PathBuf,
     /// Heads of the audit log that this host has sealed.
     pub(crate) audit_head: PathBuf,
     /// Locked by processes that follow the event log, and written to after every commit while it is locked.
@@ -124,6 +132,7 @@ impl Files {
             leader_lock: file("leader.lock"),
             sessions: file("sessions"),
             wakes: file("wakes"),
+            waiters: file("waiters"),
             audit_head: file("audit.head"),
             feed: file("feed"),
             journals: file("journals"),

@@ -25,7 +25,16 @@ pub(crate) fn file(path: &Path) -> Result<File, Fault> {
 
 /// Opens a file for reading; none when it does not exist.
 pub(crate) fn existing(path: &Path) -> Result<Option<File>, Fault> {
-    match files::open_itself(OpenOptions::new().read(true), path).and_then(regular) {
+    if_there(OpenOptions::new().read(true), path)
+}
+
+/// Opens a file for writing; none when it does not exist.
+pub(crate) fn existing_for_writes(path: &Path) -> Result<Option<File>, Fault> {
+    if_there(OpenOptions::new().write(true), path)
+}
+
+fn if_there(options: &mut OpenOptions, path: &Path) -> Result<Option<File>, Fault> {
+    match files::open_itself(options, path).and_then(regular) {
         Ok(file) => Ok(Some(file)),
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
         Err(e) => Err(fault(path, e)),
@@ -78,8 +87,10 @@ pub(crate) fn create_directory(path: &Path) -> IoResult<()> {
 
 /// Creates a directory that only the user can write, or checks that an existing one is such a directory.
 pub(crate) fn directory(path: &Path) -> Result<(), Fault> {
-    create_directory(path).map_err(Fault::io("create", path))?;
-    let meta = path.symlink_metadata().map_err(Fault::io("read the properties of", path))?;
+    let meta = match path.symlink_metadata() {
+        Ok(meta) if meta.is_dir() => meta,
+        _ => create_directory(path).and_then(|()| path.symlink_metadata()).map_err(Fault::io("create", path))?,
+    };
     if !meta.is_dir() {
         return Err(Fault::Link { path: path.to_owned() });
     }

@@ -5,7 +5,9 @@
 //! comes before the commit is visible. The write carries no data; the thread reads from the new events which waiters
 //! they concern. It also reads the log at intervals, in case a notification was lost.
 
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 
 use agentcoord_core::Result;
@@ -18,6 +20,7 @@ use parking_lot::Mutex;
 use crate::error::Fault;
 use crate::ipc::signals;
 use crate::ipc::subscriber::Subscriber;
+use crate::layout::wakes_of;
 use crate::namespace::Namespace;
 use crate::sqlite::reads::{Notifications, Reader};
 
@@ -29,7 +32,15 @@ const SAFETY: Duration = Duration::from_secs(1);
 pub struct FsWakes {
     namespace: Namespace,
     subscriber: Arc<Subscriber>,
-    thread: Mutex<Option<Waker>>,
+    thread: Mutex<Option<Thread>>,
+}
+
+/// The thread. It watches a file until the waker is dropped, and then goes on with the next listener.
+#[derive(Debug)]
+struct Thread {
+    file: PathBuf,
+    waker: Waker,
+    next: Sender<Listener>,
 }
 
 impl FsWakes {
@@ -40,17 +51,26 @@ impl FsWakes {
         Self { namespace: namespace.clone(), subscriber, thread: Mutex::default() }
     }
 
-    /// Starts the watch, reads the position of the log, and starts the thread, in this order: every later commit is
-    /// noticed.
-    fn start(&self) -> Result<Waker> {
-        let file = &self.namespace.files().wakes;
-        let (waker, listener) = signals::listen(file)?;
+    /// Returns the file that tells of all subscribed channels. Most processes wait only for their own tickets. If they all
+    /// watched one file, each handover of a lock would wake the whole queue.
+    fn file(&self) -> PathBuf {
+        let (files, channels) = (self.namespace.files(), self.subscriber.channels.lock());
+        match channels.iter().next() {
+            Some(Channel::Client(client)) if channels.len() == 1 => wakes_of(&files.waiters, client),
+            _ => files.wakes.clone(),
+        }
+    }
+
+    /// Reads the position of the log, and starts the thread. Returns where it takes its listeners from.
+    fn start(&self) -> Result<Sender<Listener>> {
         let reader = self.namespace.open_reader()?;
         let seen = Csn(reader.bounds()?.1);
-        let delivery = Delivery { reader, seen, subscriber: Arc::clone(&self.subscriber) };
+        let mut delivery = Delivery { reader, seen, subscriber: Arc::clone(&self.subscriber) };
+        let (next, listeners) = channel();
+        let run = move || listeners.into_iter().for_each(|listener| delivery.run(listener));
         let thread = std::thread::Builder::new().name("agentcoord-wakes".into());
-        drop(thread.spawn(move || delivery.run(listener)).map_err(Fault::io("start a thread that watches", file))?);
-        Ok(waker)
+        drop(thread.spawn(run).map_err(Fault::io("start a thread that watches", self.namespace.directory()))?);
+        Ok(next)
     }
 }
 
@@ -60,10 +80,16 @@ impl Wakes for FsWakes {
         // The channel is added first, so that the thread knows it when it starts.
         self.subscriber.channels.lock().insert(channel.clone());
         let mut thread = self.thread.lock();
-        match &*thread {
-            Some(waker) => waker.wake(),
-            None => *thread = Some(self.start()?),
+        let file = self.file();
+        if let Some(thread) = thread.as_ref().filter(|thread| thread.file == file) {
+            thread.waker.wake();
+            return Ok(());
         }
+        // The thread reads the log before it waits on a listener, so no commit falls between two of them.
+        let (waker, listener) = signals::listen(&file)?;
+        let next = thread.take().map_or_else(|| self.start(), |thread| Ok(thread.next))?;
+        drop(next.send(listener));
+        *thread = Some(Thread { file, waker, next });
         Ok(())
     }
 
@@ -82,7 +108,7 @@ struct Delivery {
 }
 
 impl Delivery {
-    fn run(mut self, mut listener: Listener) {
+    fn run(&mut self, mut listener: Listener) {
         loop {
             self.deliver();
             // Without a subscription, a lost notification does no harm.

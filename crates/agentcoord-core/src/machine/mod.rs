@@ -24,7 +24,7 @@ use crate::op::{Answer, Call, Verb, decode, encode};
 use crate::time::Reading;
 use crate::verbs::with_all_verbs;
 
-pub(crate) use lock::overlapping;
+pub(crate) use lock::{overlapping, overlapping_holders};
 use reap::reap;
 use rows::Rows;
 pub use step::Stepped;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use async_trait::async_trait;
 use futures_util::future::{try_join, try_join_all, try_join3, try_join4};
 
-use super::{Backend, CANDIDATES, Store};
+use super::{CANDIDATES, Store};
 use crate::agent::{Agent, AgentRegistry, AgentState, Identity, SessionKind, Suspect};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix};
@@ -226,16 +226,9 @@ impl Store {
 
     /// Reads those of the sessions bound to a process that hold a lock in conflict with any of some paths.
     pub async fn bound_holders(&self, paths: &[LockPath]) -> Result<Vec<(Id, SessionRecord)>> {
-        let mut ids = Vec::new();
-        for path in paths {
-            let around = self.locks().around(path).await?;
-            for holder in around.into_iter().flat_map(|(_, state)| state.holders) {
-                if !ids.contains(&holder.session.to_string()) {
-                    ids.push(holder.session.to_string());
-                }
-            }
-        }
-        self.bound(ids).await
+        let holders = self.holders_around(paths).await?;
+        let sessions: BTreeSet<String> = holders.iter().map(|lock| lock.session.to_string()).collect();
+        self.bound(sessions.into_iter().collect()).await
     }
 
     /// Reads those of the sessions bound to a process that hold a task, or some of the claimed tasks.

@@ -31,7 +31,18 @@ impl Present {
     }
 }
 
+fn holds(entry: &Entry) -> bool {
+    entry.parts().get(2).is_some_and(|kind| kind.starts_with('h'))
+}
+
 impl Store {
+    /// Reads the locks that overlap with some paths. Each waiter asks this at intervals, so it must not read the queue.
+    pub(super) async fn holders_around(&self, paths: &[LockPath]) -> Result<Vec<Lock>> {
+        let scans = paths.iter().flat_map(crate::machine::overlapping_holders).map(|range| self.scan_all(range));
+        let entries: Vec<Entry> = try_join_all(scans).await?.into_iter().flatten().filter(holds).collect();
+        Ok(self.paths(&entries).await?.into_iter().flat_map(|(_, state)| state.holders).collect())
+    }
+
     async fn present<'a>(&self, sessions: impl Iterator<Item = &'a Id> + Send) -> Result<Present> {
         let (living, clock) = self.living(sessions.cloned().collect()).await?;
         Ok(Present { clock, living })
@@ -39,8 +50,7 @@ impl Store {
 
     /// Reads the holders and waiters of the paths that these entries name, in order of the path.
     async fn paths(&self, entries: &[Entry]) -> Result<Vec<(LockPath, PathState)>> {
-        let holds = |entry: &&Entry| entry.parts().get(2).is_some_and(|kind| kind.starts_with('h'));
-        let (holders, waiting): (Vec<&Entry>, Vec<&Entry>) = entries.iter().partition(holds);
+        let (holders, waiting): (Vec<&Entry>, Vec<&Entry>) = entries.iter().partition(|entry| holds(entry));
         let keys = |entries: Vec<&Entry>| entries.into_iter().map(|e| e.key().to_owned()).collect::<Vec<_>>();
         let (tokens, tickets) = (keys(holders), keys(waiting));
         let (locks, waiters) =

@@ -4,7 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use agentcoord_core::engine::{Channel, Wake, Wakes};
-use agentcoord_core::lock::{Acquire, ConfirmLock, ReleaseLock};
+use agentcoord_core::lock::{Acquire, ConfirmLock, FileLocks, LockPath, ReleaseLock};
+use agentcoord_core::table::Table;
 use agentcoord_fs::FsWakes;
 use agentcoord_testkit::PATIENCE;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -50,7 +51,11 @@ fn waiter_is_woken_by_another_process() {
         let waiter = Agent::register(store.engine(), "waiter").await;
         wakes.subscribe(&Channel::Client(waiter.client.clone())).await.unwrap();
         let mut peer = Peer::start("releaser", store.dir.path());
-        for _ in 0..ROUNDS {
+        for round in 0..ROUNDS {
+            if round == ROUNDS / 2 {
+                // With a second channel, the thread watches another file.
+                wakes.subscribe(&Channel::Inbox("agent:waiter".into())).await.unwrap();
+            }
             assert_eq!(peer.hear().as_deref(), Some("held"));
             let Acquire::Queued { ticket, .. } = waiter.run(lock("a", None)).await.unwrap() else { panic!("free") };
             peer.tell("release");
@@ -99,6 +104,48 @@ fn waiter_of_the_same_process_is_woken_before_the_step_returns() {
     });
 }
 
+#[test]
+fn commit_writes_to_the_file_of_the_client_that_it_concerns_and_of_no_other() {
+    run(async {
+        let store = Store::new();
+        let [first, second] = ["a", "b"].map(|digit| digit.repeat(32));
+        let holder = Agent::register(store.engine(), "holder").await;
+        let Acquire::Granted(grant) = holder.run(lock("a", None)).await.unwrap() else { panic!("not granted") };
+        for client in [first, second] {
+            let mut waiter = Agent::register(store.engine(), &client).await;
+            waiter.client = client.parse().unwrap();
+            // The subscription ends at once, so the commit takes the client for one of another process.
+            let ((wakes, _), channel) = (hear(&store), Channel::Client(waiter.client.clone()));
+            wakes.subscribe(&channel).await.unwrap();
+            wakes.unsubscribe(&channel).await.unwrap();
+            let _queued = waiter.run(lock("a", None)).await.unwrap();
+        }
+        let _released = holder.run(ReleaseLock { number: grant.number, paths: vec![] }).await.unwrap();
+        let written = ["waiters/aa", "waiters/bb", "wakes"].map(|file| store.file(file).metadata().unwrap().len());
+        assert_eq!(written, [1, 0, 1]);
+    });
+}
+
+#[test]
+fn waiter_that_looks_for_dead_holders_reads_no_other_waiter() {
+    run(async {
+        let store = Store::new();
+        for name in ["holder", "waiter"] {
+            let agent = Agent::register(store.engine(), name).await;
+            for path in ["a", "src/"] {
+                let _held_or_queued = agent.run(lock(path, None)).await.unwrap();
+            }
+        }
+        let conn = rusqlite::Connection::open(store.file("agentcoord.db")).unwrap();
+        conn.execute(&format!("UPDATE {} SET record = x'c1'", Table::LockTicket.name()), []).unwrap();
+        let reads = agentcoord_core::store::Store::new(store.engine());
+        for path in ["a", "src/", "src/a"].map(|path| LockPath::parse(path).unwrap()) {
+            assert!(reads.around(&path).await.is_err(), "the record of the waiter is unreadable");
+            assert!(reads.bound_holders(&[path]).await.is_ok());
+        }
+    });
+}
+
 #[cfg(unix)]
 #[test]
 fn waiter_is_woken_after_a_gap_in_the_events_and_without_the_file_of_wake_ups() {
@@ -108,7 +155,7 @@ fn waiter_is_woken_after_a_gap_in_the_events_and_without_the_file_of_wake_ups() 
         let waiter = Agent::register(store.engine(), "waiter").await;
         wakes.subscribe(&Channel::Client(waiter.client.clone())).await.unwrap();
         // The file is removed, which Wine does not show: everything is woken, and later wake-ups come from reads at intervals.
-        std::fs::remove_file(store.file("wakes")).unwrap();
+        std::fs::remove_dir_all(store.file("waiters")).unwrap();
         assert_eq!(next(&mut woken).await, Wake::Everything);
         let mut peer = Peer::start("releaser", store.dir.path());
         assert_eq!(peer.hear().as_deref(), Some("held"));

@@ -50,12 +50,16 @@ struct Leader<'a> {
     subscribed: Option<u64>,
     /// Time of the next check for outdated records.
     prune_at: Instant,
+    /// Time of the next read of all sessions. Each session has deadlines, so a read at each of them would cost the square
+    /// of their number.
+    sessions_at: Instant,
 }
 
 pub(super) async fn run(link: &Connection, mut members: watch::Receiver<usize>) {
     let (ended, mut ends) = mpsc::unbounded_channel();
     let notifications = link.notifications().subscribe(LEADER);
-    let mut leader = Leader { link, watched: HashMap::new(), ended, subscribed: None, prune_at: Instant::now() };
+    let now = Instant::now();
+    let mut leader = Leader { link, watched: HashMap::new(), ended, subscribed: None, prune_at: now, sessions_at: now };
     let mut first = true;
     loop {
         let pause = match leader.check(std::mem::take(&mut first)).await {
@@ -68,7 +72,7 @@ pub(super) async fn run(link: &Connection, mut members: watch::Receiver<usize>) 
         let pause = pause.min(leader.prune().await);
         tokio::select! {
             _ = members.wait_for(|n| *n == 0) => return,
-            () = notifications.changed() => {}
+            () = notifications.changed() => leader.sessions_at = Instant::now(),
             Some(end) = ends.recv() => {
                 let mut next = Some(end);
                 while let Some((session, pid)) = next {
@@ -90,12 +94,23 @@ impl Leader<'_> {
         // Before the sessions are read, because the engine announces those that begin later.
         if self.subscribed != Some(opened.serial) {
             opened.wakes.subscribe(&Channel::Leader).await?;
-            self.subscribed = Some(opened.serial);
+            (self.subscribed, self.sessions_at) = (Some(opened.serial), Instant::now());
         }
-        let sessions: HashMap<Id, SessionRecord> = opened.store.bound_sessions().await?.into_iter().collect();
+        if self.sessions_at <= Instant::now() {
+            let sessions = opened.store.bound_sessions().await?.into_iter().collect();
+            self.watch_all(&sessions).await;
+            self.sessions_at = Instant::now() + SAFETY;
+            if first {
+                self.tidy(&sessions);
+            }
+        }
+        Ok(self.settle().await?.min(self.sessions_at.saturating_duration_since(Instant::now())))
+    }
+
+    async fn watch_all(&mut self, sessions: &HashMap<Id, SessionRecord>) {
         self.watched.retain(|session, _| sessions.contains_key(session));
         let own = own_identity();
-        for (session, record) in &sessions {
+        for (session, record) in sessions {
             // The next leader notices the end of this process.
             let Some(process) = record.process.as_ref().filter(|process| **process != own) else { continue };
             if self.watched.contains_key(session) {
@@ -112,10 +127,6 @@ impl Leader<'_> {
                 }
             }
         }
-        if first {
-            self.tidy(&sessions);
-        }
-        self.settle().await
     }
 
     fn watch(&mut self, session: &Id, pid: u32, end: End) {

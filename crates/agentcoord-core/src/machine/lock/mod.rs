@@ -23,7 +23,7 @@ use crate::machine::step::{Acting, Ruled, Step, Stop};
 use crate::op::{Actor, Answer, decode};
 use crate::owner::{Lane, lineage};
 use crate::record::{LockRecord, LockTicketRecord, SessionRecord, TaskRecord};
-use crate::table::Range;
+use crate::table::{Range, index};
 use crate::time::NEVER;
 
 pub(super) use blockers::is_held_by_others;
@@ -329,4 +329,17 @@ pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
 /// Lists the index ranges of everything that may conflict with a path.
 pub(crate) fn overlapping(path: &LockPath) -> Vec<Range> {
     overlap::Spot::of(path, true).iter().map(|spot| spot.range(&["path"])).collect()
+}
+
+/// Lists index ranges that have all holders of [`overlapping`], and leave out the queue of the path itself.
+pub(crate) fn overlapping_holders(path: &LockPath) -> Vec<Range> {
+    let at = |path: &str| {
+        let [alone, shared] = ["h", "hs"].map(|kind| Range::under(&["path", path, kind]));
+        Range { from: alone.from, to: shared.to }
+    };
+    let ranges = |spot: &overlap::Spot| match spot {
+        overlap::Spot::At(path) => vec![at(path)],
+        overlap::Spot::Below(dir) => vec![at(dir), Range { from: index::at_path(dir).to, ..spot.range(&["path"]) }],
+    };
+    overlap::Spot::of(path, true).iter().flat_map(ranges).collect()
 }
