@@ -1,4 +1,4 @@
-//! Runs requests in write transactions. Waiting requests share one commit; each has a savepoint of its own.
+//! Runs requests in write transactions. Waiting requests share one commit; one that fails leaves nothing in it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -100,7 +100,8 @@ impl Committer {
         let mode = mode_row::read(conn).map_err(|e| e.to_string());
         let mut done: Vec<(RequestNo, T, Result<Stepped>)> = Vec::new();
         while let Some((call, caller)) = next() {
-            let stepped = admit(&mode, &call).and_then(|()| run_call(conn, &mut rows, &call, &*self.clock));
+            let run = if done.is_empty() { run_first } else { run_further };
+            let stepped = admit(&mode, &call).and_then(|()| run(conn, &mut rows, &call, &*self.clock));
             done.push((call.request, caller, stepped));
             // If SQLite has rolled the transaction back, the other requests wait for the next one.
             if done.len() >= BATCH || since.elapsed() >= hold || conn.is_autocommit() {
@@ -154,7 +155,13 @@ fn admit(mode: &Result<Option<ModeRow>, String>, call: &Call) -> Result<()> {
     }
 }
 
-fn run_call(conn: &Connection, rows: &mut SqliteRows<'_>, call: &Call, clock: &dyn Clock) -> Result<Stepped> {
+/// Runs the first request of a commit, which is usually the only one. The transaction itself can undo it. A savepoint would
+/// copy each page that it changes.
+fn run_first(conn: &Connection, rows: &mut SqliteRows<'_>, call: &Call, clock: &dyn Clock) -> Result<Stepped> {
+    machine::run(rows, call, &clock.read()).inspect_err(|_| give_up(conn))
+}
+
+fn run_further(conn: &Connection, rows: &mut SqliteRows<'_>, call: &Call, clock: &dyn Clock) -> Result<Stepped> {
     let saved = rows.save();
     run(conn, "SAVEPOINT step").map_err(Fault::sqlite("begin to write"))?;
     let stepped = machine::run(rows, call, &clock.read());

@@ -53,8 +53,9 @@ fn other_requests_of_a_commit_succeed_when_one_fails() {
     run(async {
         let store = Store::new();
         poison(&store, "ABORT");
+        // The first request of a commit is undone in another way than the later ones.
         let titles: Vec<_> =
-            (0..64).map(|n| if n % 8 == 3 { format!("poison {n}") } else { format!("good {n}") }).collect();
+            (0..64).map(|n| if n % 8 == 0 { format!("poison {n}") } else { format!("good {n}") }).collect();
         let (results, stored) = together(&store, &titles).await;
         for (title, result) in titles.iter().zip(&results) {
             assert_eq!(result.is_ok(), title.starts_with("good"), "{title}: {result:?}");
