@@ -16,3 +16,11 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: .ci/run
+  # `.ci/run` runs these under Wine.
+  windows:
+    runs-on: windows-latest
+    steps:
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v5
+      - run: cargo test --package agentcoord-system --package agentcoord-fs
+      - run: cargo test --package agentcoord-cli --test everywhere

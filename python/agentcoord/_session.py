@@ -23,7 +23,7 @@ def variable(*names: str) -> str | None:
 
 def state_home() -> str | None:
     """Returns the parent of the state directories of workspaces without git, as the command does."""
-    home = os.environ.get("HOME", "")
+    home = os.environ.get("USERPROFILE" if os.name == "nt" else "HOME", "")
     places = (os.environ.get("XDG_STATE_HOME", ""), os.path.join(home, ".local/state") if home else "")
     return next((place for place in places if os.path.isabs(place)), None)
 

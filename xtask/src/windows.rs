@@ -5,12 +5,15 @@ use std::fs;
 use anyhow::{Context, Result};
 
 use crate::command::{self, here};
-use crate::setup;
+use crate::{report, setup};
 
 const TARGET: &str = "x86_64-pc-windows-gnu";
 
 /// The C compiler for Windows.
 const COMPILER: &str = "x86_64-w64-mingw32-gcc";
+
+/// Names folders with `git.exe` and `pwsh.exe`, as `PATH` does on Windows. No package manager of Linux has them.
+const TOOLS: &str = "AGENTCOORD_WINDOWS_TOOLS";
 
 /// A library of Windows that Rust's standard library needs for random numbers, and that older versions of Wine lack.
 const RANDOM: &str = r"
@@ -33,7 +36,7 @@ pub(crate) fn prepare() -> Result<()> {
         .context("Rust's standard library for Windows cannot be installed")
 }
 
-/// Runs the tests of the file engine, with its races and kills, and those of the program that need no git.
+/// Runs the tests of the file engine, with its races and kills, and those of the program.
 pub(crate) fn test() -> Result<()> {
     let folder = command::root().join("target/wine");
     fs::create_dir_all(&folder)?;
@@ -44,14 +47,20 @@ pub(crate) fn test() -> Result<()> {
     let lints = ["clippy", "--package", "agentcoord-system", "--target", TARGET, "--", "-D", "warnings"];
     command::run(&mut command::cargo(&lints))?;
     let engine = ["test", "--target", TARGET, "--package", "agentcoord-system", "--package", "agentcoord-fs"];
-    let program = ["test", "--target", TARGET, "--package", "agentcoord-cli", "--test", "everywhere"];
+    let mut program = vec!["test", "--target", TARGET, "--package", "agentcoord-cli", "--test", "everywhere"];
+    let tools = std::env::var(TOOLS).unwrap_or_default();
+    if tools.is_empty() {
+        report::note(&format!("not run under Wine: the tests `with_tools`, because {TOOLS} is not set"));
+        program.extend(["--", "--skip", "with_tools::"]);
+    }
     for tests in [&engine[..], &program] {
         let mut tests = command::cargo(tests);
         tests.env("CARGO_TARGET_X86_64_PC_WINDOWS_GNU_RUNNER", "wine");
         // The test that compares long sequences of operations takes minutes, and does not depend on the system.
         tests.env("AGENTCOORD_DIFFERENTIAL_OPERATIONS", "400");
         // Wine looks for libraries there, keeps its state in the prefix, and otherwise reports what it lacks.
-        tests.env("WINEPATH", &folder).env("WINEPREFIX", folder.join("prefix")).env("WINEDEBUG", "-all");
+        tests.env("WINEPATH", format!("{};{tools}", folder.display()));
+        tests.env("WINEPREFIX", folder.join("prefix")).env("WINEDEBUG", "-all");
         command::run(&mut tests)?;
     }
     Ok(())

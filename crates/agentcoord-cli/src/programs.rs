@@ -5,6 +5,7 @@
 
 mod all;
 
+use agentcoord_system::programs::USES_POWERSHELL;
 use serde_json::{Value, json};
 
 pub(crate) use self::all::PROGRAMS;
@@ -93,8 +94,12 @@ pub(crate) enum Moment {
 pub(crate) enum Tool {
     /// It changes files that its arguments name.
     Edit,
-    /// It runs a shell command.
+    /// It runs a command in the usual shell of the system.
     Shell,
+    /// It runs a command in a shell that understands `sh`, also on Windows.
+    Sh,
+    /// It runs a command in PowerShell.
+    PowerShell,
     /// It asks the user at the terminal, and no hook can answer for them.
     Question,
 }
@@ -122,8 +127,8 @@ pub(crate) enum Hooks {
         file: &'static str,
         /// What a new file contains beside the hooks.
         start: Option<&'static str>,
-        /// An entry. `$CALL` stands for the command, `$BARE` for that of Windows, `$MATCHER` for the tools, where the event has one, and `$SECONDS` for the
-        /// time that the hook may take.
+        /// An entry. `$CALL` stands for the command of `sh`, `$BARE` for that of Windows, and `$EITHER` for one that is both.
+        /// `$MATCHER` stands for the tools, where the event has one, and `$SECONDS` for the time that the hook may take.
         entry: &'static str,
         /// The tools that edit files, as a pattern.
         edits: &'static str,
@@ -136,8 +141,8 @@ pub(crate) enum Hooks {
         /// The setting that switches all hooks off.
         switch: Option<Switch>,
     },
-    /// Files that belong to the hook alone, and their texts. `$CALL` stands for the command, and `$TURN` for the one before a
-    /// shell command.
+    /// Files that belong to the hook alone, and their texts. `$CALL` and `$BARE` stand for the commands as above, and
+    /// `$TURN` for the one before a shell command.
     Files(&'static [(&'static str, &'static str)]),
 }
 
@@ -225,6 +230,25 @@ impl Program {
         [&self.call(), word].join(" ").trim_end().to_owned()
     }
 
+    /// Returns a line for a program that runs one text in `sh` or in PowerShell, as a string of JSON without its quotes.
+    /// Claude Code and Copilot CLI refuse every edit when PowerShell fails on it.
+    ///
+    /// The two read `\''` differently. For `sh` it opens a quote, which hides the part for PowerShell. PowerShell runs that
+    /// part, and takes the rest for a comment.
+    pub(crate) fn line_for_either(&self, word: &str) -> String {
+        let powershell = format!("if (Get-Command agentcoord -ErrorAction Ignore) {{ {} }}", self.bare_call(word));
+        format!(r"echo \\'' | Out-Null; {powershell}; exit 0 #' >/dev/null; {}", self.command_line(word))
+    }
+
+    /// Returns whether its hooks run through `sh` on this system.
+    pub(crate) fn needs_sh(&self) -> bool {
+        let text = match self.hooks {
+            Hooks::Json { entry, .. } => entry,
+            Hooks::Files(files) => files[0].1,
+        };
+        !(USES_POWERSHELL && (text.contains("$BARE") || text.contains("$EITHER")))
+    }
+
     /// Returns the command line that an earlier version has written.
     pub(crate) fn earlier_command_line(&self) -> String {
         let otherwise = match self.form {
@@ -260,13 +284,15 @@ impl Program {
         self.events.iter().find(|(name, _)| *name == event).map(|(_, moment)| *moment)
     }
 
-    pub(crate) fn tool(&self, tool: &str) -> Option<Tool> {
-        self.tools.iter().find(|(name, _)| *name == tool).map(|(_, tool)| *tool)
+    /// Returns what a tool of this program or of a guest does. Copilot CLI calls its shell `Bash`, whichever it is.
+    pub(crate) fn tool(&self, sender: &str, tool: &str) -> Option<Tool> {
+        let (_, tool) = self.tools.iter().find(|(name, _)| *name == tool)?;
+        Some(if *tool == Tool::Sh && sender != self.word { Tool::Shell } else { *tool })
     }
 
     /// Returns whether a tool asks the user something that no hook can answer.
     pub(crate) fn asks(&self, tool: &str) -> bool {
-        self.tool(tool) == Some(Tool::Question)
+        self.tool(self.word, tool) == Some(Tool::Question)
     }
 
     pub(crate) fn hears(&self, moment: Moment) -> bool {

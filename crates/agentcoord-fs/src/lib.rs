@@ -51,7 +51,7 @@ pub use failover::seen_changes::SeenChanges;
 pub use ipc::clock::SystemClock;
 pub use ipc::process;
 pub use namespace::Namespace;
-pub use purge::purge;
+pub use purge::{purge, purge_closed};
 pub use sqlite::connection::Durability;
 pub use sqlite::reads::Reader;
 pub use state_dir::StateDir;

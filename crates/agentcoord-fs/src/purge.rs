@@ -6,7 +6,7 @@ use std::path::Path;
 
 use agentcoord_core::ids::Id;
 use agentcoord_core::{Error, Result};
-use agentcoord_system::files::sync_directory;
+use agentcoord_system::files::{replace, sync_directory};
 
 use crate::error::Fault;
 use crate::failover::mode::ModeLock;
@@ -28,11 +28,24 @@ pub fn purge(lock: &ModeLock, serves: bool) -> Result<()> {
         let reason = format!("namespace {} has {sessions} live sessions; end them first", namespace.name());
         return Err(Error::Refused { policy: "sessions_live", reason });
     }
-    let dir = namespace.directory();
+    remove(namespace.directory(), turn)
+}
+
+/// Deletes the directory of a namespace that this process has closed. It is for Windows, which moves no directory with
+/// an open file, and so needs no lock.
+///
+/// # Errors
+/// `Unavailable` while another process has the namespace open, and as [`purge`].
+pub fn purge_closed(dir: &Path) -> Result<()> {
+    remove(dir, ())
+}
+
+/// `guard` keeps writers out until the directory has lost its name.
+fn remove(dir: &Path, guard: impl Sized) -> Result<()> {
     let all = dir.parent().unwrap_or(dir);
     let purged = layout::purged(dir, &Id::random());
-    fs::rename(dir, &purged).map_err(Fault::io("move", dir))?;
-    drop(turn);
+    replace(dir, &purged).map_err(Fault::io("move", dir))?;
+    drop(guard);
     // Before anything is deleted: after a power cut, the old name must not lead to a part of the files.
     sync_directory(all).map_err(Fault::io("write", all))?;
     delete(&purged)?;

@@ -5,6 +5,7 @@
 //! - [`files`]: how files are opened and told apart, and [`locks`] on them;
 //! - [`watch`]: notifications about writes to a file;
 //! - [`machine`]: clocks, ids and the user;
+//! - [`programs`]: how they are named and found;
 //! - [`processes`]: which ones live, and [`signals`] that end them;
 //! - [`terminal`]: what a terminal or a pipe tells about its reader.
 //!
@@ -21,4 +22,4 @@ mod system;
 pub mod processes;
 pub mod watch;
 
-pub use system::{files, locks, machine, signals, terminal};
+pub use system::{files, locks, machine, programs, signals, terminal};

@@ -218,7 +218,9 @@ fn is_directory(path: &Path) -> bool {
 pub fn lock_paths<S: AsRef<str>>(root: &Path, cwd: &Path, named: &[S]) -> Result<Vec<LockPath>> {
     let mut paths = BTreeSet::new();
     for word in named.iter().map(AsRef::as_ref) {
-        let is_pattern = word.contains(['*', '?']) && !word.starts_with('@') && !word.contains('\0');
+        // A long path of Windows begins with `\\?\`.
+        let has_sign = word.trim_start_matches(r"\\?\").contains(['*', '?']);
+        let is_pattern = has_sign && !word.starts_with('@') && !word.contains('\0');
         if is_pattern && cwd.join(word).symlink_metadata().is_err() {
             paths.extend(matches(root, cwd, word)?);
         } else {

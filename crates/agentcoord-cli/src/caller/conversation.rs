@@ -9,6 +9,7 @@ use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::process::{self, Liveness};
+use agentcoord_system::programs;
 use serde::{Deserialize, Serialize};
 
 use crate::config::state_home;
@@ -166,17 +167,21 @@ impl Conversation {
 
 /// Returns whether a process was only started to run a command, such as `bash -c`, or `timeout 60 agentcoord me`.
 fn is_passing(command: &[String]) -> bool {
-    let is_interactive =
-        command.iter().skip(1).all(|word| word.starts_with("--") || word.starts_with('-') && !word.ends_with('c'));
-    let is_call =
-        |word: &String| word.rsplit('/').next() == Some("agentcoord") || word.starts_with("npm exec agentcoord");
+    let is_option = |word: &String| word.starts_with("--") || word.starts_with('-') && !word.ends_with('c');
+    // The terminals of editors give PowerShell and `cmd` a first command, and let them stay.
+    let stays = |word: &String| ["-noexit", "/k"].iter().any(|option| word.eq_ignore_ascii_case(option));
+    let is_interactive = command.iter().skip(1).all(is_option) || command.iter().any(stays);
+    let is_call = |word: &String| programs::name(word) == "agentcoord" || word.starts_with("npm exec agentcoord");
     is_shell(command) && !is_interactive || command.iter().any(is_call)
 }
 
 fn is_shell(command: &[String]) -> bool {
-    let name = command.first().and_then(|word| word.rsplit('/').next()).unwrap_or_default();
+    let name = command.first().map(|word| programs::name(word)).unwrap_or_default();
     // A login shell has a dash before its name.
-    matches!(name.trim_start_matches('-'), "sh" | "bash" | "dash" | "zsh" | "fish" | "ksh")
+    matches!(
+        name.trim_start_matches('-'),
+        "sh" | "bash" | "dash" | "zsh" | "fish" | "ksh" | "pwsh" | "powershell" | "cmd"
+    )
 }
 
 /// Returns an id for the process that runs this hook, if the program names no session. Its shell does not count.
@@ -211,7 +216,7 @@ pub(crate) fn program_above() -> Option<(&'static str, ProcessIdentity)> {
 fn programs_above() -> impl Iterator<Item = (&'static str, ProcessIdentity)> {
     process::ancestors().filter_map(|(pid, command)| {
         // The program itself, or the script that an interpreter runs.
-        let mut words = command.iter().take(2).filter_map(|word| word.rsplit('/').next());
+        let mut words = command.iter().take(2).map(|word| programs::name(word));
         let program = words.find_map(|word| PROGRAMS.into_iter().find(|program| word == *program))?;
         Some((program, process::of(pid)?))
     })

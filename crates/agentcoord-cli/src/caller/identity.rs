@@ -16,6 +16,7 @@ use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
 use agentcoord::{Connection, Error, Noun, Store};
+use agentcoord_system::machine;
 use serde_json::json;
 
 use super::conversation::{self, Conversation};
@@ -97,8 +98,8 @@ pub(crate) fn host_key() -> String {
 
 /// Prefers `by`, then the login name, then the user id.
 pub(crate) fn human(by: Option<&str>) -> String {
-    let login = || variable("LOGNAME").or_else(|| variable("USER")).or_else(user);
-    let uid = || format!("uid-{}", agentcoord_system::machine::user());
+    let login = || machine::LOGIN.iter().find_map(|name| variable(name)).or_else(user);
+    let uid = || format!("uid-{}", machine::user());
     by.map(ToOwned::to_owned).or_else(login).unwrap_or_else(uid)
 }
 

@@ -4,6 +4,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use agentcoord::Workspace;
+use agentcoord_system::programs::USES_POWERSHELL;
 use serde::Serialize;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
@@ -133,7 +134,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 async fn installed() -> Check {
     let (about, own) = ("command", env!("CARGO_PKG_VERSION"));
     // The check runs what hooks run. The PATH of this process proves nothing about what they find.
-    match shell(&format!("{} && agentcoord -o id version", finding())).stdin(Stdio::null()).output().await {
+    let call = "agentcoord -o id version";
+    let mut version = if USES_POWERSHELL { bare(call) } else { shell(&format!("{} && {call}", finding())) };
+    match version.stdin(Stdio::null()).output().await {
         Ok(output) if init::path::is_found() => match String::from_utf8_lossy(&output.stdout).trim() {
             found if found == own => {
                 let next =
@@ -150,7 +153,7 @@ async fn installed() -> Check {
 async fn hidden() -> Option<String> {
     let find = format!("{} && command -v agentcoord", finding());
     // Programs that start from the desktop have this short path, and not that of the user's shell.
-    if shell(&find).env("PATH", "/usr/bin:/bin").output().await.ok()?.status.success() {
+    if USES_POWERSHELL || shell(&find).env("PATH", "/usr/bin:/bin").output().await.ok()?.status.success() {
         return None;
     }
     let path = shell(&find).output().await.ok()?.stdout;
@@ -161,6 +164,11 @@ fn shell(command: &str) -> Command {
     let mut shell = Command::new("sh");
     shell.args(["-c", command]);
     shell
+}
+
+/// Returns a call as PowerShell makes it: the program is on the `PATH`, or is not found.
+fn bare(call: &str) -> Command {
+    crate::process::command(&call.split(' ').map(str::to_owned).collect::<Vec<_>>())
 }
 
 async fn engine(context: &Context) -> Vec<Check> {
@@ -224,7 +232,8 @@ fn missed(about: &'static str, calls: Calls) -> Option<Check> {
 /// Calls the hook of a program as the program does, and returns what it prints; none when it fails.
 async fn sample(context: &Context, program: &Program) -> Option<Vec<u8>> {
     let event = program.sample(&context.settings().cwd.to_string_lossy());
-    let mut hook = shell(&program.command_line(CHECK));
+    let mut hook =
+        if program.needs_sh() { shell(&program.command_line(CHECK)) } else { bare(&program.bare_call(CHECK)) };
     hook.current_dir(&context.settings().cwd);
     let mut child = hook.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().ok()?;
     // Dropping it ends the event.

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use agentcoord_system::machine::HOME;
+
 use super::keys::{self, KEYS, Kind, MOST_SLOTS, Right, SLOTS};
 use crate::environment::variable;
 use crate::error::CliError;
@@ -173,7 +175,7 @@ fn own_path() -> Option<PathBuf> {
 pub(super) fn home(name: &str, below: &str) -> Option<PathBuf> {
     let absolute = |path: PathBuf| path.is_absolute().then_some(path);
     let named = variable(name).map(PathBuf::from).and_then(absolute);
-    named.or_else(|| variable("HOME").map(|home| Path::new(&home).join(below)).and_then(absolute))
+    named.or_else(|| variable(HOME).map(|home| Path::new(&home).join(below)).and_then(absolute))
 }
 
 /// Returns the directory that paths in a file are relative to: the repository, or the directory of the user's file.
@@ -183,7 +185,7 @@ pub(super) fn base(path: &Path, is_project: bool) -> &Path {
 
 /// Resolves a path; `~/` is the home directory.
 pub(crate) fn place(value: &str, base: &Path) -> PathBuf {
-    match value.strip_prefix("~/").zip(variable("HOME")) {
+    match value.strip_prefix("~/").zip(variable(HOME)) {
         Some((below, home)) => Path::new(&home).join(below),
         None => base.join(value),
     }

@@ -1,6 +1,7 @@
 //! Text for people. Foreign text is escaped, so that no stored text can control a terminal.
 
 use agentcoord::core::invisible::is_invisible;
+use agentcoord_system::programs::USES_POWERSHELL;
 
 use crate::error::CliError;
 
@@ -71,7 +72,8 @@ pub(crate) fn brief(words: &[impl AsRef<str>]) -> String {
 /// Quotes a word for a shell.
 pub(crate) fn shell(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./@:=,+%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
+    // PowerShell takes `@name` for a variable.
+    if !(word.is_empty() || USES_POWERSHELL && word.starts_with('@')) && word.chars().all(plain) {
         return word.to_owned();
     }
     format!("'{}'", word.replace('\'', r"'\''"))

@@ -137,7 +137,7 @@ impl Git {
     /// Returns a program that shares this terminal and works on this repository. It gets the caller's other variables,
     /// such as the author of a commit.
     pub(crate) fn program(&self, program: &str) -> tokio::process::Command {
-        let mut command = tokio::process::Command::new(program);
+        let mut command = super::search::program(program);
         command.current_dir(&self.dir);
         for name in PLACES {
             command.env_remove(name);

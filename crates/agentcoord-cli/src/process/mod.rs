@@ -6,6 +6,7 @@ pub(crate) mod git;
 pub(crate) mod lines;
 pub(crate) mod merge;
 pub(crate) mod replay;
+pub(crate) mod search;
 pub(crate) mod second;
 pub(crate) mod switch;
 
@@ -15,7 +16,7 @@ use std::time::Duration;
 
 use agentcoord::process::Running;
 use agentcoord_system::signals::{self, Caught, Signal};
-use agentcoord_system::terminal;
+use agentcoord_system::{programs, terminal};
 use tokio::process::{Child, Command};
 use tokio::runtime::Runtime;
 
@@ -105,15 +106,10 @@ pub(crate) fn runtime() -> Result<Runtime, CliError> {
     runtime.map_err(|cause| CliError::internal("the runtime cannot be started", cause))
 }
 
-pub(crate) fn is_installed(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|dir| dir.join(program).is_file())
-}
-
 /// Builds a command from its words; clap refuses an empty list.
 pub(crate) fn command(words: &[String]) -> Command {
     let (program, arguments) = words.split_first().map_or(("", &[][..]), |(p, a)| (p.as_str(), a));
-    let mut command = Command::new(program);
+    let mut command = search::program(program);
     command.args(arguments);
     command
 }
@@ -121,7 +117,7 @@ pub(crate) fn command(words: &[String]) -> Command {
 /// Returns the last part of a command's program, as a name.
 pub(crate) fn name_of(words: &[String]) -> String {
     let program = words.first().map_or("", String::as_str);
-    let name = program.rsplit('/').next().unwrap_or_default();
+    let name = programs::name(program);
     let clean: String = name.chars().filter(|c| !c.is_control()).take(64).collect();
     if clean.trim().is_empty() { "command".to_owned() } else { clean.trim().to_owned() }
 }
@@ -141,7 +137,7 @@ pub(crate) async fn supervise_telling(
     stop: impl Future<Output = ()>,
     began: impl FnOnce(u32),
 ) -> Exit {
-    match command.spawn() {
+    match spawn(&mut command) {
         Ok(child) => {
             began(child.id().unwrap_or_default());
             wait(child, signals, stop).await
@@ -170,7 +166,11 @@ pub(crate) async fn supervise_apart(
 
 pub(crate) fn spawn_apart(command: &mut Command) -> std::io::Result<Child> {
     signals::apart(command.as_std_mut());
-    command.spawn()
+    spawn(command)
+}
+
+fn spawn(command: &mut Command) -> std::io::Result<Child> {
+    command.spawn().inspect(|child| child.id().into_iter().for_each(signals::hold_group))
 }
 
 fn cannot_start(command: &Command, error: &std::io::Error) -> Exit {

@@ -9,10 +9,10 @@
 use std::fmt::Display;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use agentcoord_system::files::{self, symlink};
-use agentcoord_system::signals::apart;
+use agentcoord_system::files;
+use agentcoord_system::signals::{apart, in_background};
 
 use super::checkout::Checkout;
 use super::git::Git;
@@ -31,7 +31,7 @@ const FREE: &str = "free";
 /// The extension of the name of a worktree that is being deleted.
 const OLD: &str = "old";
 
-/// A link to the files.
+/// Has the path of the files.
 const ROOT: &str = "root";
 
 /// What each worktree sets for itself, such as the part of the repository that it has.
@@ -134,7 +134,7 @@ impl SecondWorktree {
 
 fn free(all: &Path) -> Option<SecondWorktree> {
     std::fs::read_dir(all).ok()?.flatten().map(|entry| entry.path()).find_map(|git_dir| {
-        let root = git_dir.join(ROOT).read_link().ok().filter(|root| root.join(".git").exists())?;
+        let root = files::read_pointer(&git_dir.join(ROOT)).ok().filter(|root| root.join(".git").exists())?;
         std::fs::remove_file(git_dir.join(FREE)).ok()?;
         Some(SecondWorktree { git: Git::at(&root), root, git_dir })
     })
@@ -162,7 +162,7 @@ fn make(checkout: &Checkout, all: &Path, home: &Path) -> std::io::Result<SecondW
     std::fs::write(git_dir.join("HEAD"), "ref: refs/heads/.invalid\n")?;
     std::fs::write(git_dir.join("commondir"), line("", &checkout.common_dir))?;
     std::fs::write(root.join(".git"), line("gitdir: ", &git_dir))?;
-    symlink(&root, git_dir.join(ROOT))?;
+    files::write_pointer(&root, &git_dir.join(ROOT))?;
     Ok(SecondWorktree { git: Git::at(&root), root, git_dir })
 }
 
@@ -181,9 +181,9 @@ fn discard(roots: &[PathBuf]) {
         drop(std::fs::rename(root, &old));
         old
     });
-    let mut shell = Command::new("sh");
+    let mut shell = super::search::program("sh").into_std();
     shell.args(["-c", r#"rm -rf -- "$@" &"#, "sh"]).args(old);
-    apart(&mut shell);
+    in_background(apart(&mut shell));
     // The next command tries again.
     drop(shell.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status());
 }
@@ -213,10 +213,11 @@ fn link(from: &Path, to: &Path) -> std::io::Result<()> {
 /// Links a file or a directory, unless something is there. A link to that of another checkout is replaced.
 fn link_one(from: &Path, to: &Path) -> std::io::Result<()> {
     if to.read_link().is_ok_and(|target| target != from) {
-        std::fs::remove_file(to)?;
+        // On Windows, a link to a directory is deleted as a directory.
+        std::fs::remove_file(to).or_else(|_| std::fs::remove_dir(to))?;
     }
     // Git reads no .gitignore that is a link.
-    let done = if from.ends_with(".gitignore") { std::fs::copy(from, to).map(drop) } else { symlink(from, to) };
+    let done = if from.ends_with(".gitignore") { std::fs::copy(from, to).map(drop) } else { files::link(from, to) };
     match done {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
         done => done,

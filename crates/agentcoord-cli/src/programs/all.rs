@@ -41,12 +41,12 @@ const FIELDS: Fields = Fields {
 };
 
 /// An entry with a list of commands.
-const ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "timeout": $SECONDS }] }"#;
+const ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS }] }"#;
 
 /// The entry before a shell command. The program shows the message while the hook waits.
-const TURN: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for its turn" }] }"#;
+const TURN: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for its turn" }] }"#;
 
-/// The same for Codex, which runs hooks in PowerShell on Windows.
+/// The same for Codex, which has a field for the command on Windows.
 const CODEX_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "commandWindows": "$BARE", "timeout": $SECONDS }] }"#;
 
 const CODEX_TURN: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "commandWindows": "$BARE", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for its turn" }] }"#;
@@ -74,9 +74,9 @@ pub(crate) static PROGRAMS: [Program; 10] = [
             ("Write", Tool::Edit),
             ("MultiEdit", Tool::Edit),
             ("NotebookEdit", Tool::Edit),
-            ("Bash", Tool::Shell),
-            ("Monitor", Tool::Shell),
-            ("PowerShell", Tool::Shell),
+            ("Bash", Tool::Sh),
+            ("Monitor", Tool::Sh),
+            ("PowerShell", Tool::PowerShell),
             ("AskUserQuestion", Tool::Question),
             ("ExitPlanMode", Tool::Question),
             // VS Code runs the hooks of this file for its own tools.
@@ -196,11 +196,11 @@ pub(crate) static PROGRAMS: [Program; 10] = [
             file: ".gemini/settings.json",
             start: None,
             // The time is in milliseconds.
-            entry: r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "timeout": $SECONDS000 }] }"#,
+            entry: r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS000 }] }"#,
             edits: "^(write_file|replace)$",
             shells: "^run_shell_command$",
             turn: Some(
-                r#"{ $MATCHER"hooks": [{ "name": "agentcoord: waiting for its turn", "type": "command", "command": "$CALL", "timeout": $SECONDS000 }] }"#,
+                r#"{ $MATCHER"hooks": [{ "name": "agentcoord: waiting for its turn", "type": "command", "command": "$EITHER", "timeout": $SECONDS000 }] }"#,
             ),
             rival: None,
             switch: None,

@@ -2,7 +2,7 @@
 // Calls AgentCoord before and after each tool that changes files. `agentcoord init` writes and removes this file.
 import { spawnSync } from "node:child_process"
 
-const CALL = "$CALL"
+const CALL = process.platform === "win32" ? "$BARE" : "$CALL"
 
 export default function (amp: any) {
   const root = amp.system.workspaceRoot ? amp.helpers.filePathFromURI(amp.system.workspaceRoot) : process.cwd()

@@ -3,8 +3,9 @@ import { spawn, spawnSync } from "node:child_process"
 
 const TOOLS = ["apply_patch", "bash", "edit", "write"]
 // The commands of the hook. The second one is for shell commands, which may wait for their turn.
-const CALL = "$CALL"
-const TURN = "$TURN"
+const WINDOWS = process.platform === "win32"
+const CALL = WINDOWS ? "$BARE" : "$CALL"
+const TURN = WINDOWS ? "$BARE shell" : "$TURN"
 const EVENTS = { "session.created": "SessionStart", "session.idle": "Stop", "session.deleted": "SessionEnd" }
 
 // Resolves to the answer. A hook that is missing or fails has none, and never stops a tool.

@@ -199,6 +199,17 @@ fn files_of_earlier_versions_are_replaced_in_their_place() {
 }
 
 #[test]
+fn hooks_that_only_sh_understands_are_replaced() {
+    let (old, new) = (Repository::new(), Repository::new());
+    std::fs::create_dir(old.root().join(".claude")).unwrap();
+    std::fs::write(old.root().join(CLAUDE), include_str!("../../../../compat/setup-for-sh/settings.json")).unwrap();
+    for repository in [&old, &old, &new] {
+        repository.terminal().data(&["init", "--host", "claude-code", "--yes"]);
+    }
+    assert_eq!(read(&old.root(), CLAUDE), read(&new.root(), CLAUDE));
+}
+
+#[test]
 fn hooks_find_the_command_where_installers_put_it() {
     let repository = Repository::new();
     let (root, terminal) = (repository.root(), repository.terminal());

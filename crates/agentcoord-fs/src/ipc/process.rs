@@ -83,11 +83,11 @@ pub struct Running {
 /// Returns the processes that run, as far as this one may see them.
 #[must_use]
 pub fn all() -> Vec<Running> {
-    let running = |pid| {
+    let running = |(pid, command)| {
         let stat = Stat::read(pid).filter(|stat| !stat.ended)?;
-        Some(Running { pid, parent: stat.parent, command: command_line(pid) })
+        Some(Running { pid, parent: stat.parent, command })
     };
-    processes::pids().into_iter().filter_map(running).collect()
+    processes::command_lines().into_iter().filter_map(running).collect()
 }
 
 /// Waits for the end of a process, at most for some time. Returns whether it has ended.

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord_core::Result;
 use agentcoord_core::op::sha256;
-use agentcoord_system::files::symlink;
+use agentcoord_system::files::{read_pointer, replace, write_pointer};
 
 pub use self::adoption::refuse_older;
 use crate::error::Fault;
@@ -38,7 +38,7 @@ pub fn is_foreign(path: &Path) -> bool {
 /// Returns the place beside its repository to which a state directory would belong; none unless it was relocated.
 #[must_use]
 pub fn beside(state_dir: &Path) -> Option<PathBuf> {
-    fs::read_link(layout::repository(state_dir)).ok()
+    read_pointer(&layout::repository(state_dir)).ok()
 }
 
 /// Returns the state directory of a repository: `beside` it, or below `home`. Changes nothing.
@@ -86,7 +86,7 @@ pub fn settle(beside: &Path, home: &Path) -> Result<PathBuf> {
     name(beside, &dir)?;
     let link = layout::repository(&dir);
     let draft = layout::draft(&link);
-    let linked = symlink(beside, &draft).and_then(|()| fs::rename(&draft, &link));
+    let linked = write_pointer(beside, &draft).and_then(|()| replace(&draft, &link));
     linked.map_err(Fault::io("write", &link))?;
     Ok(dir)
 }

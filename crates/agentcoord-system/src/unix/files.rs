@@ -3,13 +3,16 @@
 use std::fs::{DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io::Result;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
-pub use std::os::unix::fs::{FileExt, symlink};
+pub use std::os::unix::fs::FileExt;
 
 use rustix::fs::{Access, OFlags, access, statvfs};
 use rustix::io::Errno;
+
+/// Whether a directory can be renamed while a file in it is open.
+pub const MOVES_WHILE_OPEN: bool = true;
 
 /// Permission bits that let other users write.
 const OTHERS_WRITE: u32 = 0o022;
@@ -50,6 +53,21 @@ pub fn sync_directory(path: &Path) -> Result<()> {
 /// Creates a directory that only this user can read.
 pub fn create_private_directory(path: &Path) -> Result<()> {
     DirBuilder::new().mode(0o700).create(path)
+}
+
+/// Makes a file or directory appear in another place. Fails when something is there.
+pub fn link(original: &Path, link: &Path) -> Result<()> {
+    symlink(original, link)
+}
+
+/// Keeps a path in a new file, for [`read_pointer`].
+pub fn write_pointer(target: &Path, pointer: &Path) -> Result<()> {
+    symlink(target, pointer)
+}
+
+/// Returns the path that [`write_pointer`] has kept.
+pub fn read_pointer(pointer: &Path) -> Result<PathBuf> {
+    pointer.read_link()
 }
 
 /// Identifies a file on this machine: its device and inode.

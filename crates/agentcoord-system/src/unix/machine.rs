@@ -6,6 +6,12 @@ mod kernel;
 
 pub use self::kernel::*;
 
+/// The variable with the user's home directory.
+pub const HOME: &str = "HOME";
+
+/// The variables that can have the user's name.
+pub const LOGIN: &[&str] = &["LOGNAME", "USER"];
+
 /// Returns the number of the user whose rights this process has.
 #[must_use]
 pub fn user() -> u32 {

@@ -11,10 +11,16 @@ use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
 #[cfg_attr(not(any(target_os = "macos", feature = "portable")), path = "processes_linux.rs")]
-#[cfg_attr(any(target_os = "macos", feature = "portable"), path = "../portable_processes.rs")]
+#[cfg_attr(any(target_os = "macos", feature = "portable"), path = "processes_portable.rs")]
 mod kernel;
 
-pub use self::kernel::{command_line, end_of, pids};
+pub use self::kernel::{command_line, end_of};
+
+/// Returns all processes that this one may see, with the words of their command lines.
+#[must_use]
+pub fn command_lines() -> Vec<(u32, Vec<String>)> {
+    kernel::pids().into_iter().map(|pid| (pid, command_line(pid))).collect()
+}
 
 /// Returns whether no process has a number. A system that hides the processes of other users looks the same as after
 /// the end of one, and a signal test tells the two apart.

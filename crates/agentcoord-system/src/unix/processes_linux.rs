@@ -1,4 +1,4 @@
-//! What /proc says about processes. `portable_processes.rs` has the same items.
+//! What /proc says about processes. `processes_portable.rs` has the same items.
 
 use std::fs::File;
 use std::io::{ErrorKind, Read, Result};
@@ -30,8 +30,7 @@ impl Stat {
 }
 
 /// Returns the numbers of all processes that this one may see.
-#[must_use]
-pub fn pids() -> Vec<u32> {
+pub(super) fn pids() -> Vec<u32> {
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
 }

@@ -73,6 +73,14 @@ pub fn apart(command: &mut Command) -> &mut Command {
     std::os::unix::process::CommandExt::process_group(command, 0)
 }
 
+/// Does nothing: the processes that a command starts stay in its group.
+pub fn hold_group(_: u32) {}
+
+/// Does nothing for a command that goes on after this process: it gets only the streams that it is given.
+pub fn in_background(command: &mut Command) -> &mut Command {
+    command
+}
+
 /// Leaves the terminal and the group of the process that has started this one, so that their signals miss it.
 pub fn leave_terminal() {
     // It may lead a session already.

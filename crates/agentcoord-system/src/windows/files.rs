@@ -5,7 +5,7 @@
 use std::fs::{File, Metadata, OpenOptions, Permissions};
 use std::io::{Error, ErrorKind, Result};
 use std::os::windows::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf, Prefix};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
@@ -15,6 +15,9 @@ use windows_sys::Win32::Storage::FileSystem::{
 };
 
 use super::calls;
+
+/// Whether a directory can be renamed while a file in it is open.
+pub const MOVES_WHILE_OPEN: bool = false;
 
 /// How long another program may have a file open that is replaced, and the time between two attempts.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -97,13 +100,37 @@ pub fn create_private_directories(path: &Path) -> Result<()> {
     std::fs::create_dir_all(path)
 }
 
-/// Makes a link. Windows asks for the developer mode or the rights of an administrator.
-pub fn symlink(original: impl AsRef<Path>, link: impl AsRef<Path>) -> Result<()> {
-    if original.as_ref().is_dir() {
-        std::os::windows::fs::symlink_dir(original, link)
-    } else {
-        std::os::windows::fs::symlink_file(original, link)
+/// Makes a file or directory appear in another place. Fails when something is there, unless that is a file with another time or size.
+///
+/// A symbolic link would need the developer mode. A directory gets a junction, and a file a second name, or a copy on
+/// another drive. These two keep the old content when the original is replaced or deleted.
+pub fn link(original: &Path, link: &Path) -> Result<()> {
+    // A link that leads nowhere shows nothing.
+    let Ok(wanted) = original.metadata() else { return Ok(()) };
+    let version = |file: &Metadata| (changed(file), file.len());
+    match link.symlink_metadata() {
+        Ok(found) if found.is_file() && version(&found) != version(&wanted) => std::fs::remove_file(link)?,
+        Ok(_) => return Err(ErrorKind::AlreadyExists.into()),
+        Err(_) => {}
     }
+    if !wanted.is_dir() {
+        return std::fs::hard_link(original, link).or_else(|_| std::fs::copy(original, link).map(drop));
+    }
+    // No junction leads to a network drive. The attempt leaves an empty directory.
+    junction::create(original, link).or_else(|_| {
+        drop(std::fs::remove_dir(link));
+        std::os::windows::fs::symlink_dir(original, link)
+    })
+}
+
+/// Keeps a path in a new file, for [`read_pointer`].
+pub fn write_pointer(target: &Path, pointer: &Path) -> Result<()> {
+    std::fs::write(pointer, target.as_os_str().as_encoded_bytes())
+}
+
+/// Returns the path that [`write_pointer`] has kept. An earlier version has kept it in a link.
+pub fn read_pointer(pointer: &Path) -> Result<PathBuf> {
+    pointer.read_link().or_else(|_| Ok(path_of(&std::fs::read(pointer)?)))
 }
 
 /// Identifies a file on this machine: its volume and its number there.
@@ -120,8 +147,20 @@ pub fn id(path: &Path) -> Result<FileId> {
 
 /// Returns the absolute path of a file that exists, without links. If the file system ignores case, the names have the
 /// letters that are stored.
+///
+/// The path never begins with `\\?\`, however long it is. Git does not read that form, and a file in that form would not
+/// lie below a root in the other one. The standard library adds it where Windows needs it.
 pub fn real(path: &Path) -> Result<PathBuf> {
-    dunce::canonicalize(path)
+    let found = path.canonicalize()?;
+    let usual = match found.components().next() {
+        Some(Component::Prefix(prefix)) => match prefix.kind() {
+            Prefix::VerbatimDisk(letter) => PathBuf::from(format!("{}:", char::from(letter))),
+            Prefix::VerbatimUNC(server, share) => format!(r"\\{}\{}", server.display(), share.display()).into(),
+            _ => return Ok(found),
+        },
+        _ => return Ok(found),
+    };
+    Ok(found.components().skip(1).fold(usual, |above, part| above.join(part)))
 }
 
 /// Puts a file in the place of another one, in one step.

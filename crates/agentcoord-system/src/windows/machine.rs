@@ -12,6 +12,12 @@ use winreg::enums::{HKEY_CURRENT_USER, HKEY_LOCAL_MACHINE, KEY_READ, KEY_WOW64_6
 
 use super::calls;
 
+/// The variable with the user's home directory. Only Git Bash sets `HOME`, and all shells must find the same files.
+pub const HOME: &str = "USERPROFILE";
+
+/// The variables that can have the user's name.
+pub const LOGIN: &[&str] = &["USERNAME"];
+
 /// Returns the time since the boot, including the time in which the machine slept.
 #[must_use]
 pub fn boot_clock() -> Duration {

@@ -1,20 +1,27 @@
 //! What Windows has in the place of signals: the keys of a console, and the end of processes.
 
+use std::collections::BTreeMap;
 use std::io::Result;
+use std::os::windows::io::OwnedHandle;
 use std::os::windows::process::CommandExt;
 use std::process::{Command, ExitStatus};
 use std::task::{Context, Poll};
 
+use parking_lot::Mutex;
 use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
 use windows_sys::Win32::Foundation::STATUS_CONTROL_C_EXIT;
-use windows_sys::Win32::System::Threading::CREATE_NEW_PROCESS_GROUP;
+use windows_sys::Win32::System::Threading::{CREATE_NEW_PROCESS_GROUP, CREATE_NO_WINDOW};
 
 use super::calls;
-use super::processes::pids;
-use crate::processes::Stat;
 
 /// A process that [`send`] has ended returns this code and the number of the signal.
 const ENDED: u32 = 0xE0AC_0000;
+
+/// Handles are multiples of 4, and Windows reuses small ones first. Those of a shell or a coding agent stay below this.
+const HANDLES: usize = 1 << 14;
+
+/// The jobs of the groups that this process has started and not yet killed; none where Windows has refused one.
+static JOBS: Mutex<BTreeMap<u32, Option<OwnedHandle>>> = Mutex::new(BTreeMap::new());
 
 /// A signal, with the number that it has on Linux.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,31 +103,39 @@ impl Caught {
     }
 }
 
-/// Ends a process. Only a group can be asked to end, and no process can be stopped for a while.
+/// Ends a process. One that [`hold_group`] knows ends with all that it has started, because it gets no chance to end them
+/// itself. Only a group can be asked to end, and no process can be stopped for a while.
 pub fn send(pid: u32, signal: Signal) {
     if [Signal::TERM, Signal::KILL].contains(&signal) {
-        calls::terminate(pid, ENDED | signal.as_raw().cast_unsigned()).unwrap_or_default();
+        let code = ENDED | signal.as_raw().cast_unsigned();
+        let job = JOBS.lock().remove(&pid).flatten();
+        job.map_or_else(|| calls::terminate(pid, code), |job| calls::terminate_job(&job, code)).unwrap_or_default();
     }
 }
 
-/// Asks a group of processes to end, or ends it with all processes that it has started.
+/// Asks a group that [`hold_group`] knows to end, or ends it. Any other number may be that of a stranger.
 pub fn send_to_group(pid: u32, signal: Signal) {
-    if signal != Signal::KILL && calls::press_break(pid).is_ok() {
-        return;
+    let is_ours = JOBS.lock().contains_key(&pid);
+    if is_ours && (signal == Signal::KILL || calls::press_break(pid).is_err()) {
+        send(pid, Signal::KILL);
     }
-    let all: Vec<(u32, u32)> = pids().into_iter().filter_map(|pid| Some((pid, Stat::read(pid)?.parent))).collect();
-    let mut family = vec![pid];
-    let mut at = 0;
-    while let Some(parent) = family.get(at).copied() {
-        family.extend(
-            all.iter()
-                .filter(|(pid, above)| *above == parent && !family.contains(pid))
-                .map(|(pid, _)| *pid)
-                .collect::<Vec<_>>(),
-        );
-        at += 1;
-    }
-    family.into_iter().for_each(|pid| send(pid, Signal::KILL));
+}
+
+/// Keeps the processes that a command starts in its group, also after the command has ended. Call it at once: one that
+/// the command has started before stays outside.
+pub fn hold_group(pid: u32) {
+    JOBS.lock().insert(pid, calls::job_of(pid).ok());
+}
+
+/// Prepares a command that goes on after this process.
+///
+/// A child inherits all pipes that this process has inherited, whatever its own streams are. A coding agent that reads the
+/// answer of a hook to its end would then wait for that child too.
+pub fn in_background(command: &mut Command) -> &mut Command {
+    // Windows has no documented list of them, and a shell passes on more than the three streams.
+    (4..HANDLES).step_by(4).for_each(calls::keep_from_children);
+    // With a hidden console of its own, the programs that it starts open no windows.
+    command.creation_flags(CREATE_NEW_PROCESS_GROUP | CREATE_NO_WINDOW)
 }
 
 /// Does nothing: a console has no way to continue a program.
@@ -131,10 +146,8 @@ pub fn apart(command: &mut Command) -> &mut Command {
     command.creation_flags(CREATE_NEW_PROCESS_GROUP)
 }
 
-/// Leaves the console. Otherwise its end would end this process too.
-pub fn leave_terminal() {
-    calls::leave_console();
-}
+/// Does nothing: [`in_background`] has given this process a console of its own.
+pub fn leave_terminal() {}
 
 /// Returns the signal that has ended a process.
 #[must_use]

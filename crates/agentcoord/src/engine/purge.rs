@@ -9,6 +9,7 @@ use agentcoord_core::record::Counts;
 use agentcoord_core::{Error, Result};
 use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Phase, StateDir};
 use agentcoord_redis::{Closing, Deadlines, Meta, upgrade};
+use agentcoord_system::files::MOVES_WHILE_OPEN;
 
 use super::notifications::Notifications;
 use super::switch::no_session_lives;
@@ -90,7 +91,12 @@ impl Purge {
         // If Redis was restarted, this begins a new epoch. A failure is ignored: the purge reports it, or completes an
         // interrupted one.
         drop(self.engine.open(&Notifications::default()).await);
-        self.delete().await
+        let purged = self.delete().await?;
+        if !MOVES_WHILE_OPEN {
+            drop(self);
+            agentcoord_fs::purge_closed(&purged.directory)?;
+        }
+        Ok(purged)
     }
 
     async fn delete(&self) -> Result<Purged> {
@@ -113,7 +119,9 @@ impl Purge {
             None => 0,
         };
         let namespace = host.namespace();
-        agentcoord_fs::purge(&lock, on_files)?;
+        if MOVES_WHILE_OPEN {
+            agentcoord_fs::purge(&lock, on_files)?;
+        }
         Ok(Purged {
             namespace: namespace.name().to_owned(),
             keys,

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use agentcoord::approver::{Roll, SIGNATURE_NAMESPACE};
+use agentcoord_system::machine::HOME;
 use tempfile::NamedTempFile;
 
 use crate::config::Settings;
@@ -127,7 +128,7 @@ impl Candidate {
     }
 
     fn usual() -> impl Iterator<Item = Self> {
-        let home = variable("HOME").map(PathBuf::from);
+        let home = variable(HOME).map(PathBuf::from);
         let paths = home.into_iter().flat_map(|home| USUAL.iter().map(move |name| home.join(".ssh").join(name)));
         paths.filter_map(|key| Self::file(key).ok())
     }

@@ -3,10 +3,12 @@
 //! Programs change the names of their tools' arguments from version to version. So a tool is known by its name, and its
 //! arguments by what they are: a file, a list of them, a patch, a command.
 
+use agentcoord_system::programs::USES_POWERSHELL;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::patch;
+use super::shell::Language;
 use crate::programs::Tool;
 
 /// Arguments with the name of a file, or a list of names.
@@ -47,6 +49,8 @@ pub(super) enum Change {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Shell {
     pub(super) command: String,
+    #[serde(default)]
+    pub(super) language: Language,
     /// Its directory, if it is not that of the conversation.
     pub(super) directory: Option<String>,
     /// Whether the tool answers before the command has ended.
@@ -67,12 +71,14 @@ impl Change {
                 files.dedup();
                 if files.is_empty() { Self::Unreadable } else { Self::Files(files) }
             }
-            Tool::Shell => {
+            Tool::Shell | Tool::Sh | Tool::PowerShell => {
+                let is_powershell = tool == Tool::PowerShell || tool == Tool::Shell && USES_POWERSHELL;
+                let language = if is_powershell { Language::PowerShell } else { Language::Sh };
                 // Some programs send the command alone, without an object around it.
                 let command = COMMANDS.iter().find_map(|field| command(input.get(field)?)).or_else(|| command(input));
                 let directory = DIRECTORIES.iter().find_map(|field| input.get(field)?.as_str()).map(str::to_owned);
                 let stays = input.get("run_in_background").or_else(|| input.get("isBackground")) == Some(&true.into());
-                command.map_or(Self::Nothing, |command| Self::Shell(Shell { command, directory, stays }))
+                command.map_or(Self::Nothing, |command| Self::Shell(Shell { command, language, directory, stays }))
             }
         }
     }

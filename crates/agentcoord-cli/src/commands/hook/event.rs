@@ -92,7 +92,7 @@ impl Event {
             // How other programs read the answer is not known.
             moment == Moment::Permission && sender == program.word && !program.asks(tool)
         };
-        let change = call.as_ref().and_then(|(tool, input)| Some(Change::of(program.tool(tool)?, input)));
+        let change = call.as_ref().and_then(|(tool, input)| Some(Change::of(program.tool(sender, tool)?, input)));
         Ok(Some(Self {
             name,
             moment,

@@ -13,7 +13,7 @@ use agentcoord::core::lock::{Lock, LockPath, PathState};
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
 use agentcoord::notes;
-use agentcoord_system::signals::apart;
+use agentcoord_system::signals::{apart, in_background};
 use serde::{Deserialize, Serialize};
 
 use super::memory::{self, now};
@@ -79,7 +79,7 @@ impl Scene<'_> {
             if let Some(program) = std::env::current_exe().ok().filter(|_| is_due) {
                 let mut trial = Command::new(program);
                 // Codex kills the process group of a hook.
-                apart(&mut trial).args(["hook", TRIAL]).arg(note).current_dir("/");
+                in_background(apart(&mut trial)).args(["hook", TRIAL]).arg(note).current_dir("/");
                 // The next change starts another one.
                 drop(trial.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn());
             }

@@ -56,9 +56,9 @@ pub(super) fn of(event: &Event, home: Option<Workspace>) -> Vec<Area> {
         Change::Files(files) if !is_prompt => {
             files.iter().for_each(|file| places.add(&event.cwd.join(file), "this edit"));
         }
-        Change::Shell(Shell { command, stays: is_background, .. }) if !is_prompt => {
+        Change::Shell(Shell { command, language, stays: is_background, .. }) if !is_prompt => {
             let Writes { files, sweeps, unstashes, commits, rewrites, stays } =
-                shell::writes(command, &event.directory());
+                shell::writes(command, *language, &event.directory());
             // What the agent itself does concerns the directory of the conversation first.
             places.area(&event.cwd).stays = stays || *is_background;
             let shown = foreign(command);

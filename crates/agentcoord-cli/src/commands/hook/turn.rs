@@ -25,8 +25,8 @@ const RENEWAL: Duration = Duration::from_secs(180);
 
 /// Returns the heavy command that an event is about to start, if commands take turns here.
 pub(super) fn wanted(settings: &Settings, event: &Event) -> Option<String> {
-    let Change::Shell(Shell { command, .. }) = &event.change else { return None };
-    shell::heavy(command, &settings.heavy).filter(|_| number(settings, BUILD) > 0)
+    let Change::Shell(Shell { command, language, .. }) = &event.change else { return None };
+    shell::heavy(command, *language, &settings.heavy).filter(|_| number(settings, BUILD) > 0)
 }
 
 /// Waits for the turn of a command, and leaves its slot to a keeper. Returns what the model should know.

@@ -52,6 +52,7 @@ impl Part {
         let fill = |entry: &str, tools: &str, seconds: u64, word: &str| {
             let matcher = if tools.is_empty() { String::new() } else { format!(r#""matcher": "{tools}", "#) };
             let entry = entry.replace("$MATCHER", &matcher).replace("$SECONDS", &seconds.to_string());
+            let entry = entry.replace("$EITHER", &program.line_for_either(word));
             entry.replace("$CALL", &program.command_line(word)).replace("$BARE", &program.bare_call(word))
         };
         let part = |(event, moment): &(&'static str, Moment)| {
@@ -73,6 +74,14 @@ impl Part {
     pub(super) fn server(key: &'static str, server: &str) -> Vec<Self> {
         vec![Self { keys: [key, SERVER], texts: vec![server.to_owned()], hook: None }]
     }
+}
+
+/// Returns the text of a configuration file in which the commands that only `sh` understands also run in PowerShell.
+pub(super) fn for_either(text: &str, program: &Program) -> String {
+    let is_wanted = matches!(program.hooks, Hooks::Json { entry, .. } if entry.contains("$EITHER"));
+    ["", SHELL].into_iter().filter(|_| is_wanted).fold(text.to_owned(), |text, word| {
+        text.replace(&format!("\"{}\"", program.command_line(word)), &format!("\"{}\"", program.line_for_either(word)))
+    })
 }
 
 /// Returns the text of a configuration file with these parts. Without `text` the file is new.

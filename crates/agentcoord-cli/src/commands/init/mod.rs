@@ -13,6 +13,7 @@ use std::io::{BufRead, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use agentcoord::Workspace;
+use agentcoord_system::machine::HOME;
 use serde::Serialize;
 
 use self::plan::{Change, Missing, Plan, Step};
@@ -23,7 +24,7 @@ use crate::environment::variable;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{self, Page, Render, Tone};
-use crate::process::is_installed;
+use crate::process::search::is_installed;
 use crate::programs::{PROGRAMS, Program};
 
 /// Programs with permission prompts that can be answered elsewhere.
@@ -93,7 +94,8 @@ impl View {
         let is_lacking = |step: &&Step| step.change != Change::None && step.programs.contains(&program.title);
         let files: Vec<&str> = self.files.iter().filter(is_lacking).map(|step| step.file.as_str()).collect();
         let next = format!("agentcoord init --host {}", program.name);
-        (!self.written && !files.is_empty()).then(|| (format!("not set up in {}", files.join(", ")), Some(next)))
+        (!self.written && !files.is_empty())
+            .then(|| (format!("outdated or not set up in {}", files.join(", ")), Some(next)))
     }
 }
 
@@ -205,7 +207,7 @@ fn has_own_check(settings: &Settings) -> bool {
 
 /// Returns the programs that are in use here; to remove hooks, all.
 pub(crate) fn found(root: &Path, all: bool) -> Vec<&'static Program> {
-    let home = variable("HOME").map(PathBuf::from);
+    let home = variable(HOME).map(PathBuf::from);
     let is_found = |program: &&Program| {
         let folders = home.iter().map(PathBuf::as_path).chain([root]);
         all || is_installed(program.binary) || folders.into_iter().any(|dir| dir.join(program.folder).is_dir())

@@ -2,13 +2,15 @@
 
 use std::path::Path;
 
+use agentcoord_system::programs::within;
+
 use crate::config::place;
+use crate::process::search::search_path;
 use crate::programs::FOLDERS;
 
 /// Returns whether hooks will find the command. `npx` adds folders to the path only while it runs.
 pub(crate) fn is_found() -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
     let usual = FOLDERS.iter().map(|folder| place(folder, Path::new("/")));
-    let mut places = std::env::split_paths(&path).chain(usual);
-    places.any(|dir| !dir.ends_with("node_modules/.bin") && dir.join("agentcoord").is_file())
+    let mut places = search_path().into_iter().chain(usual);
+    places.any(|dir| !dir.ends_with("node_modules/.bin") && within(&dir, "agentcoord").is_some())
 }

@@ -2,7 +2,7 @@
 
 use std::fs::Permissions;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use agentcoord::Workspace;
 use agentcoord_system::files;
@@ -122,7 +122,9 @@ impl Plan {
             let why = format!("{rival} has hooks too, and {title} reads only one of the two files; move them here");
             return self.miss(file, title, why);
         }
-        let add = |text: Option<&str>| json::add(text.or(start), &parts);
+        let add = |text: Option<&str>| {
+            json::add(text.map(|text| json::for_either(text, program)).as_deref().or(start), &parts)
+        };
         let remove = |text: &str| Ok(json::remove(text, &parts)?.filter(|left| Some(left.as_str()) != start));
         if let Some(step) = self.change(file, program.title, &program.call(), add, remove) {
             step.advise(program, removes);
@@ -131,11 +133,13 @@ impl Plan {
 
     /// Plans a file that belongs to the hook of a program alone.
     fn own(&mut self, program: &'static Program, file: &str, text: &str) {
-        let text = text.replace("$CALL", &program.command_line(""));
+        let text = text.replace("$CALL", &program.command_line("")).replace("$BARE", &program.call());
         let text = text.replace("$TURN", &program.command_line(json::SHELL));
         let is_ours = |found: &str| found == text || found.contains("agentcoord");
         let add = |found: Option<&str>| match found {
             Some(found) if !is_ours(found) => Err(format!("it exists already; let it run `{}` too", program.call())),
+            // Git for Windows changes the line ends of a committed file.
+            Some(found) if found.lines().eq(text.lines()) && !text.starts_with("#!") => Ok(found.to_owned()),
             _ => Ok(text.clone()),
         };
         let remove = |found: &str| Ok(Some(found.to_owned()).filter(|found| !is_ours(found)));
@@ -149,7 +153,8 @@ impl Plan {
     pub(super) fn git(&mut self) {
         let Some(hook) = GitHook::of(&self.workspace) else { return };
         let root = self.workspace.root.clone();
-        let name = |path: &Path| path.strip_prefix(&root).unwrap_or(path).display().to_string();
+        let name =
+            |path: &Path| path.strip_prefix(&root).unwrap_or(path).to_string_lossy().replace(MAIN_SEPARATOR, "/");
         if let Some(why) = hook.obstacle().filter(|_| !self.removes) {
             return self.miss(&name(&hook.script), "git", why);
         }

@@ -4,7 +4,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use agentcoord::notes::{self, Note};
-use agentcoord_system::signals::{Signal, apart, send};
+use agentcoord_system::signals::{Signal, apart, in_background, send};
 use tokio::time::Instant;
 
 use super::queue::place;
@@ -43,7 +43,7 @@ pub(super) fn start(
     let fail = |cause| CliError::internal("the landing cannot be started", cause);
     let mut command = Command::new(std::env::current_exe().map_err(fail)?);
     command.args(["land-worker", &entry.branch]).current_dir(&checkout.root);
-    apart(&mut command);
+    in_background(apart(&mut command));
     command.args(words);
     command.envs(workspace(context, namespace)).envs(agent.map(|agent| ("AGENTCOORD_AGENT", agent)));
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());

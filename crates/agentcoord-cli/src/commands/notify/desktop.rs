@@ -6,7 +6,7 @@ use super::message::Message;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::complain;
-use crate::process::is_installed;
+use crate::process::search::is_installed;
 
 /// The programs: that of Linux, which reads markup, and that of macOS.
 const PROGRAMS: [&str; 2] = ["notify-send", "osascript"];

@@ -10,7 +10,7 @@ use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::lock::Grant;
 use agentcoord::core::op::Actor;
 use agentcoord::process::{self, Liveness};
-use agentcoord_system::signals::leave_terminal;
+use agentcoord_system::signals::{in_background, leave_terminal};
 use agentcoord_system::terminal::reader_gone;
 use serde::{Deserialize, Serialize};
 
@@ -66,7 +66,7 @@ impl Keeper {
         let mut command = Command::new(std::env::current_exe().map_err(fail)?);
         command.args(["turn-keeper", name, "--intent", intent, "--most", &most.as_millis().to_string()]);
         command.current_dir(&settings.root).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut child = command.spawn().map_err(fail)?;
+        let mut child = in_background(&mut command).spawn().map_err(fail)?;
         let stdin = child.stdin.take().ok_or_else(|| CliError::internal("the turn cannot be taken", "no pipe"))?;
         Ok(Self { child, stdin })
     }

@@ -1,10 +1,12 @@
 //! The command that has a slot, as the keeper finds it: by its process, or below the program that is about to start it.
 
 use std::collections::BTreeSet;
+use std::path::is_separator;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::process::{self, Running};
+use agentcoord_system::programs;
 use serde::{Deserialize, Serialize};
 
 use crate::process::is_below;
@@ -98,7 +100,9 @@ impl Watch {
 
 fn contains(process: &Running, words: &str) -> bool {
     // Keepers and hooks name the commands of others.
-    let is_ours = |word: &String| word.ends_with("/agentcoord") || word.contains("agentcoord hook");
+    let is_ours = |word: &String| {
+        word.contains(is_separator) && programs::name(word) == "agentcoord" || word.contains("agentcoord hook")
+    };
     is_in(&process.command, words) && !process.command.iter().any(is_ours)
 }
 

@@ -188,11 +188,11 @@ impl Call<'_> {
         let Some((target, sources)) = operands.split_last().filter(|(_, sources)| !sources.is_empty()) else {
             return Vec::new();
         };
-        let Some(target) = target.texts.first().and_then(|target| self.around.path(target)) else { return Vec::new() };
-        if !target.is_dir() {
-            return vec![target];
-        }
-        let sources = sources.iter().flat_map(|source| &source.texts);
-        sources.filter_map(|source| Some(target.join(Path::new(source).file_name()?))).collect()
+        let names = || sources.iter().flat_map(|source| &source.texts).filter_map(|file| Path::new(file).file_name());
+        // In a loop, the target has several values.
+        let targets = target.texts.iter().filter_map(|target| self.around.path(target));
+        targets
+            .flat_map(|to| if to.is_dir() { names().map(|name| to.join(name)).collect() } else { vec![to] })
+            .collect()
     }
 }

@@ -3,6 +3,9 @@
 use std::collections::HashMap;
 use std::path::PathBuf;
 
+use agentcoord_system::machine::HOME;
+use agentcoord_system::programs::path_in_sh;
+
 use glob::{MatchOptions, Pattern, glob_with};
 
 use super::words::{Word, plain, protected};
@@ -28,6 +31,8 @@ const OPTIONS: MatchOptions =
 pub(super) struct Surroundings {
     /// The working directory; none when the text does not show it.
     pub(super) cwd: Option<PathBuf>,
+    /// The directories to which `popd` returns.
+    pub(super) pushed: Vec<Option<PathBuf>>,
     /// The values of variables that the text sets, protected; none of them when it does not show the value.
     pub(super) variables: HashMap<String, Vec<Word>>,
 }
@@ -36,8 +41,8 @@ impl Surroundings {
     /// Returns a path as the command would open it; none when the text does not show where it leads.
     pub(super) fn path(&self, name: &str) -> Option<PathBuf> {
         match &self.cwd {
-            Some(cwd) => Some(cwd.join(name)),
-            None => Some(PathBuf::from(name)).filter(|path| path.is_absolute()),
+            Some(cwd) => Some(cwd.join(path_in_sh(name))),
+            None => Some(path_in_sh(name)).filter(|path| path.is_absolute()),
         }
     }
 
@@ -50,9 +55,8 @@ impl Surroundings {
 
     /// Replaces variables, and `~` at the beginning.
     fn values(&self, word: &str) -> Vec<Word> {
-        let home = variable("HOME").map(|home| protected(&home));
         let (mut done, mut rest) = match word.strip_prefix('~') {
-            Some(rest) if rest.is_empty() || rest.starts_with('/') => (home.into_iter().collect(), rest),
+            Some(rest) if rest.is_empty() || rest.starts_with('/') => (self.value("HOME"), rest),
             // Another user's home directory.
             Some(_) => return Vec::new(),
             None => (vec![Word::new()], word),
@@ -75,6 +79,7 @@ impl Surroundings {
         match self.variables.get(name) {
             Some(values) => values.clone(),
             None if name == "PWD" => self.cwd.iter().map(|cwd| protected(&cwd.to_string_lossy())).collect(),
+            None if name == "HOME" => variable(HOME).iter().map(|home| protected(home)).collect(),
             None => variable(name).map(|value| protected(&value)).into_iter().collect(),
         }
     }
@@ -83,11 +88,11 @@ impl Surroundings {
     fn files(&self, word: &str) -> Vec<String> {
         let text = plain(word);
         let first = ['*', '?', '['].into_iter().filter_map(|sign| find(word, sign)).min();
-        let Some((first, path)) = first.zip(self.path(&text)) else { return vec![text] };
-        let base = path.to_string_lossy().len() - text.len();
+        let Some(first) = first.filter(|_| self.path(&text).is_some()) else { return vec![text] };
         // The name of the working directory is no pattern, whatever signs it has.
-        let pattern = format!("{}{}", Pattern::escape(&path.to_string_lossy()[..base]), escaped(word));
-        let Ok(found) = glob_with(&pattern, OPTIONS) else { return vec![text] };
+        let base = Pattern::escape(&self.cwd.clone().unwrap_or_default().to_string_lossy());
+        let pattern = PathBuf::from(base).join(path_in_sh(&escaped(word)));
+        let Ok(found) = glob_with(&pattern.to_string_lossy(), OPTIONS) else { return vec![text] };
         let found: Vec<String> =
             found.flatten().take(FILES + 1).map(|path| path.to_string_lossy().into_owned()).collect();
         if found.len() > FILES {

@@ -1,7 +1,10 @@
 //! The commands that load the whole machine: builds and tests. What would not end, such as a server, is none.
 
-use super::words::{Command, Part, parts, plain};
-use super::{SHELLS, WRAPPERS, is_name};
+use agentcoord_system::programs::name;
+
+use super::language::Language;
+use super::words::{Command, Part, plain};
+use super::{WRAPPERS, is_name};
 
 /// Programs, and the words after them of which one makes them heavy; none: every call is heavy.
 const HEAVY: &[(&[&str], &[&str])] = &[
@@ -49,39 +52,34 @@ const LIGHT: &[&str] =
 const DEPTH: usize = 4;
 
 /// Returns the first heavy command in a command line, as its process shows it. `own` are those of the settings.
-pub(in crate::commands::hook) fn heavy(line: &str, own: &[String]) -> Option<String> {
-    within(line, own, 0)
+pub(in crate::commands::hook) fn heavy(line: &str, language: Language, own: &[String]) -> Option<String> {
+    within(&language.parts(line), own, 0)
 }
 
-fn within(line: &str, own: &[String], depth: usize) -> Option<String> {
-    parts(line).iter().find_map(|part| match part {
+fn within(parts: &[Part], own: &[String], depth: usize) -> Option<String> {
+    parts.iter().find_map(|part| match part {
         Part::Command(command) => of(command, own, depth),
         _ => None,
     })
 }
 
 fn of(command: &Command, own: &[String], depth: usize) -> Option<String> {
-    let words = command.words.iter().map(|word| plain(word));
-    let words: Vec<String> =
-        words.skip_while(|word| word.split_once('=').is_some_and(|(name, _)| is_name(name))).collect();
+    let begin = command.words.iter().position(|word| !word.split_once('=').is_some_and(|(name, _)| is_name(name)))?;
+    let words: Vec<String> = command.words[begin..].iter().map(|word| plain(word)).collect();
     let text = words.join(" ");
     let is_own =
         |own: &&String| text.strip_prefix(own.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
     if let Some(own) = own.iter().find(|own| !own.trim().is_empty() && is_own(own)) {
         return Some(own.clone());
     }
-    let name = |word: &String| word.rsplit('/').next().unwrap_or_default().to_owned();
     let first = name(words.first()?);
     // Options of the program in front, with their values, stand before the command.
     let is_before = WRAPPERS.contains(&first.as_str()) || RUNNERS.contains(&first.as_str());
     (0..if is_before { words.len() } else { 1 }).find_map(|at| {
-        let (name, arguments) = (name(&words[at]), &words[at + 1..]);
-        if !SHELLS.contains(&name.as_str()) {
-            return known(&name, arguments);
-        }
-        // The option can stand in a group, as in `bash -lc`.
-        let script = arguments.iter().skip_while(|word| !word.starts_with('-') || !word.ends_with('c')).nth(1);
-        script.filter(|_| depth < DEPTH).and_then(|script| within(script, own, depth + 1))
+        let name = name(&words[at]);
+        let Some(language) = Language::of(&name) else { return known(&name, &words[at + 1..]) };
+        let script = language.script(&command.words[begin + at + 1..]);
+        within(&language.parts(&script.filter(|_| depth < DEPTH)?), own, depth + 1)
     })
 }
 
@@ -143,7 +141,7 @@ mod tests {
             ("ls", ""),
             ("", ""),
         ] {
-            assert_eq!(heavy(line, &["./check.sh".to_owned()]).unwrap_or_default(), expected, "{line}");
+            assert_eq!(heavy(line, Language::Sh, &["./check.sh".to_owned()]).unwrap_or_default(), expected, "{line}");
         }
     }
 }

@@ -7,16 +7,21 @@ mod call;
 mod expand;
 mod git;
 mod heavy;
+mod language;
+mod powershell;
 mod words;
 
 use std::collections::HashMap;
 use std::path::Path;
 
+use agentcoord_system::programs;
+
 pub(super) use self::call::Writes;
 use self::call::{Argument, Call, input, writer};
 use self::expand::{Surroundings, is_name};
 pub(super) use self::heavy::heavy;
-use self::words::{Command, Part, Word, parts, plain, protected};
+pub(super) use self::language::Language;
+use self::words::{Command, Part, Word, plain, protected};
 use super::patch;
 
 /// Words before a command that start it in another way.
@@ -55,28 +60,25 @@ const WRAPPERS: &[&str] = &[
 const RUNNERS: &[&str] =
     &["bunx", "mise", "npm", "npx", "pipx", "pnpm", "poetry", "python", "python3", "uv", "uvx", "yarn"];
 
-/// Shells, which run the command after `-c`.
-const SHELLS: &[&str] = &["sh", "bash", "dash", "zsh", "ksh", "fish"];
-
 /// Commands with an effect of their own.
 const OTHERS: &[&str] = &["apply_patch", "cd", "eval", "for", "gh", "git", "popd", "pushd", "read"];
 
 /// How deep commands of commands are followed.
 const DEPTH: usize = 4;
 
-pub(super) fn writes(command: &str, cwd: &Path) -> Writes {
+pub(super) fn writes(command: &str, language: Language, cwd: &Path) -> Writes {
     let mut found = Writes::default();
-    let around = Surroundings { cwd: Some(cwd.to_owned()), variables: HashMap::new() };
-    read(command, around, &mut found, 0);
+    let around = Surroundings { cwd: Some(cwd.to_owned()), pushed: Vec::new(), variables: HashMap::new() };
+    read(language.parts(command), around, &mut found, 0);
     found.files.sort();
     found.files.dedup();
     found
 }
 
 /// Adds what a command line changes.
-fn read(command: &str, mut around: Surroundings, found: &mut Writes, depth: usize) {
+fn read(parts: Vec<Part>, mut around: Surroundings, found: &mut Writes, depth: usize) {
     let mut outside = Vec::new();
-    for part in parts(command) {
+    for part in parts {
         match part {
             Part::Open => outside.push(around.clone()),
             Part::Close => around = outside.pop().unwrap_or(around),
@@ -101,13 +103,23 @@ fn run(command: &Command, around: &mut Surroundings, found: &mut Writes, depth: 
         around.variables.insert((*name).to_owned(), values);
     }
     let Some((name, arguments)) = program(&words[assignments.len()..]) else { return };
+    if let Some(language) = Language::of(&name).filter(|_| depth < DEPTH) {
+        // Without a command line, a shell runs what it reads, such as a here-document.
+        let script = language.script(arguments).unwrap_or_else(|| input(command, around));
+        return read(language.parts(&script), around.clone(), found, depth + 1);
+    }
     let arguments: Vec<Argument> = arguments.iter().map(|word| Argument::of(word, around)).collect();
     let call = Call { arguments, around };
     let operands = call.operands();
     match name.as_str() {
-        "cd" | "pushd" | "popd" => {
+        "popd" => {
+            around.cwd = around.pushed.pop().flatten();
+            return;
+        }
+        "cd" | "pushd" => {
             let to = operands.first().map_or("~", |operand| operand.word.as_str());
-            let to = Some(around.expand(to)).filter(|to| to.len() == 1 && name != "popd" && to[0] != "-");
+            let to = Some(around.expand(to)).filter(|to| to.len() == 1 && to[0] != "-");
+            around.pushed.extend((name == "pushd").then(|| around.cwd.clone()));
             // Without a directory, it is not known where the rest of the command runs.
             around.cwd = to.and_then(|to| around.path(&to[0]));
             return;
@@ -129,19 +141,16 @@ fn run(command: &Command, around: &mut Surroundings, found: &mut Writes, depth: 
         }
         "eval" if depth < DEPTH => {
             let text: Vec<&str> = operands.iter().flat_map(|operand| &operand.texts).map(String::as_str).collect();
-            read(&text.join(" "), around.clone(), found, depth + 1);
-        }
-        name if SHELLS.contains(&name) && depth < DEPTH => {
-            // Without `-c`, a shell runs what it reads, such as a here-document.
-            let script = if call.has("-c") { operands.first().map(|script| plain(&script.word)) } else { None };
-            read(&script.unwrap_or_else(|| input(command, around)), around.clone(), found, depth + 1);
+            read(Language::Sh.parts(&text.join(" ")), around.clone(), found, depth + 1);
         }
         "git" => git::read(&call, command, found),
         "gh" if operands.iter().take(2).flat_map(|operand| &operand.texts).eq(["pr", "checkout"]) => {
             found.sweeps.extend(around.path(".").map(|dir| (dir, "gh pr checkout".to_owned())));
         }
         "apply_patch" | "patch" => {
-            let texts = operands.iter().map(|operand| plain(&operand.word)).chain([input(command, around)]);
+            // A patch can stand in a variable.
+            let texts = operands.iter().flat_map(|operand| operand.texts.iter().cloned().chain([plain(&operand.word)]));
+            let texts = texts.chain([input(command, around)]);
             found.files.extend(texts.flat_map(|text| patch::files(&text)).filter_map(|file| around.path(&file)));
         }
         _ => {}
@@ -151,7 +160,7 @@ fn run(command: &Command, around: &mut Surroundings, found: &mut Writes, depth: 
 
 /// Returns the program that a command starts, and its arguments. Words in front of it change nothing.
 fn program(words: &[Word]) -> Option<(String, &[Word])> {
-    let name = |word: &Word| plain(word).rsplit('/').next().unwrap_or_default().to_owned();
+    let name = |word: &Word| programs::name(&plain(word));
     let (first, arguments) = words.split_first()?;
     let first = name(first);
     let (is_wrapper, is_runner) = (WRAPPERS.contains(&first.as_str()), RUNNERS.contains(&first.as_str()));
@@ -160,7 +169,7 @@ fn program(words: &[Word]) -> Option<(String, &[Word])> {
     }
     let is_known = |word: &Word| {
         let name = name(word);
-        let is_other = || SHELLS.contains(&name.as_str()) || OTHERS.contains(&name.as_str());
+        let is_other = || Language::of(&name).is_some() || OTHERS.contains(&name.as_str());
         writer(&name).is_some_and(|is_formatter| is_wrapper || is_formatter) || is_wrapper && is_other()
     };
     // The words before it are options of the wrapper, with their values.
@@ -175,7 +184,7 @@ mod tests {
     use super::*;
 
     /// A directory with files, and the names in it that a command writes.
-    struct Place(tempfile::TempDir);
+    struct Place(tempfile::TempDir, Language);
 
     impl Place {
         fn new() -> Self {
@@ -189,11 +198,11 @@ mod tests {
             }
             std::fs::write(dir.path().join("x.sh"), "rm b.rs\n").expect("a file");
             std::fs::write(dir.path().join("x.diff"), "--- a/src/a.rs\n+++ b/src/a.rs\n@@ -1 +1 @@\n").expect("a file");
-            Self(dir)
+            Self(dir, Language::Sh)
         }
 
         fn writes(&self, command: &str) -> Writes {
-            writes(command, self.0.path())
+            writes(command, self.1, self.0.path())
         }
 
         fn files(&self, command: &str) -> String {
@@ -258,6 +267,8 @@ mod tests {
             ("bash <<'EOF'\nrm a.rs\nEOF", "a.rs"),
             ("bash <<< 'rm a.rs'; bash <<<\"rm b.rs\"", "a.rs | b.rs"),
             ("bash <<x.sh\nrm a.rs\nx.sh", "a.rs"),
+            ("bash -o pipefail -ce 'rm a.rs'", "a.rs"),
+            (r#"pwsh -NoProfile -Command "del src\a.rs""#, "src/a.rs"),
             ("eval 'rm a.rs'", "a.rs"),
             ("echo \"$(rm a.rs)\" `rm b.rs`", "a.rs | b.rs"),
             ("cat > new <<'EOF'\nrm a.rs\nEOF\nrm b.rs", "b.rs | new"),
@@ -265,6 +276,8 @@ mod tests {
             ("cd src && rm a.rs", "src/a.rs"),
             ("(cd src && rm a.rs); rm b.rs", "b.rs | src/a.rs"),
             ("cd \"$UNKNOWN_DIRECTORY\" && echo x > README.md; echo x > /w/a", "/w/a"),
+            ("pushd src; rm a.rs; popd; rm b.rs; popd; rm a.rs", "b.rs | src/a.rs"),
+            ("for f in a.rs b.rs; do cp $f src/$f; done", "src/a.rs | src/b.rs"),
             ("cd src && cd .. && rm a.rs", "src/../a.rs"),
             // What the shell replaces
             ("touch src/*.rs", "src/a.rs | src/b.rs"),
@@ -285,6 +298,62 @@ mod tests {
             assert_eq!(place.files(command), expected, "{command}");
         }
         assert!(place.files("touch ~/x").ends_with("/x") && !place.files("touch ~/x").contains('~'));
+    }
+
+    #[test]
+    fn plain_writes_of_powershell_are_found() {
+        let place = Place(Place::new().0, Language::PowerShell);
+        for (command, expected) in [
+            // Redirections
+            (r"echo x > src\new.txt; 'a > b' >>'c d'", "c d | src/new.txt"),
+            ("make 2>&1 *> log; make 2>$null", "log"),
+            // Cmdlets
+            (r"Set-Content -Path src\a.rs -Value b.rs", "src/a.rs"),
+            ("set-content -Enc utf8 -NoNewline a.rs b.rs", "a.rs"),
+            ("Add-Content -Value (Get-Content b.rs) -LiteralPath:'[id].tsx'", "[id].tsx"),
+            ("(Get-Content b.rs) -replace 'a', 'it''s' |\r\n  Out-File `\r\n  a.rs", "a.rs"),
+            ("Remove-Item a.rs, 'c d.rs' -Force -ErrorAction Ignore", "a.rs | c d.rs"),
+            (r"del 'src\*.rs'; rm -rf a.rs missing.rs", "a.rs | src/a.rs | src/b.rs"),
+            ("Remove-Item a.rs -WhatIf; Remove-Item src -Include *.tmp; Remove-Item Env:X", ""),
+            ("Copy-Item -Destination src a.rs,b.rs", "src/a.rs | src/b.rs"),
+            ("Move-Item a.rs new", "a.rs | new"),
+            (r"Rename-Item src\a.rs -NewName z.rs", "src/a.rs | src/a.rs/../z.rs"),
+            ("New-Item src -Name n; ni -Name m; New-Item -ItemType Directory -Force src", "m | src/n"),
+            ("iwr localhost -OutFile new; make | Tee-Object -Variable out", "new"),
+            (r"[System.IO.File]::WriteAllText('src\a.rs', $text + 'x')", "src/a.rs"),
+            ("[IO.File]::AppendAllText((Resolve-Path a.rs), 'x'); [IO.File]::ReadAllText('b.rs')", "a.rs"),
+            // Programs
+            (r"& 'C:\Program Files\rustfmt' src\a.rs && git restore b.rs", "b.rs | src/a.rs"),
+            ("@'\n*** Begin Patch\n*** Update File: a.rs\n*** End Patch\n'@ | apply_patch", "a.rs"),
+            ("bash -c 'unlink a.rs'", "a.rs"),
+            // Directories, variables and blocks
+            ("Set-Location src; if (Test-Path a.rs) { Remove-Item a.rs }", "src/a.rs"),
+            ("$File = 'a.rs'; $d='src'; del $file; del \"$d\\b.rs\"", "a.rs | src/b.rs"),
+            ("$f = Join-Path $PWD src a.rs; $null = Clear-Content $f", "src/a.rs"),
+            ("foreach ($f in @('a.rs',\n 'b.rs')) { Set-Content $f x }", "a.rs | b.rs"),
+            ("Push-Location src; del a.rs; Pop-Location; del b.rs", "b.rs | src/a.rs"),
+            ("[string]$p = (Resolve-Path a.rs).Path; del $p; $p += '.bak'; ni $p", "a.rs"),
+            ("$p = 'src'; $p += '/n.rs'; Set-Content $p x", ""),
+            ("$all = @(\n'a.rs'\n'b.rs'\n); del $all", "a.rs | b.rs"),
+            ("gc b.rs | % { $_.Trim() } > a.rs", "a.rs"),
+            (r"cd src; cd..; powershell 'copy src\deep\c.rs'", "src/.././c.rs"),
+            // Patches
+            ("Get-Content x.diff | git apply", "src/a.rs"),
+            ("$p = @'\n*** Begin Patch\n*** Update File: a.rs\n+*x\n'@\n$p | apply_patch", "a.rs"),
+            ("$p = @'\n*** Begin Patch\n*** Update File: a.rs\n+*x\n'@\napply_patch $p", "a.rs"),
+            ("apply_patch <<'EOF'\n*** Begin Patch\n*** Update File: a.rs\n+if x > y {\nEOF", "a.rs"),
+            // The text does not show the file.
+            ("Set-Content $path x; Set-Content @options; ls | % { ni $_.Name }; ls | del", ""),
+            ("$f = 'a.rs'; ni $f.Length; ni ($f + 'x'); $f = 'b.rs' | Split-Path; del $f", ""),
+            // Only words
+            ("@\"\r\nit's\r\ndel a.rs\r\n\"@ | Set-Content new", "new"),
+            ("'del a.rs'; echo \"`\"; del a.rs\" <#\n del a.rs #> # > no", ""),
+        ] {
+            assert_eq!(place.files(command), expected, "{command}");
+        }
+        assert_eq!(place.writes("if ($?) { git reset --hard }").sweeps.len(), 1);
+        assert!(place.writes("make &").stays && !place.writes("& make 2>&1 && make").stays);
+        assert_eq!(heavy(r"$env:CI=1; $out = & .\gradlew test", place.1, &[]).as_deref(), Some("gradlew test"));
     }
 
     /// A command, and whether it concerns the whole checkout.
@@ -367,16 +436,19 @@ mod tests {
     /// Texts that no shell understands are read too.
     #[test]
     fn every_text_is_read() {
-        let signs =
-            ["'", "\"", "\\", "$(", "${", "`", "{a,", "}", "[", "*", "<<E", "\n", ">", "&", "|", "(", ")", "é", " rm "];
-        let place = Place::new();
-        for one in signs {
-            for two in signs {
-                place.writes(&format!("rm {one}{two}a{one}"));
+        let signs = [
+            "'", "\"", "\\", "$(", "${", "`", "{a,", "}", "[", "*", "<<E", "\n", ">", "&", "|", "(", ")", "é", " rm ",
+            " @", "<#", ";$a=",
+        ];
+        for place in [Place::new(), Place(Place::new().0, Language::PowerShell)] {
+            for one in signs {
+                for two in signs {
+                    place.writes(&format!("rm {one}{two}a{one}"));
+                }
             }
+            place.writes(&"$(".repeat(10_000));
+            place.writes(&format!("rm {}", "{a,b}".repeat(10_000)));
+            place.writes(&"{".repeat(100_000));
         }
-        place.writes(&"$(".repeat(10_000));
-        place.writes(&format!("rm {}", "{a,b}".repeat(10_000)));
-        place.writes(&"{".repeat(100_000));
     }
 }

@@ -1,4 +1,4 @@
-//! Splits a command line into commands and words, as a shell does.
+//! Splits a command line into commands and words, as `sh` does.
 //!
 //! It accepts every text: an agent's command may be written for another shell, or have an open quote.
 
@@ -48,7 +48,7 @@ enum Redirection {
 }
 
 /// How deep substitutions in substitutions are read.
-const DEPTH: usize = 8;
+pub(super) const DEPTH: usize = 8;
 
 /// The state between two characters.
 #[derive(Default)]
@@ -63,7 +63,7 @@ struct Reader {
     documents: Vec<String>,
 }
 
-type Chars<'a> = std::iter::Peekable<std::str::Chars<'a>>;
+pub(super) type Chars<'a> = std::iter::Peekable<std::str::Chars<'a>>;
 
 pub(super) fn parts(text: &str) -> Vec<Part> {
     parts_at(0, text)
@@ -95,7 +95,7 @@ pub(super) fn protected(text: &str) -> Word {
     word
 }
 
-fn protect(word: &mut Word, c: char) {
+pub(super) fn protect(word: &mut Word, c: char) {
     if SPECIAL.contains(c) {
         word.push('\\');
     }
@@ -113,7 +113,9 @@ impl Reader {
                 self.word.get_or_insert_default();
                 while let Some(c) = chars.next().filter(|c| *c != '"') {
                     match c {
-                        '\\' => chars.next().into_iter().for_each(|c| self.push_protected(c)),
+                        '\\' if chars.next_if_eq(&'\n').is_some() => {}
+                        // Before other characters it stands for itself, as in a path of Windows.
+                        '\\' => self.push_protected(chars.next_if(|c| "$`\"\\".contains(*c)).unwrap_or(c)),
                         '$' | '`' => self.expansion(c, chars),
                         c => self.push_protected(c),
                     }

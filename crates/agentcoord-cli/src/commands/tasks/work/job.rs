@@ -9,7 +9,7 @@ use std::time::Duration;
 use agentcoord::core::limits;
 use agentcoord::core::task::TaskDetail;
 use agentcoord::{Failure, Task};
-use agentcoord_system::signals::{Signal, apart, send_to_group};
+use agentcoord_system::signals::{Signal, send_to_group};
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
@@ -120,7 +120,7 @@ impl Crew {
     pub(super) async fn perform(self: Arc<Self>, task: Arc<Task>) -> Result<Option<Value>, Failure> {
         let whole = serde_json::to_string(&TaskView::from(task.detail().clone()))?;
         let mut command = self.command(&task, &whole)?;
-        let child = match command.spawn() {
+        let child = match process::spawn_apart(&mut command) {
             Ok(child) => child,
             Err(error) => return Err(self.cannot_start(&error)),
         };
@@ -151,7 +151,6 @@ impl Crew {
         command.env(FENCING_TOKEN, &token).env(FENCE, &token).env(OWNER, task.owner().to_string());
         // The task may outlive a lock that was taken around the worker.
         command.env_remove(LOCK).env_remove(FENCE_NAMESPACE);
-        apart(command.as_std_mut());
         command.stdin(Stdio::piped()).stderr(Stdio::piped());
         if self.keeps_result {
             command.stdout(Stdio::piped());

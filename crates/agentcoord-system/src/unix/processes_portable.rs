@@ -1,4 +1,4 @@
-//! What a library says about processes, on macOS and Windows. On Linux, the feature `portable` selects it for tests.
+//! What a library says about processes, on macOS. On Linux, the feature `portable` selects it for tests.
 
 use sysinfo::{Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 
@@ -20,8 +20,7 @@ impl Stat {
 }
 
 /// Returns the numbers of all processes that this one may see.
-#[must_use]
-pub fn pids() -> Vec<u32> {
+pub(super) fn pids() -> Vec<u32> {
     let mut system = System::new();
     system.refresh_processes_specifics(ProcessesToUpdate::All, true, ProcessRefreshKind::nothing().without_tasks());
     system.processes().keys().map(|pid| pid.as_u32()).collect()

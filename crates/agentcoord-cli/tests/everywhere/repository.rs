@@ -1,0 +1,95 @@
+//! A repository, and calls of the program in it.
+
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+
+use agentcoord_system::machine::HOME;
+use tempfile::TempDir;
+
+pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_agentcoord");
+
+/// A repository with one file, `src/a.rs`.
+pub(crate) struct Repository {
+    home: TempDir,
+    pub(crate) root: PathBuf,
+}
+
+impl Repository {
+    pub(crate) fn new() -> Self {
+        let home = tempfile::tempdir().unwrap();
+        let repository = Self { root: home.path().join("my shop"), home };
+        repository.write(".git/HEAD", "ref: refs/heads/main\n");
+        repository.write("src/a.rs", "fn a() {}\n");
+        for dir in [".git/objects", ".git/refs"] {
+            fs::create_dir(repository.root.join(dir)).unwrap();
+        }
+        repository
+    }
+
+    pub(crate) fn write(&self, file: &str, text: &str) {
+        let path = self.root.join(file);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+
+    pub(crate) fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.root.join(file)).unwrap()
+    }
+
+    /// Returns a call of a program by a person. `..` is the home directory, and the `PATH` has it and `agentcoord`.
+    pub(crate) fn program(&self, program: impl AsRef<Path>) -> Command {
+        let mut command = Command::new(program.as_ref());
+        let is_setting = |name: &str| ["AGENTCOORD_", "XDG_", "HOME"].iter().any(|begin| name.starts_with(begin));
+        for (name, _) in std::env::vars_os().filter(|(name, _)| is_setting(&name.to_string_lossy())) {
+            command.env_remove(name);
+        }
+        let mut path = vec![self.home.path().to_owned(), Path::new(PROGRAM).parent().unwrap().to_owned()];
+        path.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap()));
+        command.current_dir(&self.root).env(HOME, self.home.path()).env("PATH", std::env::join_paths(path).unwrap());
+        command
+    }
+
+    /// Returns a call of the program by an agent; without a name, by a person.
+    pub(crate) fn agent(&self, name: &str) -> Command {
+        let mut command = self.program(PROGRAM);
+        command.env("AGENTCOORD_AGENT", name);
+        command
+    }
+
+    pub(crate) fn run(&self, name: &str, words: &[&str]) -> Output {
+        self.agent(name).args(words).output().unwrap()
+    }
+
+    /// Returns what a command prints, which must succeed.
+    pub(crate) fn said(&self, name: &str, words: &[&str]) -> String {
+        answer(self.agent(name).args(words), "")
+    }
+
+    /// Returns a recorded event of a coding agent, as if it had happened here.
+    pub(crate) fn recorded(&self, name: &str) -> String {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/events").join(name);
+        let root = self.root.to_str().unwrap().replace('\\', r"\\");
+        fs::read_to_string(path).unwrap().replace("/w/shop", &root).replace(r"C:\\w\\shop", &root)
+    }
+
+    /// Passes a recorded event to its hook, and returns the answer.
+    pub(crate) fn event(&self, program: &str, name: &str) -> String {
+        answer(self.agent("").args(["hook", program]), &self.recorded(name))
+    }
+}
+
+/// Returns what a program prints for an input. It must succeed.
+pub(crate) fn answer(command: &mut Command, input: &str) -> String {
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+    let output = child.wait_with_output().unwrap();
+    assert!(output.status.success(), "{:?}: {output:?}", command.get_args());
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[track_caller]
+pub(crate) fn assert_refused(answer: &str) {
+    assert!(answer.contains(r#""permissionDecision":"deny""#) && answer.contains("locked by bob"), "{answer}");
+}
