@@ -7,6 +7,11 @@ use agentcoord::notes::Note;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+/// Reads a note, or those of its fields that `K` has.
+pub(crate) fn read<K: Default + DeserializeOwned>(path: &Path) -> K {
+    serde_json::from_str(&Note::open(path).and_then(|mut note| note.read()).unwrap_or_default()).unwrap_or_default()
+}
+
 /// Reads a note, changes it, and writes it if it is different then. Other processes wait meanwhile, so `change` must be short.
 pub(crate) fn change<K: Default + Serialize + DeserializeOwned, T>(path: &Path, change: impl FnOnce(&mut K) -> T) -> T {
     let Ok(mut note) = Note::open(path) else { return change(&mut K::default()) };

@@ -11,6 +11,7 @@ use agentcoord::core::op::sha256;
 use agentcoord::core::time::millis;
 use agentcoord::notes::{self, Note};
 use agentcoord_system::machine::file_clock;
+use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
 use super::change::Change;
@@ -32,8 +33,9 @@ pub(super) struct Memory {
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Known {
-    /// Files that the conversation has changed, by checkout and path.
-    pub(super) files: BTreeMap<String, Touch>,
+    /// Files that the conversation has changed, by checkout and path. A sorted map would compare their long common
+    /// beginnings at each read.
+    pub(super) files: IndexMap<String, Touch>,
     /// Files that were refused and are not free yet, by checkout and path.
     pub(super) wanted: BTreeSet<String>,
     /// Texts for the next moment at which the model reads any.
@@ -105,13 +107,18 @@ impl Memory {
         memo::change(&self.path, change)
     }
 
+    /// Returns whether texts wait for the model. Every event asks that, so it skips the many files of a long conversation.
+    pub(super) fn has_pending(&self) -> bool {
+        #[derive(Default, Deserialize)]
+        struct Part {
+            pending: Vec<String>,
+        }
+        !memo::read::<Part>(&self.path).pending.is_empty()
+    }
+
     /// Returns the last changes of a file by all conversations of this host.
     pub(super) fn touches(&self, file: &str) -> Vec<Touch> {
-        let read = |path: PathBuf| {
-            let text = Note::open(&path).and_then(|mut note| note.read()).unwrap_or_default();
-            serde_json::from_str::<Known>(&text).ok()?.files.remove(file)
-        };
-        notes::all(&self.dir).into_iter().filter_map(read).collect()
+        notes::all(&self.dir).iter().filter_map(|path| memo::read::<Known>(path).files.swap_remove(file)).collect()
     }
 
     /// Forgets the conversation.

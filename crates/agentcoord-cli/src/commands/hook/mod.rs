@@ -302,6 +302,9 @@ fn deliver(program: &Program, event: &Event, memory: &Memory, notes: Vec<String>
     if event.moment == Moment::End {
         return None;
     }
+    if notes.is_empty() && text.is_none() && !memory.has_pending() {
+        return Some(Reply::Silence);
+    }
     let texts = memory.change(|known| {
         known.pending.extend(notes.into_iter().chain(text));
         if program.hears(event.moment) { std::mem::take(&mut known.pending) } else { Vec::new() }
