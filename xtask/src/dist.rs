@@ -7,7 +7,7 @@ mod platform;
 mod release;
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
@@ -39,6 +39,14 @@ pub(crate) fn check() -> Result<()> {
 pub(crate) fn build(targets: &[&str]) -> Result<()> {
     let profile = std::env::var(PROFILE);
     build_as(profile.as_deref().unwrap_or("dist"), targets)
+}
+
+/// Builds the program of this machine as it is published, and returns it.
+pub(crate) fn program() -> Result<PathBuf> {
+    let here = platforms(&[HERE])?;
+    let platform = here.first().context("there are no packages for this machine")?;
+    platform.program(&Tools::install("dist", &here)?)?;
+    Ok(command::root().join(platform.path()))
 }
 
 fn platforms(targets: &[&str]) -> Result<Vec<&'static Platform>> {

@@ -12,6 +12,7 @@ mod place;
 mod process;
 mod programs;
 mod tasks;
+mod waiters;
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -43,6 +44,9 @@ struct Options {
     /// Another `agentcoord` for the other side of the rows `flow`, such as an older build; its absolute path
     #[arg(long, value_name = "PROGRAM", value_parser = absolute)]
     against: Option<PathBuf>,
+    /// The `agentcoord` for the rows `program`, such as a published one; its absolute path
+    #[arg(long, value_parser = absolute, default_value = env!("CARGO_BIN_EXE_agentcoord"))]
+    program: PathBuf,
     /// Write docs/performance.md
     #[arg(long, requires = "all", conflicts_with_all = ["rows", "quick", "against"])]
     write_docs: bool,
@@ -91,7 +95,7 @@ impl Bench {
             return;
         }
         eprintln!("{name}");
-        let measured = match Place::new(self.options.quick) {
+        let measured = match Place::new(self.options.quick, self.options.program.clone()) {
             Ok(place) => measure(&place).await,
             Err(error) => Err(error),
         };
@@ -111,26 +115,27 @@ async fn measure(bench: &mut Bench) {
     let against = bench.options.against.clone();
     let others = if against.is_some() { "the other program" } else { "all files locked first" };
     for agents in [3, 10] {
-        let of = |what: &str| format!("{agents} agents in one checkout: {what}");
+        let of = |what: &str| format!("{agents} agents, one checkout: {what}");
         let (waiting, calls, answers) = (of("time spent waiting"), of("calls for a task"), of("answers for a task"));
         let rows = [
-            row(&waiting, others, Share, 0.5, "agents that change the same few files wait for each other"),
+            row(&waiting, others, Share, 0.5, "agents that change the same few files wait for each other").headline(),
             // Three calls are necessary: to claim, to lock and to commit.
-            row(&calls, "the same", Count, 0.75, "each wait costs one more call"),
-            row(&answers, "the same", Memory, 1.0, "an answer names what is taken, and by which agent"),
+            row(&calls, others, Count, 0.75, "each wait costs one more call"),
+            row(&answers, others, Memory, 1.0, "an answer names what is taken, and by which agent"),
         ];
         let measure = async |place: &Place| flow::in_one_checkout(place, agents, against.as_deref());
         bench.rows(&format!("flow-{agents}"), rows, measure).await;
     }
+    let locked = "one at a time, under a lock";
     let rows = [
-        row("10 agents in worktrees: checks for a landed branch", "one at a time, under a lock", Count, 0.9, ""),
-        row("10 agents in worktrees: median time from ready to landed", "the same", Time, 0.6, ""),
+        row("10 agents, worktrees: checks for a landing", locked, Count, 0.9, "").headline(),
+        row("10 agents, worktrees: ready to landed, median", locked, Time, 0.6, "").headline(),
         row(
-            "10 agents in worktrees: the longest such time but 5 %",
-            "the same",
+            "10 agents, worktrees: ready to landed, p95",
+            locked,
             Time,
             0.6,
-            "these branches had a conflict, which their agents resolve; the other side takes the lines without asking",
+            "agents resolve conflicts; the peer takes the lines unasked",
         ),
     ];
     bench.rows("flow-land", rows, async |place: &Place| flow::landing::in_worktrees(place)).await;
@@ -142,7 +147,7 @@ async fn measure(bench: &mut Bench) {
         2.0,
         "it also finds the repository, its settings, the engine and the agent",
     );
-    bench.row("program-hook", edit, programs::hook).await;
+    bench.row("program-hook", edit.headline(), programs::hook).await;
     let status = row(
         "`agentcoord status`, files",
         "`sqlite3 FILE 'select 1'`",
@@ -160,17 +165,23 @@ async fn measure(bench: &mut Bench) {
         1.5,
         "it looks at the index to find out what has changed",
     );
-    bench.row("program-commit", commit, programs::commit).await;
+    bench.row("program-commit", commit.headline(), programs::commit).await;
+    let why = "each read of SQLite passes the file locks of all processes";
+    let rows = [
+        row("CPU time of a waiter among 500, files", "among 50", Time, 2.0, why).headline(),
+        row("one holder to the next among 500, files", "among 50", Time, 2.0, why),
+    ];
+    bench.rows("program-waiters", rows, waiters::in_a_long_queue).await;
 
     let locks = row(
         "lock + release, Redis",
-        "the same commands, without the rules",
+        "its commands without rules",
         Time,
         2.0,
         "the rules also pack records and derive index entries",
     );
     bench.row("lock-redis", locks, locks::on_redis).await;
-    let protected = row("the same, protected against a loss of Redis", "unprotected", Time, 1.25, "");
+    let protected = row("lock + release, protected against a loss of Redis", "unprotected", Time, 1.25, "");
     bench.row("lock-protected", protected, locks::protected).await;
     let next = row(
         "release → code of the next holder, Redis",
@@ -180,7 +191,7 @@ async fn measure(bench: &mut Bench) {
         "the next holder confirms what it is offered, so it waits for two scripts",
     );
     bench.row("handover-redis", next, locks::handover_on_redis).await;
-    let next = row("the same, files", "one bare transaction", Time, 23.0, "");
+    let next = row("release → code of the next holder, files", "one bare transaction", Time, 23.0, "");
     bench.row("handover-files", next, locks::handover_on_files).await;
     let next = row("kill -9 of the holder → code of the next one, files", "release → the same", Time, 4.0, "");
     bench.row("handover-crash", next, locks::handover_after_a_crash).await;
@@ -204,23 +215,24 @@ async fn measure(bench: &mut Bench) {
         // half of its time, so no faster form of them would change these rows much.
         let why = "each change also keeps an event and the answer for a repeat";
         let slots = row("complete + claim, Redis, 50 at once in a process", "BullMQ, the same", Rate, 1.2, why);
-        bench.row("queue-redis", slots, tasks::beside_bullmq).await;
+        bench.row("queue-redis", slots.headline(), tasks::beside_bullmq).await;
         let processes = row("complete + claim, Redis, 50 processes", "BullMQ, the same", Rate, 2.0, why);
-        bench.row("queue-processes", processes, tasks::processes_beside_bullmq).await;
+        bench.row("queue-processes", processes.headline(), tasks::processes_beside_bullmq).await;
         let files = row("claim + complete, files, 64 at once in a process", "plainjob", Rate, 1.5, "");
-        bench.row("queue-files", files, tasks::beside_plainjob).await;
+        bench.row("queue-files", files.headline(), tasks::beside_plainjob).await;
         let memory = row("memory of a waiting task, Redis", "of a waiting job of BullMQ", Memory, 1.5, "");
         bench.row("queue-memory", memory, tasks::memory).await;
     }
 
     let pause = row("longest pause of an agent, Redis is killed", "detection time", Time, 0.1, "");
-    bench.row("outage-killed", pause, failover::killed).await;
+    bench.row("outage-killed", pause.headline(), failover::killed).await;
     let pause = row("longest pause of an agent, Redis hangs", "detection time", Time, 1.2, "");
     bench.row("outage-hangs", pause, failover::hangs).await;
     let idle = row("CPU time of an idle agent, Redis", "of the idle server", Time, 1.0, "");
     bench.row("idle", idle, failover::idle).await;
     if bench.options.all {
-        let first = row("first command of README.md, nothing built", "`--release`, fat LTO", Time, 0.25, "");
+        let first =
+            row("`cargo demo`, nothing built", "two minutes", Time, 1.0, "it compiles SQLite and two clients of Redis");
         bench.row("first-command", first, programs::first_command).await;
     }
 }
@@ -243,13 +255,12 @@ async fn run(options: Options) -> Outcome<()> {
         None => {}
     }
     let write_docs = options.write_docs;
-    let mut bench = Bench { options, table: Table::new(), failed: false };
+    let mut bench = Bench { options, table: Table::default(), failed: false };
     measure(&mut bench).await;
     let Bench { table, failed, .. } = bench;
-    let page = table.page();
-    println!("{page}");
+    println!("{}", table.all());
     if write_docs {
-        std::fs::write(page::PATH, page)?;
+        std::fs::write(page::PATH, table.page())?;
     }
     if failed { Err("not every row could be measured".into()) } else { Ok(()) }
 }

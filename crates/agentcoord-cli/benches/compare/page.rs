@@ -11,13 +11,11 @@ pub(crate) const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/p
 const INTRODUCTION: &str = "\
 # Performance
 
-`cargo xtask bench --all --write-docs` writes this page; do not edit it.
-
-Each row measures AgentCoord and something else in turn, in one run. Both times and ratios depend on the machine, so compare
-only rows that were measured together. The ratio is the median of all rounds; the range has the lowest and the highest one.
-Scripted agents replay changes of this repository with the real program: those in one checkout on a clock that only their
-work moves, and those in worktrees in real time, with a check of 2 s.
+Each row measures AgentCoord and a peer in turn, in one run. The ratio is the median of the rounds, with their range. Scripted
+agents replay changes of this repository: in one checkout on a clock that only their work moves, in worktrees with a check of 2 s.
 ";
+
+const HEAD: [&str; 6] = ["AgentCoord", "", "Peer", "", "Ratio", "Goal"];
 
 /// A row: the names of both sides, and the goal for their ratio.
 pub(crate) struct Row<'a> {
@@ -26,11 +24,19 @@ pub(crate) struct Row<'a> {
     unit: Unit,
     goal: f64,
     why: &'a str,
+    is_headline: bool,
+}
+
+impl Row<'_> {
+    /// Puts the row on the page also when it meets its goal.
+    pub(crate) fn headline(self) -> Self {
+        Self { is_headline: true, ..self }
+    }
 }
 
 /// Describes a row. `why` says where the difference comes from, when the goal is missed.
 pub(crate) fn row<'a>(ours: &'a str, other: &'a str, unit: Unit, goal: f64, why: &'a str) -> Row<'a> {
-    Row { ours, other, unit, goal, why }
+    Row { ours, other, unit, goal, why, is_headline: false }
 }
 
 /// The kind of a number.
@@ -67,55 +73,49 @@ impl Unit {
     }
 }
 
-/// The measured rows.
-pub(crate) struct Table {
-    rows: Builder,
-    /// Why rows miss their goals, a line each.
-    missed: String,
-}
+/// The cells of the measured rows, and whether the page shows them.
+#[derive(Default)]
+pub(crate) struct Table(Vec<([String; 6], bool)>);
 
 impl Table {
-    pub(crate) fn new() -> Self {
-        let mut rows = Builder::default();
-        rows.push_record(["AgentCoord", "", "Compared with", "", "Ratio", "Range", "Goal"]);
-        Self { rows, missed: String::new() }
-    }
-
     /// Adds a row with the results of its rounds, or without results.
     pub(crate) fn push(&mut self, row: &Row<'_>, rounds: Option<&Rounds>) {
-        let cells = match rounds {
-            Some(rounds) => {
-                let side = |side: usize| row.unit.text(median(rounds.iter().map(|round| round[side]).collect()));
-                let mut ratios: Vec<f64> = rounds.iter().map(|[ours, other]| ours / other).collect();
-                ratios.sort_by(f64::total_cmp);
-                let ratio = median(ratios.clone());
-                let range = format!("{:.2} to {:.2}", ratios[0], ratios[ratios.len() - 1]);
-                let (is_met, mut goal) = row.unit.goal(row.goal, ratio);
-                if !is_met {
-                    self.missed += &format!("- {goal}, {}: {}.\n", row.ours, row.why);
-                    goal += ", missed";
-                }
-                [side(0), side(1), format!("{ratio:.2}"), range, goal]
-            }
-            None => ["-", "-", "not measured", "-", "-"].map(str::to_owned),
+        let Some(rounds) = rounds else {
+            return self.0.push(([row.ours, "", row.other, "", "", "not measured"].map(str::to_owned), true));
         };
-        let [of_ours, of_other, ratio, range, goal] = cells;
-        self.rows.push_record([row.ours.to_owned(), of_ours, row.other.to_owned(), of_other, ratio, range, goal]);
+        let side = |side: usize| row.unit.text(median(rounds.iter().map(|round| round[side]).collect()));
+        let mut ratios: Vec<f64> = rounds.iter().map(|[ours, other]| ours / other).collect();
+        ratios.sort_by(f64::total_cmp);
+        let ratio = median(ratios.clone());
+        let (is_met, goal) = row.unit.goal(row.goal, ratio);
+        let goal = if is_met { format!("{goal}, met") } else { format!("{goal}, missed: {}", row.why) };
+        let ratio = format!("{ratio:.2} ({:.2}–{:.2})", ratios[0], ratios[ratios.len() - 1]);
+        let cells = [row.ours.to_owned(), side(0), row.other.to_owned(), side(1), ratio, goal];
+        self.0.push((cells, row.is_headline || !is_met));
     }
 
-    /// Returns the page: the table, the reasons, and the conditions of the measurement.
-    pub(crate) fn page(self) -> String {
+    /// Returns all rows, for a terminal.
+    pub(crate) fn all(&self) -> String {
+        let rows = [HEAD.map(str::to_owned)].into_iter().chain(self.0.iter().map(|(cells, _)| cells.clone()));
+        Builder::from_iter(rows).build().with(Style::markdown()).to_string()
+    }
+
+    /// Returns the page: the rows that users ask for or that miss their goals, and the conditions of the measurement.
+    pub(crate) fn page(&self) -> String {
         let cpus = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
         let names: Vec<&str> = cpus.lines().filter_map(|line| Some(line.strip_prefix("model name")?.trim())).collect();
-        let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-        let missed = if self.missed.is_empty() { String::new() } else { format!("Missed goals:\n\n{}\n", self.missed) };
+        let (shown, others): (Vec<_>, Vec<_>) = self.0.iter().partition(|(_, is_shown)| *is_shown);
+        let lines = [HEAD, ["---"; 6]].map(|cells| cells.join(" | ")).into_iter();
+        let lines: Vec<String> = lines.chain(shown.iter().map(|(cells, _)| cells.join(" | "))).collect();
         format!(
-            "{INTRODUCTION}\n{}\n\n{missed}Measured on {}: {} cores{}, load {} at the end, {}, append-only file on.\n",
-            self.rows.build().with(Style::markdown()),
+            "{INTRODUCTION}\n| {} |\n\n`cargo xtask bench --all --write-docs` writes this page, and prints {} more rows that met \
+             their goals. Single commands\nare those of the published program. Measured on {}: {} cores{}, {}, append-only file \
+             on.\n",
+            lines.join(" |\n| "),
+            others.len(),
             jiff::Timestamp::now().strftime("%F"),
             names.len(),
             names.first().copied().unwrap_or_default(),
-            load.split(' ').next().unwrap_or_default(),
             programs::version_of_redis(),
         )
     }

@@ -27,13 +27,15 @@ pub(crate) const FILE: &str = "src/main.rs";
 pub(crate) struct Place {
     dir: TempDir,
     quick: bool,
+    /// The `agentcoord` for the rows about whole programs.
+    pub(crate) program: PathBuf,
 }
 
 impl Place {
     /// Creates a new directory on the disk of the repository, and lets this process use all cores.
-    pub(crate) fn new(quick: bool) -> Outcome<Self> {
+    pub(crate) fn new(quick: bool, program: PathBuf) -> Outcome<Self> {
         run_on(ALL_CORES)?;
-        Ok(Self { dir: tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?, quick })
+        Ok(Self { dir: tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?, quick, program })
     }
 
     /// Starts Redis on one core, and keeps this process on another one.

@@ -1,5 +1,6 @@
 //! Rows about whole programs, from their start to their end.
 
+use std::ffi::OsStr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -11,16 +12,19 @@ use crate::{Outcome, Rounds};
 /// Starts of each program in a round.
 const STARTS: usize = 40;
 
+/// The seconds that the first command of a new user may take.
+const FIRST_TRY: f64 = 120.0;
+
 /// Returns a call of the command line in a workspace.
 fn agentcoord(place: &Place, engine: &[&str], words: &[&str]) -> Outcome<Command> {
     let dir = place.workspace("commands")?;
-    let mut command = Command::new(env!("CARGO_BIN_EXE_agentcoord"));
+    let mut command = Command::new(&place.program);
     command.arg("-C").arg(&dir).arg("--state-dir").arg(dir.join("state")).args(engine).args(words);
     Ok(command)
 }
 
-/// Returns a call of another program.
-fn program(name: &str, words: &[&str]) -> Command {
+/// Returns a call of a program.
+fn program(name: impl AsRef<OsStr>, words: &[&str]) -> Command {
     let mut command = Command::new(name);
     command.args(words);
     command
@@ -70,7 +74,7 @@ pub(crate) async fn hook(place: &Place) -> Outcome<Rounds> {
             dir.display()
         );
         std::fs::write(&event, text)?;
-        let mut hook = program(env!("CARGO_BIN_EXE_agentcoord"), &["hook", "claude-code"]);
+        let mut hook = program(&place.program, &["hook", "claude-code"]);
         hook.env("AGENTCOORD_BACKEND", "files");
         hook.stdin(std::fs::File::open(&event)?);
         timed(async { run(hook) }).await
@@ -102,8 +106,7 @@ pub(crate) async fn commit(place: &Place) -> Outcome<Rounds> {
     let mut rounds = Vec::new();
     for _ in 0..=place.rounds(7) {
         let mut taken = [0.0; 2];
-        for (taken, (dir, program)) in taken.iter_mut().zip(dirs.iter().zip([env!("CARGO_BIN_EXE_agentcoord"), "git"]))
-        {
+        for (taken, (dir, program)) in taken.iter_mut().zip(dirs.iter().zip([&place.program, Path::new("git")])) {
             change(dir)?;
             let mut command = as_someone(program, dir);
             command.args(["commit", "--quiet", "--message", "change", FILE]).env("AGENTCOORD_BACKEND", "files");
@@ -121,7 +124,7 @@ fn git(dir: &Path, words: &[&str]) -> Outcome<()> {
 }
 
 /// Returns a call in a repository. Commits need an author.
-fn as_someone(program: &str, dir: &Path) -> Command {
+fn as_someone(program: impl AsRef<OsStr>, dir: &Path) -> Command {
     let mut command = Command::new(program);
     for side in ["AUTHOR", "COMMITTER"] {
         command.env(format!("GIT_{side}_NAME"), "Bench").env(format!("GIT_{side}_EMAIL"), "bench@localhost");
@@ -130,15 +133,11 @@ fn as_someone(program: &str, dir: &Path) -> Command {
     command
 }
 
-/// Measures the first command of the README against an optimised build. Each builds everything, in its own directory.
+/// Measures the first command of the README, which builds everything.
 pub(crate) async fn first_command(place: &Place) -> Outcome<Rounds> {
-    let build = async |name: &str, words: &[&str]| {
-        let mut cargo = program("cargo", words);
-        cargo.env("CARGO_TARGET_DIR", place.workspace(name)?);
-        Outcome::Ok(timed(async { run(cargo) }).await?.as_secs_f64())
-    };
-    let optimised = ["run", "--package", "agentcoord-cli", "--profile", "dist", "--", "demo"];
-    Ok(vec![[build("usual", &["demo"]).await?, build("optimised", &optimised).await?]])
+    let mut cargo = program("cargo", &["demo"]);
+    cargo.env("CARGO_TARGET_DIR", place.workspace("target")?);
+    Ok(vec![[timed(async { run(cargo) }).await?.as_secs_f64(), FIRST_TRY]])
 }
 
 /// Returns the name and version of the server, for the reader.
