@@ -27,13 +27,8 @@ pub(crate) fn run(with_setup: bool, with_agents: bool) -> Result<()> {
         let demo = ["clippy", "--package", "agentcoord-cli", "--no-default-features", "--", "-D", "warnings"];
         command::run(&mut command::cargo(&demo))
     })?;
-    stage("doc", || {
-        // The test of the public items follows the links to the pages of core, which must be there first.
-        ["--package=agentcoord-core", "--workspace"].into_iter().try_for_each(|packages| {
-            let mut doc = command::cargo(&["doc", packages, "--no-deps"]);
-            command::run(doc.env("RUSTDOCFLAGS", "-D warnings"))
-        })
-    })?;
+    // This test generates the documentation. Alone, it slows no other test down.
+    stage("doc", || test::run(&["--test", "it", "released::public_items_stay"]))?;
     stage("test", || test::run_with(&[], matrix.as_deref()))?;
     let mut not_run = Vec::new();
     if cfg!(target_os = "linux") {

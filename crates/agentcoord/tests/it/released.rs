@@ -13,17 +13,20 @@ const KINDS: [&str; 8] = ["struct", "enum", "trait", "type", "fn", "constant", "
 const PARTS: [&str; 7] =
     ["method.", "tymethod.", "structfield.", "variant.", "associatedconstant.", "associatedtype.", "impl-"];
 
-/// Generates the documentation, with the command of `cargo xtask ci`, so it is there already.
+/// The crates that define types which the library shows.
+const BELOW: [&str; 4] = ["agentcoord_core", "agentcoord_fs", "agentcoord_redis", "agentcoord_system"];
+
+/// Generates the documentation of all crates, which must have no warnings.
 fn documentation() -> PathBuf {
-    // Pages link only to those that are there already, and cargo does not wait for them.
-    for packages in ["--package=agentcoord-core", "--workspace"] {
-        let mut cargo = Command::new(env!("CARGO"));
-        cargo.args(["doc", packages, "--no-deps", "--quiet"]).env("RUSTDOCFLAGS", "-D warnings");
-        assert!(cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status().unwrap().success());
-    }
-    let binary = std::env::current_exe().unwrap();
     // The binary is in target/debug/deps.
-    binary.ancestors().nth(3).unwrap().join("doc")
+    let folder = std::env::current_exe().unwrap().ancestors().nth(3).unwrap().join("doc");
+    // Rustdoc links only to crates that have a folder. Cargo deletes each folder while it documents that crate, in any
+    // order, so only one job may run.
+    BELOW.iter().for_each(|name| fs::create_dir_all(folder.join(name)).unwrap());
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["doc", "--workspace", "--no-deps", "--quiet", "--jobs=1"]).env("RUSTDOCFLAGS", "-D warnings");
+    assert!(cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status().unwrap().success());
+    folder
 }
 
 /// Returns the values of an attribute in a page.
