@@ -85,8 +85,11 @@ impl Wakes for FsWakes {
             thread.waker.wake();
             return Ok(());
         }
+        // The new file must not bring the directory of a purged namespace back.
+        self.namespace.database().still_there()?;
+        // A full disk has no space for it, and the common file tells the same.
+        let (waker, listener) = signals::listen(&file).or_else(|_| signals::listen(&self.namespace.files().wakes))?;
         // The thread reads the log before it waits on a listener, so no commit falls between two of them.
-        let (waker, listener) = signals::listen(&file)?;
         let next = thread.take().map_or_else(|| self.start(), |thread| Ok(thread.next))?;
         drop(next.send(listener));
         *thread = Some(Thread { file, waker, next });

@@ -167,21 +167,26 @@ impl Conversation {
 
 /// Returns whether a process was only started to run a command, such as `bash -c`, or `timeout 60 agentcoord me`.
 fn is_passing(command: &[String]) -> bool {
-    let is_option = |word: &String| word.starts_with("--") || word.starts_with('-') && !word.ends_with('c');
-    // The terminals of editors give PowerShell and `cmd` a first command, and let them stay.
-    let stays = |word: &String| ["-noexit", "/k"].iter().any(|option| word.eq_ignore_ascii_case(option));
-    let is_interactive = command.iter().skip(1).all(is_option) || command.iter().any(stays);
     let is_call = |word: &String| programs::name(word) == "agentcoord" || word.starts_with("npm exec agentcoord");
-    is_shell(command) && !is_interactive || command.iter().any(is_call)
+    is_interactive(command) == Some(false) || command.iter().any(is_call)
 }
 
 fn is_shell(command: &[String]) -> bool {
-    let name = command.first().map(|word| programs::name(word)).unwrap_or_default();
+    is_interactive(command).is_some()
+}
+
+/// Returns whether a shell stays for more commands; none for another program.
+fn is_interactive(command: &[String]) -> Option<bool> {
+    let (program, words) = command.split_first()?;
+    let is_option = |word: &String| word.starts_with("--") || word.starts_with('-') && !word.ends_with('c');
+    let has = |option: &str| words.iter().any(|word| word.eq_ignore_ascii_case(option));
     // A login shell has a dash before its name.
-    matches!(
-        name.trim_start_matches('-'),
-        "sh" | "bash" | "dash" | "zsh" | "fish" | "ksh" | "pwsh" | "powershell" | "cmd"
-    )
+    match programs::name(program).trim_start_matches('-') {
+        "sh" | "bash" | "dash" | "zsh" | "fish" | "ksh" => Some(words.iter().all(is_option)),
+        // The terminals of editors give PowerShell a first command, and let it stay.
+        "pwsh" | "powershell" | "cmd" => Some(has("-noexit") || !["-c", "-command", "/c"].into_iter().any(has)),
+        _ => None,
+    }
 }
 
 /// Returns an id for the process that runs this hook, if the program names no session. Its shell does not count.
@@ -220,4 +225,24 @@ fn programs_above() -> impl Iterator<Item = (&'static str, ProcessIdentity)> {
         let program = words.find_map(|word| PROGRAMS.into_iter().find(|program| word == *program))?;
         Some((program, process::of(pid)?))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Two tabs of a terminal would be one agent if their shells counted as passing.
+    #[test]
+    fn shells_of_windows_pass_only_when_they_run_one_command() {
+        for (line, passes) in [
+            ("pwsh -NoProfile -Command make", true),
+            ("cmd /d /C make", true),
+            ("powershell -ExecutionPolicy Bypass", false),
+            ("pwsh -NoExit -Command prepare", false),
+            ("pwsh worker.ps1", false),
+            ("cmd /k prepare", false),
+        ] {
+            assert_eq!(is_passing(&line.split(' ').map(str::to_owned).collect::<Vec<_>>()), passes, "{line}");
+        }
+    }
 }

@@ -46,6 +46,7 @@ impl Signals {
         for topic in topics.iter().filter(|topic| subscriber::deliver_here(self.database, topic)) {
             others_may_wait = true;
             if let Some(Channel::Client(client)) = Channel::of(topic)
+                && !self.waiters.is_symlink()
                 && let Ok(Some(file)) = open::existing_for_writes(&wakes_of(&self.waiters, &client))
             {
                 drop(file.write_all_at(b".", 0));

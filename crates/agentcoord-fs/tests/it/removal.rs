@@ -1,11 +1,12 @@
 //! Tests of files that are deleted or replaced while a process has them open. Windows does not let that happen.
 
 use std::fs;
+use std::sync::Arc;
 
 use agentcoord_core::Error;
 use agentcoord_core::agent::Deregister;
-use agentcoord_core::engine::Engine;
-use agentcoord_fs::{ModeLock, StateDir, purge};
+use agentcoord_core::engine::{Channel, Engine, Wakes};
+use agentcoord_fs::{FsWakes, ModeLock, StateDir, purge};
 
 use crate::stage::{Agent, NAMESPACE, Store, lock, run, tasks};
 
@@ -26,6 +27,7 @@ async fn steps_fail_after_a_purge() {
         assert!(matches!(&error, Error::Unavailable { .. }), "{error:?}");
         assert!(engine.state().await.is_err());
     }
+    assert!(FsWakes::new(&store.namespace, Arc::new(drop)).subscribe(&Channel::Client(ann.client)).await.is_err());
     assert!(!store.namespace.directory().exists());
     assert_eq!(store.namespace.word(), None);
     assert!(ModeLock::take(&store.namespace).is_err());

@@ -168,3 +168,24 @@ fn waiter_is_woken_after_a_gap_in_the_events_and_without_the_file_of_wake_ups() 
         assert_eq!(next(&mut woken).await, Wake::Everything);
     });
 }
+
+#[cfg(unix)]
+#[test]
+fn waiter_is_woken_and_nothing_is_written_through_a_link_in_the_place_of_its_directory() {
+    run(async {
+        let (store, outside) = (Store::new(), tempfile::tempdir().unwrap());
+        let waiter = Agent::register(store.engine(), "waiter").await;
+        let file = outside.path().join(&waiter.client.as_str()[..2]);
+        std::fs::write(&file, "mine").unwrap();
+        std::os::unix::fs::symlink(outside.path(), store.file("waiters")).unwrap();
+        let (wakes, mut woken) = hear(&store);
+        wakes.subscribe(&Channel::Client(waiter.client.clone())).await.unwrap();
+        let mut peer = Peer::start("releaser", store.dir.path());
+        assert_eq!(peer.hear().as_deref(), Some("held"));
+        let _queued = waiter.run(lock("a", None)).await.unwrap();
+        peer.tell("release");
+        assert_eq!(peer.hear().as_deref(), Some("released"));
+        assert_eq!(next(&mut woken).await, Wake::Topic(waiter.last_ticket().as_str().to_owned()));
+        assert_eq!(std::fs::read_to_string(file).unwrap(), "mine");
+    });
+}
