@@ -12,7 +12,6 @@ mod place;
 mod process;
 mod programs;
 mod tasks;
-mod waiters;
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -166,12 +165,6 @@ async fn measure(bench: &mut Bench) {
         "it looks at the index to find out what has changed",
     );
     bench.row("program-commit", commit.headline(), programs::commit).await;
-    let why = "each read of SQLite passes the file locks of all processes";
-    let rows = [
-        row("CPU time of a waiter among 500, files", "among 50", Time, 2.0, why).headline(),
-        row("one holder to the next among 500, files", "among 50", Time, 2.0, why),
-    ];
-    bench.rows("program-waiters", rows, waiters::in_a_long_queue).await;
 
     let locks = row(
         "lock + release, Redis",
