@@ -42,10 +42,11 @@ fn until_gone(pid: &str) {
 }
 
 fn exit_codes_decide(terminal: &Terminal) {
-    let ids: Vec<String> = ["good", "bad", "hopeless", "shot"].iter().map(|title| add(terminal, title)).collect();
+    let ids: Vec<String> = ["good", "unlucky", "hopeless", "shot"].iter().map(|title| add(terminal, title)).collect();
+    // The task is a JSON text with random ids, in which a title of hex digits can occur.
     let script = r#"case "$AGENTCOORD_TASK" in
         *good*) echo '{"n":1}';;
-        *bad*) echo first >&2; echo "no luck" >&2; exit 3;;
+        *unlucky*) echo first >&2; echo "no luck" >&2; exit 3;;
         *hopeless*) exit 65;;
         *shot*) kill -9 $$;;
     esac"#;
