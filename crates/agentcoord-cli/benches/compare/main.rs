@@ -11,7 +11,9 @@ mod page;
 mod place;
 mod process;
 mod programs;
+mod searches;
 mod tasks;
+mod waiters;
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -165,6 +167,16 @@ async fn measure(bench: &mut Bench) {
         "it looks at the index to find out what has changed",
     );
     bench.row("program-commit", commit.headline(), programs::commit).await;
+    let why = "each read of SQLite passes the file locks of all processes";
+    let rows = [
+        row("CPU time of a waiter among 500, files", "among 50", Time, 2.0, why).headline(),
+        row("one holder to the next among 500, files", "among 50", Time, 2.0, why),
+    ];
+    bench.rows("program-waiters", rows, waiters::in_a_long_queue).await;
+    let search = row("`audit --agent` without a match among 100,000, files", "among 10,000", Time, 2.0, "");
+    bench.row("program-audit", search.headline(), searches::in_the_audit_log).await;
+    let search = row("`board search` among 100,000 (a call reads 10,000), Redis", "among 10,000", Time, 2.0, "");
+    bench.row("program-board", search.headline(), searches::on_the_board).await;
 
     let locks = row(
         "lock + release, Redis",

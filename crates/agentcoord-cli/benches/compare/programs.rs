@@ -16,8 +16,8 @@ const STARTS: usize = 40;
 const FIRST_TRY: f64 = 120.0;
 
 /// Returns a call of the command line in a workspace.
-fn agentcoord(place: &Place, engine: &[&str], words: &[&str]) -> Outcome<Command> {
-    let dir = place.workspace("commands")?;
+pub(crate) fn agentcoord(place: &Place, workspace: &str, engine: &[&str], words: &[&str]) -> Outcome<Command> {
+    let dir = place.workspace(workspace)?;
     let mut command = Command::new(&place.program);
     command.arg("-C").arg(&dir).arg("--state-dir").arg(dir.join("state")).args(engine).args(words);
     Ok(command)
@@ -30,7 +30,7 @@ fn program(name: impl AsRef<OsStr>, words: &[&str]) -> Command {
     command
 }
 
-fn run(mut command: Command) -> Outcome<()> {
+pub(crate) fn run(mut command: Command) -> Outcome<()> {
     let status = command.stdout(Stdio::null()).status().map_err(|error| format!("{command:?}: {error}"))?;
     if status.success() { Ok(()) } else { Err(format!("{command:?}: {status}").into()) }
 }
@@ -49,7 +49,7 @@ fn database_path(place: &Place) -> Outcome<String> {
 
 pub(crate) async fn status_on_files(place: &Place) -> Outcome<Rounds> {
     let (_open, path) = (database(place)?, database_path(place)?);
-    let ours = async || timed(async { run(agentcoord(place, &["--backend", "files"], &["status"])?) }).await;
+    let ours = async || timed(async { run(agentcoord(place, "status", &["--backend", "files"], &["status"])?) }).await;
     place.in_turn(STARTS, ours, async || timed(async { run(program("sqlite3", &[&path, "select 1"])) }).await).await
 }
 
@@ -57,7 +57,7 @@ pub(crate) async fn status_on_redis(place: &Place) -> Outcome<Rounds> {
     let server = agentcoord_testkit::redis_server::RedisServer::start();
     let url = server.url();
     let engine = ["--backend", "redis", "--namespace", "bench", "--redis-url", &url];
-    let ours = async || timed(async { run(agentcoord(place, &engine, &["status"])?) }).await;
+    let ours = async || timed(async { run(agentcoord(place, "status", &engine, &["status"])?) }).await;
     place.in_turn(STARTS, ours, async || timed(async { run(program("redis-cli", &["-u", &url, "ping"])) }).await).await
 }
 
