@@ -248,6 +248,25 @@ derive.approval = {
     end,
 }
 
+derive.seal = {
+    entries = function(key, record, enter)
+        local latest, authors, kinds, count = '', {}, {}, 0
+        local function once(seen, part)
+            if not seen[part] then
+                seen[part], seen[#seen + 1] = true, part
+            end
+        end
+        for time, author, kind in string.gmatch(record.labels or '', '(............)(....)(....)') do
+            latest, count = time > latest and time or latest, count + 1
+            once(authors, author)
+            once(kinds, kind)
+        end
+        if count == SEAL_RUN then
+            enter('summary', pad(NEWEST_FIRST - key), latest, table.concat(authors, ' '), table.concat(kinds, ' '))
+        end
+    end,
+}
+
 derive.key = {
     entries = function(key, record, enter)
         enter('idle', pad(record.expires), 'key', key)

@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use agentcoord::core::limits::SEAL_RUN;
+use agentcoord::{BackendChoice, CoordinationClient};
 use serde_json::{Value, json};
 
 use crate::terminal::{Repository, Terminal, Transcript};
@@ -80,6 +82,30 @@ fn log_that_is_missing_an_entry_is_listed_and_goes_on() {
     assert_eq!((&data["entries"], &data["sealed"]), (&json!(3), &json!(2)));
     let (exit, data) = verify(&terminal, &[]);
     assert_eq!((exit, &data["first_bad"]["seq"], &data["first_bad"]["what"]), (8, &json!(1), &json!("unsealed")));
+}
+
+#[tokio::test]
+async fn search_finds_all_entries_of_an_agent_and_reads_no_run_that_has_none() -> agentcoord::Result<()> {
+    let repository = Repository::new();
+    let session = |name| CoordinationClient::session(name).dir(repository.root()).backend(BackendChoice::Files);
+    let (ada, bob) = (session("ada").await?, session("bob").await?);
+    let of_ada = [1, SEAL_RUN, 3 * SEAL_RUN + 1];
+    for seq in 1..=4 * SEAL_RUN {
+        if of_ada.contains(&seq) { &ada } else { &bob }.log_decision("test", "entry", "so").await?;
+    }
+    agentcoord::audit::seal(ada.connection(), u64::MAX).await?;
+    // A search that came by the second run would find neither labels nor entries there.
+    let lost = "DELETE FROM seal WHERE key = '2'; DELETE FROM audit WHERE key = '300'";
+    database(&repository).execute_batch(lost).unwrap();
+    let found = |more: &[&str]| {
+        let data = repository.terminal().data(&[&["audit", "--agent", "ada"], more].concat());
+        let places: Vec<_> = data["items"].as_array().unwrap().iter().map(|entry| entry["seq"].clone()).collect();
+        json!([places, data["cursor"]])
+    };
+    assert_eq!(found(&[]), json!([of_ada, null]));
+    assert_eq!(found(&["--limit", "2"]), json!([of_ada[1..], "256"]));
+    assert_eq!(found(&["--cursor", "256"]), json!([[1], null]));
+    Ok(())
 }
 
 #[test]

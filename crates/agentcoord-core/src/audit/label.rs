@@ -4,6 +4,8 @@
 //! The first 12 digits are the entry's own time up to the minute, as in `202601311200` for `2026-01-31T12:00:00Z`. Then
 //! come the first 4 digits of the SHA-256 of its author's name, which is what follows the last colon of `agent`, and those of
 //! its `decision_type`. A time in another form counts as later than all others, so that no search misses the entry.
+//!
+//! The index has a summary of the labels of each full run of seals, so that a search can leave out whole runs.
 
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
@@ -48,11 +50,40 @@ impl Sought {
     /// Checks whether an entry with this label may be one of them. Only the entry itself tells for sure.
     #[must_use]
     pub fn may_be(&self, label: &str) -> bool {
-        let part = |from, to| label.get(from..to).unwrap_or_default();
-        part(0, 12) >= self.since.as_str()
-            && self.author.as_ref().is_none_or(|author| part(12, 16) == author)
-            && self.kind.as_ref().is_none_or(|kind| part(16, 20) == kind)
+        self.may_be_in(parts(label))
     }
+
+    /// Looks for the entries that have this label.
+    pub(crate) fn like(label: &str) -> Self {
+        let [since, author, kind] = parts(label).map(str::to_owned);
+        Self { since, author: Some(author), kind: Some(kind) }
+    }
+
+    /// Checks whether a run with this [`summary`] may have one of them.
+    pub(crate) fn may_be_in(&self, [latest, authors, kinds]: [&str; 3]) -> bool {
+        latest >= self.since.as_str()
+            && self.author.as_ref().is_none_or(|author| authors.contains(author))
+            && self.kind.as_ref().is_none_or(|kind| kinds.contains(kind))
+    }
+}
+
+/// Sums labels up: the latest time, then their authors and their types, each once, with spaces between them.
+pub(super) fn summary(labels: &str) -> [String; 3] {
+    let (mut latest, mut authors, mut kinds) = ("", Vec::new(), Vec::new());
+    for at in (0..labels.len()).step_by(LABEL_DIGITS) {
+        let [time, author, kind] = parts(labels.get(at..).unwrap_or_default());
+        latest = latest.max(time);
+        for (seen, part) in [(&mut authors, author), (&mut kinds, kind)] {
+            if !seen.contains(&part) {
+                seen.push(part);
+            }
+        }
+    }
+    [latest.to_owned(), authors.join(" "), kinds.join(" ")]
+}
+
+fn parts(label: &str) -> [&str; 3] {
+    [0..12, 12..16, 16..LABEL_DIGITS].map(|part| label.get(part).unwrap_or_default())
 }
 
 /// Reads the digits of a time up to the minute; none when the time has another form.

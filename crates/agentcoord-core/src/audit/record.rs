@@ -1,6 +1,8 @@
 //! Records of the audit log.
 
-use crate::table::{Entry, Record, Table, record};
+use super::label::{self, LABEL_DIGITS};
+use crate::limits::SEAL_RUN;
+use crate::table::{Entry, Record, Table, index, record};
 use crate::time::WallMs;
 
 record! {
@@ -26,7 +28,11 @@ record! {
 impl Record for SealRecord {
     const TABLE: Table = Table::Seal;
 
-    fn entries(&self, _key: &str, _out: &mut Vec<Entry>) {}
+    // Only a full run has a summary. An earlier program could add to any other run, and would leave its summary behind.
+    fn entries(&self, key: &str, out: &mut Vec<Entry>) {
+        let labels = self.labels.as_ref().filter(|labels| labels.len() == SEAL_RUN as usize * LABEL_DIGITS);
+        out.extend(labels.zip(key.parse().ok()).map(|(labels, run)| index::summary(run, &label::summary(labels))));
+    }
 }
 
 /// How far the log and its seals go.

@@ -17,7 +17,8 @@ pub struct Place {
     pub stored: Stored,
     /// Its seal; none when it is not sealed, or the seal is gone.
     pub seal: Option<Hash>,
-    /// Its label; none when it is not sealed, or an earlier program has sealed a part of its run.
+    /// Its label; none when it is not sealed, or an earlier program has sealed a part of its run. Empty when the
+    /// summary of the run hides the entry from searches.
     pub label: Option<String>,
 }
 

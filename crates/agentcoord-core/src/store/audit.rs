@@ -1,11 +1,11 @@
 //! The audit log on any engine.
 
 use async_trait::async_trait;
-use futures_util::future::try_join;
+use futures_util::future::try_join3;
 
-use super::Store;
+use super::{SCAN_PAGE, Store};
 use crate::audit::chain::{HASH_DIGITS, Hash};
-use crate::audit::label::{LABEL_DIGITS, Sought};
+use crate::audit::label::{self, LABEL_DIGITS, Sought};
 use crate::audit::verify::{Place, Stored};
 use crate::audit::{AuditEntry, AuditLog, Extent};
 use crate::error::{Error, Result};
@@ -13,7 +13,7 @@ use crate::limits::SEAL_RUN;
 use crate::op::decode;
 use crate::page::Page;
 use crate::record::{AuditRecord, SealRecord};
-use crate::table::Table;
+use crate::table::{Table, index};
 
 #[async_trait]
 impl AuditLog for Store {
@@ -35,14 +35,24 @@ impl AuditLog for Store {
             return Ok(Vec::new());
         }
         let keys: Vec<String> = (first..=last).map(|n| n.to_string()).collect();
-        let (seals, entries) = try_join(self.seals(first, last), self.engine.fetch(Table::Audit, &keys)).await?;
+        let summaries = self.scan_all(index::summaries(run_of(first), run_of(last)));
+        let (seals, entries, summaries) =
+            try_join3(self.seals(first, last), self.engine.fetch(Table::Audit, &keys), summaries).await?;
+        let summaries: Vec<_> = summaries.iter().filter_map(index::summary_in).collect();
         let place = |(seq, record): (u64, Option<Vec<u8>>)| {
             let stored = match record.map(|bytes| decode::<AuditRecord>(&bytes, "audit")) {
                 None => Stored::Nothing,
                 Some(Ok(record)) => Stored::Entry(record),
                 Some(Err(_)) => Stored::Unreadable,
             };
-            Place { seq, stored, seal: seals.hash(seq), label: seals.label(seq).map(str::to_owned) }
+            let mut label = seals.label(seq).map(str::to_owned);
+            if let Stored::Entry(record) = &stored {
+                let own = Sought::like(&label.clone().unwrap_or_else(|| label::of(&record.entry)));
+                if summaries.iter().any(|(run, summary)| *run == run_of(seq) && !own.may_be_in(*summary)) {
+                    label = Some(String::new());
+                }
+            }
+            Place { seq, stored, seal: seals.hash(seq), label }
         };
         Ok((first..=last).zip(entries).map(place).collect())
     }
@@ -64,6 +74,29 @@ impl Store {
             places.retain(|seq| seals.label(*seq).is_none_or(|label| sought.may_be(label)));
         }
         self.audit_entries(places).await
+    }
+
+    /// Finds the last place up to `last` that may have a sought entry, by the summaries of the runs; 0 when there is none.
+    ///
+    /// # Behavior
+    /// - `a_search_passes_over_the_runs_that_their_summaries_exclude`.
+    pub async fn last_sought(&self, mut last: u64, sought: &Sought) -> Result<u64> {
+        while last > 0 && *sought != Sought::default() {
+            let entries = self.engine.scan(&index::summaries(1, run_of(last)), SCAN_PAGE).await?;
+            for entry in &entries {
+                // A run without a summary ends the way back too.
+                match index::summary_in(entry) {
+                    Some((run, summary)) if last > 0 && run == run_of(last) && !sought.may_be_in(summary) => {
+                        last = (run - 1) * SEAL_RUN;
+                    }
+                    _ => return Ok(last),
+                }
+            }
+            if entries.len() < SCAN_PAGE {
+                break;
+            }
+        }
+        Ok(last)
     }
 
     async fn audit_entries(&self, places: Vec<u64>) -> Result<Vec<AuditEntry>> {

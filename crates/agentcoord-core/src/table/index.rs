@@ -2,6 +2,9 @@
 
 use super::{Entry, Range, Table, pad};
 
+/// Beyond the number of every run of seals.
+const NO_RUN: u64 = 1 << 50;
+
 /// Deadlines in lease time.
 pub fn due(at: u64, table: Table, key: &str) -> Entry {
     Entry::of(&["due", &pad(at), table.name(), key])
@@ -144,6 +147,21 @@ pub fn approval(status: &str, seq: u64, key: &str) -> Entry {
 /// Pending approvals that a session has requested.
 pub fn asks(session: &str, key: &str) -> Entry {
     Entry::of(&["asks", session, key])
+}
+/// Summaries of the [labels](crate::audit::label) of full runs of seals, newest first.
+pub(crate) fn summary(run: u64, [latest, authors, kinds]: &[String; 3]) -> Entry {
+    Entry::of(&["summary", &pad(NO_RUN.saturating_sub(run)), latest, authors, kinds])
+}
+/// Reads the run and the summary from an entry of [`summary`]. A run in another form could stand outside of its range.
+pub(crate) fn summary_in(entry: &Entry) -> Option<(u64, [&str; 3])> {
+    let [_, order, latest, authors, kinds] = entry.parts()[..] else { return None };
+    let order = order.parse().ok().filter(|number| pad(*number) == order)?;
+    Some((NO_RUN.checked_sub(order)?, [latest, authors, kinds]))
+}
+/// Range of [`summary`]: from run `last` back to run `first`.
+pub(crate) fn summaries(first: u64, last: u64) -> Range {
+    let bound = |run: u64| Entry::of(&["summary", &pad(NO_RUN.saturating_sub(run))]).0;
+    Range { from: bound(last), to: bound(first - 1) }
 }
 /// Records that can be found by a short prefix of their id.
 pub fn id(table: Table, key: &str) -> Entry {

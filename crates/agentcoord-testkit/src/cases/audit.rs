@@ -174,6 +174,37 @@ pub async fn a_search_reads_what_its_labels_leave(scene: Scene) {
     }
 }
 
+/// Checks that a search goes back to the last run that has a sought author, type or time, or that is not full.
+pub async fn a_search_passes_over_the_runs_that_their_summaries_exclude(scene: Scene) {
+    const RUN: u64 = limits::SEAL_RUN;
+    let (system, person) = (scene.system().await, scene.human("grace").await);
+    let last = 2 * RUN + 1;
+    for n in 1..=last {
+        let (agent, kind) = (if n == 7 { "ada" } else { "bob" }, if n == 2 * RUN { "vote" } else { "design" });
+        let time = format!("2026-01-31T12:0{}:00Z", u8::from(n == RUN));
+        let entry = format!(r#"{{"time":"{time}","agent":"agent:{agent}","decision_type":"{kind}"}}"#);
+        person.ask(AppendAudit { entry }).await.expect("accepted");
+    }
+    let mut head = Head::START;
+    for part in [9, RUN, 2 * RUN, last] {
+        system.ask(seals(&scene, &mut head, part).await).await.expect("accepted");
+    }
+    for (from, since, author, kind, found) in [
+        (last, None, Some("eve"), None, last),
+        (2 * RUN, None, Some("eve"), None, 0),
+        (RUN + 3, None, Some("ada"), None, RUN),
+        (RUN + 3, None, Some("bob"), None, RUN + 3),
+        (2 * RUN, None, None, Some("vote"), 2 * RUN),
+        (2 * RUN, None, Some("ada"), Some("vote"), 0),
+        (2 * RUN, Some("2026-01-31T12:01:30Z"), None, None, RUN),
+        (2 * RUN, Some("2026-01-31T12:02:00Z"), None, None, 0),
+        (2 * RUN, None, None, None, 2 * RUN),
+    ] {
+        let sought = Sought::new(since, author, kind);
+        assert_eq!(scene.store().last_sought(from, &sought).await.expect("readable"), found, "{from} {sought:?}");
+    }
+}
+
 /// Checks that simultaneous seals of the same entries are stored once.
 pub async fn simultaneous_seals_are_one(scene: Scene) {
     append(&scene.human("grace").await, 5).await;

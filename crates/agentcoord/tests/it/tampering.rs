@@ -53,6 +53,28 @@ impl BackDoor {
         }
     }
 
+    /// Changes the index entry that has the summary of the only full run; none deletes it.
+    fn summary(&mut self, change: impl FnOnce(String) -> Option<String>) {
+        match self {
+            Self::Redis(redis) => {
+                let index = "ac:{audited}:1:index";
+                let range = [index, "[summary", "(summarz"];
+                let (entry,): (String,) = redis::cmd("ZRANGEBYLEX").arg(&range).query(redis).unwrap();
+                redis::cmd("ZREM").arg(index).arg(&entry).exec(redis).unwrap();
+                if let Some(entry) = change(entry) {
+                    redis::cmd("ZADD").arg(index).arg(0).arg(entry).exec(redis).unwrap();
+                }
+            }
+            Self::Files(files) => {
+                let sql = "DELETE FROM entry WHERE entry > ?1 AND entry < ?2 RETURNING entry";
+                let entry = files.query_row(sql, [b"summary", b"summarz"], |row| row.get(0)).unwrap();
+                if let Some(entry) = change(String::from_utf8(entry).unwrap()) {
+                    files.execute("INSERT INTO entry VALUES (?1)", [entry.as_bytes()]).unwrap();
+                }
+            }
+        }
+    }
+
     fn entry(&mut self, seq: u64) -> AuditRecord {
         decode(&self.get("audit", &seq.to_string()).unwrap(), "entry").unwrap()
     }
@@ -270,6 +292,22 @@ on_both! {
         assert_eq!(scene.first_bad().await, Some((SEAL_RUN + 4, Tampering::Edited)));
     }
 
+    async fn forged_summary_that_would_hide_a_run_from_searches_is_found(scene: Scene) {
+        scene.door.summary(|entry| Some(entry.rsplit_once('\0').unwrap().0.to_owned() + "\x007777"));
+        assert_eq!(scene.first_bad().await, Some((1, Tampering::Edited)));
+        let seal = SealRecord { labels: None, ..scene.door.seal(1) };
+        scene.door.put("seal", "1", &seal.stored().unwrap());
+        assert_eq!(scene.first_bad().await, Some((1, Tampering::Edited)), "also without labels");
+    }
+
+    async fn run_without_a_summary_is_searched(scene: Scene) {
+        let (store, of_nobody) = (scene.connection.store().await.unwrap(), Sought::new(None, Some("nobody"), None));
+        assert_eq!(store.last_sought(SEAL_RUN, &of_nobody).await.unwrap(), 0);
+        scene.door.summary(|_| None);
+        assert_eq!(store.last_sought(SEAL_RUN, &of_nobody).await.unwrap(), SEAL_RUN);
+        assert_eq!(scene.first_bad().await, None);
+    }
+
     async fn runs_that_an_earlier_program_has_sealed_are_searched_whole(scene: Scene) {
         let store = scene.connection.store().await.unwrap();
         let of_nobody = Sought::new(None, Some("nobody"), None);
@@ -314,6 +352,8 @@ on_both! {
     async fn recomputed_log_is_found_by_the_head_that_the_host_keeps(scene: Scene) {
         scene.door.write(5, &AuditRecord { entry: "{}".to_owned(), at: 1 });
         scene.door.recompute(ENTRIES);
+        assert_eq!(scene.first_bad().await, Some((5, Tampering::Edited)), "the summary does not have its type");
+        scene.door.summary(|_| None);
         assert_eq!(scene.first_bad().await, Some((1, Tampering::Recomputed)));
     }
 

@@ -124,6 +124,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
                 }
             }
         }
+        if newest_first.len() < limit {
+            end = store.last_sought(end, &sought).await?;
+            // The next entry that fits is near. A large page would read the labels of runs that have none.
+            if end < start {
+                size = PAGE;
+            }
+        }
     }
     let cursor = (end > 0).then(|| (end + 1).to_string());
     newest_first.reverse();
