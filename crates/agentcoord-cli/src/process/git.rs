@@ -116,6 +116,22 @@ impl Git {
         self.run_as_user(&words.collect::<Vec<_>>())
     }
 
+    /// Returns the files that a command such as `diff-tree` finds to differ: among `files`, or among all without any.
+    ///
+    /// # Errors
+    /// `GIT` with git's message.
+    pub(crate) fn differing(&self, words: &[&str], files: &[String]) -> Result<Vec<String>, CliError> {
+        Ok(names(&self.on_files(&[words, &["--name-only", "--no-renames", "-z"]].concat(), files)?))
+    }
+
+    /// Runs a command such as `rev-list` as [`Git::line`], on the history of `tip` without that of other commits.
+    ///
+    /// # Errors
+    /// `GIT` with git's message.
+    pub(crate) fn on_range(&self, words: &[&str], tip: &str, without: &[&str]) -> Result<String, CliError> {
+        self.line(&[words, &[tip, "--not"], without].concat())
+    }
+
     /// Stores an object of a type, such as `blob`, and returns its id.
     ///
     /// # Errors

@@ -4,7 +4,7 @@
 
 use strsim::levenshtein;
 
-use super::git::{Git, names};
+use super::git::Git;
 use crate::error::CliError;
 
 /// The length of the markers of a conflict: a file may have lines such as `=======`.
@@ -196,16 +196,7 @@ fn slipped<'a>(old: &str, new: &'a str, merged: &'a str) -> Option<[&'a str; 2]>
 /// `GIT` with git's message.
 pub(crate) fn all_slipped(git: &Git, tip: &str, landed: &str) -> Result<Vec<String>, CliError> {
     let base = git.line(&["merge-base", tip, landed])?;
-    let files = names(&git.run_as_user(&[
-        "diff-tree",
-        "-r",
-        "--name-only",
-        "--no-renames",
-        "--diff-filter=M",
-        "-z",
-        &base,
-        tip,
-    ])?);
+    let files = git.differing(&["diff-tree", "-r", "--diff-filter=M", &base, tip], &[])?;
     let mut told = Vec::new();
     for file in files.iter().filter(|file| PROSE.contains(&extension(file))) {
         let text =

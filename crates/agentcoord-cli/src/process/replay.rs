@@ -34,11 +34,7 @@ pub(crate) enum Replayed {
 /// # Errors
 /// `GIT` with git's message, as for two histories without a common commit.
 pub(crate) fn replay(git: &Git, series: Series<'_>, base: &str) -> Result<Replayed, CliError> {
-    let range = |words: &[&str]| {
-        let without: Vec<String> = series.without.iter().map(|id| format!("^{id}")).collect();
-        let words = words.iter().copied().chain([series.tip]).chain(without.iter().map(String::as_str));
-        git.line(&words.collect::<Vec<_>>())
-    };
+    let range = |words: &[&str]| git.on_range(words, series.tip, series.without);
     // Each line has a commit and its parents.
     let commits = range(&["rev-list", "--reverse", "--topo-order", "--parents"])?;
     let is_merged = commits.lines().any(|line| line.split(' ').count() > 2);

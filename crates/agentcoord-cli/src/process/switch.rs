@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::checkout::Checkout;
-use super::git::{Git, names};
+use super::git::Git;
 use crate::error::CliError;
 
 /// The note: the two commits.
@@ -112,7 +112,7 @@ pub(crate) fn unlock(files: &[PathBuf]) {
 /// Sets those files back that a killed git has written already, or only in part.
 fn restore(checkout: &Checkout, from: &str, to: &str) -> Result<(), CliError> {
     let git = &checkout.git;
-    for file in names(&git.run_as_user(&["diff-tree", "-r", "--name-only", "--no-renames", "-z", from, to])?) {
+    for file in git.differing(&["diff-tree", "-r", from, to], &[])? {
         let path = checkout.root.join(&file);
         let new = git.run_as_user(&["cat-file", "--filters", &format!("{to}:{file}")]).unwrap_or_default();
         // A file that holds the beginning of the new text was being written. Any other text is the work of a person.

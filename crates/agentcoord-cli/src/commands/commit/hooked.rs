@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::process::checkout::Checkout;
-use crate::process::git::{Git, names};
+use crate::process::git::Git;
 use crate::process::second::{SecondWorktree, Use};
 
 /// What git has done.
@@ -115,7 +115,7 @@ fn committed(context: &Context, git: &Git, before: &Before, branch: &str, id: St
     } else {
         context.note(&format!("this checkout has left {branch} while git's hooks ran; your commit is there"));
     }
-    Ok(Outcome::Committed { files: differing(git, &["diff-tree", "-r", &parent, &id], &[])?, id })
+    Ok(Outcome::Committed { files: git.differing(&["diff-tree", "-r", &parent, &id], &[])?, id })
 }
 
 fn late() -> CliError {
@@ -133,10 +133,6 @@ fn prepare(checkout: &Checkout, branch: &str, files: &[String]) -> Result<(Befor
     };
     let second = SecondWorktree::take(checkout, &worktrees(), Use::Hooks, branch, &before.tree)?;
     Ok((before, second))
-}
-
-fn differing(git: &Git, words: &[&str], files: &[String]) -> Result<Vec<String>, CliError> {
-    Ok(names(&git.on_files(&[words, &["--name-only", "--no-renames", "-z"]].concat(), files)?))
 }
 
 /// Stores the files that hooks have left, and returns the id of their tree.
@@ -164,10 +160,10 @@ impl Before {
     fn settle(&self, git: &Git, after: &str, branch: &str, committed: &[String]) -> Result<Vec<String>, CliError> {
         let added = committed.iter().filter(|file| !self.files.contains(file));
         let files: Vec<String> = self.files.iter().chain(added).cloned().collect();
-        let staged = differing(git, &["diff-index", "--cached", &self.tree], &files)?;
+        let staged = git.differing(&["diff-index", "--cached", &self.tree], &files)?;
         // A file that hooks have set back to the last commit keeps the edits of the agent.
-        let edited = differing(git, &["diff-tree", "-r", &self.commit, after], &files)?;
-        let mut kept = differing(git, &["diff-tree", "-r", &self.tree, after], &files)?;
+        let edited = git.differing(&["diff-tree", "-r", &self.commit, after], &files)?;
+        let mut kept = git.differing(&["diff-tree", "-r", &self.tree, after], &files)?;
         kept.retain(|file| edited.contains(file));
         if !kept.is_empty() {
             let patch = tempfile::NamedTempFile::new()

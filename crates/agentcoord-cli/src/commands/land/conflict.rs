@@ -56,9 +56,7 @@ pub(super) fn is_open(checkout: &Checkout) -> bool {
 pub(super) fn begin(checkout: &Checkout, without: &[&str], onto: &str) -> Result<Stop, CliError> {
     let git = &checkout.git;
     checkout.leave(NOTE, onto)?;
-    let range: Vec<String> = without.iter().map(|id| format!("^{id}")).collect();
-    let words = ["rev-list", "--merges", "-1", "HEAD"].into_iter().chain(range.iter().map(String::as_str));
-    let has_merges = !git.line(&words.collect::<Vec<_>>())?.is_empty();
+    let has_merges = !git.on_range(&["rev-list", "--merges", "-1"], "HEAD", without)?.is_empty();
     let begun = if has_merges {
         run(git, &["merge", "--no-edit", onto])
     } else {

@@ -92,8 +92,7 @@ pub(super) fn prepare(checkout: &Checkout, target: &Target, is_squashed: bool) -
         Replayed::Onto { commit, .. } if commit == base => Ok(Ready::Told(branch, Told::Nothing)),
         Replayed::Onto { .. } => Ok(Ready::Entry(entry)),
         Replayed::Conflict(_) => {
-            let without: Vec<&str> = std::iter::once(base.as_str()).chain(entry.before.as_deref()).collect();
-            let stop = conflict::begin(checkout, &without, &base)?;
+            let stop = conflict::begin(checkout, &entry.without(&base), &base)?;
             if stop.files.is_empty() {
                 // Git has resolved it, for example with rerere.
                 return prepare(checkout, target, is_squashed);

@@ -54,6 +54,13 @@ pub(super) struct Entry {
     pub(super) kept: BTreeSet<String>,
 }
 
+impl Entry {
+    /// Returns the commits whose history does not land: that of the target, then what has landed of the branch before.
+    pub(super) fn without<'a>(&'a self, target: &'a str) -> Vec<&'a str> {
+        std::iter::once(target).chain(self.before.as_deref()).collect()
+    }
+}
+
 /// A check that runs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Running {

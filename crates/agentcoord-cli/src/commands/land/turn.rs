@@ -249,7 +249,7 @@ const ENDS: [u8; 3] = [1, 2, 15];
 /// # Errors
 /// `GIT` with git's message.
 pub(super) fn onto_target(checkout: &Checkout, entry: &Entry, target: &str, onto: &str) -> Result<Replayed, CliError> {
-    let without: Vec<&str> = std::iter::once(target).chain(entry.before.as_deref()).collect();
+    let without = entry.without(target);
     let series = Series { tip: &entry.tip, without: &without, branch: &entry.branch, is_squashed: entry.is_squashed };
     replay(&checkout.git, series, onto)
 }

@@ -158,10 +158,8 @@ fn count(checkout: &Checkout, entry: &Entry, target: &Target) -> Result<u64, Cli
     if entry.is_squashed {
         return Ok(1);
     }
-    let without: Vec<String> =
-        entry.before.iter().chain(&[target.commit(checkout)?]).map(|commit| format!("^{commit}")).collect();
-    let words = ["rev-list", "--count", &entry.tip].into_iter().chain(without.iter().map(String::as_str));
-    Ok(checkout.git.line(&words.collect::<Vec<_>>())?.parse().unwrap_or(0))
+    let base = target.commit(checkout)?;
+    Ok(checkout.git.on_range(&["rev-list", "--count"], &entry.tip, &entry.without(&base))?.parse().unwrap_or(0))
 }
 
 /// Resolves when the target has changed the same lines as a branch that still waits.

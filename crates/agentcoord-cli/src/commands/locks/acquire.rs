@@ -188,21 +188,15 @@ async fn ask(
 
 /// Returns the commits that changed files during a wait, each with these files.
 fn commits(context: &Context, paths: &[LockPath], waited: Duration) -> Vec<String> {
-    let files: Vec<String> = paths
-        .iter()
-        .filter(|path| !path.as_str().starts_with('@'))
-        // Lock paths begin at the root of the worktree, and git would read a `*` in them as a pattern.
-        .map(|path| format!(":(top,literal){path}"))
-        .collect();
+    let files: Vec<String> = paths.iter().map(ToString::to_string).filter(|path| !path.starts_with('@')).collect();
     // Git counts whole seconds, so after a short wait it would name commits from before it.
     if waited < Duration::from_secs(1) || files.is_empty() {
         return Vec::new();
     }
     let since = format!("--since={} seconds ago", waited.as_secs() + 1);
-    let words = ["log", "--format=%x00%h %s", "--name-only", "--max-count=10", &since, "--"];
-    let words: Vec<&str> = words.into_iter().chain(files.iter().map(String::as_str)).collect();
+    let words = ["log", "--format=%x00%h %s", "--name-only", "--max-count=10", &since];
     // Without git, or without a commit, there is nothing to tell.
-    let log = Git::at(&context.settings().root).run_as_user(&words).unwrap_or_default();
+    let log = Git::at(&context.settings().root).on_files(&words, &files).unwrap_or_default();
     let describe = |commit: String| {
         let mut lines = commit.lines().filter(|line| !line.is_empty());
         format!("{} ({})", lines.next().unwrap_or_default(), lines.collect::<Vec<_>>().join(", "))
