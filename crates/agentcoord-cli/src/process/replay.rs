@@ -19,21 +19,19 @@ pub(crate) struct Series<'a> {
     pub(crate) is_squashed: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Replayed {
+#[derive(Debug)]
+pub(crate) struct Replayed {
     /// The last new commit. It is the base if that has all changes already.
-    Onto {
-        commit: String,
-        /// The files in which lines of both sides were kept.
-        kept: BTreeSet<String>,
-    },
-    /// Files in which both sides have changed the same lines.
-    Conflict(Vec<String>),
+    pub(crate) commit: String,
+    /// The files in which lines of both sides were kept.
+    pub(crate) kept: BTreeSet<String>,
 }
 
+/// Returns none when both sides have changed the same lines.
+///
 /// # Errors
 /// `GIT` with git's message, as for two histories without a common commit.
-pub(crate) fn replay(git: &Git, series: Series<'_>, base: &str) -> Result<Replayed, CliError> {
+pub(crate) fn replay(git: &Git, series: Series<'_>, base: &str) -> Result<Option<Replayed>, CliError> {
     let range = |words: &[&str]| git.on_range(words, series.tip, series.without);
     // Each line has a commit and its parents.
     let commits = range(&["rev-list", "--reverse", "--topo-order", "--parents"])?;
@@ -41,20 +39,17 @@ pub(crate) fn replay(git: &Git, series: Series<'_>, base: &str) -> Result<Replay
     let commits: Vec<&str> = commits.lines().filter_map(|line| line.split(' ').next()).collect();
     let mut kept = BTreeSet::new();
     if commits.is_empty() {
-        return Ok(Replayed::Onto { commit: base.to_owned(), kept });
+        return Ok(Some(Replayed { commit: base.to_owned(), kept }));
     }
     // The branch is on top of the base already, so its commits keep their ids and signatures.
     if !series.is_squashed && contains(git, series.tip, base) {
-        return Ok(Replayed::Onto { commit: series.tip.to_owned(), kept });
+        return Ok(Some(Replayed { commit: series.tip.to_owned(), kept }));
     }
     if series.is_squashed || is_merged {
         // The whole branch at once: conflicts that were resolved in its merges are not asked again.
-        let tree = match merge(git, None, base, series.tip, &mut kept)? {
-            Ok(tree) => tree,
-            Err(files) => return Ok(Replayed::Conflict(files)),
-        };
+        let Some(tree) = merge(git, None, base, series.tip, &mut kept)? else { return Ok(None) };
         if tree == tree_of(git, base)? {
-            return Ok(Replayed::Onto { commit: base.to_owned(), kept });
+            return Ok(Some(Replayed { commit: base.to_owned(), kept }));
         }
         let (parents, message) = if series.is_squashed {
             (vec![base], range(&["log", "--reverse", "--no-merges", "--format=%B"])?)
@@ -62,22 +57,19 @@ pub(crate) fn replay(git: &Git, series: Series<'_>, base: &str) -> Result<Replay
             (vec![base, series.tip], format!("Merge branch '{}'", series.branch))
         };
         let commit = again(git, series.tip, &tree, &parents, Some(&message))?;
-        return Ok(Replayed::Onto { commit, kept });
+        return Ok(Some(Replayed { commit, kept }));
     }
     let mut onto = base.to_owned();
     for commit in commits {
         let parent = format!("{commit}^");
-        let tree = match merge(git, Some(&parent), &onto, commit, &mut kept)? {
-            Ok(tree) => tree,
-            Err(files) => return Ok(Replayed::Conflict(files)),
-        };
+        let Some(tree) = merge(git, Some(&parent), &onto, commit, &mut kept)? else { return Ok(None) };
         // A commit that the base has already is left out. One that was empty from the beginning stays.
         let is_new = tree != tree_of(git, &onto)? || tree_of(git, commit)? == tree_of(git, &parent)?;
         if is_new {
             onto = again(git, commit, &tree, &[&onto], None)?;
         }
     }
-    Ok(Replayed::Onto { commit: onto, kept })
+    Ok(Some(Replayed { commit: onto, kept }))
 }
 
 /// Returns whether a commit has `other` in its history.
@@ -134,15 +126,15 @@ const PERSONS: [&str; 6] = [
     "GIT_COMMITTER_DATE",
 ];
 
-/// Merges a commit into another one, as seen from `base`, or else from their last common commit. Returns the tree, or the files
-/// that conflict. Where both sides have only added lines, all of them stay, and `kept` gets the file.
+/// Merges a commit into another one, as seen from `base`, or else from their last common commit. Returns the tree; none for
+/// a conflict. Where both sides have only added lines, all of them stay, and `kept` gets the file.
 fn merge(
     git: &Git,
     base: Option<&str>,
     ours: &str,
     theirs: &str,
     kept: &mut BTreeSet<String>,
-) -> Result<Result<String, Vec<String>>, CliError> {
+) -> Result<Option<String>, CliError> {
     let onto = match base {
         // Git 2.39 looks for the base itself: it is the parent of this commit, which has the files of `ours`.
         Some(base) => {
@@ -163,7 +155,7 @@ fn merge(
         }
     }
     if files.is_empty() {
-        return Ok(Ok(tree));
+        return Ok(Some(tree));
     }
     let mut merged = Vec::new();
     for (path, sides) in &files {
@@ -175,7 +167,7 @@ fn merge(
             // One side has deleted the file, or it is a link.
             _ => None,
         };
-        let Some(text) = text else { return Ok(Err(files.into_keys().collect())) };
+        let Some(text) = text else { return Ok(None) };
         merged.push(format!("{},{},{path}", sides[1][0], git.store("blob", text.as_bytes())?));
     }
     kept.extend(files.into_keys());
@@ -186,7 +178,7 @@ fn merge(
     for file in merged {
         index.run_as_user(&["update-index", "--add", "--cacheinfo", &file])?;
     }
-    index.line(&["write-tree"]).map(Ok)
+    index.line(&["write-tree"]).map(Some)
 }
 
 /// Writes a commit again, with other parents and another tree. Its author, dates and encoding stay, and its message unless

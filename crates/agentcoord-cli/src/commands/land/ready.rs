@@ -11,7 +11,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::process::checkout::Checkout;
 use crate::process::git::names;
-use crate::process::replay::{Replayed, contains};
+use crate::process::replay::contains;
 use crate::process::switch::recover;
 
 /// Most files in an error.
@@ -88,10 +88,10 @@ pub(super) fn prepare(checkout: &Checkout, target: &Target, is_squashed: bool) -
         landed: None,
         kept: BTreeSet::new(),
     };
-    match onto_target(checkout, &entry, &base, &base)? {
-        Replayed::Onto { commit, .. } if commit == base => Ok(Ready::Told(branch, Told::Nothing)),
-        Replayed::Onto { .. } => Ok(Ready::Entry(entry)),
-        Replayed::Conflict(_) => {
+    match onto_target(git, &entry, &base, &base)? {
+        Some(replayed) if replayed.commit == base => Ok(Ready::Told(branch, Told::Nothing)),
+        Some(_) => Ok(Ready::Entry(entry)),
+        None => {
             let stop = conflict::begin(checkout, &entry.without(&base), &base)?;
             if stop.files.is_empty() {
                 // Git has resolved it, for example with rerere.

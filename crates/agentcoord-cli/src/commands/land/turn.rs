@@ -22,6 +22,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::process::checkout::Checkout;
+use crate::process::git::Git;
 use crate::process::replay::{Replayed, Series, contains, replay, sign, tree_of};
 use crate::process::second::{SecondWorktree, Use};
 
@@ -136,15 +137,15 @@ impl Turn<'_> {
         let (mut stack, mut onto): (Vec<Stacked>, _) = (Vec::new(), base.to_owned());
         for entry in std::iter::once(own).chain(others) {
             let is_own = entry.branch == branch;
-            match onto_target(self.checkout, &entry, base, &onto)? {
-                Replayed::Onto { commit, kept } if commit != onto => {
+            match onto_target(git, &entry, base, &onto)? {
+                Some(Replayed { commit, kept }) if commit != onto => {
                     let tree = tree_of(git, &commit)?;
                     onto.clone_from(&commit);
                     stack.push(Stacked { entry, commit, tree, kept });
                 }
-                Replayed::Onto { .. } if is_own => return Ok(Err(End::Nothing)),
-                Replayed::Conflict(_) if is_own => return Ok(Err(End::Conflict)),
-                Replayed::Onto { .. } | Replayed::Conflict(_) => {}
+                Some(_) if is_own => return Ok(Err(End::Nothing)),
+                None if is_own => return Ok(Err(End::Conflict)),
+                _ => {}
             }
             if stack.len() == MOST {
                 break;
@@ -244,12 +245,12 @@ const LOG: &str = "check.log";
 /// The signals that ask a process to end.
 const ENDS: [u8; 3] = [1, 2, 15];
 
-/// Replays the commits of a branch onto a commit that contains the target's.
+/// Replays the commits of a branch onto a commit that contains the target's. Returns none for a conflict.
 ///
 /// # Errors
 /// `GIT` with git's message.
-pub(super) fn onto_target(checkout: &Checkout, entry: &Entry, target: &str, onto: &str) -> Result<Replayed, CliError> {
+pub(super) fn onto_target(git: &Git, entry: &Entry, target: &str, onto: &str) -> Result<Option<Replayed>, CliError> {
     let without = entry.without(target);
     let series = Series { tip: &entry.tip, without: &without, branch: &entry.branch, is_squashed: entry.is_squashed };
-    replay(&checkout.git, series, onto)
+    replay(git, series, onto)
 }

@@ -26,7 +26,6 @@ use crate::exit::Exit;
 use crate::output;
 use crate::process::checkout::Checkout;
 use crate::process::lines::all_slipped;
-use crate::process::replay::Replayed;
 use crate::process::switch::{Switched, switch};
 
 /// How often a waiting landing looks whether the target has moved.
@@ -173,7 +172,7 @@ async fn conflict(checkout: &Checkout, target: &Target, branch: &str, at_head: &
         }
         let entry = State::change(checkout, |state| state.waiting(branch).cloned());
         if let Some(entry) = entry.filter(|entry| entry.landed.is_none())
-            && matches!(onto_target(checkout, &entry, &base, &base)?, Replayed::Conflict(_))
+            && onto_target(&checkout.git, &entry, &base, &base)?.is_none()
         {
             return Ok(End::Conflict);
         }
