@@ -79,10 +79,9 @@ pub(super) fn go_on(checkout: &Checkout) -> Result<Stop, CliError> {
     resolve(checkout, false)
 }
 
-fn resolve(checkout: &Checkout, is_new: bool) -> Result<Stop, CliError> {
+fn resolve(checkout: &Checkout, mut is_new: bool) -> Result<Stop, CliError> {
     let git = &checkout.git;
     let mut kept = Vec::new();
-    let mut is_new = is_new;
     while let Some((what, _)) = checkout.under_way() {
         // Lines of both sides are joined only when git has just stopped. Later, the agent's resolution may be in the
         // file.
@@ -112,8 +111,8 @@ fn run(git: &Git, words: &[&str]) -> Result<(), CliError> {
 
 /// Adds the files without markers, and returns the others. In a new conflict, lines that both sides have only added are kept, and
 /// `kept` gets these files.
-fn unresolved(checkout: &Checkout, kept: Option<&mut Vec<String>>) -> Result<Vec<Conflict>, CliError> {
-    let (git, mut kept) = (&checkout.git, kept);
+fn unresolved(checkout: &Checkout, mut kept: Option<&mut Vec<String>>) -> Result<Vec<Conflict>, CliError> {
+    let git = &checkout.git;
     let mut left = Vec::new();
     for (path, sides) in unmerged(git)? {
         if let Some(kept) = &mut kept

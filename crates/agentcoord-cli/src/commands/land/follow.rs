@@ -10,8 +10,9 @@ use tokio::time::Instant;
 use super::queue::place;
 use super::state::{Entry, Phase, State, outcome_of};
 use super::target::Target;
-use super::view::{Place, Told, View};
+use super::view::{Told, View};
 use super::worker::{Outcome, Unread};
+use crate::caller::identity::{Unknown, maybe};
 use crate::commands::run::workspace;
 use crate::context::Context;
 use crate::error::CliError;
@@ -22,34 +23,28 @@ use crate::process::{Signals, exit_of_signal, in_thread};
 /// A landing that ends sooner is not announced.
 const MOMENT: Duration = Duration::from_secs(1);
 
-/// How a command has ended that follows a landing.
-pub(super) enum Followed {
-    Ended(Outcome),
-    UnderWay(Place),
-}
-
 /// Starts the process that lands a branch, with more arguments. When this returns, the process has the worktree's note.
 ///
 /// # Errors
 /// When it cannot be started.
-pub(super) fn start(
+pub(super) async fn start(
     context: &Context,
     checkout: &Checkout,
     entry: Entry,
-    agent: Option<&str>,
-    namespace: &str,
     words: &[&str],
 ) -> Result<(), CliError> {
+    let agent = maybe(context, Unknown::Register).await?.map(|caller| caller.name);
+    let namespace = context.connection().await?.namespace();
     let fail = |cause| CliError::internal("the landing cannot be started", cause);
     let mut command = Command::new(std::env::current_exe().map_err(fail)?);
     command.args(["land-worker", &entry.branch]).current_dir(&checkout.root);
     in_background(apart(&mut command));
     command.args(words);
-    command.envs(workspace(context, namespace)).envs(agent.map(|agent| ("AGENTCOORD_AGENT", agent)));
+    command.envs(workspace(context, namespace)).envs(agent.as_ref().map(|agent| ("AGENTCOORD_AGENT", agent)));
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     let branch = entry.branch.clone();
     // The process looks for its entry as soon as it runs.
-    State::change(checkout, |state| state.enter(Entry { agent: agent.map(ToOwned::to_owned), ..entry }));
+    State::change(checkout, |state| state.enter(Entry { agent, ..entry }));
     let mut worker = command.spawn().map_err(fail)?;
     let process = i32::try_from(worker.id()).unwrap_or_default();
     State::change(checkout, |state| {
@@ -76,7 +71,8 @@ pub(super) fn is_unread(checkout: &Checkout) -> bool {
         && checkout.git.line(&["rev-parse", "HEAD"]).is_ok_and(|head| head == unread.head)
 }
 
-/// Waits for the end of the landing in a worktree, and takes its outcome. Ctrl-C ends the landing too.
+/// Waits for the end of the landing in a worktree, and takes its outcome; none when it is still under way after `wait`.
+/// Ctrl-C ends the landing too.
 ///
 /// # Errors
 /// `INTERRUPTED` after a signal; `FAILED` when its process was killed.
@@ -86,7 +82,7 @@ pub(super) async fn follow(
     target: &Target,
     branch: &str,
     wait: Option<Duration>,
-) -> Result<Followed, CliError> {
+) -> Result<Option<Outcome>, CliError> {
     let mut signals = Signals::of_ending()?;
     let began = Instant::now();
     let note = outcome_of(checkout);
@@ -108,7 +104,7 @@ pub(super) async fn follow(
     tokio::select! {
         () = ended => {}
         () = told => {}
-        () = late => return Ok(Followed::UnderWay(place(context, checkout, target, branch).await?)),
+        () = late => return Ok(None),
         signal = signals.wait() => {
             // The shells of coding agents end commands with other signals.
             if signal == Signal::INT {
@@ -118,7 +114,7 @@ pub(super) async fn follow(
             return Err(CliError::new(exit_of_signal(signal), "INTERRUPTED", what));
         }
     }
-    take(checkout).map(Followed::Ended)
+    take(checkout).map(Some)
 }
 
 /// Takes the outcome of a landing that has ended.
@@ -127,10 +123,8 @@ fn take(checkout: &Checkout) -> Result<Outcome, CliError> {
     let unread = serde_json::from_str::<Unread>(&note.read()?);
     // The next call must not show the same outcome again.
     note.write("")?;
-    let phase = State::change(checkout, |state| {
-        let here = state.entries.iter_mut().find(|entry| entry.root == checkout.root);
-        here.map(|entry| std::mem::replace(&mut entry.phase, Phase::Over))
-    });
+    let end = |entry: &mut Entry| std::mem::replace(&mut entry.phase, Phase::Over);
+    let phase = State::change(checkout, |state| state.here(checkout).map(end));
     match unread {
         Ok(unread) => Ok(unread.outcome),
         // Its process was too young to say so.
@@ -148,18 +142,16 @@ fn take(checkout: &Checkout) -> Result<Outcome, CliError> {
 /// # Errors
 /// `NOT_FOUND` when there is none.
 pub(super) async fn cancel(context: &Context, checkout: &Checkout, target: &Target) -> Result<View, CliError> {
-    let branch = State::change(checkout, |state| {
-        state.entries.iter().find(|entry| entry.root == checkout.root).map(|entry| entry.branch.clone())
-    });
+    let branch = State::change(checkout, |state| state.here(checkout).map(|entry| entry.branch.clone()));
     let Some(branch) = branch.filter(|_| notes::is_open(&outcome_of(checkout))) else {
         return Err(CliError::new(Exit::NotFound, "NOT_FOUND", "no branch of this worktree is about to land"));
     };
     stop(checkout, &branch);
     let told = match follow(context, checkout, target, &branch, None).await? {
-        Followed::Ended(Outcome::Landed { commit, commits, seconds, kept, .. }) => {
+        Some(Outcome::Landed { commit, commits, seconds, kept, .. }) => {
             Told::Landed { commit, commits, seconds, kept, done: None, next: None }
         }
-        Followed::Ended(_) | Followed::UnderWay(_) => Told::Cancelled,
+        _ => Told::Cancelled,
     };
     Ok(View::of(&branch, target, told))
 }

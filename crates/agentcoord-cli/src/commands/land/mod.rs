@@ -18,16 +18,16 @@ use std::time::Duration;
 
 use agentcoord::notes;
 
-use self::follow::{Followed, follow};
+use self::follow::{follow, start};
 use self::ready::Ready;
-use self::state::{Entry, State, outcome_of};
+use self::state::{State, outcome_of};
 use self::target::Target;
 pub(crate) use self::view::View;
 use self::view::{Place, Told};
 use self::worker::Outcome;
 use super::commit::check;
 use super::tasks::{next, show};
-use crate::caller::identity::{Unknown, caller, maybe};
+use crate::caller::identity::{Unknown, caller};
 use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
@@ -74,6 +74,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     if args.cancel {
         return follow::cancel(context, &checkout, &target).await;
     }
+    let mut words: Vec<&str> = args.task.iter().flat_map(|task| ["--task", task]).collect();
+    words.extend(args.pr.then_some("--pr"));
     // A landing that runs, or has ended unread, is followed instead. So an agent can repeat the same command.
     if !notes::is_open(&outcome_of(&checkout)) && !follow::is_unread(&checkout) {
         // Without a check, the answer must come before the process starts.
@@ -82,16 +84,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             Ready::Entry(entry) => entry,
             Ready::Told(branch, told) => return Ok(View::of(&branch, &target, told)),
         };
-        start(context, &checkout, entry, &args).await?;
+        start(context, &checkout, entry, &words).await?;
     }
     let wait = args.wait.or_else(|| context.settings().is_agent().then_some(SHELL));
-    let branch = State::change(&checkout, |state| {
-        state.entries.iter().find(|entry| entry.root == checkout.root).map(|entry| entry.branch.clone())
-    });
+    let branch = State::change(&checkout, |state| state.here(&checkout).map(|entry| entry.branch.clone()));
     let branch = branch.or_else(|| checkout.git.line(&["symbolic-ref", "--short", "HEAD"]).ok()).unwrap_or_default();
     let told = match follow(context, &checkout, &target, &branch, wait).await? {
-        Followed::UnderWay(place) => Told::UnderWay(place),
-        Followed::Ended(Outcome::Landed { commit, commits, seconds, task, kept, notes }) => {
+        None => Told::UnderWay(queue::place(context, &checkout, &target, &branch).await?),
+        Some(Outcome::Landed { commit, commits, seconds, task, kept, notes }) => {
             for note in &notes {
                 context.note(note);
             }
@@ -107,29 +107,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             };
             Told::Landed { commit, commits, seconds, kept, done, next }
         }
-        Followed::Ended(Outcome::Nothing) => Told::Nothing,
-        Followed::Ended(Outcome::Conflict) => match ready::prepare(&checkout, &target, args.squash)? {
+        Some(Outcome::Nothing) => Told::Nothing,
+        Some(Outcome::Conflict) => match ready::prepare(&checkout, &target, args.squash)? {
             Ready::Told(_, told) => told,
             // The target has moved again, and the conflict is gone.
             Ready::Entry(entry) => {
-                start(context, &checkout, entry, &args).await?;
+                start(context, &checkout, entry, &words).await?;
                 Told::UnderWay(Place::default())
             }
         },
-        Followed::Ended(Outcome::Failed { why, log, onto }) => Told::failed(why, log, &onto),
-        Followed::Ended(Outcome::Cancelled) => Told::Cancelled,
-        Followed::Ended(Outcome::Error { exit, message }) => {
+        Some(Outcome::Failed { why, log, onto }) => Told::failed(why, log, &onto),
+        Some(Outcome::Cancelled) => Told::Cancelled,
+        Some(Outcome::Error { exit, message }) => {
             return Err(CliError::new(crate::exit::Exit::Code(exit), "LANDING", message));
         }
     };
     Ok(View::of(&branch, &target, told))
-}
-
-/// Starts the process that lands a branch.
-async fn start(context: &Context, checkout: &Checkout, entry: Entry, args: &Args) -> Result<(), CliError> {
-    let agent = maybe(context, Unknown::Register).await?.map(|caller| caller.name);
-    let namespace = context.connection().await?.namespace().to_owned();
-    let mut words: Vec<&str> = args.task.iter().flat_map(|task| ["--task", task]).collect();
-    words.extend(args.pr.then_some("--pr"));
-    follow::start(context, checkout, entry, agent.as_deref(), &namespace, &words)
 }

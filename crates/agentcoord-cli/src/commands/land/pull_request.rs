@@ -6,33 +6,20 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::process::checkout::Checkout;
 
-/// A pull request.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct PullRequest<'a> {
-    pub(super) remote: &'a str,
-    /// The branch into which it is merged.
-    pub(super) target: &'a str,
-    pub(super) branch: &'a str,
-    /// The commit that has passed the check.
-    pub(super) commit: &'a str,
-}
-
-impl PullRequest<'_> {
-    /// Pushes the branch, opens the pull request if there is none, and merges exactly this commit.
-    ///
-    /// # Errors
-    /// `GIT` when the remote refuses the branch; `REFUSED` with the message of `gh`.
-    pub(super) fn merge(self, checkout: &Checkout) -> Result<(), CliError> {
-        let Self { remote, target, branch, commit } = self;
-        let refs = format!("{commit}:refs/heads/{branch}");
-        // The commits are new, so an older state of the branch on the server is replaced.
-        checkout.git.with_remote(&["push", "--quiet", "--force", remote, &refs])?;
-        if gh(checkout, &["pr", "view", branch, "--json", "number"]).is_err() {
-            gh(checkout, &["pr", "create", "--fill", "--head", branch, "--base", target])?;
-        }
-        // Another push to the branch since then has not passed the check, so `gh` refuses it.
-        gh(checkout, &["pr", "merge", branch, "--merge", "--match-head-commit", commit])
+/// Pushes a branch, opens its pull request for `target` if there is none, and merges exactly `tip`, which has passed the
+/// check.
+///
+/// # Errors
+/// `GIT` when the remote refuses the branch; `REFUSED` with the message of `gh`.
+pub(super) fn merge(checkout: &Checkout, remote: &str, target: &str, branch: &str, tip: &str) -> Result<(), CliError> {
+    let refs = format!("{tip}:refs/heads/{branch}");
+    // The commits are new, so an older state of the branch on the server is replaced.
+    checkout.git.with_remote(&["push", "--quiet", "--force", remote, &refs])?;
+    if gh(checkout, &["pr", "view", branch, "--json", "number"]).is_err() {
+        gh(checkout, &["pr", "create", "--fill", "--head", branch, "--base", target])?;
     }
+    // Another push to the branch since then has not passed the check, so `gh` refuses it.
+    gh(checkout, &["pr", "merge", branch, "--merge", "--match-head-commit", tip])
 }
 
 fn gh(checkout: &Checkout, words: &[&str]) -> Result<(), CliError> {

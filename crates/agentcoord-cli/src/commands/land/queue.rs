@@ -106,11 +106,8 @@ pub(crate) async fn landings(context: &Context, agents: &[Agent]) -> Result<Vec<
             let last = queue.iter().position(|entry| entry.branch == running.branch)?;
             Some((last, running.since.elapsed().unwrap_or_default().as_secs()))
         });
-        let of = |(place, entry)| {
-            let checked = checked.filter(|(last, _)| place <= *last).map(|(_, seconds)| seconds);
-            Landing::new(entry, checked)
-        };
-        landings.extend(queue.into_iter().enumerate().map(of));
+        let seconds = |place| checked.filter(|(last, _)| place <= *last).map(|(_, seconds)| seconds);
+        landings.extend(queue.into_iter().enumerate().map(|(place, entry)| Landing::new(entry, seconds(place))));
     }
     let unread = entries.into_iter().filter(|entry| matches!(entry.phase, Phase::CheckFailed | Phase::Conflict));
     landings.extend(unread.map(|entry| Landing::new(entry, None)));

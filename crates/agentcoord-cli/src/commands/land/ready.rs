@@ -1,7 +1,5 @@
 //! What a worktree must be before its branch can land.
 
-use std::collections::BTreeSet;
-
 use super::conflict;
 use super::state::{Entry, Phase, State};
 use super::target::Target;
@@ -75,19 +73,8 @@ pub(super) fn prepare(checkout: &Checkout, target: &Target, is_squashed: bool) -
     // What has landed of this branch must not land twice.
     let before = earlier.and_then(|entry| if is_landed(&entry) { Some(entry.tip) } else { entry.before });
     let before = before.filter(|before| contains(git, &tip, before));
-    let entry = Entry {
-        branch: branch.clone(),
-        agent: None,
-        phase: Phase::Waits,
-        root: checkout.root.clone(),
-        tip,
-        before,
-        is_squashed,
-        is_resolved,
-        process: 0,
-        landed: None,
-        kept: BTreeSet::new(),
-    };
+    let root = checkout.root.clone();
+    let entry = Entry { branch: branch.clone(), root, tip, before, is_squashed, is_resolved, ..Entry::default() };
     match onto_target(git, &entry, &base, &base)? {
         Some(replayed) if replayed.commit == base => Ok(Ready::Told(branch, Told::Nothing)),
         Some(_) => Ok(Ready::Entry(entry)),

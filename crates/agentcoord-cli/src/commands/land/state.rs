@@ -16,10 +16,11 @@ pub(super) const DIRECTORY: &str = "land";
 const KEPT: usize = 20;
 
 /// How far a branch has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Phase {
     /// It is in the queue.
+    #[default]
     Waits,
     Cancelled,
     /// The check has failed, and no command has said so yet.
@@ -30,7 +31,7 @@ pub(crate) enum Phase {
 }
 
 /// A branch that lands.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Entry {
     pub(super) branch: String,
     /// The agent that lands it.
@@ -98,6 +99,11 @@ impl State {
 
     pub(super) fn entry(&mut self, branch: &str) -> Option<&mut Entry> {
         self.entries.iter_mut().find(|entry| entry.branch == branch)
+    }
+
+    /// Returns the entry of a worktree.
+    pub(super) fn here(&mut self, checkout: &Checkout) -> Option<&mut Entry> {
+        self.entries.iter_mut().find(|entry| entry.root == checkout.root)
     }
 
     /// Notes a branch in the place of what was known of it.

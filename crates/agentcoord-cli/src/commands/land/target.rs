@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::pull_request::PullRequest;
+use super::pull_request;
 use crate::config::{LAND_ONTO, LAND_REMOTE};
 use crate::context::Context;
 use crate::error::CliError;
@@ -96,10 +96,7 @@ impl Target {
     /// # Errors
     /// `GIT` with git's message.
     pub(super) fn recover(&self, checkout: &Checkout) -> Result<(), CliError> {
-        if let Some(here) = self.checkout(checkout) {
-            recover(&here)?;
-        }
-        Ok(())
+        self.checkout(checkout).map_or(Ok(()), |here| recover(&here))
     }
 
     /// Moves the target from a commit to that of the last of some branches, with the worktree that has the target. It stays where it
@@ -176,7 +173,7 @@ impl Target {
         notes: &mut Vec<String>,
     ) -> Result<String, CliError> {
         for (branch, commit) in branches {
-            PullRequest { remote, target: &self.branch, branch, commit }.merge(checkout)?;
+            pull_request::merge(checkout, remote, &self.branch, branch, commit)?;
         }
         let merged = self.update(checkout)?;
         // The trees are compared, because GitHub makes new commits.

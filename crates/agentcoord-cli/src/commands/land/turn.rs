@@ -108,13 +108,10 @@ impl Turn<'_> {
             let failed = State::change(self.checkout, |state| stack.iter().position(|one| state.has_failed(&one.tree)));
             let next = match failed {
                 None => stack.len() - 1,
-                Some(0) => {
-                    let failure = State::change(self.checkout, |state| state.take_failure(&stack[0].tree));
-                    match failure {
-                        Some(failure) => return Ok(End::Failed(failure, base)),
-                        None => continue,
-                    }
-                }
+                Some(0) => match State::change(self.checkout, |state| state.take_failure(&stack[0].tree)) {
+                    Some(failure) => return Ok(End::Failed(failure, base)),
+                    None => continue,
+                },
                 // Something up to `first` is bad. The middle of those before it is next.
                 Some(first) => (first - 1) / 2,
             };
@@ -129,10 +126,9 @@ impl Turn<'_> {
     /// Puts the waiting branches on top of each other. Those that conflict are left out: they are told when they conflict with
     /// the target itself.
     async fn stack(&self, own: Entry, base: &str) -> Result<Result<Vec<Stacked>, End>, CliError> {
-        let others = order(self.context, self.checkout, &self.target.branch).await?;
+        let mut others = order(self.context, self.checkout, &self.target.branch).await?;
         let (git, branch) = (&self.checkout.git, own.branch.clone());
-        let mut others: Vec<Entry> =
-            others.into_iter().filter(|entry| entry.branch != branch && entry.landed.is_none()).collect();
+        others.retain(|entry| entry.branch != branch && entry.landed.is_none());
         others.sort_by_key(|entry| !entry.is_resolved);
         let (mut stack, mut onto): (Vec<Stacked>, _) = (Vec::new(), base.to_owned());
         for entry in std::iter::once(own).chain(others) {

@@ -74,13 +74,12 @@ pub(super) struct Place {
 
 impl Place {
     pub(super) fn line(&self, target: &str) -> String {
-        let check =
-            self.running.as_ref().map(|(_, since)| format!("the check runs since {}", duration::short(since * 1_000)));
+        let check = |(_, since): &(String, u64)| format!("; the check runs since {}", duration::short(since * 1_000));
         let place = match self.ahead.as_slice() {
             [] => format!("first in the queue for {target}"),
             ahead => format!("place {} in the queue for {target}, behind {}", ahead.len() + 1, ahead.join(", ")),
         };
-        [Some(place), check].into_iter().flatten().collect::<Vec<_>>().join("; ")
+        place + &self.running.as_ref().map(check).unwrap_or_default()
     }
 }
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::queue::{intent, lock};
-use super::state::{Entry, Phase, State, outcome_of};
+use super::state::{Entry, Failure, Phase, State, outcome_of};
 use super::target::Target;
 use super::turn::{End, Turn, onto_target};
 use crate::commands::commit::check;
@@ -127,7 +127,7 @@ async fn land(context: &Context, checkout: &Checkout, Args { branch, task, pr }:
             conflict = conflict(checkout, &target, &branch, &at_head) => conflict?,
         }
     };
-    let outcome = match end {
+    let (outcome, phase) = match end {
         End::Landed(commit, kept) => {
             let mut notes = turn.notes.take();
             notes.extend(all_slipped(&checkout.git, &entry.tip, &commit)?);
@@ -139,15 +139,10 @@ async fn land(context: &Context, checkout: &Checkout, Args { branch, task, pr }:
             let commit = checkout.git.line(&["rev-parse", "--short", &commit])?;
             return Ok(Outcome::Landed { commit, commits, seconds: began.elapsed().as_secs(), task, kept, notes });
         }
-        End::Nothing => Outcome::Nothing,
-        End::Conflict => Outcome::Conflict,
-        End::Failed(failure, onto) => Outcome::Failed { why: failure.why, log: failure.log, onto },
-        End::Cancelled => Outcome::Cancelled,
-    };
-    let phase = match outcome {
-        Outcome::Conflict => Phase::Conflict,
-        Outcome::Failed { .. } => Phase::CheckFailed,
-        _ => Phase::Over,
+        End::Nothing => (Outcome::Nothing, Phase::Over),
+        End::Conflict => (Outcome::Conflict, Phase::Conflict),
+        End::Failed(Failure { why, log, .. }, onto) => (Outcome::Failed { why, log, onto }, Phase::CheckFailed),
+        End::Cancelled => (Outcome::Cancelled, Phase::Over),
     };
     State::change(checkout, |state| state.end(&branch, phase));
     Ok(outcome)
@@ -211,14 +206,13 @@ fn bring_along(checkout: &Checkout, entry: &Entry, commit: &str, target: &Target
 /// Completes the task that ends with the branch: the named one, else the only one that the agent has claimed.
 async fn complete(context: &Context, commit: &str, task: Option<String>) -> Result<Option<String>, CliError> {
     let claim = match task {
-        Some(id) => Claim::find(context, Which::of(id)).await,
+        Some(id) => Claim::find(context, Which::of(id)).await?,
         None => match Claim::only(context).await {
             // Without a task of its own, a branch lands all the same.
             Err(error) if ["NOT_FOUND", "NO_AGENT", "AMBIGUOUS"].contains(&error.code) => return Ok(None),
-            claim => claim,
+            claim => claim?,
         },
     };
-    let claim = claim?;
     let (key, result) = (claim.key.clone(), json!({"commit": commit}).to_string());
     let body = CompleteTask::new(key.clone(), claim.id.clone(), claim.token, Some(result));
     claim.change(context, body).await?;
