@@ -34,67 +34,40 @@ enum Operands {
     Last,
     /// All after the scripts: one, or one for each `-e`.
     AfterScripts,
-    /// Those that are files: a formatter finds the others itself.
-    Files,
 }
 
-/// A program that writes files.
-struct Writer {
-    names: &'static [&'static str],
-    /// Options of which one makes it write; none: it always does.
-    with: &'static [&'static str],
-    /// Options with which it does not.
-    without: &'static [&'static str],
-    writes: Operands,
-}
+type Words = &'static [&'static str];
 
-const WRITERS: [Writer; 15] = [
-    Writer { names: &["rm", "unlink", "shred"], with: &[], without: &[], writes: Operands::Removed },
-    Writer {
-        names: &["tee", "touch", "truncate", "sponge", "ed", "ex"],
-        with: &[],
-        without: &[],
-        writes: Operands::All,
-    },
-    Writer { names: &["mv"], with: &[], without: &[], writes: Operands::Sources },
-    Writer { names: &["mv", "cp", "install", "ln", "rsync"], with: &[], without: &[], writes: Operands::Last },
-    Writer { names: &["sed", "gsed"], with: &["-i", "--in-place"], without: &[], writes: Operands::AfterScripts },
-    Writer { names: &["perl", "ruby"], with: &["-i"], without: &[], writes: Operands::AfterScripts },
-    Writer {
-        names: &["rustfmt", "black", "isort", "stylua", "swiftformat"],
-        with: &[],
-        without: &["--check", "--diff", "-c"],
-        writes: Operands::Files,
-    },
-    Writer { names: &["gofmt", "goimports", "gofumpt", "shfmt"], with: &["-w"], without: &[], writes: Operands::Files },
-    Writer { names: &["prettier"], with: &["-w", "--write"], without: &[], writes: Operands::Files },
-    Writer {
-        names: &["eslint", "stylelint", "oxlint", "rubocop"],
-        with: &["--fix", "-a", "-A"],
-        without: &["--fix-dry-run"],
-        writes: Operands::Files,
-    },
-    Writer { names: &["biome"], with: &["--write", "--fix", "--apply"], without: &[], writes: Operands::Files },
-    Writer { names: &["ruff"], with: &["--fix", "format"], without: &["--check", "--diff"], writes: Operands::Files },
-    Writer {
-        names: &["clang-format", "autopep8", "yapf"],
-        with: &["-i", "--in-place"],
-        without: &[],
-        writes: Operands::Files,
-    },
-    Writer {
-        names: &["dart", "terraform", "taplo"],
-        with: &["fmt", "format"],
-        without: &["-check", "--check"],
-        writes: Operands::Files,
-    },
-    Writer { names: &["patch"], with: &[], without: &["--dry-run"], writes: Operands::Files },
+/// Programs that write files; options of which one makes them write, unless they always do; and what they write.
+const WRITERS: [(Words, Words, Operands); 6] = [
+    (&["rm", "unlink", "shred"], &[], Operands::Removed),
+    (&["tee", "touch", "truncate", "sponge", "ed", "ex"], &[], Operands::All),
+    (&["mv"], &[], Operands::Sources),
+    (&["mv", "cp", "install", "ln", "rsync"], &[], Operands::Last),
+    (&["sed", "gsed"], &["-i", "--in-place"], Operands::AfterScripts),
+    (&["perl", "ruby"], &["-i"], Operands::AfterScripts),
 ];
 
-/// Returns whether a program is in the table, and whether it is a formatter.
-pub(super) fn writer(name: &str) -> Option<bool> {
-    let mut writers = WRITERS.iter().filter(|writer| writer.names.contains(&name));
-    writers.next().map(|writer| matches!(writer.writes, Operands::Files))
+/// Programs that rewrite those of their operands that are files, and find other files themselves; options of which one makes
+/// them write, unless they always do; and options with which they do not.
+const FORMATTERS: [(Words, Words, Words); 9] = [
+    (&["rustfmt", "black", "isort", "stylua", "swiftformat"], &[], &["--check", "--diff", "-c"]),
+    (&["gofmt", "goimports", "gofumpt", "shfmt"], &["-w"], &[]),
+    (&["prettier"], &["-w", "--write"], &[]),
+    (&["eslint", "stylelint", "oxlint", "rubocop"], &["--fix", "-a", "-A"], &["--fix-dry-run"]),
+    (&["biome"], &["--write", "--fix", "--apply"], &[]),
+    (&["ruff"], &["--fix", "format"], &["--check", "--diff"]),
+    (&["clang-format", "autopep8", "yapf"], &["-i", "--in-place"], &[]),
+    (&["dart", "terraform", "taplo"], &["fmt", "format"], &["-check", "--check"]),
+    (&["patch"], &[], &["--dry-run"]),
+];
+
+pub(super) fn is_writer(name: &str) -> bool {
+    WRITERS.iter().any(|(names, ..)| names.contains(&name))
+}
+
+pub(super) fn is_formatter(name: &str) -> bool {
+    FORMATTERS.iter().any(|(names, ..)| names.contains(&name))
 }
 
 /// Returns what a command reads from a here-document or a file.
@@ -142,6 +115,10 @@ impl Call<'_> {
         self.arguments.iter().any(|argument| is_it(&argument.word))
     }
 
+    pub(super) fn has_one(&self, options: &[&str]) -> bool {
+        options.iter().any(|option| self.has(option))
+    }
+
     pub(super) fn operands(&self) -> Vec<&Argument> {
         let end = self.arguments.iter().position(|argument| argument.word == "--");
         let is_operand = |(at, argument): &(usize, &Argument)| match end {
@@ -152,20 +129,20 @@ impl Call<'_> {
     }
 
     pub(super) fn written(&self, name: &str) -> Vec<PathBuf> {
-        let has_one = |options: &[&str]| options.iter().any(|option| self.has(option));
-        let is_it = |writer: &&Writer| {
-            writer.names.contains(&name) && (writer.with.is_empty() || has_one(writer.with)) && !has_one(writer.without)
-        };
+        let is_it = |names: Words, with: Words| names.contains(&name) && (with.is_empty() || self.has_one(with));
         let operands = self.operands();
         let all = |operands: &[&Argument]| -> Vec<PathBuf> {
             operands.iter().flat_map(|operand| &operand.texts).filter_map(|file| self.around.path(file)).collect()
         };
+        if FORMATTERS.iter().any(|(names, with, without)| is_it(names, with) && !self.has_one(without)) {
+            return all(&operands).into_iter().filter(|path| path.is_file()).collect();
+        }
         // `rm -f` may name files that do not exist, and a lock on them would only hinder others.
         let there = |mut paths: Vec<PathBuf>| {
             paths.retain(|path| path.symlink_metadata().is_ok());
             paths
         };
-        let kinds = WRITERS.iter().filter(is_it).map(|writer| writer.writes);
+        let kinds = WRITERS.iter().filter(|(names, with, _)| is_it(names, with)).map(|(.., kind)| *kind);
         let files = |kind: Operands| match kind {
             Operands::All => all(&operands),
             Operands::Removed => there(all(&operands)),
@@ -174,12 +151,11 @@ impl Call<'_> {
                 // Nothing tells here which options have a value, so the text after `-e` is an operand. Without such an
                 // option, the first operand is the script.
                 let is_script = |argument: &&Argument| argument.is_option() && argument.word.ends_with(['e', 'f']);
-                let has_script = self.has("--expression") || self.has("--file");
+                let has_script = self.has_one(&["--expression", "--file"]);
                 let scripts = self.arguments.iter().filter(is_script).count().max(usize::from(!has_script));
                 all(operands.get(scripts..).unwrap_or_default())
             }
             Operands::Last => self.copies(&operands),
-            Operands::Files => all(&operands).into_iter().filter(|path| path.is_file()).collect(),
         };
         kinds.flat_map(files).collect()
     }

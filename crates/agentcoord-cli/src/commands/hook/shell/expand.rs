@@ -61,7 +61,7 @@ impl Surroundings {
             Some(_) => return Vec::new(),
             None => (vec![Word::new()], word),
         };
-        while let Some(at) = find(rest, '$').into_iter().chain(find(rest, '`')).min() {
+        while let Some(at) = find(rest, "$`") {
             let name = rest[at..].strip_prefix("${").and_then(|name| name.split_once('}'));
             // A substitution, or `${NAME:-..}` and the like, has a value that the text does not show.
             let Some((name, after)) = name.filter(|(name, _)| is_name(name)) else { return Vec::new() };
@@ -87,8 +87,7 @@ impl Surroundings {
     /// Returns the files that a pattern matches, or the word itself if it is none. A pattern without a match names no file.
     fn files(&self, word: &str) -> Vec<String> {
         let text = plain(word);
-        let first = ['*', '?', '['].into_iter().filter_map(|sign| find(word, sign)).min();
-        let Some(first) = first.filter(|_| self.path(&text).is_some()) else { return vec![text] };
+        let Some(first) = find(word, "*?[").filter(|_| self.path(&text).is_some()) else { return vec![text] };
         // The name of the working directory is no pattern, whatever signs it has.
         let base = Pattern::escape(&self.cwd.clone().unwrap_or_default().to_string_lossy());
         let pattern = PathBuf::from(base).join(path_in_sh(&escaped(word)));
@@ -103,14 +102,19 @@ impl Surroundings {
     }
 }
 
-/// Returns the place of a character that nothing protects.
-fn find(word: &str, wanted: char) -> Option<usize> {
+/// Returns the characters that no backslash protects, with their places.
+fn unprotected(word: &str) -> impl Iterator<Item = (usize, char)> {
     let mut is_protected = false;
-    word.char_indices().find_map(|(at, c)| {
-        let is_found = c == wanted && !is_protected;
-        is_protected = c == '\\' && !is_protected;
-        is_found.then_some(at)
+    word.char_indices().filter(move |(_, c)| {
+        let is_free = !is_protected;
+        is_protected = is_free && *c == '\\';
+        is_free
     })
+}
+
+/// Returns the place of the first of some signs that nothing protects.
+fn find(word: &str, signs: &str) -> Option<usize> {
+    unprotected(word).find(|(_, c)| signs.contains(*c)).map(|(at, _)| at)
 }
 
 /// Returns a pattern in the form of the library, which protects a character by brackets.
@@ -132,14 +136,8 @@ fn alternatives(word: &str, most: usize) -> Vec<Word> {
         return vec![word.to_owned()];
     }
     let (mut depth, mut begin, mut ends) = (0_usize, None, Vec::new());
-    let mut is_protected = false;
-    for (at, c) in word.char_indices() {
-        if is_protected {
-            is_protected = false;
-            continue;
-        }
+    for (at, c) in unprotected(word) {
         match c {
-            '\\' => is_protected = true,
             '{' => {
                 depth += 1;
                 begin.get_or_insert(at);

@@ -26,47 +26,35 @@ pub(super) fn read(call: &Call<'_>, command: &Command, found: &mut Writes) {
     around.cwd = Some(dir.clone());
     let call = Call { arguments, around: &around };
     let operands = call.operands();
-    let texts = |operands: &[&Argument]| -> Vec<String> {
-        operands.iter().flat_map(|operand| &operand.texts).cloned().collect()
-    };
-    let mut words = texts(&operands);
+    let mut words: Vec<String> = operands.iter().flat_map(|operand| &operand.texts).cloned().collect();
     if NAMES_FILES.contains(&verb.as_str()) {
         // Git has patterns of its own, which the shell passes on.
         let is_pattern =
             |word: &str| word.starts_with(':') || word.contains(['*', '?', '[']) && !dir.join(word).exists();
-        words = words
-            .into_iter()
-            .flat_map(|word| {
-                let is_name = ALL.contains(&word.as_str()) || !is_pattern(&word);
-                if is_name { vec![word] } else { tracked(&dir, &[word]) }
-            })
-            .collect();
+        let is_name = |word: &str| ALL.contains(&word) || !is_pattern(word);
+        words =
+            words.into_iter().flat_map(|word| if is_name(&word) { vec![word] } else { tracked(&dir, &word) }).collect();
     }
     let first = words.first().map(String::as_str);
     let path = |name: &String| dir.join(name);
-    let is_file = |name: &String| path(name).exists() || !tracked(&dir, std::slice::from_ref(name)).is_empty();
+    let is_file = |name: &String| path(name).exists() || !tracked(&dir, name).is_empty();
     let is_everything = words.iter().any(|file| ALL.contains(&file.as_str()));
-    let names_files = call.arguments.iter().any(|argument| argument.word == "--");
     if COMMITS.contains(&verb.as_str()) {
         found.commits.push((dir.clone(), format!("git {verb}")));
     }
     let mut sweep = |command: String| found.sweeps.push((dir.clone(), command));
+    let mut rewrite = |command: &str, stays: &str| found.rewrites.push((dir.clone(), command.into(), stays.into()));
     match verb.as_str() {
         "checkout" | "switch" if call.has("--detach") => sweep(format!("git {verb} --detach")),
         "checkout" => {
-            let makes_branch =
-                ["-b", "-B", "--orphan"].iter().any(|option| call.arguments.iter().any(|a| a.word == *option));
+            let makes_branch = call.arguments.iter().any(|one| ["-b", "-B", "--orphan"].contains(&one.word.as_str()));
             // `git checkout BRANCH FILE`, or `git checkout FILE`.
-            let files = match words.as_slice() {
-                files if names_files => {
-                    let end = call.arguments.iter().position(|argument| argument.word == "--").unwrap_or_default();
-                    let before = call.arguments[..end].iter().filter(|argument| !argument.is_option()).count();
-                    files.get(before..).unwrap_or_default()
-                }
-                [first, ..] if is_file(first) => &words[..],
-                [_, files @ ..] => files,
-                [] => &[],
+            let before = match call.arguments.iter().position(|argument| argument.word == "--") {
+                Some(end) => call.arguments[..end].iter().filter(|argument| !argument.is_option()).count(),
+                None if words.first().is_some_and(is_file) => 0,
+                None => 1,
             };
+            let files = words.get(before..).unwrap_or_default();
             if makes_branch || is_everything || files.is_empty() && !words.is_empty() {
                 sweep("git checkout".to_owned());
             } else {
@@ -83,26 +71,18 @@ pub(super) fn read(call: &Call<'_>, command: &Command, found: &mut Writes) {
                 found.files.extend(words.iter().map(path));
             }
         }
-        "reset" if ["--hard", "--merge", "--keep"].iter().any(|option| call.has(option)) => {
-            sweep("git reset".to_owned());
-        }
-        "reset" if first.is_some_and(|first| !is_file(&first.to_owned())) => {
-            let stays = first.unwrap_or_default().to_owned();
-            found.rewrites.push((dir.clone(), "git reset".to_owned(), stays));
-        }
-        "commit" if call.has("--amend") => {
-            found.rewrites.push((dir.clone(), "git commit --amend".to_owned(), "HEAD^".to_owned()));
-        }
+        "reset" if call.has_one(&["--hard", "--merge", "--keep"]) => sweep("git reset".to_owned()),
+        "reset" if words.first().is_some_and(|first| !is_file(first)) => rewrite("git reset", &words[0]),
+        "commit" if call.has("--amend") => rewrite("git commit --amend", "HEAD^"),
         // Without git's hook, the commit can take unfinished work of others along.
-        "commit" if call.has("-n") || call.has("--no-verify") => sweep("git commit --no-verify".to_owned()),
-        "rebase" if call.has("--onto") || call.has("-i") || call.has("--interactive") => {
-            // Such a rebase can leave commits out.
-            let stays = first.unwrap_or("@{upstream}").to_owned();
-            found.rewrites.push((dir.clone(), "git rebase".to_owned(), stays));
+        "commit" if call.has_one(&["-n", "--no-verify"]) => sweep("git commit --no-verify".to_owned()),
+        // Such a rebase can leave commits out.
+        "rebase" if call.has_one(&["--onto", "-i", "--interactive"]) => {
+            rewrite("git rebase", first.unwrap_or("@{upstream}"));
         }
         "update-index" if call.has("--stdin") => sweep("git update-index".to_owned()),
-        "update-index" => found.files.extend(words.iter().map(path)),
-        "clean" if !call.has("-n") && !call.has("--dry-run") => sweep("git clean".to_owned()),
+        "update-index" | "rm" => found.files.extend(words.iter().map(path)),
+        "clean" if !call.has_one(&["-n", "--dry-run"]) => sweep("git clean".to_owned()),
         "bisect" if !matches!(first, Some("log" | "view" | "visualize" | "terms")) => sweep("git bisect".to_owned()),
         "pull" | "rebase" | "merge" if stashes(&call, &verb, &dir) => sweep(format!("git {verb} --autostash")),
         "stash" => {
@@ -120,7 +100,6 @@ pub(super) fn read(call: &Call<'_>, command: &Command, found: &mut Writes) {
                 _ => sweep(command),
             }
         }
-        "rm" => found.files.extend(words.iter().map(path)),
         "mv" => {
             // Both the old names and the new ones change.
             found.files.extend(words.iter().rev().skip(1).map(path));
@@ -128,9 +107,7 @@ pub(super) fn read(call: &Call<'_>, command: &Command, found: &mut Writes) {
         }
         // The checkout itself is the file.
         "worktree" if matches!(first, Some("remove" | "move")) => found.files.extend(words.get(1).map(path)),
-        "apply"
-            if !["--check", "--stat", "--numstat", "--summary", "--cached"].iter().any(|option| call.has(option)) =>
-        {
+        "apply" if !call.has_one(&["--check", "--stat", "--numstat", "--summary", "--cached"]) => {
             let patches = words.iter().filter_map(|file| agentcoord::read_named("patch", &path(file)).ok());
             let patches = patches.map(|patch| String::from_utf8_lossy(&patch).into_owned());
             let files = patches.chain([input(command, &around)]).flat_map(|patch| patch::files(&patch));
@@ -158,10 +135,9 @@ fn verb(call: &Call<'_>) -> Option<(PathBuf, String, Vec<Argument>)> {
     }
 }
 
-/// Returns the files of a repository that pathspecs match, whether they are there or not.
-fn tracked(dir: &Path, specs: &[String]) -> Vec<String> {
-    let words = ["ls-files", "-z", "--"].into_iter().chain(specs.iter().map(String::as_str));
-    Git::at(dir).run_as_user(&words.collect::<Vec<_>>()).map(|output| names(&output)).unwrap_or_default()
+/// Returns the files of a repository that a pathspec matches, whether they are there or not.
+fn tracked(dir: &Path, spec: &str) -> Vec<String> {
+    names(&Git::at(dir).run_as_user(&["ls-files", "-z", "--", spec]).unwrap_or_default())
 }
 
 fn stashed(dir: &Path, number: usize) -> Vec<PathBuf> {
@@ -175,7 +151,7 @@ fn stashed(dir: &Path, number: usize) -> Vec<PathBuf> {
 
 /// Returns whether a command hides all changes while it runs, by its option or the user's settings.
 fn stashes(call: &Call<'_>, verb: &str, dir: &Path) -> bool {
-    let is_rebase = verb == "rebase" || call.has("-r") || call.has("--rebase");
+    let is_rebase = verb == "rebase" || call.has_one(&["-r", "--rebase"]);
     let setting = if is_rebase { "rebase.autoStash" } else { "merge.autoStash" };
     let is_set = || Git::at(dir).run_as_user(&["config", "--type=bool", setting]).is_ok_and(|value| value == b"true\n");
     !call.has("--no-autostash") && (call.has("--autostash") || is_set())

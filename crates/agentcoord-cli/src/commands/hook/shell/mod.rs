@@ -17,7 +17,7 @@ use std::path::Path;
 use agentcoord_system::programs;
 
 pub(super) use self::call::Writes;
-use self::call::{Argument, Call, input, writer};
+use self::call::{Argument, Call, input, is_formatter, is_writer};
 use self::expand::{Surroundings, is_name};
 pub(super) use self::heavy::heavy;
 pub(super) use self::language::Language;
@@ -112,17 +112,13 @@ fn run(command: &Command, around: &mut Surroundings, found: &mut Writes, depth: 
     let call = Call { arguments, around };
     let operands = call.operands();
     match name.as_str() {
-        "popd" => {
-            around.cwd = around.pushed.pop().flatten();
-            return;
-        }
+        "popd" => around.cwd = around.pushed.pop().flatten(),
         "cd" | "pushd" => {
             let to = operands.first().map_or("~", |operand| operand.word.as_str());
             let to = Some(around.expand(to)).filter(|to| to.len() == 1 && to[0] != "-");
             around.pushed.extend((name == "pushd").then(|| around.cwd.clone()));
             // Without a directory, it is not known where the rest of the command runs.
             around.cwd = to.and_then(|to| around.path(&to[0]));
-            return;
         }
         "for" | "select" => {
             if let Some((variable, values)) = operands.split_first() {
@@ -131,13 +127,11 @@ fn run(command: &Command, around: &mut Surroundings, found: &mut Writes, depth: 
                     values.iter().skip(1).flat_map(|value| &value.texts).map(|value| protected(value)).collect();
                 around.variables.insert(plain(&variable.word), values);
             }
-            return;
         }
         "read" => {
             // The text does not show what is read, so the variable has no value here.
             let names: Vec<String> = operands.iter().map(|name| plain(&name.word)).collect();
             around.variables.extend(names.into_iter().map(|name| (name, Vec::new())));
-            return;
         }
         "eval" if depth < DEPTH => {
             let text: Vec<&str> = operands.iter().flat_map(|operand| &operand.texts).map(String::as_str).collect();
@@ -152,10 +146,10 @@ fn run(command: &Command, around: &mut Surroundings, found: &mut Writes, depth: 
             let texts = operands.iter().flat_map(|operand| operand.texts.iter().cloned().chain([plain(&operand.word)]));
             let texts = texts.chain([input(command, around)]);
             found.files.extend(texts.flat_map(|text| patch::files(&text)).filter_map(|file| around.path(&file)));
+            found.files.extend(call.written(&name));
         }
-        _ => {}
+        _ => found.files.extend(call.written(&name)),
     }
-    found.files.extend(call.written(&name));
 }
 
 /// Returns the program that a command starts, and its arguments. Words in front of it change nothing.
@@ -170,7 +164,7 @@ fn program(words: &[Word]) -> Option<(String, &[Word])> {
     let is_known = |word: &Word| {
         let name = name(word);
         let is_other = || Language::of(&name).is_some() || OTHERS.contains(&name.as_str());
-        writer(&name).is_some_and(|is_formatter| is_wrapper || is_formatter) || is_wrapper && is_other()
+        is_formatter(&name) || is_wrapper && (is_writer(&name) || is_other())
     };
     // The words before it are options of the wrapper, with their values.
     let at = arguments.iter().position(is_known)?;
