@@ -263,12 +263,8 @@ impl Program {
         let Fields { event, session, cwd: place, .. } = &self.fields;
         let mut sample = json!({});
         for (pointers, text) in [(event, self.events[0].0), (session, "check"), (place, cwd)] {
-            let mut parts = pointers[0].split('/').skip(1).peekable();
-            let mut value = &mut sample;
-            while let Some(part) = parts.next() {
-                value = &mut value[part];
-                *value = if parts.peek().is_some() { json!({}) } else { json!(text) };
-            }
+            // An index makes an object of a null, so the objects on the way are created.
+            *pointers[0].split('/').skip(1).fold(&mut sample, |value, part| &mut value[part]) = json!(text);
         }
         sample
     }
@@ -293,10 +289,6 @@ impl Program {
     /// Returns whether a tool asks the user something that no hook can answer.
     pub(crate) fn asks(&self, tool: &str) -> bool {
         self.tool(self.word, tool) == Some(Tool::Question)
-    }
-
-    pub(crate) fn hears(&self, moment: Moment) -> bool {
-        self.hears.contains(&moment)
     }
 
     /// Returns the answer in the program's form; none: it prints nothing.

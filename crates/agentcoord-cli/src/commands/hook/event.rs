@@ -10,8 +10,10 @@ use crate::caller::conversation;
 use crate::programs::{Fields, Moment, PROGRAMS, Program};
 
 /// What has happened, or is about to happen, in a conversation.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(super) struct Event {
+    /// The program in whose form it came.
+    pub(super) program: &'static Program,
     /// The event's name, which the answer repeats.
     pub(super) name: String,
     pub(super) moment: Moment,
@@ -65,7 +67,7 @@ impl Event {
     ///
     /// # Errors
     /// Why the event means nothing.
-    pub(super) fn of(program: &Program, event: &Value) -> Result<Option<Self>, &'static str> {
+    pub(super) fn of(program: &'static Program, event: &Value) -> Result<Option<Self>, &'static str> {
         let word = |pointers: &[&str]| {
             let texts = pointers.iter().filter_map(|pointer| event.pointer(pointer)?.as_str());
             texts.into_iter().find(|text| !text.is_empty()).map(str::to_owned)
@@ -94,6 +96,7 @@ impl Event {
         };
         let change = call.as_ref().and_then(|(tool, input)| Some(Change::of(program.tool(sender, tool)?, input)));
         Ok(Some(Self {
+            program,
             name,
             moment,
             sender,
@@ -107,6 +110,11 @@ impl Event {
             request: call.filter(is_request).map(|(tool, input)| Request { tool, input: input.clone() }),
             again: event["stop_hook_active"] == true,
         }))
+    }
+
+    /// Returns whether the model reads what a hook says to this event.
+    pub(super) fn is_heard(&self) -> bool {
+        self.program.hears.contains(&self.moment)
     }
 
     /// Returns the key of the tool's run, which the events before and after it share.

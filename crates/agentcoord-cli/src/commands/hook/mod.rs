@@ -37,6 +37,7 @@ use self::calls::{CHECKED, Calls, UNKNOWN};
 use self::event::Event;
 use self::memory::Memory;
 use self::places::Area;
+use self::scene::{Case, telling};
 use crate::caller::conversation::Conversation;
 use crate::commands::turns::LONGEST;
 use crate::config::flags::Global;
@@ -113,7 +114,7 @@ pub(crate) fn answer(Args { program, rest }: &Args) -> Exit {
     let answer = start(move || {
         let Some(event) = read(program, std::io::stdin().lock())? else { return Ok(None) };
         tell.send(event.moment).unwrap_or_default();
-        Ok(respond(program, event, is_check, may_wait))
+        Ok(respond(event, is_check, may_wait))
     });
     let waits = match moment.recv_timeout(LIMIT) {
         Ok(Moment::Permission) => LONGEST_PROMPT,
@@ -165,7 +166,7 @@ fn start<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option
 ///
 /// # Errors
 /// Why the event means nothing.
-fn read(program: &Program, source: impl Read) -> Result<Option<Event>, &'static str> {
+fn read(program: &'static Program, source: impl Read) -> Result<Option<Event>, &'static str> {
     let mut source = BufReader::new(source.take(EVENT));
     // Programs on Windows may begin with a byte order mark.
     let has_mark = source.fill_buf().is_ok_and(|begin| begin.starts_with(MARK));
@@ -175,28 +176,27 @@ fn read(program: &Program, source: impl Read) -> Result<Option<Event>, &'static 
 }
 
 /// Returns the answer to an event, in the program's form; none: the program goes on.
-fn respond(program: &Program, mut event: Event, is_check: bool, may_wait: bool) -> Option<Answer> {
+fn respond(mut event: Event, is_check: bool, may_wait: bool) -> Option<Answer> {
     let home = Workspace::discover(&event.cwd, state_home().as_deref()).ok();
     if let Some(home) = &home {
         event = memory::with_agent(event, &home.state_dir);
     }
     // All code below asks for the current conversation. The shell's variables can name another one.
-    let conversation = Conversation::adopt(event.sender, &event.session);
+    let conversation = Conversation::adopt(event.sender, &event.session).key;
     // Each repository locks its own files. If one refuses, the locks in the others stay until they expire.
-    let replies =
-        places::of(&event, home).into_iter().filter_map(|area| reply(program, &event, area, &conversation, is_check));
+    let replies = places::of(&event, home).into_iter().filter_map(|area| reply(&event, area, &conversation, is_check));
     let reply = replies.reduce(both)?;
     // The turn comes last: a refused command must take no slot.
     let may_run = may_wait && !is_check && event.moment == Moment::Before && !matches!(reply, Reply::Refuse(_));
     let turn = if may_run { take_turn(&event, &conversation) } else { None };
-    program.answer(&event.name, turn.into_iter().fold(reply, both))
+    event.program.answer(&event.name, turn.into_iter().fold(reply, both))
 }
 
 /// Waits for the turn of a heavy command. When that fails, the command runs at once.
-fn take_turn(event: &Event, conversation: &Conversation) -> Option<Reply> {
+fn take_turn(event: &Event, conversation: &str) -> Option<Reply> {
     let settings = Settings::resolve(&Global { directory: Some(event.cwd.clone()), ..Global::default() }).ok()?;
     let words = turn::wanted(&settings, event).filter(|_| settings.value(HOOKS_MODE) != Some("off"))?;
-    let memory = Memory::new(&settings.state_dir, &conversation.key);
+    let memory = Memory::new(&settings.state_dir, conversation);
     let context = Context::collecting(settings);
     runtime().ok()?.block_on(turn::wait(&context, event, &memory, words)).ok()
 }
@@ -211,84 +211,73 @@ fn both(one: Reply, other: Reply) -> Reply {
 }
 
 /// Answers what an event changes in one repository.
-fn reply(program: &Program, event: &Event, area: Area, conversation: &Conversation, is_check: bool) -> Option<Reply> {
+fn reply(event: &Event, area: Area, conversation: &str, is_check: bool) -> Option<Reply> {
     let settings = Settings::resolve(&Global { directory: Some(area.directory.clone()), ..Global::default() });
     let settings = match settings {
         Ok(settings) => settings,
-        Err(error) => return unusable(program, event, &area, conversation, is_check, &error),
+        Err(error) => return unusable(event, &area, conversation, is_check, &error),
     };
     let asks_people = settings.permission_prompts().filter(|_| event.request.is_some());
     if settings.value(HOOKS_MODE) == Some("off") {
         return None;
     }
-    let (memory, state_dir) = (Memory::new(&settings.state_dir, &conversation.key), settings.state_dir.clone());
-    let context = Arc::new(Context::collecting(settings));
+    let (memory, state_dir) = (Memory::new(&settings.state_dir, conversation), settings.state_dir.clone());
+    let case = Arc::new(Case { context: Context::collecting(settings), event: event.clone(), area, memory });
     let patience = match event.moment {
         Moment::End => LAST_PATIENCE,
         Moment::Permission => PATIENCE + asks_people.unwrap_or_default(),
         _ => PATIENCE,
     };
-    let area = Arc::new(area);
+    let shared = Arc::clone(&case);
     // On a thread of its own, because files can block it.
-    let (context_of_act, event_of_act, memory_of_act) = (Arc::clone(&context), event.clone(), memory.clone());
-    let area_of_act = Arc::clone(&area);
-    let outcome = within(patience, move || {
-        let runtime = match runtime() {
-            Ok(runtime) => runtime,
-            Err(error) => return (Err(error), None),
-        };
-        runtime.block_on(async {
-            let (context, event, area, memory) = (&context_of_act, &event_of_act, &area_of_act, &memory_of_act);
-            if is_check {
-                return (context.store().await.map(|_| Reply::Silence), None);
-            }
-            let outcome = moments::act(context, event, area, memory).await;
-            // On a full disk, nothing can be locked, but the locks of others can be read.
-            let is_open = outcome.is_err() && event.moment == Moment::Before;
-            let held = if is_open { offline::held_in_store(context, event, area, memory).await } else { None };
-            (outcome, held)
-        })
+    let outcome = within(patience, move || match runtime() {
+        Ok(runtime) => runtime.block_on(work(&shared, is_check)),
+        Err(error) => (Err(error), None),
     });
     let late = || (Err(CliError::internal("the store", format!("no answer within {} s", patience.as_secs()))), None);
     let (outcome, held) = outcome.unwrap_or_else(late);
-    Calls::add(&state_dir, noted(program, is_check), outcome.as_ref().err().map(|error| error.message.clone()));
+    Calls::add(&state_dir, noted(event.program, is_check), outcome.as_ref().err().map(|error| error.message.clone()));
     if is_check {
         return None;
     }
     match outcome {
-        Ok(reply) => deliver(program, event, &memory, context.notes(), reply),
+        Ok(reply) => deliver(&case, reply),
         Err(error) => {
-            let refusal = || offline::refusal(&context, event, &area, &memory, held, &error);
-            let refused = Some(event.moment).filter(|moment| *moment == Moment::Before).and_then(|_| refusal());
-            refused.map_or_else(|| unprotected(program, event, &memory, &error), |reason| Some(Reply::Refuse(reason)))
+            let refusal = if event.moment == Moment::Before { offline::refusal(&case, held, &error) } else { None };
+            refusal.map(Reply::Refuse).or_else(|| unprotected(event, &case.memory, &error))
         }
     }
 }
 
+/// Acts on an event. When that fails before a change, also returns which agent holds one of its files.
+async fn work(case: &Case, is_check: bool) -> (Result<Reply, CliError>, Option<String>) {
+    if is_check {
+        return (case.context.store().await.map(|_| Reply::Silence), None);
+    }
+    let outcome = moments::act(case).await;
+    // On a full disk, nothing can be locked, but the locks of others can be read.
+    let is_open = outcome.is_err() && case.event.moment == Moment::Before;
+    (outcome, if is_open { offline::held_in_store(case).await } else { None })
+}
+
 /// Answers where the settings or the repository cannot be used.
-fn unusable(
-    program: &Program,
-    event: &Event,
-    area: &Area,
-    conversation: &Conversation,
-    is_check: bool,
-    error: &CliError,
-) -> Option<Reply> {
+fn unusable(event: &Event, area: &Area, conversation: &str, is_check: bool, error: &CliError) -> Option<Reply> {
     let Ok(workspace) = Workspace::discover(&area.directory, None) else {
         // There is no place to note that it was told, such as in a repository of another user.
-        let is_begin = event.moment == Moment::Begin && program.hears(event.moment) && !is_check;
+        let is_begin = event.moment == Moment::Begin && event.is_heard() && !is_check;
         return is_begin.then(|| off(error));
     };
-    Calls::add(&workspace.state_dir, noted(program, is_check), Some(error.message.clone()));
+    Calls::add(&workspace.state_dir, noted(event.program, is_check), Some(error.message.clone()));
     // `doctor` reads the note, and not the answer.
     if is_check {
         return None;
     }
-    unprotected(program, event, &Memory::new(&workspace.state_dir, &conversation.key), error)
+    unprotected(event, &Memory::new(&workspace.state_dir, conversation), error)
 }
 
 /// Adds what the model has not been told yet to the answer, or keeps it for later.
-fn deliver(program: &Program, event: &Event, memory: &Memory, notes: Vec<String>, reply: Reply) -> Option<Reply> {
+fn deliver(Case { context, event, memory, .. }: &Case, reply: Reply) -> Option<Reply> {
+    let notes = context.notes();
     let text = match reply {
         Reply::Refuse(_) | Reply::Continue(_) | Reply::Allow | Reply::Deny(_) => {
             // Such an answer has no field for more texts, so these wait for the next one.
@@ -307,14 +296,14 @@ fn deliver(program: &Program, event: &Event, memory: &Memory, notes: Vec<String>
     }
     let texts = memory.change(|known| {
         known.pending.extend(notes.into_iter().chain(text));
-        if program.hears(event.moment) { std::mem::take(&mut known.pending) } else { Vec::new() }
+        if event.is_heard() { std::mem::take(&mut known.pending) } else { Vec::new() }
     });
-    Some(if texts.is_empty() { Reply::Silence } else { Reply::Tell(texts.join("\n")) })
+    Some(telling(&texts))
 }
 
 /// Tells a session once that edits are not protected, and why. Each edit would repeat it otherwise.
-fn unprotected(program: &Program, event: &Event, memory: &Memory, error: &CliError) -> Option<Reply> {
-    let is_new = program.hears(event.moment) && memory.change(|known| known.told.insert(error.code.to_owned()));
+fn unprotected(event: &Event, memory: &Memory, error: &CliError) -> Option<Reply> {
+    let is_new = event.is_heard() && memory.change(|known| known.told.insert(error.code.to_owned()));
     is_new.then(|| off(error))
 }
 

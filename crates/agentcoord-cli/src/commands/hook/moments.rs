@@ -8,16 +8,12 @@ use agentcoord::core::store::Backend;
 
 use super::agents::{self, Agent};
 use super::brief;
-use super::event::Event;
-use super::memory::Memory;
 use super::permission;
-use super::places::Area;
-use super::scene::{Scene, is_elsewhere, telling};
+use super::scene::{Case, Scene, is_elsewhere, telling};
 use crate::caller::conversation::Conversation;
 use crate::caller::mail;
 use crate::commands::agents::asks::{Asks, IDLE};
 use crate::commands::tasks;
-use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Render;
 use crate::output::text::foreign;
@@ -30,7 +26,7 @@ const MESSAGES: usize = 10;
 ///
 /// # Errors
 /// When the workspace cannot be used.
-pub(super) async fn act(context: &Context, event: &Event, area: &Area, memory: &Memory) -> Result<Reply, CliError> {
+pub(super) async fn act(Case { context, event, area, memory }: &Case) -> Result<Reply, CliError> {
     permission::withdraw(context, event, memory).await;
     if matches!(event.moment, Moment::End | Moment::SubagentEnd) {
         agents::end(context, event, memory).await?;
@@ -170,15 +166,17 @@ impl Scene<'_> {
     /// Marks the agent as idle. Once a session, reminds it of locks and tasks that it has taken itself.
     async fn idle(&self) -> Result<Reply, CliError> {
         // A turn that only goes on because of an earlier answer must be able to end.
-        let answers = if self.event.again { Vec::new() } else { self.messages(true).await? };
-        if !answers.is_empty() {
-            return Ok(Reply::Continue(answers.join("\n")));
+        if !self.event.again {
+            let answers = self.messages(true).await?;
+            if !answers.is_empty() {
+                return Ok(Reply::Continue(answers.join("\n")));
+            }
+            if let Some(reminder) = self.reminder().await? {
+                return Ok(Reply::Continue(reminder));
+            }
         }
-        let reminder = if self.event.again { None } else { self.reminder().await? };
-        if reminder.is_none() {
-            self.status(IDLE).await?;
-        }
-        Ok(reminder.map_or(Reply::Silence, Reply::Continue))
+        self.status(IDLE).await?;
+        Ok(Reply::Silence)
     }
 
     async fn reminder(&self) -> Result<Option<String>, CliError> {

@@ -5,16 +5,13 @@ use agentcoord::core::store::Backend;
 
 use super::agents::Agent;
 use super::before::TTL;
-use super::event::Event;
-use super::memory::{Memory, now};
-use super::places::Area;
-use super::scene::{is_elsewhere, place};
+use super::memory::now;
+use super::scene::{Case, is_elsewhere, place};
 use crate::config::{HOOKS_MODE, HOOKS_ON_ERROR};
-use crate::context::Context;
 use crate::error::CliError;
 
 /// Returns the holder of a file of an edit, from a store that can be read and not written, such as one on a full disk.
-pub(super) async fn held_in_store(context: &Context, event: &Event, area: &Area, memory: &Memory) -> Option<String> {
+pub(super) async fn held_in_store(Case { context, event, area, memory }: &Case) -> Option<String> {
     let store = context.store().await.ok()?;
     let own = match Agent::of(context, event, memory).await {
         Ok(agent) => agent.path(&store).await.ok()?,
@@ -39,21 +36,14 @@ pub(super) async fn held_in_store(context: &Context, event: &Event, area: &Area,
 
 /// Refuses an edit while the store is unavailable, if another agent of this host holds the file as far as is known, or
 /// if the settings ask for it.
-pub(super) fn refusal(
-    context: &Context,
-    event: &Event,
-    area: &Area,
-    memory: &Memory,
-    held: Option<String>,
-    error: &CliError,
-) -> Option<String> {
-    let settings = context.settings();
+pub(super) fn refusal(case: &Case, held: Option<String>, error: &CliError) -> Option<String> {
+    let settings = case.context.settings();
     let warns = settings.value(HOOKS_MODE) == Some("warn");
     // Settings without approval and unknown arguments are no outage: these edits pass, and the agent is told.
-    if !event.change.is_edit() || warns || matches!(error.code, "NOT_TRUSTED" | "UNREADABLE") {
+    if !case.event.change.is_edit() || warns || matches!(error.code, "NOT_TRUSTED" | "UNREADABLE") {
         return None;
     }
-    if let Some(held) = held.or_else(|| held_in_notes(context, area, memory)) {
+    if let Some(held) = held.or_else(|| held_in_notes(case)) {
         return Some(format!("{held} ({}). Nothing was changed. Go on with other work.", error.message));
     }
     (settings.value(HOOKS_ON_ERROR) == Some("closed")).then(|| {
@@ -65,7 +55,7 @@ pub(super) fn refusal(
 }
 
 /// Returns which agent of this host has changed a file lately, by the notes of its hooks.
-fn held_in_notes(context: &Context, area: &Area, memory: &Memory) -> Option<String> {
+fn held_in_notes(Case { context, area, memory, .. }: &Case) -> Option<String> {
     let recent = now().saturating_sub(TTL);
     let held = |checkout: &_, path: &LockPath| {
         let file = place(checkout, path);

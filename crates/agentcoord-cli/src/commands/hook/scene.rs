@@ -23,6 +23,14 @@ use crate::programs::Reply;
 /// Characters of a prompt that others see.
 const SHOWN: usize = 60;
 
+/// An event in one repository, before its agent is known.
+pub(super) struct Case {
+    pub(super) context: Context,
+    pub(super) event: Event,
+    pub(super) area: Area,
+    pub(super) memory: Memory,
+}
+
 /// An event and its agent.
 pub(super) struct Scene<'a> {
     pub(super) context: &'a Context,
