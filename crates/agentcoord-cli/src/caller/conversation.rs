@@ -171,8 +171,9 @@ fn is_passing(command: &[String]) -> bool {
     is_interactive(command) == Some(false) || command.iter().any(is_call)
 }
 
-fn is_shell(command: &[String]) -> bool {
-    is_interactive(command).is_some()
+/// Returns the nearest process above this one that is no shell.
+fn above_shells() -> Option<u32> {
+    process::ancestors().find(|(_, command)| is_interactive(command).is_none()).map(|(pid, _)| pid)
 }
 
 /// Returns whether a shell stays for more commands; none for another program.
@@ -191,14 +192,13 @@ fn is_interactive(command: &[String]) -> Option<bool> {
 
 /// Returns an id for the process that runs this hook, if the program names no session. Its shell does not count.
 pub(crate) fn session_of_process() -> Option<String> {
-    let (pid, _) = process::ancestors().find(|(_, command)| !is_shell(command))?;
+    let pid = above_shells()?;
     process::of(pid).map(|process| format!("process-{pid}-{}", process.started))
 }
 
 /// Returns the process that starts the commands of this conversation: the coding agent, or else what has called this hook.
 pub(crate) fn starter() -> Option<u32> {
-    let caller = || process::ancestors().find(|(_, command)| !is_shell(command)).map(|(pid, _)| pid);
-    program_above().map(|(_, process)| process.pid).or_else(caller)
+    program_above().map(|(_, process)| process.pid).or_else(above_shells)
 }
 
 /// Returns the process of the coding agent that has called this hook; none outside of a hook.

@@ -156,8 +156,7 @@ async fn find(context: &Context, unknown: Unknown) -> Result<Option<Caller>, Cli
         }
         (None, None) => {
             let Some(shell) = Conversation::of_shell() else { return Ok(None) };
-            let agent = recall::agent(context, &shell.name, &shell.key).await?;
-            return Ok(agent.filter(|agent| agent.is_live).map(Caller::of));
+            return Ok(recall::live(context, &shell.name, &shell.key).await?.map(Caller::of));
         }
     };
     match (agent, unknown) {
@@ -276,7 +275,7 @@ pub(crate) async fn by_name(
     unknown: Unknown,
 ) -> Result<Option<Identity>, CliError> {
     let key = host_key();
-    if let Some(agent) = recall::agent(context, name, &key).await?.filter(|agent| agent.is_live) {
+    if let Some(agent) = recall::live(context, name, &key).await? {
         return Ok(Some(agent));
     }
     let agent = match store.agent(name).await {

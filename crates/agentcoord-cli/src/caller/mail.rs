@@ -82,12 +82,8 @@ pub(crate) async fn last(context: &Context, agent: &str) -> Option<u64> {
 pub(crate) async fn heard(context: &Context, agent: &str, up_to: u64) {
     let Ok(connection) = context.connection().await else { return };
     memo::change(&place(context, connection, agent), |told: &mut Told| {
-        let is_same = told.agent == agent;
-        *told = Told {
-            agent: agent.to_owned(),
-            up_to: up_to.max(if is_same { told.up_to } else { 0 }),
-            at: Stamp::now().0,
-        };
+        let up_to = if told.agent == agent { up_to.max(told.up_to) } else { up_to };
+        *told = Told { agent: agent.to_owned(), up_to, at: Stamp::now().0 };
     });
 }
 

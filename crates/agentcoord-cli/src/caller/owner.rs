@@ -53,13 +53,11 @@ pub(crate) async fn maybe(context: &Context, unknown: Unknown) -> Result<Option<
 /// # Errors
 /// `NO_AGENT` when nothing names one; as [`maybe`].
 pub(crate) async fn known(context: &Context, unknown: Unknown) -> Result<LockOwner, CliError> {
-    match maybe(context, unknown).await? {
-        Some(owner) => Ok(owner),
-        None => {
-            let caller = identity::caller(context, unknown).await?;
-            Ok(LockOwner { owner: caller.session.into(), name: caller.name, around: None })
-        }
+    if let Some(owner) = maybe(context, unknown).await? {
+        return Ok(owner);
     }
+    let caller = identity::caller(context, unknown).await?;
+    Ok(LockOwner { owner: caller.session.into(), name: caller.name, around: None })
 }
 
 /// Returns the owner of the surrounding command, whatever agent this command acts for.

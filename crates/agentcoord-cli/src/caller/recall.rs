@@ -8,11 +8,11 @@ use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
-use agentcoord::notes::Note;
 use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
 use crate::error::CliError;
+use crate::memo;
 
 /// The content of a note. Callers share the notes, so that their number is bounded.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,9 +35,7 @@ pub(crate) async fn agent(context: &Context, name: &str, key: &str) -> Result<Op
         return Ok(store.agent_known_as(name, key).await?);
     }
     let (path, caller) = place(context, name, key).await?;
-    let last = Note::open(&path).and_then(|mut note| note.read()).unwrap_or_default();
-    let last = serde_json::from_str(&last).ok().filter(|last: &Last| last.caller == caller);
-    if let Some(last) = last
+    if let Some(last) = memo::read::<Option<Last>>(&path).filter(|last| last.caller == caller)
         && let Some(agent) = store.agent_in(&last.agent, &last.session).await?
         // Without a conversation, several agents can have been given one name.
         && (agent.name == name || !agent.host_key.is_empty())
@@ -51,6 +49,14 @@ pub(crate) async fn agent(context: &Context, name: &str, key: &str) -> Result<Op
     Ok(found)
 }
 
+/// Returns the agent as [`agent`], if its session goes on.
+///
+/// # Errors
+/// When the store cannot be read.
+pub(crate) async fn live(context: &Context, name: &str, key: &str) -> Result<Option<Identity>, CliError> {
+    Ok(agent(context, name, key).await?.filter(|agent| agent.is_live))
+}
+
 /// Keeps the agent that was found or registered under a name. Nothing depends on it.
 ///
 /// # Errors
@@ -58,9 +64,7 @@ pub(crate) async fn agent(context: &Context, name: &str, key: &str) -> Result<Op
 pub(super) async fn keep(context: &Context, name: &str, key: &str, agent: &str, session: &Id) -> Result<(), CliError> {
     let (path, caller) = place(context, name, key).await?;
     let last = Last { caller, agent: agent.to_owned(), session: session.clone() };
-    if let (Ok(mut note), Ok(text)) = (Note::open(&path), serde_json::to_string(&last)) {
-        drop(note.write(&text));
-    }
+    memo::change(&path, |known| *known = Some(last));
     Ok(())
 }
 

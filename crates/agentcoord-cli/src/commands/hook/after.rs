@@ -61,18 +61,19 @@ impl Scene<'_> {
         for lock in locks.iter().filter(|lock| lock.checkout.is_some()) {
             let number = lock.number;
             let (directories, files): (Vec<LockPath>, Vec<LockPath>) =
-                lock.paths.iter().cloned().partition(|path| path.as_str().ends_with('/'));
-            let outcome = if !directories.is_empty() {
-                connection.run(&actor, ReleaseLock { number, paths: directories }).await.map(drop)
-            } else {
+                lock.paths.iter().cloned().partition(LockPath::is_subtree);
+            let is_old = lock.deadline_at.is_some_and(|at| at < fresh) && !files.is_empty();
+            let change = async {
+                // Without paths, the request would release the whole lock.
+                if !directories.is_empty() {
+                    connection.run(&actor, ReleaseLock { number, paths: directories }).await?;
+                }
+                if is_old {
+                    connection.run(&actor, RenewLock { number, ttl: Some(TTL) }).await?;
+                }
                 Ok(())
             };
-            let is_old = lock.deadline_at.is_some_and(|at| at < fresh) && !files.is_empty();
-            let outcome = match outcome {
-                Ok(()) if is_old => connection.run(&actor, RenewLock { number, ttl: Some(TTL) }).await.map(drop),
-                outcome => outcome,
-            };
-            match outcome {
+            match change.await {
                 Ok(()) => is_renewed |= is_old,
                 Err(Error::Stale { noun: Noun::Lock, .. }) => {}
                 Err(error) => return Err(error.into()),

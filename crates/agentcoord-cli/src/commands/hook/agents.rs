@@ -54,8 +54,7 @@ impl Agent {
     pub(super) async fn rebind(context: &Context) -> Result<(), CliError> {
         let Some(conversation) = Conversation::current() else { return Ok(()) };
         let name = context.settings().value("agent").unwrap_or(&conversation.name);
-        let known = recall::agent(context, name, &identity::host_key()).await?;
-        if let Some(agent) = known.filter(|agent| agent.is_live) {
+        if let Some(agent) = recall::live(context, name, &identity::host_key()).await? {
             identity::register(context.connection().await?, identity::shell_agent(name, &agent.role)).await?;
         }
         Ok(())
@@ -69,9 +68,8 @@ impl Agent {
     pub(super) async fn end_former(context: &Context) -> Result<(), CliError> {
         let Some(process) = conversation::process_of_one_conversation() else { return Ok(()) };
         let (store, key) = (context.store().await?, identity::host_key());
-        for agent in
-            store.agents().list(false).await?.into_iter().filter(|agent| agent.process.as_ref() == Some(&process))
-        {
+        let agents = store.agents().list(false).await?;
+        for agent in agents.iter().filter(|agent| agent.process.as_ref() == Some(&process)) {
             let is_subagent = store.session(&agent.session).await?.is_none_or(|session| session.parent.is_some());
             // The conversation that begins may be known already: one that a person resumes has the same key.
             if !is_subagent && store.agent(&agent.name).await?.host_key != key {
@@ -84,8 +82,7 @@ impl Agent {
     /// Returns the agent of the conversation under its generated name, whatever the variables of the shell say.
     async fn of_conversation(context: &Context) -> Result<Self, CliError> {
         let Some(conversation) = Conversation::current() else { return Err(identity::no_agent()) };
-        let known = recall::agent(context, &conversation.name, &identity::host_key()).await?;
-        if let Some(agent) = known.filter(|agent| agent.is_live) {
+        if let Some(agent) = recall::live(context, &conversation.name, &identity::host_key()).await? {
             return Ok(Self { owner: agent.session.into(), name: agent.name });
         }
         let body = identity::shell_agent(&conversation.name, "agent");
@@ -99,8 +96,7 @@ impl Agent {
         // The program chooses this text, and it becomes a part of a name that people type.
         let kind: String = subagent.kind.chars().map(|c| if c.is_alphanumeric() { c } else { '-' }).take(40).collect();
         let name = format!("{kind}-{}", &sha256(subagent.id.as_bytes())[..4]);
-        let known = recall::agent(context, &name, &identity::host_key()).await?;
-        if let Some(agent) = known.filter(|agent| agent.is_live) {
+        if let Some(agent) = recall::live(context, &name, &identity::host_key()).await? {
             return Ok(Self { owner: agent.session.into(), name: agent.name });
         }
         let body = Register { parent: Some(self.owner), ..identity::shell_agent(&name, "subagent") };

@@ -49,7 +49,10 @@ impl Scene<'_> {
     /// `UNREADABLE` for an edit that names no file in a known form; when the engine cannot be reached.
     pub(super) async fn before(&self) -> Result<Reply, CliError> {
         match &self.event.change {
-            Change::Unreadable => return Err(unreadable()),
+            Change::Unreadable => {
+                let why = "an edit named its files in a form that this version does not know, so they are not locked";
+                return Err(CliError::new(Exit::Invalid, "UNREADABLE", why));
+            }
             Change::Shell(_) => {
                 // The event after the command looks at all files that have changed since then.
                 self.memory.change(|known| known.calls.insert(self.event.call_key(), now()));
@@ -244,15 +247,10 @@ impl Scene<'_> {
     /// Unlike an edit, it would also destroy the changes of related agents: those of its subagents, or of the agent above
     /// it.
     async fn sweeps(&self) -> Result<Option<String>, CliError> {
-        let mut own = None;
         for (root, changes) in &self.area.checkouts {
             let Some(command) = changes.sweeps.first() else { continue };
             let (there, store) = (self.checkout(root)?, self.context.store().await?);
-            let own = match &own {
-                Some(own) => own,
-                None => own.insert(self.agent.path(&store).await?),
-            };
-            let held = held_by_others(&store, own, &there).await?;
+            let held = held_by_others(&store, &self.agent.path(&store).await?, &there).await?;
             if held.is_empty() {
                 continue;
             }
@@ -287,9 +285,4 @@ async fn held_by_others(store: &Store, own: &str, checkout: &Id) -> Result<Vec<S
         }
     }
     Ok(held)
-}
-
-fn unreadable() -> CliError {
-    let message = "an edit named its files in a form that this version does not know, so they are not locked";
-    CliError::new(Exit::Invalid, "UNREADABLE", message)
 }

@@ -18,7 +18,7 @@ const MOST: &str = "--max-count=20";
 const KEPT: usize = 100;
 
 /// The content of the note.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 struct Known {
     /// The makers of the entries in the stash, by commit.
@@ -44,13 +44,12 @@ impl Scene<'_> {
         if area.unstashes.is_empty() && area.commits.is_empty() && area.rewrites.is_empty() {
             return None;
         }
-        let known = self.git_state(|known| (known.stashes.clone(), known.operations.clone(), known.commits.clone()));
+        let known = self.git_state(|known| known.clone());
         let rewritten = area.rewrites.iter().find_map(|(directory, command, stays)| {
             // These commits are dropped, or written again with other ids.
-            let dropped = Git::at(directory).run_as_user(&["rev-list", MOST, &format!("{stays}..HEAD")]).ok()?;
-            let dropped = String::from_utf8_lossy(&dropped);
+            let dropped = Git::at(directory).line(&["rev-list", MOST, &format!("{stays}..HEAD")]).ok()?;
             let is_dropped = |commit: &str| dropped.lines().any(|line| line == commit);
-            let (commit, maker) = known.2.iter().find(|(commit, maker)| is_dropped(commit) && !maker.is(&own))?;
+            let (commit, maker) = known.commits.iter().find(|(commit, maker)| is_dropped(commit) && !maker.is(&own))?;
             let short = &commit[..10];
             Some(format!(
                 "`{command}` replaces the commit {short}, which {} has made. It was not run. To undo it by a new commit: git \
@@ -61,9 +60,10 @@ impl Scene<'_> {
         let unstashed = area.unstashes.iter().find_map(|(directory, command, number)| {
             let entries = stash(directory);
             let mut taken = entries.iter().enumerate().filter(|(at, _)| number.is_none_or(|number| number == *at));
-            let maker = taken.find_map(|(_, (commit, _))| known.0.get(commit).filter(|maker| !maker.is(&own)))?;
+            let maker = taken.find_map(|(_, (commit, _))| known.stashes.get(commit).filter(|maker| !maker.is(&own)))?;
             // Entries move down when others stash, so the agent may not know the number of its own.
-            let mine = entries.iter().position(|(commit, _)| known.0.get(commit).is_some_and(|maker| maker.is(&own)));
+            let mine =
+                entries.iter().position(|(commit, _)| known.stashes.get(commit).is_some_and(|maker| maker.is(&own)));
             let mine = mine.map(|at| format!(" Yours is stash@{{{at}}}.")).unwrap_or_default();
             Some(format!(
                 "`{command}` takes changes that {} has stashed: all worktrees share one stash.{mine} It was not run.",
@@ -73,7 +73,7 @@ impl Scene<'_> {
         rewritten.or(unstashed).or_else(|| {
             area.commits.iter().find_map(|(directory, command)| {
                 let (root, operation) = operation(directory)?;
-                let maker = known.1.get(&root).filter(|maker| !maker.is(&own))?;
+                let maker = known.operations.get(&root).filter(|maker| !maker.is(&own))?;
                 Some(format!(
                     "`{command}` would become a part of the {operation} that {} has under way in this checkout. It was not \
                      run. Wait until that is done, or use a worktree of your own: git worktree add",
