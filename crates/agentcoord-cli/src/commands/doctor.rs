@@ -108,13 +108,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     checks.extend(engine(context).await);
     let programs = init::found(&workspace.root, false);
     if programs.is_empty() {
-        checks.push(Check::warning(
-            "hooks",
-            "no coding agent was found here",
-            Some("agentcoord init --host NAME".into()),
-        ));
-    }
-    if !programs.is_empty() {
+        let next = Some("agentcoord init --host NAME".into());
+        checks.push(Check::warning("hooks", "no coding agent was found here", next));
+    } else {
         // Without `--fix`, this is a dry run, which only tells what is missing.
         let written = init::run(context, init::Args::of(programs.clone(), !args.fix)).await?;
         for program in programs {
@@ -176,18 +172,13 @@ async fn engine(context: &Context) -> Vec<Check> {
         Ok(view) => view,
         Err(error) => return vec![Check::failed("store", error)],
     };
-    let mut checks = vec![match view.summary() {
+    let serving = match view.summary() {
         (engine, None) => Check::good("store", engine),
-        (engine, Some(reason)) => {
-            Check::warning("store", format!("{engine}: {reason}"), Some("agentcoord store".into()))
-        }
-    }];
-    checks.extend(
-        view.risks
-            .iter()
-            .map(|risk| Check::warning("store", risk.what.clone(), Some(format!("set `{}` there", risk.fix)))),
-    );
-    checks
+        (engine, Some(why)) => Check::warning("store", format!("{engine}: {why}"), Some("agentcoord store".into())),
+    };
+    let risks =
+        view.risks.iter().map(|risk| Check::warning("store", &risk.what, Some(format!("set `{}` there", risk.fix))));
+    std::iter::once(serving).chain(risks).collect()
 }
 
 /// Calls the hook of a program with an event that changes nothing.
@@ -200,25 +191,19 @@ async fn hooks(context: &Context, program: &'static Program) -> Vec<Check> {
     let answered = sample(context, program).await;
     let took = began.elapsed().as_millis();
     let (checked, calls) = (Calls::of(state_dir, CHECKED), Calls::of(state_dir, program.name));
-    let mut checks = Vec::new();
-    if answered.is_some_and(|answer| answer.is_empty()) && checked.last > 0 && checked.problem.is_none() {
+    let check = if answered.is_some_and(|answer| answer.is_empty()) && checked.last > 0 && checked.problem.is_none() {
         let last =
             if calls.last == 0 { "not called yet".to_owned() } else { format!("last call {}", ago(Stamp(calls.last))) };
         let message = format!("the hooks work ({took} ms); {last}");
-        let advice = program.advice.filter(|_| calls.last == 0);
-        checks.push(match advice {
+        match program.advice.filter(|_| calls.last == 0) {
             Some(advice) => Check::warning(about, message, Some(advice.to_owned())),
             None => Check::good(about, message),
-        });
+        }
     } else {
-        let what = checked
-            .problem
-            .map(|problem| problem.what)
-            .unwrap_or_else(|| format!("`{}` gives no answer", program.call()));
-        checks.push(Check::problem(about, format!("the hooks do not work: {what}"), None));
-    }
-    checks.extend(missed(about, calls));
-    checks
+        let what = checked.problem.map_or_else(|| format!("`{}` gives no answer", program.call()), |found| found.what);
+        Check::problem(about, format!("the hooks do not work: {what}"), None)
+    };
+    std::iter::once(check).chain(missed(about, calls)).collect()
 }
 
 /// Returns a warning when a hook could not do its work lately.

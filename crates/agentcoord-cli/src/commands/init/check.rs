@@ -43,9 +43,7 @@ pub(in crate::commands) fn find(root: &Path) -> Option<&'static str> {
     let by_make = || {
         let makefile = MAKEFILES.iter().map(|name| read(root, name)).find(|text| !text.is_empty())?;
         let has = |target: &str| makefile.lines().any(|line| targets(line).any(|name| name == target));
-        [("check", "make check"), ("test", "make test")]
-            .into_iter()
-            .find_map(|(name, check)| has(name).then_some(check))
+        has("check").then_some("make check").or_else(|| has("test").then_some("make test"))
     };
     let by_package = || {
         let package: serde_json::Value = serde_json::from_str(&read(root, "package.json")).ok()?;

@@ -32,22 +32,13 @@ pub(super) struct Part {
     keys: [&'static str; 2],
     /// The entries of an event, or one MCP server.
     texts: Vec<String>,
-    /// How the entries of a hook are found in the list of an event; none for an MCP server.
-    hook: Option<Hook>,
-}
-
-/// The command of a hook.
-#[derive(Clone, Debug)]
-struct Hook {
-    /// What each command line of the hook contains.
-    call: String,
-    /// The command line of an earlier version, which is replaced.
-    earlier: String,
+    /// The program, by whose command the entries of a hook are found in the list of an event; none for an MCP server.
+    hook: Option<&'static Program>,
 }
 
 impl Part {
     /// Returns the hooks of a program that has them in a file of JSON.
-    pub(super) fn hooks(program: &Program) -> Vec<Self> {
+    pub(super) fn hooks(program: &'static Program) -> Vec<Self> {
         let Hooks::Json { entry, edits, shells, turn, .. } = program.hooks else { return Vec::new() };
         let fill = |entry: &str, tools: &str, seconds: u64, word: &str| {
             let matcher = if tools.is_empty() { String::new() } else { format!(r#""matcher": "{tools}", "#) };
@@ -64,8 +55,7 @@ impl Part {
                 (Moment::Permission, _) => vec![fill(entry, "", WAITING, "")],
                 _ => vec![fill(entry, "", USUAL, "")],
             };
-            let hook = Hook { call: program.call(), earlier: program.earlier_command_line() };
-            Self { keys: [HOOKS, event], texts, hook: Some(hook) }
+            Self { keys: [HOOKS, event], texts, hook: Some(program) }
         };
         program.events.iter().map(part).collect()
     }
@@ -135,16 +125,17 @@ pub(super) fn add(text: Option<&str>, parts: &[Part]) -> Result<String, String> 
 }
 
 /// Returns the change of an event's list that has entries already; none when the hook is one of them.
-fn entry(text: &str, list: &Array<'_>, texts: &[String], hook: &Hook, indent: &str) -> Option<(Range, String)> {
+fn entry(text: &str, list: &Array<'_>, texts: &[String], hook: &Program, indent: &str) -> Option<(Range, String)> {
     // `remove` deletes a list that begins with a line break together with its last entry.
     let has_lines = text[list.range.start + 1..].starts_with(['\n', '\r']);
     let lines = texts.join(&format!(",{indent}"));
     let new = if has_lines { lines.clone() } else { texts.join(", ") };
-    match hook_in(list, |command| command == hook.earlier).as_deref() {
+    // The command line of an earlier version is replaced.
+    match hook_in(list, |command| command == hook.earlier_command_line()).as_deref() {
         Some([entry]) => Some((entry.children[entry.at], new)),
         // The entry has commands of the user too. Without this one, the new entries are missing.
         Some([command, ..]) => Some((command.cut(text)?, String::new())),
-        _ if hook_in(list, |command| command.contains(&hook.call)).is_some() => None,
+        _ if hook_in(list, |command| command.contains(&hook.call())).is_some() => None,
         _ if list.elements.is_empty() => Some(child(list, &[], "", &new)),
         _ => Some(child(list, &elements(list), indent, &lines)),
     }
@@ -206,7 +197,7 @@ fn find(text: &str, root: &Object<'_>, part: &Part) -> Option<Vec<Level>> {
     let object = root.get_object(outer)?;
     let place = |object: &Object<'_>, key: &str| object.properties.iter().position(|one| one.name.as_str() == key);
     let mut levels = match hook {
-        Some(hook) => hook_in(object.get_array(inner)?, |command| command.contains(&hook.call))?,
+        Some(hook) => hook_in(object.get_array(inner)?, |command| command.contains(&hook.call()))?,
         None => {
             // Another server of this name is the user's.
             let server = object.get(inner)?.value.range();

@@ -91,7 +91,7 @@ impl View {
         if !reasons.is_empty() {
             return Some((reasons.join("; "), None));
         }
-        let is_lacking = |step: &&Step| step.change != Change::None && step.programs.contains(&program.title);
+        let is_lacking = |step: &&Step| step.is_changed() && step.programs.contains(&program.title);
         let files: Vec<&str> = self.files.iter().filter(is_lacking).map(|step| step.file.as_str()).collect();
         let next = format!("agentcoord init --host {}", program.name);
         (!self.written && !files.is_empty())
@@ -102,11 +102,10 @@ impl View {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         page.block(described(&self.files), 0);
-        let is_changed = self.files.iter().any(|step| step.change != Change::None);
-        if !self.written && is_changed {
+        if !self.written && self.files.iter().any(Step::is_changed) {
             page.toned(Tone::Faint, "nothing was written");
         }
-        let steps = self.files.iter().filter(|step| self.written && step.change != Change::None);
+        let steps = self.files.iter().filter(|step| self.written && step.is_changed());
         let mut next: Vec<&String> = steps.flat_map(|step| &step.next).collect();
         next.dedup();
         next.into_iter().for_each(|next| page.toned(Tone::Warn, next));
@@ -125,7 +124,7 @@ impl Render for View {
     }
 
     fn ids(&self) -> Vec<String> {
-        self.files.iter().filter(|step| step.change != Change::None).map(|step| step.file.clone()).collect()
+        self.files.iter().filter(|step| step.is_changed()).map(|step| step.file.clone()).collect()
     }
 
     fn exit(&self) -> Exit {
@@ -175,10 +174,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     plan.git();
     check.into_iter().for_each(|check| plan.check(check));
     if args.remove {
-        plan.files.retain(|step| step.change != Change::None);
+        plan.files.retain(Step::is_changed);
     }
-    let is_changed = plan.files.iter().any(|step| step.change != Change::None);
-    if is_changed && !args.dry_run {
+    if plan.files.iter().any(Step::is_changed) && !args.dry_run {
         if !args.yes {
             ask(&plan.files, settings.no_input)?;
         }
@@ -191,7 +189,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         }
     }
     let Plan { files, missing, .. } = plan;
-    let written = !args.dry_run && files.iter().any(|step| step.change != Change::None);
+    // Asked again, because `write` drops the files that it cannot write.
+    let written = !args.dry_run && files.iter().any(Step::is_changed);
     let unprotected = if args.remove || args.dry_run { Vec::new() } else { unprotected::find(settings) };
     // Agents and scripts would read a hint that only a person can follow.
     let can_ask = written && !args.remove && settings.permission_prompts().is_none() && output::is_screen();

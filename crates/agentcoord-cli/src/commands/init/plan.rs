@@ -72,7 +72,7 @@ impl Plan {
     /// Plans the hooks and the MCP server of a program.
     pub(super) fn program(&mut self, program: &'static Program) {
         match program.hooks {
-            Hooks::Json { file, start, rival, .. } => self.hooks(program, file, start, rival),
+            Hooks::Json { .. } => self.hooks(program),
             Hooks::Files(files) => files.iter().for_each(|(file, text)| self.own(program, file, text)),
         }
         let (reader, command) = (program.title, "agentcoord mcp");
@@ -80,14 +80,9 @@ impl Plan {
             None => {}
             Some(Servers::Json { files, key, server }) => {
                 let parts = Part::server(key, server);
+                let add = |text: Option<&str>| json::add(text, &parts);
                 for file in self.used(files) {
-                    self.change(
-                        file,
-                        reader,
-                        command,
-                        |text| json::add(text, &parts),
-                        |text| json::remove(text, &parts),
-                    );
+                    self.change(file, reader, command, add, |text| json::remove(text, &parts));
                 }
             }
             Some(Servers::Toml { file }) => drop(self.change(file, reader, command, toml::add, toml::remove)),
@@ -106,13 +101,8 @@ impl Plan {
     }
 
     /// Plans hooks in a file of JSON.
-    fn hooks(
-        &mut self,
-        program: &'static Program,
-        file: &str,
-        start: Option<&str>,
-        rival: Option<(&'static str, &'static str)>,
-    ) {
+    fn hooks(&mut self, program: &'static Program) {
+        let Hooks::Json { file, start, rival, .. } = program.hooks else { return };
         let (parts, removes) = (Part::hooks(program), self.removes);
         if let Some((rival, key)) = rival.filter(|_| !removes)
             && let Ok(text) = read(&self.workspace.root.join(rival))
@@ -230,7 +220,7 @@ impl Plan {
     }
 
     pub(super) fn settings(&mut self) -> Option<&mut Step> {
-        self.files.iter_mut().find(|step| step.file == REPOSITORY_FILE && step.change != Change::None)
+        self.files.iter_mut().find(|step| step.file == REPOSITORY_FILE && step.is_changed())
     }
 
     /// Writes the changed files, and notes those that cannot be written.
@@ -267,6 +257,10 @@ impl Step {
         Ok(Self { file, change: Change::None, programs, commands, next, path, old, text })
     }
 
+    pub(super) fn is_changed(&self) -> bool {
+        self.change != Change::None
+    }
+
     /// Notes what a person should do before a program runs its hook.
     fn advise(&mut self, program: &Program, removes: bool) {
         let next = program.advice.filter(|_| !removes).map(|next| format!("{}: {next}", program.title));
@@ -285,7 +279,7 @@ impl Step {
 
     /// Replaces the file as a whole, or deletes it together with its empty directories.
     fn write(&self) -> std::io::Result<()> {
-        if self.change == Change::None {
+        if !self.is_changed() {
             return Ok(());
         }
         let dir = self.path.parent().unwrap_or(&self.path);
