@@ -60,14 +60,11 @@ pub(super) async fn wait(context: &Context, event: &Event, memory: &Memory, word
                 Reply::Tell(format!("This command waited {seconds} s for its turn on this machine, because {behind}."))
             }))
         }
-        Answer::Busy { running, waiting } => {
-            let running: Vec<String> = running.iter().map(|used| used.words()).collect();
-            Ok(Reply::Refuse(format!(
-                "This machine is busy: {}, and {waiting} more commands wait. Do something else, and run the same command \
+        Answer::Busy { running, waiting } => Ok(Reply::Refuse(format!(
+            "This machine is busy: {}, and {waiting} more commands wait. Do something else, and run the same command \
                  again later.",
-                running.join("; ")
-            )))
-        }
+            turns::listed(&running)
+        ))),
     }
 }
 

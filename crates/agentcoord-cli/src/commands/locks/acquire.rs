@@ -95,13 +95,9 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Invalid paths are refused before an agent is registered.
     let paths = context.lock_paths(&args.paths)?;
-    let mut body = AcquireLock::new(paths);
-    body.intent = args.intent;
-    if args.shared {
-        body.mode = LockMode::Shared;
-    }
-    body.ttl = Some(duration::millis(args.ttl));
-    body.wait = Some(duration::millis(args.wait));
+    let mode = if args.shared { LockMode::Shared } else { LockMode::Exclusive };
+    let (ttl, wait) = (Some(duration::millis(args.ttl)), Some(duration::millis(args.wait)));
+    let mut body = AcquireLock { mode, intent: args.intent, ttl, wait, ..AcquireLock::new(paths) };
     agentcoord::core::op::Verb::validate(&body)?;
     context.may_wait(args.wait);
     let owner = owner::known(context, Unknown::Register).await?;
@@ -128,10 +124,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     // Another shell may use the same agent name, so the answer says when and why the files were locked.
     let held = context.store().await?.locks().of_session(&owner.owner.session).await?;
-    let (since, intent) = held
-        .into_iter()
-        .find(|lock| lock.number == grant.number)
-        .map_or((None, None), |lock| (Some(Stamp(lock.since)), lock.record.intent));
+    let lock = held.into_iter().find(|lock| lock.number == grant.number);
+    let (since, intent) = lock.map_or((None, None), |lock| (Some(Stamp(lock.since)), lock.record.intent));
     Ok(View { grant, since, intent, commits: Vec::new(), conflicts })
 }
 

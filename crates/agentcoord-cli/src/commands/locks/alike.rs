@@ -18,7 +18,7 @@ pub(crate) async fn tell(context: &Context, typed: &[String]) -> Result<(), CliE
     let cwd = &context.settings().cwd;
     let exists = |word: &str| !word.is_empty() && cwd.join(word).symlink_metadata().is_ok();
     let mut rest = typed;
-    while let Some((word, after)) = rest.split_first() {
+    while let Some(word) = rest.first() {
         // A path with blanks, without quotes, comes as several words. The longest path comes first, because `a b` can
         // exist beside `a b c`.
         let joined = (2..=rest.len()).rev().map(|number| (number, rest[..number].join(" ")));
@@ -37,7 +37,7 @@ pub(crate) async fn tell(context: &Context, typed: &[String]) -> Result<(), CliE
             let wrong = rest[..number].join(" ");
             context.note(&format!("there is no file `{wrong}`; did you mean {}?", said.join(" and ")));
         }
-        rest = if number > 1 { &rest[number..] } else { after };
+        rest = &rest[number..];
     }
     Ok(())
 }

@@ -95,12 +95,9 @@ pub(crate) async fn holding<T>(
     work: impl AsyncFnOnce(&mut Held<'_>) -> Result<T, CliError>,
 ) -> Result<T, CliError> {
     let paths = context.lock_paths(&args.paths)?;
-    let mut body = AcquireLock::new(paths);
-    body.intent = args.intent.clone();
-    if args.shared {
-        body.mode = LockMode::Shared;
-    }
-    body.wait = args.wait.map(duration::millis);
+    let mode = if args.shared { LockMode::Shared } else { LockMode::Exclusive };
+    let (intent, wait) = (args.intent.clone(), args.wait.map(duration::millis));
+    let body = AcquireLock { mode, intent, wait, ..AcquireLock::new(paths) };
     agentcoord::core::op::Verb::validate(&body)?;
     context.may_wait(args.wait.unwrap_or(Duration::MAX));
     let connection = context.staying().await?;

@@ -6,7 +6,7 @@ use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
 use serde::Serialize;
 
-use super::view::{LockView, roles};
+use super::view::{LockView, Who, roles};
 use crate::commands::agents;
 use crate::context::Context;
 use crate::error::CliError;
@@ -46,12 +46,8 @@ impl Render for View {
             ]);
             for waiter in &lock.waiters {
                 let why = waiter.intent.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-                page.line(format!(
-                    "waits   {} ({}), since {}{why}",
-                    waiter.agent.name,
-                    waiter.agent.id,
-                    ago(waiter.since)
-                ));
+                let Who { name, id, .. } = &waiter.agent;
+                page.line(format!("waits   {name} ({id}), since {}{why}", ago(waiter.since)));
             }
         }
     }

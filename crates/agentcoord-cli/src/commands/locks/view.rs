@@ -39,7 +39,7 @@ impl Who {
 }
 
 /// One holder of a path, and the waiters for the path.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(super) struct LockView {
     pub(super) path: String,
     pub(super) mode: LockMode,
@@ -77,16 +77,7 @@ impl LockView {
         let mut views: Vec<Self> =
             state.holders.into_iter().map(|lock| Self::held(path, lock, std::mem::take(&mut waiters), roles)).collect();
         if views.is_empty() && !waiters.is_empty() {
-            views.push(Self {
-                path: path.to_string(),
-                mode: LockMode::Exclusive,
-                token: None,
-                holder: None,
-                intent: None,
-                since: None,
-                deadline: None,
-                waiters,
-            });
+            views.push(Self { path: path.to_string(), waiters, ..Self::default() });
         }
         views
     }
@@ -297,7 +288,7 @@ fn contended(conflicts: &[Conflict], caller: &str, paths: &[String], roles: &Rol
     CliError::new(Exit::Held, "LOCK_HELD", lines.join("; "))
         .retryable()
         .details(json!({"conflicts": details}))
-        .next("wait until it is free", wait(paths))
+        .next("wait until it is free", format!("agentcoord locks wait {} --timeout 10m", words(paths)))
         .next("wait and lock it", queue(paths))
 }
 
@@ -317,10 +308,6 @@ fn sentence(conflict: &Conflict, caller: &str) -> String {
 
 pub(super) fn words(paths: &[String]) -> String {
     paths.iter().map(|path| shell(path)).collect::<Vec<_>>().join(" ")
-}
-
-fn wait(paths: &[String]) -> String {
-    format!("agentcoord locks wait {} --timeout 10m", words(paths))
 }
 
 fn queue(paths: &[String]) -> String {

@@ -14,7 +14,7 @@ use agentcoord_system::signals::{in_background, leave_terminal};
 use agentcoord_system::terminal::reader_gone;
 use serde::{Deserialize, Serialize};
 
-use super::last::Last;
+use super::last;
 use super::machine::{BUILD, LONGEST, context as machine_of, number};
 use super::slots::Request;
 use super::standing::{self, Used};
@@ -78,10 +78,7 @@ impl Keeper {
     pub(crate) async fn answered(mut self) -> Result<(Self, Answer), CliError> {
         let (sender, answered) = tokio::sync::oneshot::channel();
         // The thread may outlast this process' other work.
-        let wait = move || {
-            let answer = self.answer();
-            sender.send(answer.map(|answer| (self, answer))).is_ok()
-        };
+        let wait = move || sender.send(self.answer().map(|answer| (self, answer))).is_ok();
         drop(in_thread("agentcoord-turn", wait)?);
         answered.await.map_err(|cause| CliError::internal("the turn was not taken", cause))?
     }
@@ -123,7 +120,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     // A signal to the terminal or the process group of the command does not end it.
     leave_terminal();
     let settings = context.settings();
-    let (root, most) = (settings.root.clone(), Duration::from_millis(args.most));
     // The workspace of the machine has its own store, so that all repositories share the slots.
     let machine = machine_of(settings);
     let connection = machine.staying().await?;
@@ -134,7 +130,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         actor: Actor::Session(client.session_id().clone()),
         name: &args.name,
         number: number(settings, &args.name).max(1),
-        preferred: Last::of(settings, &root, &args.name),
+        preferred: last::of(settings, &args.name),
         intent: &args.intent,
     };
     // Read before the wait: at its end, the commands that it was for have ended.
@@ -144,14 +140,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     let (slot, grant) = tokio::select! {
         slot = request.wait() => slot?,
         () = gone => return Ok(Exit::Done),
-        () = tokio::time::sleep(most) => {
+        () = tokio::time::sleep(Duration::from_millis(args.most)) => {
             let standing = standing::read(&machine, &args.name).await?;
             // This request is one of those that wait.
             say(&Answer::Busy { running: standing.running, waiting: standing.waiting.saturating_sub(1) });
             return Ok(Exit::Done);
         }
     };
-    Last::keep(settings, root, &args.name, slot);
+    last::keep(settings, &args.name, slot);
     let waited = began.elapsed();
     let behind = before.running.into_iter().next().map(|used| used.intent).filter(|_| waited >= NOTICEABLE);
     // The command begins after the answer.
@@ -162,7 +158,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     let read = tokio::task::spawn_blocking(move || std::io::stdin().read_line(&mut line).map(|_| line)).await;
     if let Some(watched) = read.ok().and_then(Result::ok).and_then(|line| serde_json::from_str::<Watched>(&line).ok()) {
         // Commands inside of the watched one look for its slot there.
-        Kept::enter(settings, &args.name, slot, &watched);
+        Kept::enter(settings, args.name.clone(), slot, watched.clone());
         hold(settings, &Request { preferred: Some(slot), ..request }, grant, Watch::new(watched, running)).await?;
         Kept::leave(settings);
     }
@@ -225,14 +221,8 @@ impl Kept {
         })
     }
 
-    fn enter(settings: &Settings, name: &str, slot: usize, watched: &Watched) {
-        let kept = Self {
-            keeper: process::own_identity(),
-            name: name.to_owned(),
-            slot,
-            watched: watched.clone(),
-            is_over: false,
-        };
+    fn enter(settings: &Settings, name: String, slot: usize, watched: Watched) {
+        let kept = Self { keeper: process::own_identity(), name, slot, watched, is_over: false };
         Self::change(settings, |all| all.push(kept));
     }
 

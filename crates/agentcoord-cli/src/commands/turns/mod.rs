@@ -15,5 +15,5 @@ mod watched;
 pub(crate) use self::keeper::{Answer, Args as KeeperArgs, Keeper, end, run as keep, take};
 pub(crate) use self::machine::{BUILD, LONGEST, context, named, number};
 pub(crate) use self::run::run;
-pub(crate) use self::standing::{Standing, of as standing};
+pub(crate) use self::standing::{Standing, listed, of as standing};
 pub(crate) use self::watched::Watched;

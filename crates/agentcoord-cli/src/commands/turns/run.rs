@@ -6,7 +6,7 @@ use agentcoord::process::of;
 
 use super::keeper::{Answer, Keeper, around};
 use super::machine::number;
-use super::standing;
+use super::standing::{self, listed};
 use super::watched::Watched;
 use crate::caller::principal;
 use crate::context::{Context, SLOTS};
@@ -50,9 +50,8 @@ pub(crate) async fn run(
     let told = async {
         tokio::time::sleep(Duration::from_secs(1)).await;
         for standing in standing::of(settings).await.into_iter().filter(|standing| standing.name == name) {
-            let running: Vec<String> = standing.running.iter().map(standing::Used::words).collect();
             let ahead = standing.waiting.saturating_sub(1);
-            context.note(&format!("waiting for {SLOTS}{name}: {}; {ahead} ahead of you", running.join("; ")));
+            context.note(&format!("waiting for {SLOTS}{name}: {}; {ahead} ahead of you", listed(&standing.running)));
         }
         std::future::pending::<std::convert::Infallible>().await
     };
@@ -73,8 +72,7 @@ pub(crate) async fn run(
     let slot = match answer {
         Answer::Slot { slot, .. } => slot,
         Answer::Busy { running, .. } => {
-            let running: Vec<String> = running.iter().map(standing::Used::words).collect();
-            let message = format!("no slot of {SLOTS}{name} was free in time: {}", running.join("; "));
+            let message = format!("no slot of {SLOTS}{name} was free in time: {}", listed(&running));
             return Err(CliError::new(Exit::Code(conflict_exit_code), "LOCK_HELD", message).retryable());
         }
     };

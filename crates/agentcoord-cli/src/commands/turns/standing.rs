@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::machine::{context as machine_of, number};
 use crate::config::Settings;
-use crate::context::Context;
-use crate::context::SLOTS;
+use crate::context::{Context, SLOTS};
 use crate::error::CliError;
 use crate::output::{Stamp, ago};
 
@@ -22,10 +21,9 @@ pub(crate) struct Used {
     pub(crate) since_ms: u64,
 }
 
-impl Used {
-    pub(crate) fn words(&self) -> String {
-        format!("{}, {}", self.intent, ago(Stamp(self.since_ms)))
-    }
+/// Names the commands in some slots, and when each began.
+pub(crate) fn listed(running: &[Used]) -> String {
+    running.iter().map(|used| format!("{}, {}", used.intent, ago(Stamp(used.since_ms)))).collect::<Vec<_>>().join("; ")
 }
 
 /// The slots of a name.
@@ -39,9 +37,8 @@ pub(crate) struct Standing {
 
 impl Standing {
     pub(crate) fn words(&self) -> String {
-        let running: Vec<String> = self.running.iter().map(Used::words).collect();
-        let (used, list) = (self.running.len(), running.join("; "));
-        let colon = if running.is_empty() { "" } else { ": " };
+        let (used, list) = (self.running.len(), listed(&self.running));
+        let colon = if used == 0 { "" } else { ": " };
         format!("{SLOTS}{} {used} of {} used, {} waiting{colon}{list}", self.name, self.slots, self.waiting)
     }
 }

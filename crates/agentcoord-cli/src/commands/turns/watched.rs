@@ -63,13 +63,8 @@ impl Watch {
     /// counts only if nothing of it runs.
     pub(super) fn look(&mut self, is_over: impl Fn() -> bool) -> Sight {
         match &self.watched {
-            Watched::Process(process) => {
-                if process::ends_within(process, Duration::from_secs(60)) {
-                    Sight::Ended
-                } else {
-                    Sight::Runs
-                }
-            }
+            Watched::Process(process) if process::ends_within(process, Duration::from_secs(60)) => Sight::Ended,
+            Watched::Process(_) => Sight::Runs,
             Watched::Below { program, words } => {
                 std::thread::sleep(PAUSES[usize::from(self.has_begun)]);
                 let is_over = is_over();
