@@ -56,9 +56,6 @@ pub(super) async fn refuse_held(
     let error = CliError::new(Exit::Held, "LOCK_HELD", message).details(json!({"conflicts": details})).retryable();
     let error = error.next("commit only your files", "agentcoord commit -m MESSAGE");
     // Agents are not told how to get around it.
-    Err(if owner.is_some() || is_agents_shell() {
-        error
-    } else {
-        error.next("commit all the same", "git commit --no-verify")
-    })
+    let is_agent = owner.is_some() || is_agents_shell();
+    Err(if is_agent { error } else { error.next("commit all the same", "git commit --no-verify") })
 }

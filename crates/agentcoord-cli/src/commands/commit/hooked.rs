@@ -42,11 +42,11 @@ pub(super) async fn commit(
     checkout: &Checkout,
     branch: &str,
     message: &str,
-    files: Vec<String>,
+    files: &[String],
 ) -> Result<Outcome, CliError> {
     let git = &checkout.git;
     let (before, second) = loop {
-        let (before, second) = prepare(checkout, branch, &files)?;
+        let (before, second) = prepare(checkout, branch, files)?;
         if git.line(&["rev-parse", branch])? == before.commit {
             break (before, second);
         }
@@ -54,7 +54,7 @@ pub(super) async fn commit(
         second.give_back();
     };
     // The files are staged first. Otherwise the index would undo the commit from the moment at which the branch moves.
-    if let Err(error) = checkout.stage(&files) {
+    if let Err(error) = checkout.stage(files) {
         second.give_back();
         return Err(error);
     }

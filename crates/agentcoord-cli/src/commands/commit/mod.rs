@@ -141,11 +141,7 @@ impl Own {
         let wanted = if paths.is_empty() {
             held(context, owner).await?.iter().filter_map(|path| place.file(path)).collect()
         } else {
-            let paths = context.lock_paths(paths)?;
-            paths
-                .iter()
-                .map(|path| place.file(path).ok_or_else(|| place.refuse(path)))
-                .collect::<Result<Vec<_>, _>>()?
+            context.lock_paths(paths)?.iter().map(|path| place.named(path)).collect::<Result<Vec<_>, _>>()?
         };
         let files = if wanted.is_empty() { Vec::new() } else { changed(&checkout.git, &wanted)? };
         if files.is_empty() {
@@ -167,15 +163,13 @@ impl Own {
 /// # Errors
 /// `LOCK_HELD` for files that another agent holds; `NOT_FOUND` when nothing has changed.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let owner = owner::maybe(context, Unknown::NotFound).await;
-    let owner = match owner {
-        Ok(owner) => owner,
+    let owner = match owner::maybe(context, Unknown::NotFound).await {
         // An agent that has never called holds nothing.
         Err(error) if error.code == "NOT_FOUND" => None,
-        Err(error) => return Err(error),
+        owner => owner?,
     };
     let settings = context.settings();
-    let Some(message) = args.message else {
+    let Some(mut message) = args.message else {
         let git = Git::at(&settings.cwd);
         let root = git.run_inside_hook(&["rev-parse", "--show-toplevel"])?;
         let place = Place::of(&settings.root, Path::new(String::from_utf8_lossy(&root).trim_end()));
@@ -187,11 +181,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     refuse_held(context, owner.as_ref(), &place.paths(&files)).await?;
     // Before the commit: without a task to complete, nothing is committed.
     let task = if args.done { Some(Claim::only(context).await?) } else { None };
-    let issue = task.as_ref().and_then(|task| task.issue).filter(|_| args.closes);
-    let message = issue.map_or_else(|| message.clone(), |number| message::closing(&message, number));
-    let trailer = settings.value(COMMIT_TRAILER).zip(owner.as_ref());
-    let message =
-        trailer.map_or(message.clone(), |(trailer, owner)| message::with_trailer(&message, trailer, &owner.name));
+    if let Some(issue) = task.as_ref().and_then(|task| task.issue).filter(|_| args.closes) {
+        message = message::closing(&message, issue);
+    }
+    if let Some((trailer, owner)) = settings.value(COMMIT_TRAILER).zip(owner.as_ref()) {
+        message = message::with_trailer(&message, trailer, &owner.name);
+    }
     // Without the lock on git's index: the check can take long, and others commit meanwhile.
     let checked = if args.tries { Some(check::tree(context, &checkout, &files).await?) } else { None };
     if let Some(Checked::Failed(exit)) = checked {
@@ -208,9 +203,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             return Err(CliError::new(Exit::Refused, "REFUSED", why).retryable());
         }
         let outcome = if hooked::is_needed(&checkout) {
-            hooked::commit(context, held, &checkout, &branch, &message, files).await?
+            hooked::commit(context, held, &checkout, &branch, &message, &files).await?
         } else {
-            plain(held, &checkout, &message, files).await?
+            plain(held, &checkout, &message, &files).await?
         };
         let (id, files) = match outcome {
             Outcome::Committed { id, files } => (id, files),
@@ -237,16 +232,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 }
 
 /// Commits files in the checkout itself.
-async fn plain(
-    held: &mut Held<'_>,
-    checkout: &Checkout,
-    message: &str,
-    files: Vec<String>,
-) -> Result<Outcome, CliError> {
-    checkout.add_new(&files)?;
+async fn plain(held: &mut Held<'_>, checkout: &Checkout, message: &str, files: &[String]) -> Result<Outcome, CliError> {
+    checkout.add_new(files)?;
     let mut command = checkout.git.program("git");
     // Named files are committed alone, whatever others have staged.
-    command.args(["commit", "--quiet", "--message", message, "--"]).args(pathspecs(&files));
+    command.args(["commit", "--quiet", "--message", message, "--"]).args(pathspecs(files));
     Ok(match held.supervise(command).await {
         Exit::Code(0) => {
             let words = ["diff-tree", "--root", "--no-commit-id", "--name-only", "--no-renames", "-r", "-z", "HEAD"];

@@ -30,10 +30,13 @@ impl Place {
         files.iter().map(|file| format!("{}{file}", self.below)).collect()
     }
 
-    pub(super) fn refuse(&self, path: &LockPath) -> CliError {
-        CliError::invalid(format!(
-            "path is `{path}`, which is not in the submodule {}; commit it in its own directory",
-            self.below
-        ))
+    /// Returns a path of the command line as git names it.
+    ///
+    /// # Errors
+    /// `INVALID` outside of the checkout.
+    pub(super) fn named(&self, path: &LockPath) -> Result<String, CliError> {
+        let below = &self.below;
+        let why = || format!("path is `{path}`, which is not in the submodule {below}; commit it in its own directory");
+        self.file(path).ok_or_else(|| CliError::invalid(why()))
     }
 }
