@@ -2,6 +2,8 @@
 //!
 //! Everything else stays a conflict: headings, two wordings of one entry, and files that a program writes.
 
+use std::cell::LazyCell;
+
 use strsim::levenshtein;
 
 use super::git::Git;
@@ -24,6 +26,13 @@ const HABITS: usize = 9;
 enum Place {
     Top,
     End,
+}
+
+impl Place {
+    /// Returns two additions in the order in which they stand.
+    fn order<T>(self, earlier: T, later: T) -> [T; 2] {
+        if self == Self::Top { [later, earlier] } else { [earlier, later] }
+    }
 }
 
 /// Merges a file that two sides have changed. `sides` are the ids of its content before, in `rev`, and on the other side, which
@@ -54,15 +63,15 @@ pub(super) fn merge(git: &Git, rev: &str, path: &str, sides: [&str; 3]) -> Resul
 fn resolve(text: &str, path: &str, habit: impl Fn() -> Option<Place>) -> Option<String> {
     let parts = parts(text);
     let mut merged: Vec<&str> = Vec::new();
-    let mut usual = None;
+    // The habit costs a call of git, which a real conflict does not need.
+    let usual = LazyCell::new(habit);
     for (at, part) in parts.iter().enumerate() {
         match part {
             Part::Same(lines) => merged.extend(lines),
             Part::Conflict([_, before, _]) if !before.is_empty() => return None,
             Part::Conflict([main, _, branch]) => {
                 let after = if let Some(Part::Same(lines)) = parts.get(at + 1) { lines.as_slice() } else { &[] };
-                let usual = *usual.get_or_insert_with(&habit);
-                merged.extend(join(&merged, main, branch, after, path, usual)?);
+                merged.extend(join(&merged, main, branch, after, path, *usual)?);
             }
         }
     }
@@ -113,10 +122,6 @@ fn join<'a>(
     if main == branch {
         return Some(main.to_vec());
     }
-    let in_order = |place, first: &[&'a str], second: &[&'a str]| match place {
-        Place::Top => [second, first].concat(),
-        Place::End => [first, second].concat(),
-    };
     let all = || main.iter().chain(branch).copied().filter(|line| !is_blank(line));
     let is_list = all().all(|line| is_item(line) || is_heading(line) || line.starts_with([' ', '\t']));
     let is_prose = PROSE.contains(&extension(path));
@@ -129,7 +134,7 @@ fn join<'a>(
         // Code, or running text: whole blocks. Only a check can judge them. The first lines are compared, because the
         // time for a distance grows with the square of the length.
         let is_same = are_alike(&main[..main.len().min(AROUND)], &branch[..branch.len().min(AROUND)]);
-        return (!is_same).then(|| in_order(usual.unwrap_or(Place::End), main, branch));
+        return (!is_same).then(|| usual.unwrap_or(Place::End).order(main, branch).concat());
     }
     let is_frame = |line: &str| is_blank(line) || is_heading(line);
     let head = main.iter().zip(branch).take_while(|(one, other)| one == other && is_frame(one)).count();
@@ -164,11 +169,7 @@ fn join<'a>(
         both.sort_by_key(|entry| key(entry));
         both.concat()
     } else {
-        let (first, second) = (ours.concat(), theirs.concat());
-        let (one, other) = match usual.unwrap_or_else(|| place(&before, &after)) {
-            Place::Top => (second, first),
-            Place::End => (first, second),
-        };
+        let [one, other] = usual.unwrap_or_else(|| place(&before, &after)).order(ours.concat(), theirs.concat());
         let needs_gap =
             !other.is_empty() && one.last().is_some_and(|line| !is_blank(line)) && has_gaps(&before, &after);
         [one, if needs_gap { vec!["\n"] } else { Vec::new() }, other].concat()
@@ -310,9 +311,8 @@ fn are_alike(one: &[&str], other: &[&str]) -> bool {
         return false;
     }
     let reference = |text: &str| {
-        let number =
-            text.split('#').skip(1).map(|rest| rest.chars().take_while(char::is_ascii_digit).collect::<String>());
-        number.into_iter().find(|number| !number.is_empty())
+        let number = |rest: &str| rest.chars().take_while(char::is_ascii_digit).collect::<String>();
+        text.split('#').skip(1).map(number).find(|number| !number.is_empty())
     };
     if let (Some(one), Some(other)) = (reference(one), reference(other)) {
         return one == other;

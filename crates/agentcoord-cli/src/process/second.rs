@@ -75,17 +75,14 @@ impl SecondWorktree {
         tree: &str,
     ) -> Result<Self, CliError> {
         let fail = |dir: &Path, cause: &dyn Display| {
-            CliError::internal(
-                &format!("a second worktree is necessary, and cannot be written in {}", dir.display()),
-                cause,
-            )
+            let what = format!("a second worktree is necessary, and cannot be written in {}", dir.display());
+            CliError::internal(&what, cause)
         };
-        let dir = if use_of == Use::Landing { &checkout.common_dir } else { &checkout.git_dir };
-        let all = dir.join(match use_of {
-            Use::Hooks => "agentcoord/second",
-            Use::Check => "agentcoord/check",
-            Use::Landing => "agentcoord/landed",
-        });
+        let all = match use_of {
+            Use::Hooks => checkout.git_dir.join("agentcoord/second"),
+            Use::Check => checkout.git_dir.join("agentcoord/check"),
+            Use::Landing => checkout.common_dir.join("agentcoord/landed"),
+        };
         let second = match free(&all) {
             Some(second) => second,
             None => make(checkout, &all, home).map_err(|cause| fail(home, &cause))?,
