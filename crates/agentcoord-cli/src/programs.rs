@@ -14,6 +14,9 @@ pub(crate) use self::all::PROGRAMS;
 /// `PATH`.
 pub(crate) const FOLDERS: [&str; 4] = ["~/.cargo/bin", "~/.local/bin", "/opt/homebrew/bin", "/usr/local/bin"];
 
+/// The word with which the entry for shell commands calls the hook. Its time-out is long, so a command may wait for its turn.
+pub(crate) const SHELL: &str = "shell";
+
 /// Returns the beginning of a command for `sh`, which succeeds where `agentcoord` is installed.
 ///
 /// Gemini CLI replaces `$PATH` in its settings by a value that can have spaces. It does not know `${PATH-}`, which means the

@@ -48,7 +48,7 @@ use crate::exit::Exit;
 use crate::output;
 use crate::output::text::foreign;
 use crate::process::runtime;
-use crate::programs::{Answer, Moment, Program, Reply};
+use crate::programs::{Answer, Moment, Program, Reply, SHELL};
 
 /// How long the store may take.
 const PATIENCE: Duration = Duration::from_secs(4);
@@ -72,8 +72,6 @@ pub(crate) struct Args {
     rest: Vec<String>,
 }
 
-/// The word in the entry for shell commands. Its time-out is long, so a command may wait for its turn.
-const SHELL: &str = "shell";
 /// The word with which `doctor` calls a hook.
 pub(crate) const CHECK: &str = "--check";
 

@@ -9,7 +9,7 @@ use jsonc_parser::common::{Range, Ranged};
 use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 
 use crate::config::LONGEST_PROMPT;
-use crate::programs::{Hooks, Moment, Program};
+use crate::programs::{Hooks, Moment, Program, SHELL};
 
 /// The key with the hooks, in the file and in each entry of an event.
 const HOOKS: &str = "hooks";
@@ -19,9 +19,6 @@ const USUAL: u64 = 10;
 
 /// The same for a hook that waits for a person, or for the turn of a shell command. The hook gives up before that.
 const WAITING: u64 = LONGEST_PROMPT.as_secs() + 100;
-
-/// The word with which the entry for shell commands calls the hook.
-pub(super) const SHELL: &str = "shell";
 
 /// The name of the MCP server.
 const SERVER: &str = "agentcoord";

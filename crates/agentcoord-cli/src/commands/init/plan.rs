@@ -13,7 +13,7 @@ use super::git_hook::{self, GitHook};
 use super::json::{self, Part};
 use super::toml;
 use crate::config::REPOSITORY_FILE;
-use crate::programs::{Hooks, Program, Servers};
+use crate::programs::{Hooks, Program, SHELL, Servers};
 
 /// What happens to a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -124,7 +124,7 @@ impl Plan {
     /// Plans a file that belongs to the hook of a program alone.
     fn own(&mut self, program: &'static Program, file: &str, text: &str) {
         let text = text.replace("$CALL", &program.command_line("")).replace("$BARE", &program.call());
-        let text = text.replace("$TURN", &program.command_line(json::SHELL));
+        let text = text.replace("$TURN", &program.command_line(SHELL));
         let is_ours = |found: &str| found == text || found.contains("agentcoord");
         let add = |found: Option<&str>| match found {
             Some(found) if !is_ours(found) => Err(format!("it exists already; let it run `{}` too", program.call())),
