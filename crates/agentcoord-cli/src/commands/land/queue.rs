@@ -1,5 +1,7 @@
 //! The queue of landings: the order of the branches, and what `status`, `me` and `land` show of it.
 
+use std::collections::BTreeSet;
+
 use agentcoord::core::agent::Agent;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
@@ -90,9 +92,7 @@ impl Landing {
 pub(crate) async fn landings(context: &Context, agents: &[Agent]) -> Result<Vec<Landing>, CliError> {
     let prefix = lock("");
     let held = agents.iter().flat_map(|agent| agent.locks.iter().map(ToString::to_string));
-    let mut targets: Vec<String> = held.filter_map(|path| path.strip_prefix(&prefix).map(str::to_owned)).collect();
-    targets.sort();
-    targets.dedup();
+    let targets: BTreeSet<String> = held.filter_map(|path| path.strip_prefix(&prefix).map(str::to_owned)).collect();
     // Most repositories have none, and git need not be asked then.
     let is_used = !targets.is_empty() || context.settings().state_dir.join(DIRECTORY).exists();
     let Some(checkout) = is_used.then(|| Checkout::around(&context.settings().cwd).ok()).flatten() else {

@@ -78,6 +78,7 @@ impl Turn<'_> {
     /// # Errors
     /// Those of git and of the store.
     pub(super) async fn run(&self, branch: &str, held: &mut Held<'_>) -> Result<End, CliError> {
+        // The processes of an old check hold the lock on the log, for which the next check would wait.
         self.end_old_check()?;
         self.target.recover(self.checkout)?;
         loop {
@@ -129,6 +130,7 @@ impl Turn<'_> {
         let mut others = order(self.context, self.checkout, &self.target.branch).await?;
         let (git, branch) = (&self.checkout.git, own.branch.clone());
         others.retain(|entry| entry.branch != branch && entry.landed.is_none());
+        // The sort is stable, so the others keep the order of the queue.
         others.sort_by_key(|entry| !entry.is_resolved);
         let (mut stack, mut onto): (Vec<Stacked>, _) = (Vec::new(), base.to_owned());
         for entry in std::iter::once(own).chain(others) {

@@ -114,7 +114,6 @@ pub(crate) async fn holding<T>(
 
 /// The locks that this process holds while it works.
 pub(crate) struct Held<'a> {
-    namespace: &'a str,
     client: &'a CoordinationClient,
     grant: Grant,
     on_loss: OnLoss,
@@ -128,7 +127,7 @@ impl Held<'_> {
     }
 
     pub(crate) fn namespace(&self) -> &str {
-        self.namespace
+        self.client.connection().namespace()
     }
 
     /// Runs a command, which gets the lock in its environment. Returns the exit code that a shell would return.
@@ -158,10 +157,10 @@ impl Held<'_> {
     }
 
     fn hand_over(&self, command: &mut Command) {
-        command.env(LOCK, format!("{}/{}", self.namespace, self.grant.number));
+        command.env(LOCK, format!("{}/{}", self.namespace(), self.grant.number));
         let token = self.grant.token.to_string();
         // The last two are older names, which scripts of earlier releases read.
-        command.env(FENCING_TOKEN, &token).env(FENCE, &token).env(FENCE_NAMESPACE, self.namespace);
+        command.env(FENCING_TOKEN, &token).env(FENCE, &token).env(FENCE_NAMESPACE, self.namespace());
         command.env(OWNER, Owner::from(self.client.session_id().clone()).to_string());
     }
 }
@@ -184,8 +183,7 @@ async fn hold<T>(
             "LOCK_HELD" => CliError { exit: Exit::Code(args.conflict_exit_code), ..error },
             _ => error,
         })?;
-    let namespace = connection.namespace();
-    let mut held = Held { namespace, client, grant, on_loss: args.on_loss, signals, told: Standing::Live };
+    let mut held = Held { client, grant, on_loss: args.on_loss, signals, told: Standing::Live };
     let outcome = work(&mut held).await;
     let Held { grant, told, .. } = held;
     let body = ReleaseLock { number: grant.number, paths: Vec::new() };
