@@ -56,9 +56,7 @@ pub(super) fn is_open(checkout: &Checkout) -> bool {
 pub(super) fn begin(checkout: &Checkout, without: &[&str], onto: &str) -> Result<Stop, CliError> {
     let git = &checkout.git;
     checkout.leave(NOTE, onto)?;
-    let range: Vec<String> = without.iter().map(|id| format!("^{id}")).collect();
-    let words = ["rev-list", "--merges", "-1", "HEAD"].into_iter().chain(range.iter().map(String::as_str));
-    let has_merges = !git.line(&words.collect::<Vec<_>>())?.is_empty();
+    let has_merges = !git.on_range(&["rev-list", "--merges", "-1"], "HEAD", without)?.is_empty();
     let begun = if has_merges {
         run(git, &["merge", "--no-edit", onto])
     } else {
@@ -81,10 +79,9 @@ pub(super) fn go_on(checkout: &Checkout) -> Result<Stop, CliError> {
     resolve(checkout, false)
 }
 
-fn resolve(checkout: &Checkout, is_new: bool) -> Result<Stop, CliError> {
+fn resolve(checkout: &Checkout, mut is_new: bool) -> Result<Stop, CliError> {
     let git = &checkout.git;
     let mut kept = Vec::new();
-    let mut is_new = is_new;
     while let Some((what, _)) = checkout.under_way() {
         // Lines of both sides are joined only when git has just stopped. Later, the agent's resolution may be in the
         // file.
@@ -114,8 +111,8 @@ fn run(git: &Git, words: &[&str]) -> Result<(), CliError> {
 
 /// Adds the files without markers, and returns the others. In a new conflict, lines that both sides have only added are kept, and
 /// `kept` gets these files.
-fn unresolved(checkout: &Checkout, kept: Option<&mut Vec<String>>) -> Result<Vec<Conflict>, CliError> {
-    let (git, mut kept) = (&checkout.git, kept);
+fn unresolved(checkout: &Checkout, mut kept: Option<&mut Vec<String>>) -> Result<Vec<Conflict>, CliError> {
+    let git = &checkout.git;
     let mut left = Vec::new();
     for (path, sides) in unmerged(git)? {
         if let Some(kept) = &mut kept

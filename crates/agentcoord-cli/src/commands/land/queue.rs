@@ -1,5 +1,7 @@
 //! The queue of landings: the order of the branches, and what `status`, `me` and `land` show of it.
 
+use std::collections::BTreeSet;
+
 use agentcoord::core::agent::Agent;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
@@ -90,9 +92,7 @@ impl Landing {
 pub(crate) async fn landings(context: &Context, agents: &[Agent]) -> Result<Vec<Landing>, CliError> {
     let prefix = lock("");
     let held = agents.iter().flat_map(|agent| agent.locks.iter().map(ToString::to_string));
-    let mut targets: Vec<String> = held.filter_map(|path| path.strip_prefix(&prefix).map(str::to_owned)).collect();
-    targets.sort();
-    targets.dedup();
+    let targets: BTreeSet<String> = held.filter_map(|path| path.strip_prefix(&prefix).map(str::to_owned)).collect();
     // Most repositories have none, and git need not be asked then.
     let is_used = !targets.is_empty() || context.settings().state_dir.join(DIRECTORY).exists();
     let Some(checkout) = is_used.then(|| Checkout::around(&context.settings().cwd).ok()).flatten() else {
@@ -106,11 +106,8 @@ pub(crate) async fn landings(context: &Context, agents: &[Agent]) -> Result<Vec<
             let last = queue.iter().position(|entry| entry.branch == running.branch)?;
             Some((last, running.since.elapsed().unwrap_or_default().as_secs()))
         });
-        let of = |(place, entry)| {
-            let checked = checked.filter(|(last, _)| place <= *last).map(|(_, seconds)| seconds);
-            Landing::new(entry, checked)
-        };
-        landings.extend(queue.into_iter().enumerate().map(of));
+        let seconds = |place| checked.filter(|(last, _)| place <= *last).map(|(_, seconds)| seconds);
+        landings.extend(queue.into_iter().enumerate().map(|(place, entry)| Landing::new(entry, seconds(place))));
     }
     let unread = entries.into_iter().filter(|entry| matches!(entry.phase, Phase::CheckFailed | Phase::Conflict));
     landings.extend(unread.map(|entry| Landing::new(entry, None)));

@@ -1,7 +1,5 @@
 //! What a worktree must be before its branch can land.
 
-use std::collections::BTreeSet;
-
 use super::conflict;
 use super::state::{Entry, Phase, State};
 use super::target::Target;
@@ -11,7 +9,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::process::checkout::Checkout;
 use crate::process::git::names;
-use crate::process::replay::{Replayed, contains};
+use crate::process::replay::contains;
 use crate::process::switch::recover;
 
 /// Most files in an error.
@@ -75,25 +73,13 @@ pub(super) fn prepare(checkout: &Checkout, target: &Target, is_squashed: bool) -
     // What has landed of this branch must not land twice.
     let before = earlier.and_then(|entry| if is_landed(&entry) { Some(entry.tip) } else { entry.before });
     let before = before.filter(|before| contains(git, &tip, before));
-    let entry = Entry {
-        branch: branch.clone(),
-        agent: None,
-        phase: Phase::Waits,
-        root: checkout.root.clone(),
-        tip,
-        before,
-        is_squashed,
-        is_resolved,
-        process: 0,
-        landed: None,
-        kept: BTreeSet::new(),
-    };
-    match onto_target(checkout, &entry, &base, &base)? {
-        Replayed::Onto { commit, .. } if commit == base => Ok(Ready::Told(branch, Told::Nothing)),
-        Replayed::Onto { .. } => Ok(Ready::Entry(entry)),
-        Replayed::Conflict(_) => {
-            let without: Vec<&str> = std::iter::once(base.as_str()).chain(entry.before.as_deref()).collect();
-            let stop = conflict::begin(checkout, &without, &base)?;
+    let root = checkout.root.clone();
+    let entry = Entry { branch: branch.clone(), root, tip, before, is_squashed, is_resolved, ..Entry::default() };
+    match onto_target(git, &entry, &base, &base)? {
+        Some(replayed) if replayed.commit == base => Ok(Ready::Told(branch, Told::Nothing)),
+        Some(_) => Ok(Ready::Entry(entry)),
+        None => {
+            let stop = conflict::begin(checkout, &entry.without(&base), &base)?;
             if stop.files.is_empty() {
                 // Git has resolved it, for example with rerere.
                 return prepare(checkout, target, is_squashed);

@@ -22,6 +22,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::process::checkout::Checkout;
+use crate::process::git::Git;
 use crate::process::replay::{Replayed, Series, contains, replay, sign, tree_of};
 use crate::process::second::{SecondWorktree, Use};
 
@@ -77,6 +78,7 @@ impl Turn<'_> {
     /// # Errors
     /// Those of git and of the store.
     pub(super) async fn run(&self, branch: &str, held: &mut Held<'_>) -> Result<End, CliError> {
+        // The processes of an old check hold the lock on the log, for which the next check would wait.
         self.end_old_check()?;
         self.target.recover(self.checkout)?;
         loop {
@@ -107,13 +109,10 @@ impl Turn<'_> {
             let failed = State::change(self.checkout, |state| stack.iter().position(|one| state.has_failed(&one.tree)));
             let next = match failed {
                 None => stack.len() - 1,
-                Some(0) => {
-                    let failure = State::change(self.checkout, |state| state.take_failure(&stack[0].tree));
-                    match failure {
-                        Some(failure) => return Ok(End::Failed(failure, base)),
-                        None => continue,
-                    }
-                }
+                Some(0) => match State::change(self.checkout, |state| state.take_failure(&stack[0].tree)) {
+                    Some(failure) => return Ok(End::Failed(failure, base)),
+                    None => continue,
+                },
                 // Something up to `first` is bad. The middle of those before it is next.
                 Some(first) => (first - 1) / 2,
             };
@@ -128,23 +127,23 @@ impl Turn<'_> {
     /// Puts the waiting branches on top of each other. Those that conflict are left out: they are told when they conflict with
     /// the target itself.
     async fn stack(&self, own: Entry, base: &str) -> Result<Result<Vec<Stacked>, End>, CliError> {
-        let others = order(self.context, self.checkout, &self.target.branch).await?;
+        let mut others = order(self.context, self.checkout, &self.target.branch).await?;
         let (git, branch) = (&self.checkout.git, own.branch.clone());
-        let mut others: Vec<Entry> =
-            others.into_iter().filter(|entry| entry.branch != branch && entry.landed.is_none()).collect();
+        others.retain(|entry| entry.branch != branch && entry.landed.is_none());
+        // The sort is stable, so the others keep the order of the queue.
         others.sort_by_key(|entry| !entry.is_resolved);
         let (mut stack, mut onto): (Vec<Stacked>, _) = (Vec::new(), base.to_owned());
         for entry in std::iter::once(own).chain(others) {
             let is_own = entry.branch == branch;
-            match onto_target(self.checkout, &entry, base, &onto)? {
-                Replayed::Onto { commit, kept } if commit != onto => {
+            match onto_target(git, &entry, base, &onto)? {
+                Some(Replayed { commit, kept }) if commit != onto => {
                     let tree = tree_of(git, &commit)?;
                     onto.clone_from(&commit);
                     stack.push(Stacked { entry, commit, tree, kept });
                 }
-                Replayed::Onto { .. } if is_own => return Ok(Err(End::Nothing)),
-                Replayed::Conflict(_) if is_own => return Ok(Err(End::Conflict)),
-                Replayed::Onto { .. } | Replayed::Conflict(_) => {}
+                Some(_) if is_own => return Ok(Err(End::Nothing)),
+                None if is_own => return Ok(Err(End::Conflict)),
+                _ => {}
             }
             if stack.len() == MOST {
                 break;
@@ -244,12 +243,12 @@ const LOG: &str = "check.log";
 /// The signals that ask a process to end.
 const ENDS: [u8; 3] = [1, 2, 15];
 
-/// Replays the commits of a branch onto a commit that contains the target's.
+/// Replays the commits of a branch onto a commit that contains the target's. Returns none for a conflict.
 ///
 /// # Errors
 /// `GIT` with git's message.
-pub(super) fn onto_target(checkout: &Checkout, entry: &Entry, target: &str, onto: &str) -> Result<Replayed, CliError> {
-    let without: Vec<&str> = std::iter::once(target).chain(entry.before.as_deref()).collect();
+pub(super) fn onto_target(git: &Git, entry: &Entry, target: &str, onto: &str) -> Result<Option<Replayed>, CliError> {
+    let without = entry.without(target);
     let series = Series { tip: &entry.tip, without: &without, branch: &entry.branch, is_squashed: entry.is_squashed };
-    replay(&checkout.git, series, onto)
+    replay(git, series, onto)
 }

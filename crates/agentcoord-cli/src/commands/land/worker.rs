@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::queue::{intent, lock};
-use super::state::{Entry, Phase, State, outcome_of};
+use super::state::{Entry, Failure, Phase, State, outcome_of};
 use super::target::Target;
 use super::turn::{End, Turn, onto_target};
 use crate::commands::commit::check;
@@ -26,7 +26,6 @@ use crate::exit::Exit;
 use crate::output;
 use crate::process::checkout::Checkout;
 use crate::process::lines::all_slipped;
-use crate::process::replay::Replayed;
 use crate::process::switch::{Switched, switch};
 
 /// How often a waiting landing looks whether the target has moved.
@@ -128,7 +127,7 @@ async fn land(context: &Context, checkout: &Checkout, Args { branch, task, pr }:
             conflict = conflict(checkout, &target, &branch, &at_head) => conflict?,
         }
     };
-    let outcome = match end {
+    let (outcome, phase) = match end {
         End::Landed(commit, kept) => {
             let mut notes = turn.notes.take();
             notes.extend(all_slipped(&checkout.git, &entry.tip, &commit)?);
@@ -140,15 +139,10 @@ async fn land(context: &Context, checkout: &Checkout, Args { branch, task, pr }:
             let commit = checkout.git.line(&["rev-parse", "--short", &commit])?;
             return Ok(Outcome::Landed { commit, commits, seconds: began.elapsed().as_secs(), task, kept, notes });
         }
-        End::Nothing => Outcome::Nothing,
-        End::Conflict => Outcome::Conflict,
-        End::Failed(failure, onto) => Outcome::Failed { why: failure.why, log: failure.log, onto },
-        End::Cancelled => Outcome::Cancelled,
-    };
-    let phase = match outcome {
-        Outcome::Conflict => Phase::Conflict,
-        Outcome::Failed { .. } => Phase::CheckFailed,
-        _ => Phase::Over,
+        End::Nothing => (Outcome::Nothing, Phase::Over),
+        End::Conflict => (Outcome::Conflict, Phase::Conflict),
+        End::Failed(Failure { why, log, .. }, onto) => (Outcome::Failed { why, log, onto }, Phase::CheckFailed),
+        End::Cancelled => (Outcome::Cancelled, Phase::Over),
     };
     State::change(checkout, |state| state.end(&branch, phase));
     Ok(outcome)
@@ -158,10 +152,8 @@ fn count(checkout: &Checkout, entry: &Entry, target: &Target) -> Result<u64, Cli
     if entry.is_squashed {
         return Ok(1);
     }
-    let without: Vec<String> =
-        entry.before.iter().chain(&[target.commit(checkout)?]).map(|commit| format!("^{commit}")).collect();
-    let words = ["rev-list", "--count", &entry.tip].into_iter().chain(without.iter().map(String::as_str));
-    Ok(checkout.git.line(&words.collect::<Vec<_>>())?.parse().unwrap_or(0))
+    let base = target.commit(checkout)?;
+    Ok(checkout.git.on_range(&["rev-list", "--count"], &entry.tip, &entry.without(&base))?.parse().unwrap_or(0))
 }
 
 /// Resolves when the target has changed the same lines as a branch that still waits.
@@ -175,7 +167,7 @@ async fn conflict(checkout: &Checkout, target: &Target, branch: &str, at_head: &
         }
         let entry = State::change(checkout, |state| state.waiting(branch).cloned());
         if let Some(entry) = entry.filter(|entry| entry.landed.is_none())
-            && matches!(onto_target(checkout, &entry, &base, &base)?, Replayed::Conflict(_))
+            && onto_target(&checkout.git, &entry, &base, &base)?.is_none()
         {
             return Ok(End::Conflict);
         }
@@ -214,14 +206,13 @@ fn bring_along(checkout: &Checkout, entry: &Entry, commit: &str, target: &Target
 /// Completes the task that ends with the branch: the named one, else the only one that the agent has claimed.
 async fn complete(context: &Context, commit: &str, task: Option<String>) -> Result<Option<String>, CliError> {
     let claim = match task {
-        Some(id) => Claim::find(context, Which::of(id)).await,
+        Some(id) => Claim::find(context, Which::of(id)).await?,
         None => match Claim::only(context).await {
             // Without a task of its own, a branch lands all the same.
             Err(error) if ["NOT_FOUND", "NO_AGENT", "AMBIGUOUS"].contains(&error.code) => return Ok(None),
-            claim => claim,
+            claim => claim?,
         },
     };
-    let claim = claim?;
     let (key, result) = (claim.key.clone(), json!({"commit": commit}).to_string());
     let body = CompleteTask::new(key.clone(), claim.id.clone(), claim.token, Some(result));
     claim.change(context, body).await?;

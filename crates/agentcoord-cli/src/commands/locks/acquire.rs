@@ -95,13 +95,9 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Invalid paths are refused before an agent is registered.
     let paths = context.lock_paths(&args.paths)?;
-    let mut body = AcquireLock::new(paths);
-    body.intent = args.intent;
-    if args.shared {
-        body.mode = LockMode::Shared;
-    }
-    body.ttl = Some(duration::millis(args.ttl));
-    body.wait = Some(duration::millis(args.wait));
+    let mode = if args.shared { LockMode::Shared } else { LockMode::Exclusive };
+    let (ttl, wait) = (Some(duration::millis(args.ttl)), Some(duration::millis(args.wait)));
+    let mut body = AcquireLock { mode, intent: args.intent, ttl, wait, ..AcquireLock::new(paths) };
     agentcoord::core::op::Verb::validate(&body)?;
     context.may_wait(args.wait);
     let owner = owner::known(context, Unknown::Register).await?;
@@ -128,10 +124,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     // Another shell may use the same agent name, so the answer says when and why the files were locked.
     let held = context.store().await?.locks().of_session(&owner.owner.session).await?;
-    let (since, intent) = held
-        .into_iter()
-        .find(|lock| lock.number == grant.number)
-        .map_or((None, None), |lock| (Some(Stamp(lock.since)), lock.record.intent));
+    let lock = held.into_iter().find(|lock| lock.number == grant.number);
+    let (since, intent) = lock.map_or((None, None), |lock| (Some(Stamp(lock.since)), lock.record.intent));
     Ok(View { grant, since, intent, commits: Vec::new(), conflicts })
 }
 
@@ -188,21 +182,15 @@ async fn ask(
 
 /// Returns the commits that changed files during a wait, each with these files.
 fn commits(context: &Context, paths: &[LockPath], waited: Duration) -> Vec<String> {
-    let files: Vec<String> = paths
-        .iter()
-        .filter(|path| !path.as_str().starts_with('@'))
-        // Lock paths begin at the root of the worktree, and git would read a `*` in them as a pattern.
-        .map(|path| format!(":(top,literal){path}"))
-        .collect();
+    let files: Vec<String> = paths.iter().map(ToString::to_string).filter(|path| !path.starts_with('@')).collect();
     // Git counts whole seconds, so after a short wait it would name commits from before it.
     if waited < Duration::from_secs(1) || files.is_empty() {
         return Vec::new();
     }
     let since = format!("--since={} seconds ago", waited.as_secs() + 1);
-    let words = ["log", "--format=%x00%h %s", "--name-only", "--max-count=10", &since, "--"];
-    let words: Vec<&str> = words.into_iter().chain(files.iter().map(String::as_str)).collect();
+    let words = ["log", "--format=%x00%h %s", "--name-only", "--max-count=10", &since];
     // Without git, or without a commit, there is nothing to tell.
-    let log = Git::at(&context.settings().root).run_as_user(&words).unwrap_or_default();
+    let log = Git::at(&context.settings().root).on_files(&words, &files).unwrap_or_default();
     let describe = |commit: String| {
         let mut lines = commit.lines().filter(|line| !line.is_empty());
         format!("{} ({})", lines.next().unwrap_or_default(), lines.collect::<Vec<_>>().join(", "))
