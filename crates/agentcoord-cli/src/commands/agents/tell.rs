@@ -5,10 +5,7 @@ use agentcoord::core::limits;
 use agentcoord::core::store::Backend;
 
 use super::asks::Asks;
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
-use crate::commands::board::addressee;
-use crate::commands::board::posted::PostedView;
+use crate::commands::board::posted::{self, PostedView};
 use crate::context::{Context, input};
 use crate::error::CliError;
 
@@ -36,11 +33,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     body.to = vec![format!("agent:{name}")];
     // A coding agent reads an urgent message before its turn ends.
     body.priority = ThreadPriority::High;
-    let speaker = principal::speaker(context, Unknown::Register).await?;
-    let posted = addressee::send(context, &speaker.actor, body.seal()).await?;
+    let posted = posted::send(context, body.seal()).await?;
     let agent = context.store().await?.agents().find(name).await?;
     if let Some(hint) = Asks::hint(&agent) {
         context.note(&hint);
     }
-    PostedView::of(context, speaker, posted).await
+    Ok(posted)
 }

@@ -1,7 +1,6 @@
 //! Addressees of messages: parsing, and the error for an unknown one.
 
-use agentcoord::core::board::{Posted, address};
-use agentcoord::core::op::{Actor, Verb};
+use agentcoord::core::board::address;
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun};
 use serde_json::json;
@@ -29,21 +28,6 @@ pub(super) fn parse(typed: &str) -> Result<String, String> {
     Ok(address)
 }
 
-/// Posts, and explains the error for an unknown addressee.
-///
-/// # Errors
-/// Those of the verb.
-pub(crate) async fn send<V: Verb<Reply = Posted>>(
-    context: &Context,
-    actor: &Actor,
-    body: V,
-) -> Result<Posted, CliError> {
-    match context.connection().await?.run(actor, body).await {
-        Ok(posted) => Ok(posted),
-        Err(error) => Err(explained(context, error).await),
-    }
-}
-
 /// Prints a note for each mention that matches no agent and no role: it may be a typo, or no mention at all.
 ///
 /// # Errors
@@ -64,7 +48,8 @@ pub(super) async fn tell_of_unknown(context: &Context, text: &str) -> Result<(),
     Ok(())
 }
 
-async fn explained(context: &Context, error: Error) -> CliError {
+/// Returns the error of a post; for an unknown addressee, with the name that may be meant.
+pub(super) async fn explained(context: &Context, error: Error) -> CliError {
     let Error::NotFound { noun: Noun::Agent, id } = &error else { return error.into() };
     let id = id.clone();
     let name = address::split(&id).1.to_owned();

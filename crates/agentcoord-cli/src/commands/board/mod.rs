@@ -1,6 +1,6 @@
 //! `board`: threads that all agents and people can read, and the caller's inbox. A post never changes earlier messages.
 
-pub(super) mod addressee;
+mod addressee;
 mod list;
 mod post;
 pub(super) mod posted;

@@ -3,9 +3,7 @@
 use agentcoord::core::board::{OpenThread, ThreadPriority};
 
 use super::addressee;
-use super::posted::PostedView;
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
+use super::posted::{self, PostedView};
 use crate::context::Context;
 use crate::context::input;
 use crate::error::CliError;
@@ -55,7 +53,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     body.link = args.link;
     body.to = args.to;
     body.key = args.key;
-    let speaker = principal::speaker(context, Unknown::Register).await?;
-    let posted = addressee::send(context, &speaker.actor, body.seal()).await?;
-    PostedView::of(context, speaker, posted).await
+    posted::send(context, body.seal()).await
 }

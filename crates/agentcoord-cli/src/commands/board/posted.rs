@@ -1,11 +1,13 @@
-//! The answer to a post or a change of a thread.
+//! Sends a post or a change of a thread, and answers with the thread.
 
 use agentcoord::core::board::Posted;
+use agentcoord::core::op::Verb;
 use serde::Serialize;
 
-use super::show;
 use super::view::ThreadView;
-use crate::caller::principal::Speaker;
+use super::{addressee, show};
+use crate::caller::identity::Unknown;
+use crate::caller::principal;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, Tone};
@@ -21,21 +23,19 @@ pub(crate) struct PostedView {
     away: Vec<String>,
 }
 
-impl PostedView {
-    /// Returns the answer to a post or a change.
-    ///
-    /// # Errors
-    /// When the thread cannot be read.
-    pub(crate) async fn of(context: &Context, author: Speaker, posted: Posted) -> Result<Self, CliError> {
-        let thread = show::of(context, &posted.thread).await?.into();
-        Ok(Self {
-            thread,
-            author: author.name,
-            number: posted.messages,
-            duplicate: posted.duplicate,
-            away: posted.away,
-        })
-    }
+/// Sends a post or a change as the calling agent or person.
+///
+/// # Errors
+/// Those of the verb; `NOT_FOUND` with advice for an unknown addressee.
+pub(crate) async fn send(context: &Context, body: impl Verb<Reply = Posted>) -> Result<PostedView, CliError> {
+    let author = principal::speaker(context, Unknown::Register).await?;
+    let posted = match context.connection().await?.run(&author.actor, body).await {
+        Ok(posted) => posted,
+        Err(error) => return Err(addressee::explained(context, error).await),
+    };
+    let thread = show::of(context, &posted.thread).await?.into();
+    let Posted { messages: number, duplicate, away, .. } = posted;
+    Ok(PostedView { thread, author: author.name, number, duplicate, away })
 }
 
 impl Render for PostedView {

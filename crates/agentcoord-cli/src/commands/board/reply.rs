@@ -3,10 +3,8 @@
 use agentcoord::core::board::{PostMessage, ThreadStatus};
 
 use super::addressee;
-use super::posted::PostedView;
+use super::posted::{self, PostedView};
 use super::show;
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
 use crate::context::Context;
 use crate::context::input;
 use crate::error::CliError;
@@ -38,9 +36,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     // Short prefixes are resolved here; the engine accepts prefixes only from eight digits on.
     let thread = show::of(context, &args.id).await?;
     addressee::tell_of_unknown(context, &text).await?;
-    let speaker = principal::speaker(context, Unknown::Register).await?;
     let status = args.resolve.then_some(ThreadStatus::Resolved);
     let body = PostMessage { to: args.to, key: args.key, status, ..PostMessage::new(thread.key, text) };
-    let posted = addressee::send(context, &speaker.actor, body.seal()).await?;
-    PostedView::of(context, speaker, posted).await
+    posted::send(context, body.seal()).await
 }

@@ -2,10 +2,8 @@
 
 use agentcoord::core::board::{PostMessage, ThreadStatus, UpdateThread};
 
-use super::posted::PostedView;
-use super::{addressee, show};
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
+use super::posted::{self, PostedView};
+use super::show;
 use crate::context::Context;
 use crate::context::input;
 use crate::error::CliError;
@@ -27,13 +25,7 @@ pub(crate) struct Args {
 pub(super) async fn run(context: &Context, args: Args, status: ThreadStatus) -> Result<PostedView, CliError> {
     let text = args.message.map(|typed| input::text("message", typed)).transpose()?;
     let thread = show::of(context, &args.id).await?;
-    let speaker = principal::speaker(context, Unknown::Register).await?;
-    let posted = match text {
-        Some(text) => {
-            let body = PostMessage { status: Some(status), ..PostMessage::new(thread.key, text) };
-            addressee::send(context, &speaker.actor, body.seal()).await?
-        }
-        None => addressee::send(context, &speaker.actor, UpdateThread::to(thread.key, status)).await?,
-    };
-    PostedView::of(context, speaker, posted).await
+    let Some(text) = text else { return posted::send(context, UpdateThread::to(thread.key, status)).await };
+    let body = PostMessage { status: Some(status), ..PostMessage::new(thread.key, text) };
+    posted::send(context, body.seal()).await
 }

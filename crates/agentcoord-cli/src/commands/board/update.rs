@@ -2,10 +2,8 @@
 
 use agentcoord::core::board::{ThreadPriority, ThreadStatus, UpdateThread};
 
-use super::posted::PostedView;
-use super::{addressee, list, post, show};
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
+use super::posted::{self, PostedView};
+use super::{list, post, show};
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -33,9 +31,7 @@ pub(crate) struct Args {
 /// `NOT_FOUND`, `AMBIGUOUS`.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let thread = show::of(context, &args.id).await?;
-    let speaker = principal::speaker(context, Unknown::Register).await?;
     let tags = (!args.tags.is_empty()).then_some(args.tags);
     let body = UpdateThread { thread: thread.key, status: args.status, priority: args.priority, tags };
-    let posted = addressee::send(context, &speaker.actor, body).await?;
-    PostedView::of(context, speaker, posted).await
+    posted::send(context, body).await
 }
