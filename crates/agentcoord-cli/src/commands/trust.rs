@@ -2,14 +2,14 @@
 
 use std::io::{BufRead, IsTerminal};
 
-use serde::Serialize;
+use serde_json::Value;
 
 use crate::caller::fence;
 use crate::config::trust::Request;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{self, Page, Render, text};
+use crate::output::{self, Fact, text};
 
 /// No arguments.
 #[derive(Debug, clap::Args)]
@@ -23,39 +23,23 @@ use crate::output::{self, Page, Render, text};
 )]
 pub(crate) struct Args;
 
-#[derive(Debug, Serialize)]
-pub(crate) struct View {
-    file: Option<String>,
-    digest: Option<String>,
-}
-
-impl Render for View {
-    fn table(&self, page: &mut Page) {
-        match (&self.file, &self.digest) {
-            (Some(file), Some(digest)) => {
-                page.line(format!("{file} is approved; for CI: AGENTCOORD_TRUST={digest}"));
-            }
-            _ => page.line("this repository has no settings that need approval"),
-        }
-    }
-
-    fn ids(&self) -> Vec<String> {
-        self.digest.iter().cloned().collect()
-    }
-}
-
 /// Shows what the repository's file sets, asks for approval, and stores the approval.
 ///
 /// # Errors
 /// `HUMANS_ONLY` for agents and without a terminal; `NOT_TRUSTED` when the answer is no; `INVALID` for values that
 /// cannot be approved.
-pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let settings = context.settings();
     fence::people_only(settings, "trust")?;
-    let Some(request) = &settings.request else { return Ok(View { file: None, digest: None }) };
-    let view = View { file: Some(request.file.display().to_string()), digest: Some(request.digest.clone()) };
+    let Some(request) = &settings.request else {
+        let line = "this repository has no settings that need approval".to_owned();
+        return Ok(Fact::of_lines(vec![line], [("file", Value::Null), ("digest", Value::Null)]));
+    };
+    let (file, digest) = (request.file.display().to_string(), request.digest.as_str());
+    let line = format!("{file} is approved; for CI: AGENTCOORD_TRUST={digest}");
+    let approved = Fact::new(line, digest, [("file", file.into()), ("digest", digest.into())]);
     if request.is_trusted {
-        return Ok(view);
+        return Ok(approved);
     }
     let shown = described(request)?;
     // Both the question and the answer go through the terminal.
@@ -69,7 +53,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         return Err(CliError::new(Exit::Refused, "NOT_TRUSTED", "the answer was no; nothing has changed"));
     }
     request.agree()?;
-    Ok(view)
+    Ok(approved)
 }
 
 /// Describes everything that the digest covers.

@@ -23,6 +23,11 @@ impl Fact {
         Self { lines: vec![line.into()], ids: vec![id.into()], data: data.into() }
     }
 
+    /// Returns an answer without ids.
+    pub(crate) fn of_lines<const N: usize>(lines: Vec<String>, data: [(&'static str, Value); N]) -> Self {
+        Self { lines, ids: Vec::new(), data: data.into() }
+    }
+
     /// Returns a line for each of some files. `name` is their field in the JSON.
     pub(crate) fn of_each(name: &'static str, files: Vec<String>, line: impl Fn(&String) -> String) -> Self {
         Self { lines: files.iter().map(line).collect(), data: vec![(name, files.as_slice().into())], ids: files }

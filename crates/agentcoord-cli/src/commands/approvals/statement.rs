@@ -2,12 +2,11 @@
 
 use agentcoord::approver::{self, SIGNATURE_NAMESPACE};
 use agentcoord::core::approval::Verdict;
-use serde::Serialize;
 
 use super::show;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::{Page, Render};
+use crate::output::Fact;
 
 /// Which approval, and which verdict.
 #[derive(Debug, clap::Args)]
@@ -31,26 +30,13 @@ fn verdict(word: &str) -> Result<Verdict, String> {
     }
 }
 
-#[derive(Debug, Serialize)]
-pub(crate) struct View {
-    statement: String,
-    namespace: &'static str,
-}
-
-impl Render for View {
-    fn table(&self, page: &mut Page) {
-        for line in self.statement.lines() {
-            page.line(line);
-        }
-    }
-}
-
 /// Shows the text to sign.
 ///
 /// # Errors
 /// `NOT_FOUND`, `AMBIGUOUS`.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let approval = show::of(context, &args.id).await?.approval;
     let statement = approver::statement(context.connection().await?.namespace(), &approval, args.verdict);
-    Ok(View { statement, namespace: SIGNATURE_NAMESPACE })
+    let lines = statement.lines().map(str::to_owned).collect();
+    Ok(Fact::of_lines(lines, [("statement", statement.into()), ("namespace", SIGNATURE_NAMESPACE.into())]))
 }

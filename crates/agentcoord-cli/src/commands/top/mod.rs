@@ -13,7 +13,6 @@ mod wrap;
 
 use std::time::Duration;
 
-use serde::Serialize;
 use tokio::sync::watch::{Receiver, channel};
 
 use self::keyboard::Keyboard;
@@ -23,7 +22,7 @@ use super::panes::{self, Feed};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{IntoAnswer, Page, Render, is_screen, is_watched};
+use crate::output::{Fact, IntoAnswer, is_screen, is_watched};
 use crate::process::Ending;
 
 /// The longest time between two readings: ages grow and agents hang without events.
@@ -36,18 +35,6 @@ pub(crate) struct Args {
     /// Show only: no key changes anything
     #[arg(long)]
     read_only: bool,
-}
-
-/// The events, newest first.
-#[derive(Serialize)]
-struct Log(Vec<String>);
-
-impl Render for Log {
-    fn table(&self, page: &mut Page) {
-        for line in &self.0 {
-            page.line(line);
-        }
-    }
 }
 
 /// Shows the workspace until you press `q`.
@@ -157,7 +144,7 @@ async fn read(context: &Context, log: Receiver<Vec<String>>, wanted: Wanted) -> 
     let run = async |words: Vec<String>| panes::run(context, &words).await;
     let words = |command: &str| command.split(' ').map(str::to_owned).collect();
     let answer = match wanted.pane {
-        LOG => Ok(Log(log.borrow().clone()).into_answer()),
+        LOG => Ok(Fact::of_lines(log.borrow().clone(), []).into_answer()),
         pane => run(words(pane.command)).await,
     };
     let mut details = Vec::new();
