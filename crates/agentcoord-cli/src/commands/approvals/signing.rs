@@ -19,62 +19,54 @@ use crate::output::{Stamp, is_watched};
 /// Key files to try by default, in the order of `ssh`.
 const USUAL: &[&str] = &["id_ed25519", "id_ed25519_sk", "id_ecdsa", "id_ecdsa_sk", "id_rsa"];
 
-/// The signing key, and the voter that it signs for.
-#[derive(Debug)]
-pub(crate) struct Signer {
-    key: PathBuf,
-    /// The file with the public key, for a key in the SSH agent.
-    _public: Option<NamedTempFile>,
-    pub(crate) name: String,
-}
-
-struct Candidate {
+/// A key that can sign.
+pub(super) struct Key {
+    path: PathBuf,
     /// The public key as a line, when it can be read.
     line: Option<String>,
-    key: PathBuf,
-    public: Option<NamedTempFile>,
+    /// The file with the public key, for a key in the SSH agent.
+    _public: Option<NamedTempFile>,
 }
 
-impl Signer {
+impl Key {
     /// Returns the key of `--key`, else of the setting `signing_key`, else the first of the SSH agent's keys and of the
-    /// usual files that belongs to an approver. The name is `by`, else the login name, else the one that the key is
-    /// listed under.
+    /// usual files that belongs to an approver; and the voter that it signs for. That is `wanted`, unless this is only the
+    /// login name and the key is listed under another one.
     ///
     /// # Errors
     /// `NO_KEY` when no key is named and none fits; `INVALID` for a missing key file.
-    pub(crate) fn find(
+    pub(super) fn find(
         settings: &Settings,
         named: Option<&Path>,
         roll: Option<&Roll>,
-        by: Option<&str>,
-        login: &str,
-    ) -> Result<Self, CliError> {
+        wanted: &str,
+        is_explicit: bool,
+    ) -> Result<(Self, String), CliError> {
         let named = match named {
             Some(path) => Some(settings.cwd.join(path)),
             None => settings.path("signing_key"),
         };
         let now = Stamp::now().0;
-        let wanted = by.unwrap_or(login);
+        let listed = |key: &Self| roll?.voter(key.line.as_deref()?, &[wanted], now);
         if let Some(path) = named {
-            let candidate = Candidate::file(path)?;
-            let listed = candidate.line.as_deref().zip(roll).and_then(|(line, roll)| roll.voter(line, &[wanted], now));
+            let key = Self::file(path)?;
             // An explicit name stays, even if the key is listed under another one: the vote is refused then.
-            let name = listed.filter(|_| by.is_none()).unwrap_or_else(|| wanted.to_owned());
-            return Ok(candidate.of(name));
+            let name = listed(&key).filter(|_| !is_explicit).unwrap_or_else(|| wanted.to_owned());
+            return Ok((key, name));
         }
-        let candidates = Candidate::of_agent().into_iter().chain(Candidate::usual());
+
+        let mut keys = Self::of_agent().into_iter().chain(Self::usual());
         // The requester demands signatures, and this machine has no list that could choose a key. It takes the first
         // one.
-        let Some(roll) = roll else {
-            return candidates.map(|c| c.of(wanted.to_owned())).next().ok_or_else(|| no_key("you have no SSH key"));
-        };
-        for candidate in candidates {
-            let name = candidate.line.as_deref().and_then(|line| roll.voter(line, &[wanted], now));
-            if let Some(name) = name.filter(|name| by.is_none_or(|by| by == name)) {
-                return Ok(candidate.of(name));
+        if roll.is_none() {
+            return keys.next().map(|key| (key, wanted.to_owned())).ok_or_else(|| no_key("you have no SSH key"));
+        }
+        for key in keys {
+            if let Some(name) = listed(&key).filter(|name| !is_explicit || name == wanted) {
+                return Ok((key, name));
             }
         }
-        let whose = by.map_or_else(|| "an approver".to_owned(), |by| format!("the approver {by}"));
+        let whose = if is_explicit { format!("the approver {wanted}") } else { "an approver".to_owned() };
         Err(no_key(&format!("none of your SSH keys belongs to {whose}")))
     }
 
@@ -82,16 +74,16 @@ impl Signer {
     ///
     /// # Errors
     /// `NOT_SIGNED` with the message of `ssh-keygen`.
-    pub(crate) fn sign(&self, text: &str) -> Result<String, CliError> {
+    pub(super) fn sign(&self, text: &str) -> Result<String, CliError> {
         // On a terminal, `ssh-keygen` may ask for a touch. Without one, its message becomes part of the error.
         let watched = is_watched();
         let failed = |why: String| {
-            let message = format!("{} did not sign: {why}", self.key.display());
+            let message = format!("{} did not sign: {why}", self.path.display());
             CliError::new(Exit::Failed, "NOT_SIGNED", message)
         };
         let mut child = Command::new("ssh-keygen")
             .args(["-q", "-Y", "sign", "-n", SIGNATURE_NAMESPACE, "-f"])
-            .arg(&self.key)
+            .arg(&self.path)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(if watched { Stdio::inherit() } else { Stdio::piped() })
@@ -109,22 +101,16 @@ impl Signer {
         let said = String::from_utf8_lossy(&output.stderr).trim().replace('\n', "; ");
         Err(failed(if said.is_empty() { output.status.to_string() } else { said }))
     }
-}
 
-impl Candidate {
-    fn of(self, name: String) -> Signer {
-        Signer { key: self.key, _public: self.public, name }
-    }
-
-    /// Returns the candidate of a key file, private or public. For a public one, `ssh-keygen` finds the private key in
-    /// the SSH agent or beside the file.
+    /// Returns the key of a file, private or public. For a public one, `ssh-keygen` finds the private key in the SSH agent
+    /// or beside the file.
     fn file(key: PathBuf) -> Result<Self, CliError> {
         if !key.is_file() {
             return Err(CliError::invalid(format!("there is no key file {}", key.display())));
         }
         // This function refuses a pipe or a device, from which a read would never return.
         let line = agentcoord::read_named("signing_key", &public_of(&key)).ok().and_then(|b| String::from_utf8(b).ok());
-        Ok(Self { line, key, public: None })
+        Ok(Self { path: key, line, _public: None })
     }
 
     fn usual() -> impl Iterator<Item = Self> {
@@ -138,10 +124,8 @@ impl Candidate {
         if variable("SSH_AUTH_SOCK").is_none() {
             return Vec::new();
         }
-        let Ok(output) = Command::new("ssh-add").arg("-L").stderr(Stdio::null()).output() else { return Vec::new() };
-        if !output.status.success() {
-            return Vec::new();
-        }
+        let listed = Command::new("ssh-add").arg("-L").stderr(Stdio::null()).output();
+        let Some(output) = listed.ok().filter(|output| output.status.success()) else { return Vec::new() };
         String::from_utf8_lossy(&output.stdout).lines().filter_map(Self::in_agent).collect()
     }
 
@@ -149,7 +133,7 @@ impl Candidate {
         // `ssh-keygen` signs with a key of the SSH agent when it gets the public key as a file.
         let mut file = NamedTempFile::with_suffix(".pub").ok()?;
         writeln!(file, "{line}").ok()?;
-        Some(Self { line: Some(line.to_owned()), key: file.path().to_owned(), public: Some(file) })
+        Some(Self { path: file.path().to_owned(), line: Some(line.to_owned()), _public: Some(file) })
     }
 }
 

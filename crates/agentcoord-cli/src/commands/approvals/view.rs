@@ -54,12 +54,11 @@ struct Long {
 }
 
 impl VoteView {
-    /// Creates the view of a vote. `doubt` says why it does not count; the outer option is none for an unchecked
-    /// signature.
-    fn of(vote: Vote, doubt: Option<Option<Doubt>>) -> Self {
+    /// Creates the view of a vote. `doubt` says why it does not count.
+    fn of(vote: Vote, doubt: Option<Doubt>) -> Self {
         // A signature that was found wrong must not look like a good one.
-        let signed = vote.signature.is_some() && !matches!(doubt, Some(Some(_)));
-        let refused = doubt.flatten().map(|doubt| doubt.to_string());
+        let signed = vote.signature.is_some() && doubt.is_none();
+        let refused = doubt.map(|doubt| doubt.to_string());
         Self { by: vote.by, verdict: vote.verdict, note: vote.note, at: Stamp(vote.at), signed, refused }
     }
 }
@@ -70,11 +69,9 @@ impl ApprovalView {
     /// # Errors
     /// `INVALID` for approvers that cannot be read.
     pub(super) fn of(connection: &Connection, approval: Approval) -> Result<Self, CliError> {
-        let doubts = connection.doubts(&approval)?;
+        // One for each vote; none at all when no approvers are configured.
+        let mut doubts = connection.doubts(&approval)?.into_iter().flatten();
         let deciding = approval.deciding_vote().cloned();
-        let mut doubts = doubts.map(Vec::into_iter);
-        let doubt = |_: &Vote| doubts.as_mut().map(|doubts| doubts.next().flatten());
-        let votes: Vec<_> = approval.votes.iter().map(doubt).zip(approval.votes.iter().cloned()).collect();
         let Approval { key, record: approval } = approval;
         Ok(Self {
             id: key,
@@ -88,7 +85,7 @@ impl ApprovalView {
             quorum: approval.quorum,
             rejections: approval.rejections,
             eligible: approval.eligible,
-            votes: votes.into_iter().map(|(doubt, vote)| VoteView::of(vote, doubt)).collect(),
+            votes: approval.votes.into_iter().map(|vote| VoteView::of(vote, doubts.next().flatten())).collect(),
             decided_by: deciding.as_ref().map(|vote| vote.by.clone()),
             decided_at: approval.decided_at.map(Stamp),
             note: deciding.and_then(|vote| vote.note),

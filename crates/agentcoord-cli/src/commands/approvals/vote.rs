@@ -8,10 +8,9 @@ use agentcoord::{Ballot, Error, Noun};
 use serde::Serialize;
 
 use super::show;
-use super::signing::Signer;
+use super::signing::Key;
 use super::view::ApprovalView;
 use crate::caller::fence;
-use crate::caller::identity;
 use crate::caller::principal;
 use crate::context::Context;
 use crate::context::input;
@@ -100,15 +99,19 @@ pub(crate) async fn cast(
     // All approvals are looked up first, so that one mistyped id prevents every vote. Each vote carries the digest that
     // was read here, and is refused if the id belongs to another action by then.
     let seen = look_up(context, &voting).await?;
-    let pens = Pens::new(context, &voting, name, &seen).await?;
+    // The option names a file, and other values do so only after an `@`.
+    let file = voting.signature.as_ref().map(|file| if file == "-" { file.clone() } else { format!("@{file}") });
+    let made = file.map(|file| input::text_or_file(context, "signature", file)).transpose()?;
+    let (key, name) = if made.is_some() { (None, name) } else { signer(context, &voting, name, &seen).await? };
     let connection = context.connection().await?;
     let mut items: Vec<ApprovalView> = Vec::new();
     for detail in seen {
         let approval = &detail.approval;
         let statement = agentcoord::approver::statement(connection.namespace(), approval, verdict);
         let vote = async {
-            let ballot = Ballot { verdict, note: note.clone(), signature: pens.sign(&statement)? };
-            Ok::<_, CliError>(connection.vote(&pens.name, approval, ballot).await?)
+            let signed = key.as_ref().map(|key| key.sign(&statement)).transpose()?;
+            let ballot = Ballot { verdict, note: note.clone(), signature: signed.or_else(|| made.clone()) };
+            Ok::<_, CliError>(connection.vote(&name, approval, ballot).await?)
         };
         if let Err(error) = vote.await {
             // The earlier votes have counted, and a second one for them would be refused.
@@ -152,40 +155,20 @@ async fn look_up(context: &Context, voting: &Voting) -> Result<Vec<ApprovalDetai
     Ok(seen)
 }
 
-/// The voter's name, and the source of the signature.
-struct Pens {
+/// Returns the key that signs the votes, if they need a signature, and the name of the voter.
+async fn signer(
+    context: &Context,
+    voting: &Voting,
     name: String,
-    signer: Option<Signer>,
-    signature: Option<String>,
-}
-
-impl Pens {
-    async fn new(context: &Context, voting: &Voting, name: String, seen: &[ApprovalDetail]) -> Result<Self, CliError> {
-        if let Some(file) = &voting.signature {
-            // The option names a file, and other values do so only after an `@`.
-            let typed = if file == "-" { file.clone() } else { format!("@{file}") };
-            let signature = input::text_or_file(context, "signature", typed)?;
-            return Ok(Self { name, signer: None, signature: Some(signature) });
-        }
-        let settings = context.settings();
-        let approvers = context.connection().await?.config().approvers.as_ref();
-        let wanted = approvers.is_some()
-            || voting.key.is_some()
-            // The requester may have approvers that this machine does not know, and then counts signed votes only.
-            || seen.iter().any(|detail| detail.approval.signed == Some(true));
-        if !wanted {
-            return Ok(Self { name, signer: None, signature: None });
-        }
-        let roll = approvers.map(agentcoord::Approvers::read).transpose()?;
-        let (by, login) = (voting.by.as_ref().map(|_| name.as_str()), identity::human(None));
-        let signer = Signer::find(settings, voting.key.as_deref(), roll.as_ref(), by, &login)?;
-        Ok(Self { name: signer.name.clone(), signer: Some(signer), signature: None })
+    seen: &[ApprovalDetail],
+) -> Result<(Option<Key>, String), CliError> {
+    let approvers = context.connection().await?.config().approvers.as_ref();
+    // The requester may have approvers that this machine does not know, and then counts signed votes only.
+    let is_demanded = seen.iter().any(|detail| detail.approval.signed == Some(true));
+    if approvers.is_none() && voting.key.is_none() && !is_demanded {
+        return Ok((None, name));
     }
-
-    fn sign(&self, statement: &str) -> Result<Option<String>, CliError> {
-        match (&self.signer, &self.signature) {
-            (Some(signer), _) => signer.sign(statement).map(Some),
-            (None, made) => Ok(made.clone()),
-        }
-    }
+    let roll = approvers.map(agentcoord::Approvers::read).transpose()?;
+    let (key, name) = Key::find(context.settings(), voting.key.as_deref(), roll.as_ref(), &name, voting.by.is_some())?;
+    Ok((Some(key), name))
 }
