@@ -1,4 +1,4 @@
-//! `tasks assign`: a person gives a task to an agent. `tasks release` gives it back to the queue, see [`to_queue`].
+//! `tasks assign`: a person gives a task to an agent. `tasks release` gives it back to the queue, see [`give`].
 
 use agentcoord::core::agent::{AgentState, SessionKind};
 use agentcoord::core::ids::Id;
@@ -46,15 +46,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     give(context, &args.id, Some(agent.session)).await
 }
 
-/// Gives a task back to the queue, for a person.
+/// Gives a task to a session, or else back to the queue, for a person.
 ///
 /// # Errors
-/// `NOT_FOUND`; `WRONG_STATE` when no agent has claimed it.
-pub(super) async fn to_queue(context: &Context, id: &str) -> Result<OneTask, CliError> {
-    give(context, id, None).await
-}
-
-async fn give(context: &Context, id: &str, to: Option<Id>) -> Result<OneTask, CliError> {
+/// `NOT_FOUND`; `WRONG_STATE` when the session cannot claim it, or no agent has claimed what is to be given back.
+pub(super) async fn give(context: &Context, id: &str, to: Option<Id>) -> Result<OneTask, CliError> {
     let body = |key| AssignTask { key, to, fallback: Some(limits::SHELL_TASK_LEASE) };
     show::changed(context, &Actor::Human(human(None)), id, body).await
 }

@@ -38,7 +38,7 @@ pub(super) async fn run(context: &Context, args: Args, change: Change) -> Result
                 && is_current
                 && !context.settings().is_agent() =>
         {
-            return assign::to_queue(context, &id).await;
+            return assign::give(context, &id, None).await;
         }
         held => held?,
     };

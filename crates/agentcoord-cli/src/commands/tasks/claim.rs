@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use agentcoord::core::limits;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::ClaimTask;
 
@@ -57,27 +56,21 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
         None => None,
     };
     body.lease = args.lease.map(duration::millis);
-    // Claims of commands always have a deadline.
-    body.fallback = Some(limits::SHELL_TASK_LEASE);
     let store = context.store().await?;
     let claim = next::claim(context, &caller, body, args.wait, args.until_empty);
     // An agent that claims a second task may have forgotten the first one.
-    match tokio::join!(biased; claim, store.tasks().of_session(&caller.session)) {
-        (Ok(claimed), held) => {
-            let ids = claimed.ids();
-            let held = held?;
-            let others = held.iter().filter(|task| !ids.is_empty() && !ids.contains(&task.key));
-            let others: Vec<String> = others.map(|task| format!("{} ({})", task.key, task.title)).collect();
-            if !others.is_empty() {
-                context.note(&format!("{} has other claimed tasks: {}", caller.name, others.join(", ")));
-            }
-            Ok(claimed)
-        }
-        (Err(error), _) => Err(match (error.code, args.id) {
-            ("HELD" | "WRONG_STATE", Some(id)) => error
-                .next("show it", format!("agentcoord tasks show {}", shell(&id)))
-                .next("claim another", "agentcoord tasks claim"),
-            _ => error,
-        }),
+    let (claimed, held) = tokio::join!(biased; claim, store.tasks().of_session(&caller.session));
+    let claimed = claimed.map_err(|error| match (error.code, args.id) {
+        ("HELD" | "WRONG_STATE", Some(id)) => error
+            .next("show it", format!("agentcoord tasks show {}", shell(&id)))
+            .next("claim another", "agentcoord tasks claim"),
+        _ => error,
+    })?;
+    let ids = claimed.ids();
+    let others = held?.into_iter().filter(|task| !ids.is_empty() && !ids.contains(&task.key));
+    let others: Vec<String> = others.map(|task| format!("{} ({})", task.key, task.title)).collect();
+    if !others.is_empty() {
+        context.note(&format!("{} has other claimed tasks: {}", caller.name, others.join(", ")));
     }
+    Ok(claimed)
 }

@@ -4,7 +4,7 @@ use agentcoord::core::task::{CompleteTask, SettleTask};
 use serde::Serialize;
 
 use super::held::{Held, Which};
-use super::view::{MaybeTask, OneTask};
+use super::view::{MaybeTask, OneTask, went_on};
 use super::{next, show};
 use crate::caller::identity::Unknown;
 use crate::caller::principal;
@@ -38,10 +38,7 @@ pub(crate) struct View {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         self.done.table(page);
-        if let Some(next) = &self.next {
-            page.gap();
-            next.table(page);
-        }
+        went_on(None, self.next.as_ref(), page);
     }
 
     fn ids(&self) -> Vec<String> {

@@ -29,7 +29,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let held = Held::find(context, args.which).await?;
     // The rule writes this entry only if the failure ends the task.
-    let audit = Entry::dead_letter(held.name(), &held.key, &held.title, &args.reason).encode()?;
+    let audit = Entry::dead_letter(&held.caller.name, &held.key, &held.title, &args.reason).encode()?;
     let body = FailTask::new(held.key.clone(), held.token, args.reason, !args.no_retry, audit);
     held.change(context, body).await
 }

@@ -44,6 +44,10 @@ pub(crate) struct Held {
 }
 
 impl Held {
+    fn new(caller: Caller, key: String, task: TaskRecord, token: Token) -> Self {
+        Self { caller, key, title: task.title, id: task.id, token, issue: task.issue.map(|issue| issue.number) }
+    }
+
     /// Finds the claim.
     ///
     /// # Errors
@@ -60,14 +64,8 @@ impl Held {
         // Only the token of the caller's own claim: with that of another agent, the command would end the work of that
         // agent.
         let own = task.token.filter(|_| task.session.as_ref() == Some(&caller.session));
-        match which.token.map(Token).or(own) {
-            Some(token) => {
-                let TaskRecord { id, title, issue, .. } = task.record;
-                let issue = issue.map(|issue| issue.number);
-                Ok(Self { caller, key: task.key, title, id, token, issue })
-            }
-            None => Err(stale(&task)),
-        }
+        let token = which.token.map(Token).or(own).ok_or_else(|| stale(&task))?;
+        Ok(Self::new(caller, task.key, task.record, token))
     }
 
     /// Finds the only claim of the caller.
@@ -76,28 +74,18 @@ impl Held {
     /// `NOT_FOUND` when the caller has claimed no task, `AMBIGUOUS` when it has claimed several.
     pub(crate) async fn only(context: &Context) -> Result<Self, CliError> {
         let caller = caller(context, Unknown::NotFound).await?;
-        let tasks = context.store().await?.tasks().of_session(&caller.session).await?;
-        match tasks.as_slice() {
-            [task] if task.token.is_some() => {
-                let (token, id, title) = (task.token.unwrap_or_default(), task.id.clone(), task.title.clone());
-                let issue = task.issue.as_ref().map(|issue| issue.number);
-                Ok(Self { caller, key: task.key.clone(), title, id, token, issue })
-            }
-            [] | [_] => {
-                let error = CliError::new(Exit::NotFound, "NOT_FOUND", "you have claimed no task that could be done");
-                Err(error.next("leave out", "--done"))
-            }
-            tasks => {
-                let ids: Vec<&str> = tasks.iter().map(|task| task.key.as_str()).collect();
-                let message = format!("you have claimed several tasks: {}", ids.join(", "));
-                Err(CliError::new(Exit::Invalid, "AMBIGUOUS", message)
-                    .next("end one by its id", "agentcoord tasks done ID"))
-            }
+        let mut tasks = context.store().await?.tasks().of_session(&caller.session).await?;
+        if tasks.len() > 1 {
+            let ids: Vec<&str> = tasks.iter().map(|task| task.key.as_str()).collect();
+            let message = format!("you have claimed several tasks: {}", ids.join(", "));
+            let error = CliError::new(Exit::Invalid, "AMBIGUOUS", message);
+            return Err(error.next("end one by its id", "agentcoord tasks done ID"));
         }
-    }
-
-    pub(super) fn name(&self) -> &str {
-        &self.caller.name
+        let Some((token, task)) = tasks.pop().and_then(|task| Some((task.token?, task))) else {
+            let error = CliError::new(Exit::NotFound, "NOT_FOUND", "you have claimed no task that could be done");
+            return Err(error.next("leave out", "--done"));
+        };
+        Ok(Self::new(caller, task.key, task.record, token))
     }
 
     /// Changes the claimed task, and returns its new state.
@@ -108,13 +96,8 @@ impl Held {
     where
         V: Verb<Reply = TaskChanged>,
     {
-        let key = self.key;
-        let changed = context
-            .connection()
-            .await?
-            .run(&self.caller.actor, body)
-            .await
-            .map_err(|error| CliError::from(error).next("show it", format!("agentcoord tasks show {key}")))?;
+        let explain = |error| CliError::from(error).next("show it", format!("agentcoord tasks show {}", self.key));
+        let changed = context.connection().await?.run(&self.caller.actor, body).await.map_err(explain)?;
         show::brief(context, &changed.key).await
     }
 }

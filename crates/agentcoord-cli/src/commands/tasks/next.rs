@@ -26,17 +26,15 @@ pub(crate) async fn claim(
 ) -> Result<MaybeTask, CliError> {
     let connection = context.connection().await?;
     body.wait = Some(duration::millis(wait.unwrap_or_default()));
-    let is_waiting = until_empty && wait.is_some_and(|wait| !wait.is_zero());
+    // Claims of commands always have a deadline.
+    body.fallback = Some(limits::SHELL_TASK_LEASE);
+    let waits = wait.is_some_and(|wait| !wait.is_zero());
     let next = async {
-        let claimed = connection.claim_and_read(&caller.actor, body);
-        if !is_waiting {
-            return claimed.await;
-        }
         tokio::select! {
             // A claim that has succeeded must win over the news that the queue is empty.
             biased;
-            claimed = claimed => claimed,
-            ended = emptied(connection, caller) => ended.map(|()| None),
+            claimed = connection.claim_and_read(&caller.actor, body) => claimed,
+            ended = emptied(connection, caller), if until_empty && waits => ended.map(|()| None),
         }
     };
     let found = context.interruptible("a task", wait, next).await?;
@@ -44,10 +42,7 @@ pub(crate) async fn claim(
     connection.settle().await?;
     match found {
         Some(detail) => Ok(MaybeTask::claimed(detail)),
-        None => {
-            let waited = wait.is_some_and(|wait| !wait.is_zero());
-            Ok(MaybeTask::nothing(waited, Left::read(&connection.store().await?, caller).await?))
-        }
+        None => Ok(MaybeTask::nothing(waits, Left::read(&connection.store().await?, caller).await?)),
     }
 }
 
@@ -56,9 +51,7 @@ pub(crate) async fn claim(
 /// # Errors
 /// Those of the claim.
 pub(crate) async fn after(context: &Context, caller: &Caller) -> Result<MaybeTask, CliError> {
-    let mut body = ClaimTask::new(Vec::<String>::new());
-    body.fallback = Some(limits::SHELL_TASK_LEASE);
-    claim(context, caller, body, None, false).await
+    claim(context, caller, ClaimTask::new(Vec::<String>::new()), None, false).await
 }
 
 /// Resolves when no task can come any more.
