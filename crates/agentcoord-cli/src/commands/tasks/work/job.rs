@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
-use std::process::{ExitStatus, Stdio};
+use std::process::{Output, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -41,15 +41,6 @@ pub(super) enum Order {
     Release,
 }
 
-impl Order {
-    /// Waits for this order, or a stronger one.
-    pub(super) async fn given(self, mut orders: watch::Receiver<Self>) {
-        if orders.wait_for(|order| *order >= self).await.is_err() {
-            std::future::pending::<()>().await;
-        }
-    }
-}
-
 #[derive(Debug, Default)]
 struct Running {
     groups: Vec<u32>,
@@ -77,9 +68,9 @@ impl Crew {
         environment: Vec<(&'static str, String)>,
         keeps_result: bool,
         fatal: u8,
-    ) -> (Self, watch::Receiver<Order>) {
-        let (orders, given) = watch::channel(Order::Work);
-        (Self { words, directory, environment, keeps_result, fatal, orders, running: Mutex::default() }, given)
+    ) -> Self {
+        let orders = watch::Sender::new(Order::Work);
+        Self { words, directory, environment, keeps_result, fatal, orders, running: Mutex::default() }
     }
 
     fn running(&self) -> MutexGuard<'_, Running> {
@@ -92,11 +83,14 @@ impl Crew {
     }
 
     fn order(&self, order: Order) {
-        self.orders.send_if_modified(|given| {
-            let is_stronger = *given < order;
-            *given = (*given).max(order);
-            is_stronger
-        });
+        // A weaker order that comes later must not take back a stronger one.
+        self.orders.send_modify(|given| *given = (*given).max(order));
+    }
+
+    /// Waits for an order, or a stronger one.
+    pub(super) async fn ordered(self: Arc<Self>, order: Order) {
+        // The wait fails only without a sender, and `self` keeps that.
+        drop(self.orders.subscribe().wait_for(|given| *given >= order).await);
     }
 
     /// Turns signals into orders. It never returns.
@@ -120,14 +114,13 @@ impl Crew {
     pub(super) async fn perform(self: Arc<Self>, task: Arc<Task>) -> Result<Option<Value>, Failure> {
         let whole = serde_json::to_string(&TaskView::from(task.detail().clone()))?;
         let mut command = self.command(&task, &whole)?;
-        let child = match process::spawn_apart(&mut command) {
-            Ok(child) => child,
-            Err(error) => return Err(self.cannot_start(&error)),
-        };
-        let Ended { status, result, last_words } = self.accompany(child, whole).await?;
+        let child = process::spawn_apart(&mut command).map_err(|error| self.cannot_start(&error))?;
+        let Output { status, stdout, stderr } = self.accompany(child, whole).await?;
+        let said = String::from_utf8_lossy(&stderr);
+        let last_words = said.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or_default();
         let why = |what: String| if last_words.is_empty() { what } else { format!("{what}: {last_words}") };
         match exit_of(status) {
-            Exit::Code(0) => result,
+            Exit::Code(0) => result_of(stdout),
             // The command has ended because of the worker, so the attempt does not count.
             _ if *self.orders.borrow() >= Order::End => Err(Failure::put_back("the worker was stopped")),
             Exit::Code(code) if code == self.fatal => Err(Failure::fatal(why(format!("exit code {code}")))),
@@ -171,8 +164,9 @@ impl Crew {
         Failure::put_back("the command cannot be started")
     }
 
-    /// Writes the task to the command, and reads its output until it has ended.
-    async fn accompany(self: &Arc<Self>, mut child: Child, input: String) -> Result<Ended, Failure> {
+    /// Writes the task to the command, and reads its output until it has ended. It keeps the beginning of stdout and
+    /// the end of stderr.
+    async fn accompany(self: &Arc<Self>, mut child: Child, input: String) -> Result<Output, Failure> {
         let group = Group::of(self, &child);
         let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let feed = async {
@@ -183,11 +177,13 @@ impl Crew {
             // The loop below would poll a future that has resolved again, and panic.
             std::future::pending::<()>().await;
         };
-        let (mut said, mut result) = (LastWords::default(), Vec::new());
+        let (mut said, mut result) = (Vec::new(), Vec::new());
         let status = {
             let hear = async {
-                let (stderr, stdout) =
-                    (listen(stderr, |bytes| said.hear(bytes)), listen(stdout, |bytes| keep(&mut result, bytes)));
+                let (stderr, stdout) = (
+                    listen(stderr, |bytes| forward(&mut said, bytes)),
+                    listen(stdout, |bytes| keep(&mut result, bytes)),
+                );
                 tokio::join!(stderr, stdout);
             };
             let wait = child.wait();
@@ -208,15 +204,8 @@ impl Crew {
             }
             status
         };
-        let last_words = said.line();
-        Ok(Ended { status: status?, result: result_of(result), last_words })
+        Ok(Output { status: status?, stdout: result, stderr: said })
     }
-}
-
-struct Ended {
-    status: ExitStatus,
-    result: Result<Option<Value>, Failure>,
-    last_words: String,
 }
 
 /// The process group of a command, which is killed when this is dropped.
@@ -250,25 +239,11 @@ async fn listen(source: Option<impl AsyncRead + Unpin>, mut hear: impl FnMut(&[u
     }
 }
 
-/// The end of a command's stderr, all of which is also forwarded.
-#[derive(Default)]
-struct LastWords {
-    tail: Vec<u8>,
-}
-
-impl LastWords {
-    fn hear(&mut self, bytes: &[u8]) {
-        output::relay(bytes);
-        self.tail.extend_from_slice(bytes);
-        let surplus = self.tail.len().saturating_sub(limits::NOTE_BYTES);
-        self.tail.drain(..surplus);
-    }
-
-    /// Returns the last line that is not empty.
-    fn line(&self) -> String {
-        let text = String::from_utf8_lossy(&self.tail);
-        text.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or_default().to_owned()
-    }
+/// Forwards a part of a command's stderr, and keeps as much of its end as fits into a reason.
+fn forward(tail: &mut Vec<u8>, bytes: &[u8]) {
+    output::relay(bytes);
+    tail.extend_from_slice(bytes);
+    tail.drain(..tail.len().saturating_sub(limits::NOTE_BYTES));
 }
 
 /// Appends output up to the size limit of a result.

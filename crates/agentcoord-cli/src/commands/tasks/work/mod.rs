@@ -140,8 +140,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     let client = session.on(connection.clone()).await?;
     let directory = context.settings().cwd.clone();
-    let (crew, orders) =
-        Crew::new(args.command, directory, run::surroundings(context, &client), args.result, args.fatal);
+    let crew = Crew::new(args.command, directory, run::surroundings(context, &client), args.result, args.fatal);
     let crew = Arc::new(crew);
     let listening = tokio::spawn(Arc::clone(&crew).listen(signals));
     let mut worker = client.worker(args.tags).concurrency(args.concurrency.into());
@@ -154,12 +153,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     if args.until_empty {
         worker = worker.until_empty();
     }
-    let (stop, release) = (orders.clone(), orders.clone());
     let at_work = Arc::clone(&crew);
     let outcome = worker
         .on_failure(tell)
-        .until(async move { Order::Finish.given(stop).await })
-        .release_when(async move { Order::Release.given(release).await })
+        .until(Arc::clone(&crew).ordered(Order::Finish))
+        .release_when(Arc::clone(&crew).ordered(Order::Release))
         .run(move |task| Arc::clone(&at_work).perform(task))
         .await;
     listening.abort();
