@@ -30,12 +30,6 @@ impl Bad {
         }
     }
 
-    pub(super) fn note_reused(&mut self, lines: Vec<usize>) {
-        for line in lines {
-            self.note(line, "key: a task with this key and other content exists".to_owned());
-        }
-    }
-
     pub(super) fn refusal(self, name: &str) -> CliError {
         let what = self.what;
         let lines: Vec<Value> = self.first.iter().map(|(line, why)| json!({what: line, "why": why})).collect();

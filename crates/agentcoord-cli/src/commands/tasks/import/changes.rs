@@ -63,20 +63,15 @@ pub(super) async fn run(context: &Context, changes: Vec<Change>, dry_run: bool) 
             Some(_) => view.closed += 1,
             None => view.duplicates += 1,
         }
-        view.items.extend(change.id.clone());
+        let Change { title, id, was, after, steps } = change;
+        view.items.extend(id.clone());
         if dry_run {
-            if let Some(word) = word {
-                view.show(Shown {
-                    change: word,
-                    id: change.id,
-                    title: change.title,
-                    was: change.was,
-                    after: change.after,
-                });
+            if let Some(change) = word {
+                view.show(Shown { change, id, title, was, after });
             }
             continue;
         }
-        for step in change.steps {
+        for step in steps {
             let connection = context.connection().await?;
             match step {
                 Step::Create(task) => new.push(*task),

@@ -25,7 +25,9 @@ pub(super) enum Content {
 /// `INVALID` for a format that an import does not read.
 pub(super) fn of(source: &mut Source) -> Result<Content, CliError> {
     let begin = source.begin()?;
-    if let Some(text) = foreign::utf_16(&begin).then(|| source.whole()).transpose()? {
+    // First, because such text has zero bytes and would be refused as a binary file.
+    if foreign::utf_16(&begin) {
+        let text = source.whole()?;
         source.replace(foreign::from_utf_16(&text).as_bytes())?;
         return of(source);
     }

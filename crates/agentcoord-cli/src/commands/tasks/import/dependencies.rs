@@ -27,14 +27,14 @@ impl Dependencies {
 
     /// Finds the line or the task of each word, and notes the lines with an unknown word.
     pub(super) async fn look_up(self, keys: &Keys, store: &Store, bad: &mut Bad) -> Result<Named, CliError> {
-        let (mut named, mut ids) = (BTreeMap::new(), BTreeMap::<String, Vec<usize>>::new());
+        let (mut of_lines, mut ids) = (Vec::new(), BTreeMap::<String, Vec<usize>>::new());
         for (word, lines) in self.0 {
             if let Some(first) = keys.line_of(&word) {
                 // Tasks are created in the order of their lines, so the first one must exist when the other is written.
                 for line in lines.into_iter().filter(|line| *line <= first) {
                     bad.note(line, format!("depends_on: `{word}` is the key of line {first}, which must come earlier"));
                 }
-                named.insert(word, None);
+                of_lines.push(word);
             } else if let Ok(id) = IdPrefix::parse("depends_on", &word) {
                 ids.entry(id.as_str().to_owned()).or_default().extend(lines);
             } else {
@@ -42,13 +42,10 @@ impl Dependencies {
             }
         }
         note_missing(ids, store, bad).await?;
-        let words: Vec<String> = named.keys().cloned().collect();
-        for words in words.chunks(LOOK) {
-            let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            let known = store.task_keys(&words).await?;
-            named.extend(
-                words.iter().zip(known).map(|(word, known)| ((*word).to_owned(), known.map(|known| known.key))),
-            );
+        let mut named = BTreeMap::new();
+        for words in of_lines.chunks(LOOK) {
+            let known = store.task_keys(&words.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+            named.extend(words.iter().cloned().zip(known.into_iter().map(|known| Some(known?.key))));
         }
         Ok(Named(named))
     }

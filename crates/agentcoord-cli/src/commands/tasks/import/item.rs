@@ -3,7 +3,7 @@
 /// Items that a note names.
 const NAMED: usize = 5;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Item {
     /// Its id in the tool that it comes from.
     pub(super) id: Option<String>,
@@ -19,8 +19,9 @@ pub(super) struct Item {
 }
 
 /// What a plan says about an item.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum State {
+    #[default]
     Open,
     Done,
     /// Neither, such as deferred: its task stays as it is.
@@ -29,16 +30,7 @@ pub(super) enum State {
 
 impl Item {
     pub(super) fn titled(title: &str) -> Self {
-        Self {
-            id: None,
-            state: State::Open,
-            title: title.split_whitespace().collect::<Vec<_>>().join(" "),
-            context: String::new(),
-            description: None,
-            priority: None,
-            tags: Vec::new(),
-            after: Vec::new(),
-        }
+        Self { title: title.split_whitespace().collect::<Vec<_>>().join(" "), ..Self::default() }
     }
 }
 

@@ -4,7 +4,7 @@
 //! Items of Markdown have no ids. The task of such an item is the one that had its text the last time. If the text was
 //! corrected, it is the one with a similar title at the same place.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use agentcoord::Store;
 use agentcoord::core::ids::Id;
@@ -169,15 +169,8 @@ impl<'a> Tasks<'a> {
             |item| (item.state == State::Open).then(|| item.title.clone()),
             |known| known.waits().then(|| title(known)),
         );
-        let mut places: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        for (i, task) in known.iter().enumerate() {
-            if let Some(task) = task {
-                places.entry(task.place.clone()).or_default().push(i);
-            }
-        }
-        for (item, task) in
-            items.iter().zip(&mut self.of_items).filter(|(item, task)| task.is_none() && item.id.is_none())
-        {
+        let places = places(known, |known| Some(known.place.clone()));
+        for (item, task) in self.unpaired(items) {
             let near = places.get(&place(item)).into_iter().flatten().filter(|i| known[**i].is_some()).take(COMPARED);
             let near = near.filter_map(|i| Some((known[*i].as_ref()?.distance(item)?, *i)));
             if let Some((_, nearest)) = near.min() {
@@ -199,21 +192,18 @@ impl<'a> Tasks<'a> {
         of_item: impl Fn(&Item) -> Option<K>,
         of_task: impl Fn(&Known) -> Option<K>,
     ) {
-        let mut places: BTreeMap<K, Vec<usize>> = BTreeMap::new();
-        // Reversed, because `pop` takes the last one: items with equal keys keep the order of their tasks.
-        for (i, task) in known.iter().enumerate().rev() {
-            if let Some(key) = task.as_ref().and_then(&of_task) {
-                places.entry(key).or_default().push(i);
-            }
-        }
-        for (item, task) in
-            items.iter().zip(&mut self.of_items).filter(|(item, task)| task.is_none() && item.id.is_none())
-        {
-            let first = of_item(item).and_then(|key| places.get_mut(&key)?.pop());
-            if let Some(first) = first {
+        let mut places = places(known, of_task);
+        for (item, task) in self.unpaired(items) {
+            // Items with equal keys keep the order of their tasks.
+            if let Some(first) = of_item(item).and_then(|key| places.get_mut(&key)?.pop_front()) {
                 *task = known[first].take();
             }
         }
+    }
+
+    /// Returns the items that have neither an id nor a task, each with the room for its task.
+    fn unpaired<'s>(&'s mut self, items: &'s [Item]) -> impl Iterator<Item = (&'s Item, &'s mut Option<Known>)> {
+        items.iter().zip(&mut self.of_items).filter(|(item, task)| task.is_none() && item.id.is_none())
     }
 
     /// Returns the id of a new task and its key, by which later imports recognise it.
@@ -226,4 +216,13 @@ impl<'a> Tasks<'a> {
         let key = format!("import/{id}/{}{}", place(item), text(item));
         (id, key)
     }
+}
+
+/// Returns the positions of the tasks that have no item yet, in order, by a key.
+fn places<K: Ord>(known: &[Option<Known>], key: impl Fn(&Known) -> Option<K>) -> BTreeMap<K, VecDeque<usize>> {
+    let mut places: BTreeMap<K, VecDeque<usize>> = BTreeMap::new();
+    for (i, key) in known.iter().enumerate().filter_map(|(i, task)| Some((i, key(task.as_ref()?)?))) {
+        places.entry(key).or_default().push_back(i);
+    }
+    places
 }

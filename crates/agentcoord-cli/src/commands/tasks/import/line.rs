@@ -4,11 +4,11 @@ use std::path::Path;
 
 use agentcoord::Error;
 use agentcoord::core::op::{Verb, sha256};
-use agentcoord::core::record::KeyRecord;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
 use serde::Deserialize;
 use serde_json::value::{Number, Value};
 
+use super::bad::Bad;
 use super::content::{clean_json, is_blank};
 use crate::clock::{duration, moment};
 use crate::commands::tasks::priority;
@@ -163,18 +163,20 @@ impl Keys {
         self.unknown.len() >= LOOK
     }
 
-    /// Looks up the keys since the last lookup. Returns the lines with the key of a task that has other content.
-    pub(super) async fn reused(&mut self, context: &Context) -> Result<Vec<usize>, CliError> {
+    /// Looks up the keys since the last lookup. Notes the lines with the key of a task that has other content.
+    pub(super) async fn look_up(&mut self, context: &Context, bad: &mut Bad) -> Result<(), CliError> {
         if self.unknown.is_empty() {
-            return Ok(Vec::new());
+            return Ok(());
         }
         let unknown = std::mem::take(&mut self.unknown);
         let keys: Vec<&str> = unknown.iter().map(|(_, key, _)| key.as_str()).collect();
         let known = context.store().await?.task_keys(&keys).await?;
-        let is_other = |((line, _, digest), known): ((usize, String, String), Option<KeyRecord>)| {
-            known.is_some_and(|known| known.digest != digest).then_some(line)
-        };
-        Ok(unknown.into_iter().zip(known).filter_map(is_other).collect())
+        for ((line, _, digest), known) in unknown.into_iter().zip(known) {
+            if known.is_some_and(|known| known.digest != digest) {
+                bad.note(line, "key: a task with this key and other content exists".to_owned());
+            }
+        }
+        Ok(())
     }
 
     /// Sorts the keys, once all lines are read.
@@ -184,14 +186,9 @@ impl Keys {
 
     /// Returns the lines with the key of an earlier one, and the first line that has it.
     pub(super) fn repeated(&self) -> impl Iterator<Item = (usize, usize)> {
-        let mut first = None;
-        self.seen.iter().filter_map(move |(digest, line)| match first {
-            Some((same, at)) if same == digest => Some((*line as usize, at)),
-            _ => {
-                first = Some((digest, *line as usize));
-                None
-            }
-        })
+        // The keys are sorted with their lines, so equal ones are neighbours, and the earliest line comes first.
+        let by_key = self.seen.chunk_by(|(one, _), (other, _)| one == other);
+        by_key.flat_map(|same| same[1..].iter().map(move |(_, line)| (*line as usize, same[0].1 as usize)))
     }
 
     /// Returns the first line that has a key.

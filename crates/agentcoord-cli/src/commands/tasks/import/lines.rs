@@ -67,10 +67,9 @@ pub(super) async fn run(context: &Context, source: &mut Source, dry_run: bool) -
             writing.write(std::mem::take(&mut chunk)).await?;
         }
     }
-    if !chunk.tasks.is_empty() {
-        writing.write(chunk).await?;
-    }
-    writing.finish().await
+    writing.write(chunk).await?;
+    writing.hear(0).await?;
+    Ok(writing.view)
 }
 
 async fn preview(context: &Context, source: &mut Source) -> Result<View, CliError> {
@@ -124,7 +123,7 @@ async fn check(context: &Context, source: &mut Source) -> Result<(u64, Named), C
                 keys.note(number, &task);
                 dependencies.note(number, depends_on);
                 if keys.are_many() {
-                    bad.note_reused(keys.reused(context).await?);
+                    keys.look_up(context, &mut bad).await?;
                 }
             }
             Err(why) => bad.note(number, why),
@@ -133,7 +132,7 @@ async fn check(context: &Context, source: &mut Source) -> Result<(u64, Named), C
             progress.at(read);
         }
     }
-    bad.note_reused(keys.reused(context).await?);
+    keys.look_up(context, &mut bad).await?;
     keys.sort();
     for (number, first) in keys.repeated() {
         bad.note(number, format!("key: line {first} has the same key"));
@@ -202,10 +201,7 @@ impl Writing<'_> {
         let Chunk { mut tasks, first, last, follows, .. } = chunk;
         while !tasks.is_empty() {
             // The tasks that this chunk depends on must be written before it.
-            let most = if follows { 0 } else { WINDOW - 1 };
-            while self.under_way.len() > most {
-                self.hear().await?;
-            }
+            self.hear(if follows { 0 } else { WINDOW - 1 }).await?;
             let later = tasks.split_off(CreateTasks::chunk(tasks.iter()));
             // The tasks are sealed already, with their dependencies as words.
             let body = CreateTasks { tasks: std::mem::replace(&mut tasks, later) };
@@ -217,32 +213,27 @@ impl Writing<'_> {
         Ok(())
     }
 
-    /// Waits for the oldest chunk.
-    async fn hear(&mut self) -> Result<(), CliError> {
-        let Some(UnderWay { first, last, answer }) = self.under_way.pop_front() else { return Ok(()) };
-        let answer = answer.await.map_err(|e| CliError::internal("a chunk was not written", e))?;
-        // The other chunks are not waited for after a failure. The next import finds their outcome by the keys of their
-        // lines.
-        let created = answer.map_err(|error| stopped(error.into(), first, last, &self.view))?;
-        for task in created.items {
-            if task.duplicate {
-                self.view.duplicates += 1;
-            } else {
-                self.view.created += 1;
+    /// Waits for the oldest chunks, until at most so many are under way.
+    async fn hear(&mut self, most: usize) -> Result<(), CliError> {
+        let surplus = self.under_way.len().saturating_sub(most);
+        for UnderWay { first, last, answer } in self.under_way.drain(..surplus) {
+            let answer = answer.await.map_err(|e| CliError::internal("a chunk was not written", e))?;
+            // The other chunks are not waited for after a failure. The next import finds their outcome by the keys of their
+            // lines.
+            let created = answer.map_err(|error| stopped(error.into(), first, last, &self.view))?;
+            for task in created.items {
+                if task.duplicate {
+                    self.view.duplicates += 1;
+                } else {
+                    self.view.created += 1;
+                }
+                if self.keeps_ids {
+                    self.view.items.push(task.key);
+                }
             }
-            if self.keeps_ids {
-                self.view.items.push(task.key);
-            }
+            self.progress.at((self.view.created + self.view.duplicates) as u64);
         }
-        self.progress.at((self.view.created + self.view.duplicates) as u64);
         Ok(())
-    }
-
-    async fn finish(mut self) -> Result<View, CliError> {
-        while !self.under_way.is_empty() {
-            self.hear().await?;
-        }
-        Ok(self.view)
     }
 }
 

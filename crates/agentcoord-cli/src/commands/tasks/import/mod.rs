@@ -23,7 +23,6 @@ use agentcoord::core::op::sha256;
 
 use self::content::Content;
 use self::item::{Item, LeftOut, State, listed};
-use self::plan::Plan;
 use self::source::Source;
 use self::view::View;
 use crate::context::Context;
@@ -107,7 +106,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     // From stdin, only ids or the text itself can tell a plan from others.
     let has_ids = items.iter().all(|item| item.id.is_some());
     let name = file.clone().unwrap_or_else(|| if has_ids { name } else { sha256(&text) });
-    changes::run(context, Plan { name, file, items }.changes(context).await?, args.dry_run).await
+    changes::run(context, plan::changes(context, &name, file.as_deref(), items).await?, args.dry_run).await
 }
 
 /// Reads the tasks of a text, and says what was taken for them if that is not clear.

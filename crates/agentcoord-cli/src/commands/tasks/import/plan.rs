@@ -10,98 +10,94 @@ use super::known::{self, Known, Tasks};
 use crate::context::Context;
 use crate::error::CliError;
 
-#[derive(Debug)]
-pub(super) struct Plan {
-    /// What tells it from other plans: its path, or its text if it has none.
-    pub(super) name: String,
-    /// How messages and descriptions name it.
-    pub(super) file: Option<String>,
-    pub(super) items: Vec<Item>,
-}
-
-impl Plan {
-    /// Decides what happens to the tasks of the items, in an order in which each comes after those it waits for.
-    ///
-    /// # Errors
-    /// `INVALID` with the wrong items.
-    pub(super) async fn changes(mut self, context: &Context) -> Result<Vec<Change>, CliError> {
-        let file = self.file.as_deref().unwrap_or("stdin");
-        for item in &mut self.items {
-            // An agent that claims the task finds the whole plan there.
-            let around =
-                item.id.as_deref().into_iter().chain(Some(item.context.as_str()).filter(|text| !text.is_empty()));
-            let around = around.collect::<Vec<_>>().join(", ");
-            let place = match (&self.file, around.as_str()) {
-                (Some(file), "") => Some(format!("From {file}")),
-                (Some(file), around) => Some(format!("From {file}: {around}")),
-                (None, "") => None,
-                (None, around) => Some(format!("From {around}")),
-            };
-            let parts: Vec<String> = item.description.take().into_iter().chain(place).collect();
-            item.description = Some(parts.join("\n\n")).filter(|text| !text.is_empty());
-        }
-        let items = &self.items;
-        let order = order(items).map_err(|circle| {
-            let titles: Vec<String> = circle.iter().map(|i| format!("`{}`", items[*i].title)).collect();
-            CliError::invalid(format!("{file}: {} wait for each other; nothing was written", titles.join(" and ")))
-        })?;
-        let mut tasks = Tasks::find(&context.store().await?, &self.name, items).await?;
-        let (mut changes, mut bad, mut told) = (Vec::new(), Vec::new(), Told::default());
-        // The tasks that others can wait for, and whether each is new.
-        let mut ids: Vec<Option<(String, bool)>> = vec![None; items.len()];
-        for i in order {
-            let item = &items[i];
-            let first: Vec<(usize, String, bool)> =
-                item.after.iter().filter_map(|at| ids[*at].clone().map(|(id, is_new)| (*at, id, is_new))).collect();
-            let known = tasks.of_items[i].take();
-            let mut change = Change { title: item.title.clone(), ..Change::default() };
-            let mut task = NewTask::titled(item.title.clone());
-            task.description.clone_from(&item.description);
-            task.tags.clone_from(&item.tags);
-            match known {
-                None if item.state != State::Open => continue,
-                None => {
-                    let (id, key) = tasks.begin(item);
-                    task.priority = item.priority.unwrap_or(task.priority);
-                    task.depends_on = first.iter().map(|(_, id, _)| id.clone()).collect();
-                    change.after = first.iter().map(|(at, ..)| items[*at].title.clone()).collect();
-                    ids[i] = Some((id.to_string(), true));
-                    match checked(NewTask { id, key: Some(key), ..task }) {
-                        Ok(task) => change.steps.push(Step::Create(Box::new(task))),
-                        Err(why) => bad.push(format!("`{}`: {why}", item.title)),
-                    }
-                }
-                Some(known) => {
-                    change.id = Some(known.key.clone());
-                    if !known.task.status.is_final() && item.state == State::Open {
-                        ids[i] = Some((known.key.clone(), false));
-                        let new = first.iter().filter(|(.., is_new)| *is_new).map(|(at, ..)| items[*at].title.as_str());
-                        // A task gets its dependencies when it is created. Later ones can only be told.
-                        told.late_parts(&known, new.collect());
-                    }
-                    match follow(item, &known, task, file, &mut told) {
-                        Some(step) => change.steps.push(step),
-                        None if item.state != State::Open => continue,
-                        None => {}
-                    }
-                    if known.task.title != item.title && !change.steps.is_empty() {
-                        change.was = Some(known.task.title);
-                    }
+/// Decides what happens to the tasks of the items, in an order in which each comes after those it waits for. `plan` tells it
+/// from other plans: its path, or its text if it has none. Messages and descriptions name it by `path`.
+///
+/// # Errors
+/// `INVALID` with the wrong items.
+pub(super) async fn changes(
+    context: &Context,
+    plan: &str,
+    path: Option<&str>,
+    mut items: Vec<Item>,
+) -> Result<Vec<Change>, CliError> {
+    let file = path.unwrap_or("stdin");
+    for item in &mut items {
+        // An agent that claims the task finds the whole plan there.
+        let around = item.id.as_deref().into_iter().chain(Some(item.context.as_str()).filter(|text| !text.is_empty()));
+        let around = around.collect::<Vec<_>>().join(", ");
+        let place = match (path, around.as_str()) {
+            (Some(file), "") => Some(format!("From {file}")),
+            (Some(file), around) => Some(format!("From {file}: {around}")),
+            (None, "") => None,
+            (None, around) => Some(format!("From {around}")),
+        };
+        let parts: Vec<String> = item.description.take().into_iter().chain(place).collect();
+        item.description = Some(parts.join("\n\n")).filter(|text| !text.is_empty());
+    }
+    let order = order(&items).map_err(|circle| {
+        let titles: Vec<String> = circle.iter().map(|i| format!("`{}`", items[*i].title)).collect();
+        CliError::invalid(format!("{file}: {} wait for each other; nothing was written", titles.join(" and ")))
+    })?;
+    let mut tasks = Tasks::find(&context.store().await?, plan, &items).await?;
+    let (mut changes, mut bad, mut told) = (Vec::new(), Vec::new(), Told::default());
+    // The tasks that others can wait for, and whether each is new.
+    let mut ids: Vec<Option<(String, bool)>> = vec![None; items.len()];
+    for i in order {
+        let item = &items[i];
+        let first: Vec<(usize, String, bool)> =
+            item.after.iter().filter_map(|at| ids[*at].clone().map(|(id, is_new)| (*at, id, is_new))).collect();
+        let known = tasks.of_items[i].take();
+        let mut change = Change { title: item.title.clone(), ..Change::default() };
+        let mut task = NewTask::titled(item.title.clone());
+        task.description.clone_from(&item.description);
+        task.tags.clone_from(&item.tags);
+        match known {
+            None if item.state != State::Open => continue,
+            None => {
+                let (id, key) = tasks.begin(item);
+                task.priority = item.priority.unwrap_or(task.priority);
+                task.depends_on = first.iter().map(|(_, id, _)| id.clone()).collect();
+                change.after = first.iter().map(|(at, ..)| items[*at].title.clone()).collect();
+                ids[i] = Some((id.to_string(), true));
+                match checked(NewTask { id, key: Some(key), ..task }) {
+                    Ok(task) => change.steps.push(Step::Create(Box::new(task))),
+                    Err(why) => bad.push(format!("`{}`: {why}", item.title)),
                 }
             }
-            changes.push(change);
+            Some(known) => {
+                change.id = Some(known.key.clone());
+                if !known.task.status.is_final() && item.state == State::Open {
+                    ids[i] = Some((known.key.clone(), false));
+                    let new = first.iter().filter(|(.., is_new)| *is_new).map(|(at, ..)| items[*at].title.as_str());
+                    let new: Vec<&str> = new.collect();
+                    // A task gets its dependencies when it is created. Later ones can only be told.
+                    if !new.is_empty() {
+                        told.parts.push(format!("{}: {}", name(&known), new.join(", ")));
+                    }
+                }
+                match follow(item, &known, task, file, &mut told) {
+                    Some(step) => change.steps.push(step),
+                    None if item.state != State::Open => continue,
+                    None => {}
+                }
+                if known.task.title != item.title && !change.steps.is_empty() {
+                    change.was = Some(known.task.title);
+                }
+            }
         }
-        if !bad.is_empty() {
-            let count = bad.len();
-            bad.truncate(super::bad::LISTED);
-            let details = json!({"bad": count, "items": bad});
-            let message = format!("{file}: {count} of its tasks cannot be created; nothing was written");
-            return Err(CliError::invalid(message).details(details).notes(bad));
-        }
-        told.gone = tasks.left.iter().filter(|known| known.waits()).map(name).collect();
-        told.tell(context, file);
-        Ok(changes)
+        changes.push(change);
     }
+    if !bad.is_empty() {
+        let count = bad.len();
+        bad.truncate(super::bad::LISTED);
+        let details = json!({"bad": count, "items": bad});
+        let message = format!("{file}: {count} of its tasks cannot be created; nothing was written");
+        return Err(CliError::invalid(message).details(details).notes(bad));
+    }
+    told.gone = tasks.left.iter().filter(|known| known.waits()).map(name).collect();
+    told.tell(context, file);
+    Ok(changes)
 }
 
 /// Returns the request that makes a task what its item says, if that needs one.
@@ -148,12 +144,6 @@ struct Told {
 }
 
 impl Told {
-    fn late_parts(&mut self, known: &Known, new: Vec<&str>) {
-        if !new.is_empty() {
-            self.parts.push(format!("{}: {}", name(known), new.join(", ")));
-        }
-    }
-
     fn tell(self, context: &Context, file: &str) {
         let notes = [
             (self.ended, format!("open in {file}, but their tasks have ended")),

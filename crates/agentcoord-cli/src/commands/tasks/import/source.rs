@@ -2,7 +2,7 @@
 //! matter. Text that must be read as a whole has a limit.
 
 use std::fs::File;
-use std::io::{BufRead, BufReader, Read, Seek, Write};
+use std::io::{BufRead, BufReader, Read, Seek};
 
 use agentcoord::core::limits;
 
@@ -126,7 +126,6 @@ impl Lines<'_> {
 fn spooled(mut source: impl Read) -> std::io::Result<File> {
     let mut file = tempfile::tempfile()?;
     std::io::copy(&mut source, &mut file)?;
-    file.flush()?;
     Ok(file)
 }
 

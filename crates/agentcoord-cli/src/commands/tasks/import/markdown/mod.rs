@@ -121,6 +121,7 @@ fn choose(parts: &[Part]) -> (Vec<usize>, Option<&'static str>) {
 fn description<'a>(text: &str, part: &Part, inner: impl Iterator<Item = &'a Part>) -> Option<String> {
     let (mut at, mut left) = (part.description, String::new());
     for inner in inner {
+        // A task within an inner one was cut out with that, and its slice would end before it begins.
         if inner.range.start >= at {
             left.push_str(&text[at..inner.range.start]);
             left.push_str(if text[inner.range.clone()].ends_with("\n\n") { "\n" } else { "" });
