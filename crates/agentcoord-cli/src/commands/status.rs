@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use agentcoord::Serving;
-use agentcoord::core::record::Counts;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
 use agentcoord_system::signals::{Caught, Signal};
-use serde::{Serialize, Serializer};
+use indexmap::IndexMap;
+use serde::Serialize;
 
 use super::agents::view::{self, AgentView};
 use super::inbox::{self, Need, Needs};
@@ -20,7 +20,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::text::count;
-use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, Written, is_screen, rendered, write};
+use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, is_screen, rendered, write};
 use crate::process::Ending;
 
 /// The shortest time between two updates.
@@ -42,7 +42,8 @@ pub(crate) struct View {
     needs: Vec<Need>,
     agents: Vec<AgentView>,
     locks: Locks,
-    tasks: Tasks,
+    /// The number of tasks in each state, in the order of a task's life.
+    tasks: IndexMap<&'static str, i64>,
     /// The branches that land, the first one first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     landing: Vec<Landing>,
@@ -69,29 +70,6 @@ struct Locks {
     waiting: u64,
 }
 
-/// The number of tasks in each state, in the order of a task's life.
-#[derive(Debug)]
-struct Tasks([(TaskStatus, i64); TaskStatus::ALL.len()]);
-
-impl Tasks {
-    fn of(mut counts: Counts) -> Self {
-        Self(TaskStatus::ALL.map(|status| (status, *status.counter(&mut counts))))
-    }
-
-    /// Returns the states that have any tasks.
-    fn line(&self) -> String {
-        let some = self.0.iter().filter(|(_, n)| *n > 0);
-        let some: Vec<String> = some.map(|(status, n)| format!("{n} {}", status.word().replace('_', " "))).collect();
-        if some.is_empty() { "none".to_owned() } else { some.join(", ") }
-    }
-}
-
-impl Serialize for Tasks {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.0.iter().map(|(status, n)| (status.word(), n)))
-    }
-}
-
 impl Render for View {
     fn table(&self, page: &mut Page) {
         // The totals take six rows. What needs a person gets at most half of the others, and the agents get the rest.
@@ -110,7 +88,9 @@ impl Render for View {
         page.grid(view::grid(&self.agents), rows.max(3), "agentcoord agents");
         page.gap();
         page.line(format!("locks   {} held, {} waiting", self.locks.held, self.locks.waiting));
-        page.line(format!("tasks   {}", self.tasks.line()));
+        let tasks = self.tasks.iter().filter(|(_, n)| **n > 0);
+        let tasks: Vec<String> = tasks.map(|(status, n)| format!("{n} {}", status.replace('_', " "))).collect();
+        page.line(format!("tasks   {}", if tasks.is_empty() { "none".to_owned() } else { tasks.join(", ") }));
         if !self.landing.is_empty() {
             page.line(format!("landing {}", self.landing.iter().map(Landing::words).collect::<Vec<_>>().join(", ")));
         }
@@ -163,13 +143,11 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
         let text = rendered(&answer, &context.meta().await, context.settings().form())
             .map_err(|cause| CliError::internal("the answer cannot be written as JSON", cause))?;
         let text = if is_screen() { redrawn(&text) } else { text };
-        match write(&text) {
-            Written::All => {}
-            Written::Closed => return Ok(Exit::Done),
-            Written::Failed(exit) => return Ok(exit),
+        if let Some(exit) = write(&text).break_value() {
+            return Ok(exit);
         }
         if !is_screen() && context.settings().format == Format::Table {
-            return watch::lines(context, stream).await;
+            return watch::lines(context, stream, Vec::new()).await;
         }
         let change = async {
             tokio::time::sleep(PAUSE).await;
@@ -206,7 +184,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let store = context.store().await?;
     let agents = store.agents();
     let connection = context.connection().await?;
-    let (agents, needs, state) = loop {
+    let (agents, needs, mut state) = loop {
         let read = tokio::try_join!(biased; agents.list(false), Needs::read(&store), store.state())?;
         // The end of a session releases its locks and tasks, so what was read with it is outdated.
         if !connection.evict_ended(&read.0).await {
@@ -224,7 +202,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
         needs: needs.with(&agents, stuck_after),
         locks: Locks { held: agents.iter().map(|a| a.locks.len()).sum(), waiting: count(state.counts.lock_waiters) },
         agents: view::by_urgency(agents.into_iter().map(|agent| AgentView::of(agent, stuck_after)).collect()),
-        tasks: Tasks::of(state.counts),
+        tasks: TaskStatus::ALL.map(|status| (status.word(), *status.counter(&mut state.counts))).into(),
         audit: Audit { entries: state.audit, sealed: state.sealed },
         unprotected: unprotected.await.unwrap_or_default(),
         engine: engine(serving, connection.namespace()),

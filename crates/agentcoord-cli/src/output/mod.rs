@@ -12,6 +12,7 @@ pub(crate) mod text;
 pub(crate) mod tone;
 
 use std::io::{ErrorKind, IsTerminal, Write};
+use std::ops::ControlFlow;
 
 use agentcoord::core::op::Actor;
 use clap::ValueEnum;
@@ -202,16 +203,6 @@ pub(crate) fn rendered(answer: &dyn Answer, meta: &Meta, form: Form<'_>) -> serd
     }
 }
 
-/// The result of writing to stdout.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Written {
-    All,
-    /// The reader is gone, which is no failure.
-    Closed,
-    /// The text could not be written; the error was printed.
-    Failed(Exit),
-}
-
 fn put(text: &str) -> std::io::Result<()> {
     let mut out = std::io::stdout().lock();
     out.write_all(text.as_bytes()).and_then(|()| out.flush())
@@ -225,21 +216,19 @@ fn unwritten(error: &std::io::Error, taken: Option<Taken>, form: Form<'_>) -> Cl
         .next("to undo this", format!("agentcoord {agent}{undo}"))
 }
 
-/// Writes text to stdout.
-pub(crate) fn write(text: &str) -> Written {
+/// Writes text to stdout. Breaks with the exit code when no more can be written: a reader that is gone is no failure, and
+/// any other error is printed.
+pub(crate) fn write(text: &str) -> ControlFlow<Exit> {
     match put(text) {
-        Ok(()) => Written::All,
-        Err(error) if error.kind() == ErrorKind::BrokenPipe => Written::Closed,
-        Err(error) => Written::Failed(fail(&CliError::internal("stdout", error), Format::Table)),
+        Ok(()) => ControlFlow::Continue(()),
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => ControlFlow::Break(Exit::Done),
+        Err(error) => ControlFlow::Break(fail(&CliError::internal("stdout", error), Format::Table)),
     }
 }
 
 /// Writes text to stdout. A missing reader is no failure.
 pub(crate) fn print(text: &str) -> Exit {
-    match write(text) {
-        Written::All | Written::Closed => Exit::Done,
-        Written::Failed(exit) => exit,
-    }
+    write(text).break_value().unwrap_or(Exit::Done)
 }
 
 /// Returns stdout, for an answer that is too long to be kept in memory.

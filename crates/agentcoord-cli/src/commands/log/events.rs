@@ -35,18 +35,14 @@ pub(super) async fn read(
         let Some(first) = events.first().map(|event| event.at) else { break };
         let mut page = Vec::new();
         for event in events.into_iter().filter(|event| event.at >= since.0) {
-            if paths.is_empty() {
-                let at = Stamp(event.at);
-                let told = teller.sentence(&event).await?;
-                page.extend(told.map(|(by, what)| {
-                    // The name has a column of its own.
-                    let name = by.split_once(':').map_or(by.as_str(), |(_, name)| name);
-                    let rest = what.strip_prefix(&by).or_else(|| what.strip_prefix(name));
-                    let what = rest.map_or(what.clone(), |rest| rest.trim_start_matches([':', ' ']).to_owned());
-                    Entry { at, by, what, paths: Vec::new(), commit: None }
-                }));
-            } else {
+            if !paths.is_empty() {
                 page.extend(edits(&event, paths));
+            } else if let (by, Some(what)) = teller.describe(&event).await? {
+                // The name has a column of its own.
+                let name = by.split_once(':').map_or(by.as_str(), |(_, name)| name);
+                let rest = what.strip_prefix(&by).or_else(|| what.strip_prefix(name));
+                let what = rest.map_or(what.clone(), |rest| rest.trim_start_matches([':', ' ']).to_owned());
+                page.push(Entry { at: Stamp(event.at), by, what, paths: Vec::new(), commit: None });
             }
         }
         found.extend(page.into_iter().rev());

@@ -81,17 +81,10 @@ impl Buttons {
 
     /// Casts the vote of a button. Returns a notice when nothing was changed; none for codes of other processes.
     pub(super) async fn press(&mut self, context: &Context, code: &str) -> Option<Message> {
-        let vote = match self.votes.remove(code) {
-            Some(vote) => vote,
-            None => {
-                let late = self.spent.remove(code)?;
-                let text = "This approval was decided already, so the button did nothing.";
-                return Some(Message::notice(
-                    &format!("{} {}", late.command, late.approval),
-                    text,
-                    look(&late.approval),
-                ));
-            }
+        let Some(vote) = self.votes.remove(code) else {
+            let late = self.spent.remove(code)?;
+            let text = "This approval was decided already, so the button did nothing.";
+            return Some(Message::notice(&format!("{} {}", late.command, late.approval), text, look(&late.approval)));
         };
         let error = panes::run(context, &vote.words()).await.err()?;
         if error.exit == Exit::Unavailable {

@@ -39,9 +39,8 @@ const TOO_LONG: [u16; 3] = [400, 413, 422];
 /// The way to a person.
 pub(super) struct Channel {
     messages: mpsc::Sender<Message>,
+    /// The codes of buttons; closed for a way without buttons.
     codes: UnboundedReceiver<String>,
-    /// Keeps the receiver open when nothing answers.
-    _answers: UnboundedSender<String>,
 }
 
 impl Channel {
@@ -53,11 +52,10 @@ impl Channel {
         let login = variable(TOKEN).map(bearer).transpose()?;
         let (answers, codes) = unbounded_channel();
         let url = format!("{server}/{}", topics.answers);
-        let topic = topics.messages.clone();
-        let (stream, taken, mine) = (format!("{url}/json"), answers.clone(), login.clone());
-        spawn("agentcoord-answers", move || subscribe(&stream, mine.as_deref(), &taken))?;
-        let phones = Phones { topic, answers: url, login: login.clone() };
-        Ok(Self { messages: sender(server.to_owned(), login, phones)?, codes, _answers: answers })
+        let (stream, mine) = (format!("{url}/json"), login.clone());
+        spawn("agentcoord-answers", move || subscribe(&stream, mine.as_deref(), &answers))?;
+        let phones = Phones { topic: topics.messages.clone(), answers: url, login: login.clone() };
+        Ok(Self { messages: sender(server.to_owned(), login, phones)?, codes })
     }
 
     /// Opens the way to a webhook.
@@ -65,8 +63,7 @@ impl Channel {
     /// # Errors
     /// When a thread cannot be started.
     pub(super) fn webhook(url: &str) -> Result<Self, CliError> {
-        let (answers, codes) = unbounded_channel();
-        Ok(Self { messages: sender(url.to_owned(), None, Webhook::at(url))?, codes, _answers: answers })
+        Ok(Self { messages: sender(url.to_owned(), None, Webhook::at(url))?, codes: unbounded_channel().1 })
     }
 
     /// Opens the way to the desktop of this machine.
@@ -74,10 +71,10 @@ impl Channel {
     /// # Errors
     /// `NOT_FOUND` when it has no program for notifications.
     pub(super) fn desktop() -> Result<Self, CliError> {
-        let (program, (answers, codes)) = (desktop::program()?, unbounded_channel());
+        let program = desktop::program()?;
         let (messages, received) = mpsc::channel::<Message>();
         spawn("agentcoord-messages", move || received.into_iter().for_each(|message| desktop::show(program, message)))?;
-        Ok(Self { messages, codes, _answers: answers })
+        Ok(Self { messages, codes: unbounded_channel().1 })
     }
 
     /// Sends a message, now or as soon as the server can be reached.
@@ -90,6 +87,7 @@ impl Channel {
     pub(super) async fn tapped(&mut self) -> String {
         match self.codes.recv().await {
             Some(code) => code,
+            // A closed channel answers at once, so the loop that waits for it would never rest.
             None => std::future::pending().await,
         }
     }

@@ -28,7 +28,7 @@ use crate::config::flags::Global;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{Written, write};
+use crate::output::print;
 use crate::process::Signals;
 
 /// The longest time between two looks. An agent that hangs causes no event.
@@ -78,7 +78,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         Some(url) => Channel::webhook(url)?,
         None => {
             let topics = Topics::of_user(args.new_topics)?;
-            if let Written::Failed(exit) = write(&topics.invitation(&args.server)?) {
+            let exit = print(&topics.invitation(&args.server)?);
+            if exit != Exit::Done {
                 return Ok(exit);
             }
             Channel::phone(&args.server, &topics)?

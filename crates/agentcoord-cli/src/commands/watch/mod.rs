@@ -16,7 +16,7 @@ pub(crate) use self::teller::Teller;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{Written, complain, write};
+use crate::output::{complain, write};
 use crate::process::Ending;
 
 /// The pause between two attempts while the engine is unavailable.
@@ -44,18 +44,15 @@ pub(crate) struct Args {
 /// Those of the engine, except while it is unavailable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     let stream = context.connection().await?.events(args.since.map(Csn));
-    tell(context, stream, Teller::new(context, args.nouns)).await
+    lines(context, stream, args.nouns).await
 }
 
-/// Writes events as [`run`] does, without a filter, from the current position of a stream.
+/// Writes events as [`run`] does, from the current position of a stream; without nouns, all of them.
 ///
 /// # Errors
 /// As [`run`].
-pub(crate) async fn lines(context: &Context, stream: EventStream) -> Result<Exit, CliError> {
-    tell(context, stream, Teller::new(context, Vec::new())).await
-}
-
-async fn tell(context: &Context, mut stream: EventStream, mut teller: Teller<'_>) -> Result<Exit, CliError> {
+pub(crate) async fn lines(context: &Context, mut stream: EventStream, nouns: Vec<String>) -> Result<Exit, CliError> {
+    let mut teller = Teller::new(context, nouns);
     let mut ending = Ending::of_output()?;
     let attending = context.attend();
     tokio::pin!(attending);
@@ -73,10 +70,8 @@ async fn tell(context: &Context, mut stream: EventStream, mut teller: Teller<'_>
         {
             text += &teller.tell(live).await?;
         }
-        match write(&text) {
-            Written::All => {}
-            Written::Closed => return Ok(Exit::Done),
-            Written::Failed(exit) => return Ok(exit),
+        if let Some(exit) = write(&text).break_value() {
+            return Ok(exit);
         }
     }
 }

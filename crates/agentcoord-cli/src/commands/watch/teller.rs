@@ -71,12 +71,7 @@ impl<'a> Teller<'a> {
     }
 
     /// Returns the principal of an event, and what people read about it; none for an internal event.
-    pub(crate) async fn sentence(&mut self, event: &Event) -> Result<Option<(String, String)>, CliError> {
-        let (by, sentence) = self.describe(event).await?;
-        Ok(sentence.map(|sentence| (by, sentence)))
-    }
-
-    async fn describe(&mut self, event: &Event) -> Result<(String, Option<String>), CliError> {
+    pub(crate) async fn describe(&mut self, event: &Event) -> Result<(String, Option<String>), CliError> {
         self.known.learn(self.context, event).await?;
         let by = self.known.actor(&event.actor);
         let sentence = sentence::of(event, &by, &self.known);
