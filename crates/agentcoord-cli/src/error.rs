@@ -33,6 +33,12 @@ pub(crate) struct Next {
     pub(crate) command: String,
 }
 
+impl Next {
+    pub(crate) fn new(purpose: impl Into<String>, command: impl Into<String>) -> Self {
+        Self { purpose: purpose.into(), command: command.into() }
+    }
+}
+
 impl CliError {
     /// Creates an error with its own code.
     pub(crate) fn new(exit: Exit, code: &'static str, message: impl Into<String>) -> Self {
@@ -82,7 +88,7 @@ impl CliError {
     }
 
     pub(crate) fn next(mut self, purpose: impl Into<String>, command: impl Into<String>) -> Self {
-        self.next.push(Next { purpose: purpose.into(), command: command.into() });
+        self.next.push(Next::new(purpose, command));
         self
     }
 }
@@ -101,39 +107,39 @@ impl From<Error> for CliError {
             source = cause.source();
         }
         let retryable = exit == Exit::Unavailable || matches!(error, Error::Held { .. });
-        let failure = Self { retryable, ..Self::new(exit, code, message) };
-        match error {
-            Error::NotFound { noun, id } => {
-                let failure = failure.details(json!({"noun": noun, "id": id}));
-                match listing(noun) {
-                    Some(command) => failure.next("to list them", command),
-                    None => failure,
-                }
-            }
-            Error::Invalid { field, given, allowed } => {
-                failure.details(json!({"field": field, "given": given, "allowed": allowed}))
-            }
-            Error::Ambiguous { noun, prefix, candidates } => {
-                failure.details(json!({"noun": noun, "prefix": prefix, "candidates": candidates}))
-            }
-            Error::Held { noun, id, holder } => failure.details(json!({"noun": noun, "id": id, "holder": holder})),
-            Error::WrongState { noun, id, actual, expected } => {
-                failure.details(json!({"noun": noun, "id": id, "actual": actual, "expected": expected}))
-            }
-            Error::Refused { policy, .. } => failure.details(json!({"policy": policy})),
-            Error::Stale { noun, id, owner, current } => {
-                failure.details(json!({"noun": noun, "id": id, "owner": owner, "current_token": current}))
-            }
-            Error::OutcomeUnknown { request, .. } | Error::TooOld { request } => {
-                failure.details(json!({"request": request}))
-            }
-            Error::Corrupt { key, .. } => failure.details(json!({"record": key})),
-            _ => failure,
+        let failure = Self { retryable, details: details(&error), ..Self::new(exit, code, message) };
+        match listing(&error) {
+            Some(command) => failure.next("to list them", command),
+            None => failure,
         }
     }
 }
 
-fn listing(noun: Noun) -> Option<&'static str> {
+/// Returns the facts of an error for programs.
+fn details(error: &Error) -> Value {
+    match error {
+        Error::NotFound { noun, id } => json!({"noun": noun, "id": id}),
+        Error::Invalid { field, given, allowed } => json!({"field": field, "given": given, "allowed": allowed}),
+        Error::Ambiguous { noun, prefix, candidates } => {
+            json!({"noun": noun, "prefix": prefix, "candidates": candidates})
+        }
+        Error::Held { noun, id, holder } => json!({"noun": noun, "id": id, "holder": holder}),
+        Error::WrongState { noun, id, actual, expected } => {
+            json!({"noun": noun, "id": id, "actual": actual, "expected": expected})
+        }
+        Error::Refused { policy, .. } => json!({"policy": policy}),
+        Error::Stale { noun, id, owner, current } => {
+            json!({"noun": noun, "id": id, "owner": owner, "current_token": current})
+        }
+        Error::OutcomeUnknown { request, .. } | Error::TooOld { request } => json!({"request": request}),
+        Error::Corrupt { key, .. } => json!({"record": key}),
+        _ => json!({}),
+    }
+}
+
+/// Returns the command that lists the things of which one was not found.
+fn listing(error: &Error) -> Option<&'static str> {
+    let Error::NotFound { noun, .. } = error else { return None };
     Some(match noun {
         Noun::Lock => "agentcoord locks",
         Noun::Agent => "agentcoord agents",

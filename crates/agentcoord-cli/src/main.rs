@@ -122,9 +122,7 @@ fn refuse_usage(error: clap::Error, words: &[OsString]) -> Exit {
             Exit::Invalid
         }
         format @ (Format::Json | Format::Jsonl) => {
-            let usage = CliError::usage(&error);
-            let usage = tip.into_iter().fold(usage, |usage, tip| usage.next(tip.purpose, tip.command));
-            output::fail(&usage, format)
+            output::fail(&CliError { next: tip.into_iter().collect(), ..CliError::usage(&error) }, format)
         }
     }
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, Command, Error};
 
+use crate::error::Next;
 use crate::output::text::shell;
 use crate::suggest;
 
@@ -102,13 +103,8 @@ fn is_path(word: &OsStr) -> bool {
     word.as_encoded_bytes().iter().any(|byte| b"/.*@".contains(byte)) || Path::new(word).symlink_metadata().is_ok()
 }
 
-/// What a person may have meant, and the command for it.
-pub(crate) struct Tip {
-    pub(crate) purpose: &'static str,
-    pub(crate) command: String,
-}
-
-pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Tip> {
+/// Returns what a person may have meant, and the command for it.
+pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
     let value = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.as_str()),
         _ => None,
@@ -118,15 +114,12 @@ pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Tip> {
         let noun = noun.map(String::as_str).unwrap_or_default();
         let has_slip = error.get(ContextKind::SuggestedSubcommand).is_some();
         if noun == "locks" && (is_path(OsStr::new(word)) || !has_slip) {
-            return Some(Tip {
-                purpose: "to see who has it",
-                command: format!("agentcoord locks show {}", shell(word)),
-            });
+            return Some(Next::new("to see who has it", format!("agentcoord locks show {}", shell(word))));
         }
         let both = format!("{noun} {word}");
         let known = TIPS.iter().find(|(typed, ..)| typed.contains(&both.as_str()));
         let known = known.or_else(|| TIPS.iter().find(|(typed, ..)| typed.contains(&word)));
-        return known.map(|(_, purpose, command)| Tip { purpose, command: (*command).to_owned() });
+        return known.map(|(_, purpose, command)| Next::new(*purpose, *command));
     }
     // Text without quotes, or between those of a word processor: its second word is one too many.
     let second = value(ContextKind::InvalidArg).filter(|word| !word.starts_with('-'))?;
@@ -136,15 +129,14 @@ pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Tip> {
     let has = |verb: &str| words[..at].iter().any(|word| word == verb);
     if has("post") || has("reply") {
         let command = if has("post") { "board post \"TITLE\" \"TEXT\"" } else { "board reply ID \"TEXT\"" };
-        return Some(Tip { purpose: "put each text in straight quotes", command: format!("agentcoord {command}") });
+        return Some(Next::new("put each text in straight quotes", format!("agentcoord {command}")));
     }
     let is_title = at > 2 && words[at - 2] == "add";
     is_title.then(|| {
         let text = words[at - 1..end].join(" ");
         let text = text.trim_matches(|c| "“”„‟«»‘’‚\"'".contains(c));
         let rest: String = words[end..].iter().map(|word| format!(" {}", shell(word))).collect();
-        let command = format!("agentcoord tasks add \"{text}\"{rest}");
-        Tip { purpose: "put the title in straight quotes", command }
+        Next::new("put the title in straight quotes", format!("agentcoord tasks add \"{text}\"{rest}"))
     })
 }
 
