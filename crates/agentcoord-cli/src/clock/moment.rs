@@ -23,7 +23,7 @@ pub(crate) fn taken() -> Vec<String> {
 /// # Errors
 /// A message for the user.
 pub(crate) fn past(text: &str) -> Result<Stamp, String> {
-    parse(text.trim().strip_suffix(" ago").unwrap_or(text), |now, duration| now.saturating_sub(duration), true)
+    parse(text.trim().strip_suffix(" ago").unwrap_or(text), true)
 }
 
 /// Parses a time, or a duration from now, for clap, which names the flag in the error.
@@ -31,7 +31,7 @@ pub(crate) fn past(text: &str) -> Result<Stamp, String> {
 /// # Errors
 /// A message for the user.
 pub(crate) fn future(text: &str) -> Result<Stamp, String> {
-    parse(text.trim().strip_prefix("in ").unwrap_or(text), |now, duration| now.saturating_add(duration), false)
+    parse(text.trim().strip_prefix("in ").unwrap_or(text), false)
 }
 
 /// # Errors
@@ -45,7 +45,7 @@ fn stamp(at: Timestamp) -> Result<Stamp, String> {
     u64::try_from(at.as_millisecond()).map(Stamp).map_err(|_| "a time after 1970".to_owned())
 }
 
-fn parse(text: &str, from_now: impl Fn(u64, u64) -> u64, is_past: bool) -> Result<Stamp, String> {
+fn parse(text: &str, is_past: bool) -> Result<Stamp, String> {
     let text = text.trim();
     if let Ok(at) = text.parse() {
         return stamp(at);
@@ -59,7 +59,8 @@ fn parse(text: &str, from_now: impl Fn(u64, u64) -> u64, is_past: bool) -> Resul
     }
     let form = "a time such as 9:00, tomorrow 9:00, 2026-01-31 12:00 or 2026-01-31T12:00:00Z";
     let duration = duration::parse(text).map_err(|e| format!("{e}, or {form}"))?;
-    Ok(Stamp(from_now(Stamp::now().0, duration::millis(duration))))
+    let (now, millis) = (Stamp::now().0, duration::millis(duration));
+    Ok(Stamp(if is_past { now.saturating_sub(millis) } else { now.saturating_add(millis) }))
 }
 
 /// Parses the words of a time in the zone of `now`. A time without a day is the nearest one before or after now.

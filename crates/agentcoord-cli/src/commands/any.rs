@@ -1,11 +1,9 @@
 //! Locks those of several files that are free, or waits for the first one: `locks acquire --any`, and slots of the machine.
 
-use std::future::poll_fn;
-use std::task::Poll;
-
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict};
 use agentcoord::core::op::Actor;
 use agentcoord::{Connection, Result};
+use futures_util::future::select_all;
 
 /// Locks the files that are free, without waiting. Also returns what blocks the others.
 pub(crate) async fn free(
@@ -34,12 +32,11 @@ pub(crate) async fn free(
 /// requests, and releases what they have locked meanwhile.
 ///
 /// A deadlock is an answer too, although another file may become free: its holder waits for the caller, which can help.
+///
+/// # Panics
+/// For a request without a path.
 pub(crate) async fn first(connection: &Connection, actor: &Actor, body: &AcquireLock) -> Result<Acquire> {
     let wait = |path| connection.acquire(actor, AcquireLock { paths: vec![path], ..body.clone() });
-    let mut waits: Vec<_> = body.paths.iter().cloned().map(|path| Box::pin(wait(path))).collect();
-    let answer = poll_fn(|context| {
-        let mut polls = waits.iter_mut().map(|wait| wait.as_mut().poll(context));
-        polls.find(Poll::is_ready).unwrap_or(Poll::Pending)
-    });
-    answer.await
+    let (answer, ..) = select_all(body.paths.iter().cloned().map(|path| Box::pin(wait(path)))).await;
+    answer
 }

@@ -45,15 +45,9 @@ pub(crate) struct SuspectView {
 }
 
 impl SuspectView {
-    fn of(suspect: Suspect, threshold: Duration) -> Self {
-        let agent = AgentView::of(suspect.agent, threshold);
-        Self {
-            last_heartbeat: agent.last_heartbeat,
-            last_progress: agent.last_progress,
-            agent,
-            verdict: suspect.verdict,
-            evidence: suspect.evidence,
-        }
+    fn of(Suspect { agent, verdict, evidence, .. }: Suspect, threshold: Duration) -> Self {
+        let agent = AgentView::of(agent, threshold);
+        Self { last_heartbeat: agent.last_heartbeat, last_progress: agent.last_progress, agent, verdict, evidence }
     }
 }
 

@@ -93,7 +93,8 @@ impl Settings {
         let project = File::of_project(&cwd, &workspace.root)?;
         let request = project.as_ref().and_then(|file| Request::of(file, &workspace));
         let files = Files { project, user: File::of_user()?, request };
-        let unknown_keys = [&files.project, &files.user].into_iter().flatten().flat_map(File::unknown_keys).collect();
+        let both = || files.project.iter().chain(&files.user);
+        let unknown_keys = both().flat_map(File::unknown_keys).collect();
         let all: Result<Vec<_>, _> =
             KEYS.iter().map(|key| Setting::checked(key, sourced(key, global, &files))).collect();
         let mut all = all?;
@@ -117,12 +118,8 @@ impl Settings {
                 temporary(&workspace.root)
             }
             None if is_homeless => {
-                return Err(agentcoord::Error::invalid(
-                    "state-dir",
-                    "none",
-                    "a directory: HOME is not set, so name one in AGENTCOORD_STATE_DIR",
-                )
-                .into());
+                let allowed = "a directory: HOME is not set, so name one in AGENTCOORD_STATE_DIR";
+                return Err(agentcoord::Error::invalid("state-dir", "none", allowed).into());
             }
             None => workspace.state_dir,
         };
@@ -141,11 +138,7 @@ impl Settings {
             verbose: global.verbose,
             under_lock: global.under_lock.clone(),
             slots: files.user.iter().flat_map(File::slots).collect(),
-            heavy: [&files.project, &files.user]
-                .into_iter()
-                .flatten()
-                .flat_map(|file| file.list(HOOKS_HEAVY))
-                .collect(),
+            heavy: both().flat_map(|file| file.list(HOOKS_HEAVY)).collect(),
             all,
             request: files.request,
             unknown_keys,

@@ -98,11 +98,8 @@ impl Request {
             return error.clone();
         }
         let keys: Vec<&str> = self.values.iter().map(|(key, _)| *key).filter(|key| !self.covers(key)).collect();
-        let other = if variable(VARIABLE).is_some() {
-            format!(" ({VARIABLE} is the digest of other values)")
-        } else {
-            String::new()
-        };
+        let other = variable(VARIABLE).map(|_| format!(" ({VARIABLE} is the digest of other values)"));
+        let other = other.unwrap_or_default();
         let message = format!(
             "{} sets {}, which a person must approve first{other}; nothing was read or written",
             self.file.display(),

@@ -21,7 +21,7 @@ use crate::config::under_lock::UnderLock;
 use crate::environment::variable;
 use crate::error::CliError;
 use crate::output::logging;
-use crate::output::{self, Format, Meta};
+use crate::output::{self, Format, Meta, Stamp};
 use crate::process::Signals;
 
 /// Variable with the fencing token of the lock of `locks run`, or of the claim of `tasks work`, for resources that
@@ -295,8 +295,8 @@ impl Context {
     }
 
     pub(crate) async fn meta(&self) -> Meta {
-        let mut meta = Meta::now();
-        meta.warnings = self.settings.unknown_keys.iter().map(ToString::to_string).collect();
+        let warnings = self.settings.unknown_keys.iter().map(ToString::to_string).collect();
+        let mut meta = Meta { backend: None, degraded: None, namespace: None, now: Stamp::now(), warnings };
         if let Some(connection) = self.connection.get() {
             meta.namespace = Some(connection.namespace().to_owned());
             if let Ok(opened) = connection.opened().await {

@@ -46,17 +46,13 @@ impl Progress {
             }
         }
     }
-
-    /// Erases the bar, to make room for a message.
-    pub(crate) fn clear(&self) {
-        if self.shown {
-            draw("\r\u{1b}[K");
-        }
-    }
 }
 
 impl Drop for Progress {
+    /// Erases the bar, to make room for a message.
     fn drop(&mut self) {
-        self.clear();
+        if self.shown {
+            draw("\r\u{1b}[K");
+        }
     }
 }

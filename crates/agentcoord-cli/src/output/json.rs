@@ -23,13 +23,6 @@ pub(crate) struct Meta {
     pub(crate) warnings: Vec<String>,
 }
 
-impl Meta {
-    /// Returns the facts for a command that opened no engine.
-    pub(crate) fn now() -> Self {
-        Self { backend: None, degraded: None, namespace: None, now: Stamp::now(), warnings: Vec::new() }
-    }
-}
-
 #[derive(Serialize)]
 struct Envelope<'a, T> {
     v: u8,

@@ -26,9 +26,7 @@ fn escape(text: &str, lines: bool) -> String {
     for c in text.chars() {
         match c {
             '\n' | '\t' if lines => out.push(c),
-            '\n' => out.push_str("\\n"),
-            '\t' => out.push_str("\\t"),
-            '\r' => out.push_str("\\r"),
+            '\n' | '\t' | '\r' => out.extend(c.escape_default()),
             c if is_invisible(c) => out.extend(c.escape_unicode()),
             c => out.push(c),
         }

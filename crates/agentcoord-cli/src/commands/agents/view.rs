@@ -87,9 +87,7 @@ impl AgentView {
             ended_because,
         }
     }
-}
 
-impl AgentView {
     /// Returns what it does: the command that runs and for how long, and its work.
     fn does(&self) -> String {
         let command = self

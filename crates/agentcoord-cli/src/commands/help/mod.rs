@@ -52,9 +52,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let mut command = texts((context.command_line)());
     for word in &args.topic {
         let Some(found) = command.find_subcommand(word).cloned() else {
-            let known: Vec<String> = command.get_subcommands().map(|c| c.get_name().to_owned()).collect();
             let error = CliError::invalid(format!("there is no command `{}`", word.escape_debug()));
-            let near = suggest::nearest(word, known.iter().map(String::as_str));
+            let near = suggest::nearest(word, command.get_subcommands().map(Command::get_name));
             return Err(match near {
                 Some(near) => error.next("did you mean", format!("agentcoord help {near}")),
                 None => error.next("to list them", "agentcoord --help"),

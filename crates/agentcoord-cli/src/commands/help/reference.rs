@@ -1,7 +1,5 @@
 //! The reference of the command line, as Markdown, from the same declarations that parse it: `help reference`.
 
-use std::fmt::Write;
-
 use clap::{Arg, Command};
 
 /// The source of the table of exit codes.
@@ -41,7 +39,7 @@ fn describe(out: &mut String, command: &Command, parent: &str, level: usize) {
     let usage = usage.trim_start_matches("Usage:").trim();
     let about = command.get_about().map(ToString::to_string).unwrap_or_default();
     let heading = "#".repeat(level);
-    append(out, format_args!("\n{heading} {name}\n\n{about}.\n\n```text\n{usage}\n```\n"));
+    out.push_str(&format!("\n{heading} {name}\n\n{about}.\n\n```text\n{usage}\n```\n"));
     let is_shown = |arg: &Arg| arg.is_positional() || !arg.is_hide_set();
     let is_own = |arg: &&Arg| !arg.is_global_set() && is_shown(arg) && arg.get_id() != "help";
     let own: Vec<&Arg> = command.get_arguments().filter(is_own).collect();
@@ -52,7 +50,7 @@ fn describe(out: &mut String, command: &Command, parent: &str, level: usize) {
         argument(out, arg);
     }
     if let Some(more) = command.get_after_help() {
-        append(out, format_args!("\n{more}\n"));
+        out.push_str(&format!("\n{more}\n"));
     }
     for verb in command.get_subcommands() {
         describe(out, verb, &name, level + 1);
@@ -64,10 +62,5 @@ fn argument(out: &mut String, arg: &Arg) {
     let defaults: Vec<String> = arg.get_default_values().iter().map(|v| v.to_string_lossy().into_owned()).collect();
     let shown = !defaults.is_empty() && arg.get_action().takes_values();
     let default = if shown { format!(" [default: {}]", defaults.join(" ")) } else { String::new() };
-    append(out, format_args!("- `{arg}`: {help}{default}\n"));
-}
-
-/// Appends text. Writing to a string cannot fail.
-fn append(out: &mut String, text: std::fmt::Arguments<'_>) {
-    out.write_fmt(text).unwrap_or_default();
+    out.push_str(&format!("- `{arg}`: {help}{default}\n"));
 }

@@ -50,18 +50,14 @@ pub(super) fn frame(
     }
 }
 
-/// Returns a whole page with a frame. `mark` tells this form of the frame from others.
-pub(super) fn page(frame: &str, mark: &str) -> Markup {
-    document(mark, &PreEscaped(frame))
-}
-
 /// Returns the page for a browser without the cookie.
 pub(super) fn sign_in() -> Markup {
     let text = "Open the address that agentcoord serve shows in its terminal. It signs in one browser.";
-    document("", &html! { main { h1 { "AgentCoord" } p { (text) } } })
+    page(&html! { main { h1 { "AgentCoord" } p { (text) } } }.into_string(), "")
 }
 
-fn document(mark: &str, body: &impl maud::Render) -> Markup {
+/// Returns a whole page with a frame, which is HTML. `mark` tells this form of the frame from others.
+pub(super) fn page(frame: &str, mark: &str) -> Markup {
     let lost = "Not live. The page connects again by itself. If agentcoord serve was started again, open the address that \
                 it shows.";
     html! {
@@ -79,7 +75,7 @@ fn document(mark: &str, body: &impl maud::Render) -> Markup {
             }
             // `page.js` sends the mark back, and gets an answer when there is another form.
             body data-shown=(mark) {
-                (body)
+                (PreEscaped(frame))
                 p #lost role="status" hidden { (lost) }
                 div #said role="status" {}
             }

@@ -51,7 +51,6 @@ pub(super) struct Gate {
     codes: Mutex<Codes>,
 }
 
-#[derive(Default)]
 struct Codes {
     next: Id,
     used: Vec<Id>,

@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 
-use jiff::Timestamp;
 use maud::Markup;
 use serde_json::Value;
 
 use super::table;
+use crate::clock::moment;
 use crate::output::grid::Row;
 use crate::output::{Answer, Grid, Stamp};
 
@@ -42,8 +42,7 @@ fn starts(answer: &dyn Answer) -> HashMap<String, Stamp> {
         let task: Value = serde_json::from_str(&line).ok()?;
         // The table has only times for people, such as `in 5m`, which cannot be sorted.
         let at = task["retry_at"].as_str().or(task["not_before"].as_str())?;
-        let at: Timestamp = at.parse().ok()?;
-        Some((task["id"].as_str()?.to_owned(), Stamp(u64::try_from(at.as_millisecond()).ok()?)))
+        Some((task["id"].as_str()?.to_owned(), moment::exact(at).ok()?))
     };
     answer.lines().and_then(Result::ok).unwrap_or_default().into_iter().filter_map(start).collect()
 }

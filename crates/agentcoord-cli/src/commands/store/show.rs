@@ -1,6 +1,6 @@
 //! `store` alone: the engine of the workspace, the state of the other one, and the places of the data.
 
-use agentcoord::{Condition, Connection, RedisNow, Style};
+use agentcoord::{Connection, RedisNow, Style};
 use serde::Serialize;
 
 use crate::clock::duration;
@@ -155,9 +155,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         let name = connection.namespace();
         context.note(&format!("namespace {name} belongs to another repository, with the first commit {commit}"));
     }
-    let url = connection.shown_redis_url();
     let return_after = duration::short(duration::millis(connection.config().return_after));
-    let namespace = connection.namespace().to_owned();
     let files = Files {
         serves: condition.engine != "redis",
         state_dir: settings.state_dir.display().to_string(),
@@ -166,34 +164,30 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         replica_csn: condition.replica.map(|(_, replica)| replica.0),
         lag: condition.replica.map(|(known, replica)| known.0 - replica.0),
     };
-    Ok(view(condition, namespace, url, files, &return_after))
-}
-
-fn view(condition: Condition, namespace: String, url: String, files: Files, return_after: &str) -> View {
-    let Condition { engine, epoch, phase, degraded, protected, shared, reason, reported_by, by_hand, .. } = condition;
-    let Condition { redis, risks, journal_bytes, journals, .. } = condition;
-    let is_redis = engine == "redis";
-    let now = match &redis {
+    let now = match &condition.redis {
         RedisNow::NotAsked => "not configured".to_owned(),
         RedisNow::Serves => "serves".to_owned(),
         // What a person has moved, only a person moves back.
-        RedisNow::Ready if by_hand => "healthy; to move the workspace back: agentcoord store use redis".to_owned(),
+        RedisNow::Ready if condition.by_hand => {
+            "healthy; to move the workspace back: agentcoord store use redis".to_owned()
+        }
         RedisNow::Ready => format!("healthy; agentcoord switches back to it after {return_after}"),
         RedisNow::Other(what) | RedisNow::Away(what) => what.clone(),
     };
-    View {
-        engine,
-        namespace,
-        epoch: epoch.0,
-        phase,
-        degraded,
-        protected,
-        shared,
-        reason,
-        reported_by,
-        redis: Redis { serves: is_redis, url: (redis != RedisNow::NotAsked).then_some(url), now },
+    let url = (condition.redis != RedisNow::NotAsked).then(|| connection.shown_redis_url());
+    Ok(View {
+        engine: condition.engine,
+        namespace: connection.namespace().to_owned(),
+        epoch: condition.epoch.0,
+        phase: condition.phase,
+        degraded: condition.degraded,
+        protected: condition.protected,
+        shared: condition.shared,
+        reason: condition.reason,
+        reported_by: condition.reported_by,
+        redis: Redis { serves: !files.serves, url, now },
         files,
-        journal: Journal { bytes: journal_bytes, processes: journals },
-        risks: risks.into_iter().map(|risk| RiskView { what: risk.to_string(), fix: risk.fix() }).collect(),
-    }
+        journal: Journal { bytes: condition.journal_bytes, processes: condition.journals },
+        risks: condition.risks.iter().map(|risk| RiskView { what: risk.to_string(), fix: risk.fix() }).collect(),
+    })
 }
