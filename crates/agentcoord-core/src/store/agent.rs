@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use async_trait::async_trait;
 use futures_util::future::{try_join, try_join_all, try_join3, try_join4};
 
-use super::{CANDIDATES, Store};
+use super::{CANDIDATES, Store, keys_of};
 use crate::agent::{Agent, AgentRegistry, AgentState, Identity, SessionKind, Suspect};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix};
@@ -14,7 +14,7 @@ use crate::lock::LockPath;
 use crate::record::{
     AgentRecord, ApprovalRecord, LockRecord, LockTicketRecord, PulseRecord, SessionRecord, State, TaskRecord,
 };
-use crate::table::{Entry, Range, Table, index};
+use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::TaskStatus;
 use crate::time::{LeaseClock, WallMs};
 
@@ -122,12 +122,11 @@ impl Store {
                 _ => {}
             }
         }
-        let asks: Vec<String> = asks.iter().map(|entry| entry.key().to_owned()).collect();
         let (locks, tickets, tasks, approvals) = try_join4(
             self.get_all::<LockRecord>(&locks),
             self.get_all::<LockTicketRecord>(&tickets),
             self.get_all::<TaskRecord>(&tasks),
-            self.get_all::<ApprovalRecord>(&asks),
+            self.keyed::<ApprovalRecord>(keys_of(&asks)),
         )
         .await?;
         for lock in locks.into_iter().flatten() {
@@ -141,8 +140,8 @@ impl Store {
             let Some(session) = &task.session else { continue };
             by_session.entry(session.to_string()).or_default().tasks.push(task);
         }
-        for (key, approval) in asks.into_iter().zip(approvals) {
-            let Some(ApprovalRecord { session: Some(session), requested_at, .. }) = approval else { continue };
+        for Keyed { key, record } in approvals {
+            let ApprovalRecord { session: Some(session), requested_at, .. } = record else { continue };
             by_session.entry(session.to_string()).or_default().asks.push((key, requested_at));
         }
         Ok(by_session)
@@ -154,16 +153,14 @@ impl Store {
     }
 
     /// Reads the agents of some keys, as far as they exist.
-    async fn known(&self, keys: &[String]) -> Result<Vec<Known>> {
-        let agents = self.get_all::<AgentRecord>(keys).await?;
-        let agents: Vec<(String, AgentRecord)> =
-            keys.iter().cloned().zip(agents).filter_map(|(k, a)| Some((k, a?))).collect();
-        let ids: Vec<String> = agents.iter().map(|(_, a)| a.session.to_string()).collect();
+    async fn known(&self, keys: Vec<String>) -> Result<Vec<Known>> {
+        let agents = self.keyed::<AgentRecord>(keys).await?;
+        let ids: Vec<String> = agents.iter().map(|agent| agent.session.to_string()).collect();
         let (sessions, pulses) = self.sessions(&ids).await?;
-        let known = agents.into_iter().zip(sessions).zip(pulses);
-        Ok(known
-            .filter_map(|(((key, agent), session), pulse)| Some(Known { key, agent, session: session?, pulse }))
-            .collect())
+        let known = agents.into_iter().zip(sessions).zip(pulses).filter_map(|((agent, session), pulse)| {
+            Some(Known { key: agent.key, agent: agent.record, session: session?, pulse })
+        });
+        Ok(known.collect())
     }
 
     /// Finds the agent of a name within a host session (see [`Register::key`](crate::agent::Register::key)), by
@@ -174,9 +171,9 @@ impl Store {
         let (configured, shown) = (Range::under(&["configured", name, host_key]), Range::under(&["name", name]));
         let configured = self.engine.scan(&configured, limits::WORK_PER_STEP);
         let (configured, shown, state) = try_join3(configured, self.engine.scan(&shown, 1), self.state()).await?;
-        let keys: Vec<String> = configured.iter().chain(&shown).map(|entry| entry.key().to_owned()).collect();
+        let keys = keys_of(configured.iter().chain(&shown));
         // The shown name may be that of an agent in another host session.
-        let here = self.known(&keys).await?.into_iter().filter(|known| known.agent.key == host_key);
+        let here = self.known(keys).await?.into_iter().filter(|known| known.agent.key == host_key);
         let identities = here.map(|known| Identity::of(known, &state));
         // Of several live ones, the first by name.
         Ok(identities.min_by(|a, b| (!a.is_live, &a.name).cmp(&(!b.is_live, &b.name))))
@@ -197,8 +194,7 @@ impl Store {
     /// `NotFound`; `Ambiguous` for an id that is too short.
     pub async fn agent(&self, who: &str) -> Result<Identity> {
         let key = self.agent_key(who).await?;
-        let keys = [key];
-        let (mut known, state) = try_join(self.known(&keys), self.state()).await?;
+        let (mut known, state) = try_join(self.known(vec![key]), self.state()).await?;
         known.pop().map(|known| Identity::of(known, &state)).ok_or_else(|| Error::not_found(Noun::Agent, who))
     }
 
@@ -209,7 +205,7 @@ impl Store {
             return Ok(only.key().to_owned());
         }
         let typed = IdPrefix::parse("agent", who).map_err(|_| Error::not_found(Noun::Agent, who))?;
-        Ok(self.resolve::<AgentRecord>(Noun::Agent, &typed, |a| &a.id).await?.0)
+        Ok(self.resolve::<AgentRecord>(Noun::Agent, &typed, |a| &a.id).await?.key)
     }
 
     /// Reads a session, live or ended; none after it was deleted from the history.
@@ -219,9 +215,8 @@ impl Store {
 
     /// Reads the sessions that are bound to a process and that no step has ended.
     pub async fn bound_sessions(&self) -> Result<Vec<(Id, SessionRecord)>> {
-        let ids: Vec<String> =
-            self.scan_all(Range::under(&["live"])).await?.iter().map(|e| e.key().to_owned()).collect();
-        self.bound(ids).await
+        let live = self.scan_all(Range::under(&["live"])).await?;
+        self.bound(keys_of(&live)).await
     }
 
     /// Reads those of the sessions bound to a process that hold a lock in conflict with any of some paths.
@@ -234,13 +229,13 @@ impl Store {
     /// Reads those of the sessions bound to a process that hold a task, or some of the claimed tasks.
     pub async fn bound_workers(&self, task: Option<&IdPrefix>) -> Result<Vec<(Id, SessionRecord)>> {
         let tasks = match task {
-            Some(typed) => vec![self.resolve::<TaskRecord>(Noun::Task, typed, |t| &t.id).await?.1],
+            Some(typed) => vec![self.resolve::<TaskRecord>(Noun::Task, typed, |t| &t.id).await?.record],
             None => {
                 let mut keys = Vec::new();
                 for status in [TaskStatus::Claimed, TaskStatus::InProgress] {
                     let claimed = Range::under(&["status", status.word()]);
                     let entries = self.engine.scan(&claimed, limits::WORK_PER_STEP).await?;
-                    keys.extend(entries.iter().map(|e| e.key().to_owned()));
+                    keys.extend(keys_of(&entries));
                 }
                 self.get_all::<TaskRecord>(&keys).await?.into_iter().flatten().collect()
             }
@@ -250,12 +245,9 @@ impl Store {
     }
 
     async fn bound(&self, ids: Vec<String>) -> Result<Vec<(Id, SessionRecord)>> {
-        let records = self.get_all::<SessionRecord>(&ids).await?;
-        let bound = ids.into_iter().zip(records).filter_map(|(id, record)| {
-            let record = record.filter(|r| r.ended_at.is_none() && r.process.is_some())?;
-            Some((id.parse().ok()?, record))
-        });
-        Ok(bound.collect())
+        let sessions = self.keyed::<SessionRecord>(ids).await?;
+        let bound = sessions.into_iter().filter(|session| session.ended_at.is_none() && session.process.is_some());
+        Ok(bound.filter_map(|Keyed { key, record }| Some((key.parse().ok()?, record))).collect())
     }
 
     /// Collects the capabilities of the live sessions, each combination once.
@@ -313,13 +305,8 @@ fn describe(known: Known, mut held: Holdings, state: &State) -> Agent {
     let busy_for = session.busy_until.filter(|until| *until > now).map(|until| until - now);
     let heartbeat_age = now.saturating_sub(beat);
     let progress_age = now.saturating_sub(progress);
-    let silent = match session.kind {
-        // A process sends a heartbeat in each third of its time to live, so one has not come.
-        SessionKind::Process => heartbeat_age > session.ttl / 3 * 2,
-        SessionKind::Shell => false,
-    };
-    // Without locks and tasks, an agent has nothing to hang on, and no other waits for it.
-    let nowhere = held.is_empty();
+    // A process sends a heartbeat in each third of its time to live, so one has not come.
+    let silent = session.kind == SessionKind::Process && heartbeat_age > session.ttl / 3 * 2;
     let waits = held.waits();
     let state = if !is_live {
         AgentState::Gone
@@ -329,10 +316,11 @@ fn describe(known: Known, mut held: Holdings, state: &State) -> Agent {
         AgentState::Waiting
     } else if busy_for.is_some() {
         AgentState::Busy
-    } else if progress_age >= limits::HUNG_THRESHOLD && !nowhere {
-        AgentState::Stuck
     } else if held.is_empty() {
+        // Without locks and tasks, an agent has nothing to hang on, and no other waits for it.
         AgentState::Idle
+    } else if progress_age >= limits::HUNG_THRESHOLD {
+        AgentState::Stuck
     } else {
         AgentState::Active
     };
@@ -369,13 +357,12 @@ impl AgentRegistry for Store {
     async fn list(&self, all: bool) -> Result<Vec<Agent>> {
         let known = async {
             let live = self.live_sessions().await?;
-            let keys: Vec<String> = if all {
-                let entries = self.scan_all(index::ids(Table::Agent, "")).await?;
-                entries.iter().map(|e| e.key().to_owned()).collect()
+            let keys = if all {
+                keys_of(&self.scan_all(index::ids(Table::Agent, "")).await?)
             } else {
                 live.keys().cloned().collect()
             };
-            Ok((self.known(&keys).await?, live))
+            Ok((self.known(keys).await?, live))
         };
         // The holdings of all sessions need no list of agents, so they are read at the same time.
         let ((known, live), holdings, state) = try_join3(known, self.holdings(None), self.state()).await?;
@@ -386,9 +373,8 @@ impl AgentRegistry for Store {
         let key = self.agent_key(who).await?;
         let live = self.live_below(Range::under(&["live", &key])).await?;
         let sessions: Vec<String> = live.values().flatten().cloned().collect();
-        let keys = [key];
         let (known, holdings, state) =
-            try_join3(self.known(&keys), self.holdings(Some(&sessions)), self.state()).await?;
+            try_join3(self.known(vec![key]), self.holdings(Some(&sessions)), self.state()).await?;
         assemble(known, &live, &holdings, &state).pop().ok_or_else(|| Error::not_found(Noun::Agent, who))
     }
 

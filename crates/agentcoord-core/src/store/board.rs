@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::{FETCH_PAGE, Store};
+use super::{FETCH_PAGE, Store, keys_of};
 use crate::board::{Board, Hit, Inbox, Message, Search, Thread, ThreadFilter, ThreadStatus};
 use crate::error::{Error, Noun, Result};
 use crate::ids::IdPrefix;
@@ -82,7 +82,7 @@ impl Board for Store {
                 // When all threads fit, no more are read than the page has room for.
                 let want = if filter.is_picky() { FETCH_PAGE } else { (filter.limit - items.len()).min(FETCH_PAGE) };
                 let entries = self.engine.scan(&range, want).await?;
-                let keys: Vec<String> = entries.iter().map(|e| e.key().to_owned()).collect();
+                let keys = keys_of(&entries);
                 let records = self.get_all::<ThreadRecord>(&keys).await?;
                 for ((entry, key), record) in entries.iter().zip(keys).zip(records) {
                     items.extend(record.map(|record| Thread { key, record }).filter(|t| filter.fits(t)));
@@ -102,8 +102,7 @@ impl Board for Store {
     }
 
     async fn find(&self, id: &IdPrefix) -> Result<Thread> {
-        let (key, record) = Self::resolve::<ThreadRecord>(self, Noun::Thread, id, |t| &t.id).await?;
-        Ok(Thread { key, record })
+        self.resolve::<ThreadRecord>(Noun::Thread, id, |t| &t.id).await
     }
 
     async fn messages(&self, thread: &Thread, after: u64, limit: usize) -> Result<Vec<Message>> {

@@ -22,9 +22,8 @@ impl Store {
     }
 
     async fn threads(&self, keys: Vec<String>) -> Result<BTreeMap<String, Thread>> {
-        let records = self.get_all::<ThreadRecord>(&keys).await?;
-        let known = keys.into_iter().zip(records);
-        Ok(known.filter_map(|(key, record)| Some((key.clone(), Thread { key, record: record? }))).collect())
+        let threads = self.keyed::<ThreadRecord>(keys).await?;
+        Ok(threads.into_iter().map(|thread| (thread.key.clone(), thread)).collect())
     }
 
     /// Reads messages of these threads, in the order asked.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use async_trait::async_trait;
 use futures_util::future::{try_join, try_join_all};
 
-use super::Store;
+use super::{Store, keys_of};
 use crate::error::Result;
 use crate::ids::{Id, Token};
 use crate::lock::{FileLocks, Lock, LockPath, PathState, Verified, Waiter};
@@ -51,8 +51,7 @@ impl Store {
     /// Reads the holders and waiters of the paths that these entries name, in order of the path.
     async fn paths(&self, entries: &[Entry]) -> Result<Vec<(LockPath, PathState)>> {
         let (holders, waiting): (Vec<&Entry>, Vec<&Entry>) = entries.iter().partition(|entry| holds(entry));
-        let keys = |entries: Vec<&Entry>| entries.into_iter().map(|e| e.key().to_owned()).collect::<Vec<_>>();
-        let (tokens, tickets) = (keys(holders), keys(waiting));
+        let (tokens, tickets) = (keys_of(holders), keys_of(waiting));
         let (locks, waiters) =
             try_join(self.get_all::<LockRecord>(&tokens), self.get_all::<LockTicketRecord>(&tickets)).await?;
         let locks: BTreeMap<_, _> = tokens.iter().zip(locks).collect();
@@ -105,8 +104,8 @@ impl FileLocks for Store {
     async fn of_session(&self, session: &Id) -> Result<Vec<Lock>> {
         let scan = self.scan_all(index::owned_in(session.as_str(), Table::Lock));
         let (entries, present) = try_join(scan, self.present([session].into_iter())).await?;
-        let keys: Vec<String> = entries.iter().map(|e| e.key().to_owned()).collect();
-        Ok(self.get_all::<LockRecord>(&keys).await?.into_iter().flatten().filter_map(|r| present.lock(r)).collect())
+        let locks = self.get_all::<LockRecord>(&keys_of(&entries)).await?;
+        Ok(locks.into_iter().flatten().filter_map(|record| present.lock(record)).collect())
     }
 
     async fn verify(&self, path: &LockPath, token: Token) -> Result<Verified> {

@@ -26,7 +26,7 @@ use crate::ids::{Id, IdPrefix, SHORT_ID};
 use crate::lock::FileLocks;
 use crate::op::{Blob, Call, Op, Verb, answer, decode};
 use crate::record::Event;
-use crate::table::{Entry, Range, Record, Table, index};
+use crate::table::{Entry, Keyed, Range, Record, Table, index};
 use crate::task::TaskQueue;
 use crate::time::LeaseClock;
 
@@ -36,6 +36,11 @@ const SCAN_PAGE: usize = 1_000;
 const FETCH_PAGE: usize = 200;
 /// Candidates that an ambiguous id lists.
 const CANDIDATES: usize = 6;
+
+/// Lists the keys of the records that some entries belong to.
+fn keys_of<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Vec<String> {
+    entries.into_iter().map(|entry| entry.key().to_owned()).collect()
+}
 
 /// The six components on one engine.
 pub trait Backend: fmt::Debug + Send + Sync {
@@ -112,14 +117,13 @@ impl Store {
 
     /// Reads the counters, and the lease clock as it is now.
     pub async fn now(&self) -> Result<(crate::record::Counts, LeaseClock)> {
-        let (state, reading) = self.engine.state().await?;
-        // The stored clock stands at the last step. By it, leases would seem to have more time left.
-        Ok((state.counts, state.clock.at(&reading, self.engine.epoch())))
+        self.state().await.map(|state| (state.counts, state.clock))
     }
 
     /// Reads the counters and clocks as the last step left them, with the lease clock as it is now.
     pub async fn state(&self) -> Result<crate::record::State> {
         let (state, reading) = self.engine.state().await?;
+        // The stored clock stands at the last step. By it, leases would seem to have more time left.
         let clock = state.clock.at(&reading, self.engine.epoch());
         Ok(crate::record::State { clock, ..state })
     }
@@ -143,6 +147,12 @@ impl Store {
             }
         }
         Ok(records)
+    }
+
+    /// Reads records with their keys, in the order of the keys; missing ones are left out.
+    async fn keyed<T: Record>(&self, keys: Vec<String>) -> Result<Vec<Keyed<T>>> {
+        let records = self.get_all::<T>(&keys).await?;
+        Ok(keys.into_iter().zip(records).filter_map(|(key, record)| Some(Keyed { key, record: record? })).collect())
     }
 
     async fn scan_all(&self, mut range: Range) -> Result<Vec<Entry>> {
@@ -173,13 +183,13 @@ impl Store {
     }
 
     /// Finds the record of a typed id: the short id, a longer form, or a unique prefix.
-    async fn resolve<T: Record>(&self, noun: Noun, typed: &IdPrefix, id_of: fn(&T) -> &Id) -> Result<(String, T)> {
+    async fn resolve<T: Record>(&self, noun: Noun, typed: &IdPrefix, id_of: fn(&T) -> &Id) -> Result<Keyed<T>> {
         let digits = typed.as_str();
         // The key may be any of these. One request for all of them takes one round trip.
         let keys: Vec<String> = (SHORT_ID..=digits.len().min(2 * SHORT_ID)).map(|n| digits[..n].to_owned()).collect();
         for (record, key) in self.get_all::<T>(&keys).await?.into_iter().zip(keys) {
             if let Some(record) = record.filter(|r| id_of(r).as_str().starts_with(digits)) {
-                return Ok((key, record));
+                return Ok(Keyed { key, record });
             }
         }
         // No key fits, so the digits can only be a prefix that is shorter than a key.
@@ -192,13 +202,9 @@ impl Store {
             [only] => {
                 let key = only.key().to_owned();
                 let record = self.get::<T>(&key).await?.ok_or_else(|| Error::not_found(noun, digits))?;
-                Ok((key, record))
+                Ok(Keyed { key, record })
             }
-            many => Err(Error::Ambiguous {
-                noun,
-                prefix: digits.to_owned(),
-                candidates: many.iter().map(|e| e.key().to_owned()).collect(),
-            }),
+            many => Err(Error::Ambiguous { noun, prefix: digits.to_owned(), candidates: keys_of(many) }),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::{FETCH_PAGE, Store};
+use super::{FETCH_PAGE, Store, keys_of};
 use crate::board::{Hit, Place, Search, Thread};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -66,7 +66,7 @@ impl Store {
         let enough = |threads, messages| threads >= limits::THREADS_PER_LOOK || messages >= limits::MESSAGES_PER_LOOK;
         loop {
             let entries = self.engine.scan(&range, FETCH_PAGE).await?;
-            let keys: Vec<String> = entries.iter().map(|e| e.key().to_owned()).collect();
+            let keys = keys_of(&entries);
             let records = self.get_all::<ThreadRecord>(&keys).await?;
             let mut looked = Vec::new();
             for ((entry, key), record) in entries.iter().zip(keys).zip(records) {

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use futures_util::future::{try_join, try_join3};
 
 use super::pending::{self, Pending, Place};
-use super::{CANDIDATES, FETCH_PAGE, SCAN_PAGE, Store};
+use super::{CANDIDATES, FETCH_PAGE, SCAN_PAGE, Store, keys_of};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, SHORT_ID};
 use crate::limits;
@@ -144,7 +144,7 @@ impl Store {
                     // Another task has the short id, so this one has a longer key.
                     match self.resolve(Noun::Task, &id.into(), |t: &TaskRecord| &t.id).await {
                         Err(Error::NotFound { .. }) => None,
-                        found => found.map(|(key, record)| Some(Keyed { key, record }))?,
+                        found => Some(found?),
                     }
                 }
                 record => record.map(|record| Keyed { key, record }),
@@ -188,8 +188,7 @@ impl Store {
     /// Reads what a task depends on. A dependency that was deleted from the history has no status.
     pub async fn dependencies(&self, key: &str) -> Result<Vec<Dependency>> {
         let entries = self.scan_all(index::needs(key)).await?;
-        let edges: Vec<String> = entries.iter().map(|e| e.key().to_owned()).collect();
-        let edges: Vec<DependencyRecord> = self.get_all(&edges).await?.into_iter().flatten().collect();
+        let edges: Vec<DependencyRecord> = self.get_all(&keys_of(&entries)).await?.into_iter().flatten().collect();
         let keys: Vec<String> = edges.iter().map(|edge| edge.dependency.clone()).collect();
         let tasks = self.get_all::<TaskRecord>(&keys).await?;
         let dependency = |(edge, task): (DependencyRecord, Option<TaskRecord>)| Dependency {
@@ -210,13 +209,13 @@ impl TaskQueue for Store {
         let records = self.get_all::<TaskRecord>(&short).await?;
         for ((id, key), record) in ids.iter().zip(short).zip(records) {
             let is_it = key.len() == SHORT_ID && record.is_some_and(|r| r.id.as_str().starts_with(id.as_str()));
-            keys.push(if is_it { key } else { self.resolve::<TaskRecord>(Noun::Task, id, |t| &t.id).await?.0 });
+            keys.push(if is_it { key } else { self.resolve::<TaskRecord>(Noun::Task, id, |t| &t.id).await?.key });
         }
         Ok(keys)
     }
 
     async fn find(&self, id: &IdPrefix) -> Result<Task> {
-        let ((key, record), (_, clock)) =
+        let (Keyed { key, record }, (_, clock)) =
             try_join(self.resolve(Noun::Task, id, |t: &TaskRecord| &t.id), self.now()).await?;
         let mut found = task(key, record, &clock);
         self.mark_stranded(std::slice::from_mut(&mut found)).await?;
@@ -224,7 +223,7 @@ impl TaskQueue for Store {
     }
 
     async fn show(&self, id: &IdPrefix) -> Result<TaskDetail> {
-        let ((key, record), (_, clock)) =
+        let (Keyed { key, record }, (_, clock)) =
             try_join(self.resolve(Noun::Task, id, |t: &TaskRecord| &t.id), self.now()).await?;
         self.detail(key, record, &clock).await
     }
@@ -282,8 +281,7 @@ impl TaskQueue for Store {
     async fn of_session(&self, session: &Id) -> Result<Vec<Task>> {
         let scan = self.scan_all(index::owned_in(session.as_str(), Table::Task));
         let (entries, (_, clock)) = try_join(scan, self.now()).await?;
-        let keys: Vec<String> = entries.iter().map(|e| e.key().to_owned()).collect();
-        let records = self.get_all::<TaskRecord>(&keys).await?;
-        Ok(keys.into_iter().zip(records).filter_map(|(key, r)| Some(task(key, r?, &clock))).collect())
+        let tasks = self.keyed(keys_of(&entries)).await?;
+        Ok(tasks.into_iter().map(|Keyed { key, record }| task(key, record, &clock)).collect())
     }
 }
