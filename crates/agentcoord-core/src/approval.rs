@@ -154,19 +154,14 @@ impl Verb for RequestApproval {
         check::line("description", &self.description, limits::NOTE_BYTES)?;
         check::range("quorum", self.quorum.into(), 1, limits::VOTERS as u64)?;
         check::range("rejections", self.rejections.into(), 1, limits::VOTERS as u64)?;
-        if self.eligible.len() > limits::VOTERS {
-            let given = format!("{} of them", self.eligible.len());
-            return Err(Error::invalid("eligible", given, format!("at most {}", limits::VOTERS)));
-        }
+        check::count("eligible", &self.eligible, limits::VOTERS)?;
         self.eligible.iter().try_for_each(|name| check::person("eligible", name))?;
         // Such a request could never be approved.
         if !self.eligible.is_empty() && (self.quorum as usize) > self.eligible.len() {
             return Err(Error::invalid("quorum", self.quorum.to_string(), "at most the number of eligible people"));
         }
         check::duration("timeout", Some(self.expires_in))?;
-        if let Some(key) = &self.key {
-            check::line("key", key, limits::KEY_BYTES)?;
-        }
+        check::line_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
         if self.digest.len() != 64 {
             return Err(Error::invalid("digest", &self.digest, "a sealed request"));
         }
@@ -175,11 +170,7 @@ impl Verb for RequestApproval {
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        let fields = [("payload", &self.payload), ("diff", &self.diff)];
-        fields
-            .iter()
-            .filter_map(|(field, text)| text.as_ref().map(|t| Blob::new("approval", &self.id, field, t.as_bytes())))
-            .collect()
+        Blob::of_texts("approval", &self.id, [("payload", &self.payload), ("diff", &self.diff)])
     }
 }
 
@@ -289,7 +280,7 @@ impl Verb for ConsumeApproval {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("approval", &self.approval).map(drop)?;
-        self.key.as_ref().map_or(Ok(()), |key| check::line("key", key, limits::KEY_BYTES))
+        check::line_opt("key", self.key.as_deref(), limits::KEY_BYTES)
     }
 }
 

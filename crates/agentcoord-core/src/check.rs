@@ -29,11 +29,17 @@ pub(crate) fn person(field: &'static str, text: &str) -> Result<()> {
     }
 }
 
-/// Checks a list of at most `most` short words.
-pub(crate) fn names(field: &'static str, list: &[String], most: usize) -> Result<()> {
+/// Checks that a list has at most `most` items.
+pub(crate) fn count(field: &'static str, list: &[String], most: usize) -> Result<()> {
     if list.len() > most {
         return Err(Error::invalid(field, format!("{} of them", list.len()), format!("at most {most}")));
     }
+    Ok(())
+}
+
+/// Checks a list of at most `most` short words.
+pub(crate) fn names(field: &'static str, list: &[String], most: usize) -> Result<()> {
+    count(field, list, most)?;
     list.iter().try_for_each(|text| name(field, text))
 }
 
@@ -43,6 +49,10 @@ pub(crate) fn line(field: &'static str, text: &str, most: usize) -> Result<()> {
         return Err(Error::invalid(field, text, "some text"));
     }
     note(field, text, most)
+}
+
+pub(crate) fn line_opt(field: &'static str, text: Option<&str>, most: usize) -> Result<()> {
+    text.map_or(Ok(()), |t| line(field, t, most))
 }
 
 /// Checks a text that may be empty and may have several lines.

@@ -82,6 +82,11 @@ impl Blob {
         Self { name: Self::name(noun, id, field), bytes: bytes.into() }
     }
 
+    /// Makes the blobs of those fields of one record that have a text.
+    pub(crate) fn of_texts<const N: usize>(noun: &str, id: &Id, fields: [(&str, &Option<String>); N]) -> Vec<Self> {
+        fields.into_iter().filter_map(|(field, text)| Some(Self::new(noun, id, field, text.as_deref()?))).collect()
+    }
+
     /// Names the blob of a field, as `noun/id/field`.
     #[must_use]
     pub fn name(noun: &str, id: &Id, field: &str) -> String {

@@ -141,7 +141,7 @@ impl Verb for CompleteTask {
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        self.result.iter().map(|r| Blob::new("task", &self.id, "result", r.as_bytes())).collect()
+        Blob::of_texts("task", &self.id, [("result", &self.result)])
     }
 }
 
@@ -164,7 +164,7 @@ impl Verb for CancelTask {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("id", &self.key)?;
-        self.reason.as_deref().map_or(Ok(()), |reason| check::line("reason", reason, limits::NOTE_BYTES))
+        check::line_opt("reason", self.reason.as_deref(), limits::NOTE_BYTES)
     }
 }
 

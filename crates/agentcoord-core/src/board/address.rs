@@ -4,7 +4,7 @@
 //! of that name, if a live session has it. The step that posts the message resolves it.
 
 use crate::check;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::limits;
 
 /// Takes the `@` off an address, and the blanks around it.
@@ -54,10 +54,7 @@ pub fn mentions(text: &str) -> Vec<String> {
 }
 
 pub(super) fn validate(list: &[String]) -> Result<()> {
-    if list.len() > limits::ADDRESSEES {
-        let allowed = format!("at most {}", limits::ADDRESSEES);
-        return Err(Error::invalid("to", format!("{} of them", list.len()), allowed));
-    }
+    check::count("to", list, limits::ADDRESSEES)?;
     list.iter().try_for_each(|address| check::name("to", split(address).1))
 }
 

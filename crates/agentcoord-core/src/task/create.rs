@@ -191,9 +191,7 @@ impl NewTask {
             IdPrefix::parse("depends_on", id)?;
         }
         self.check_touches()?;
-        if let Some(key) = &self.key {
-            check::line("key", key, limits::KEY_BYTES)?;
-        }
+        check::line_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
         check::blob("description", self.description.as_deref().map(str::as_bytes))?;
         check::blob("payload", self.payload.as_deref().map(str::as_bytes))
     }
@@ -290,16 +288,10 @@ impl Verb for CreateTasks {
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        let mut blobs = Vec::new();
-        for task in &self.tasks {
-            if let Some(text) = &task.description {
-                blobs.push(Blob::new("task", &task.id, "description", text.as_bytes()));
-            }
-            if let Some(text) = &task.payload {
-                blobs.push(Blob::new("task", &task.id, "payload", text.as_bytes()));
-            }
-        }
-        blobs
+        let blobs = |task: &NewTask| {
+            Blob::of_texts("task", &task.id, [("description", &task.description), ("payload", &task.payload)])
+        };
+        self.tasks.iter().flat_map(blobs).collect()
     }
 }
 

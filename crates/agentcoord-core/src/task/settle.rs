@@ -27,6 +27,6 @@ impl Verb for SettleTask {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("id", &self.key)?;
-        self.note.as_deref().map_or(Ok(()), |note| check::line("note", note, limits::NOTE_BYTES))
+        check::line_opt("note", self.note.as_deref(), limits::NOTE_BYTES)
     }
 }

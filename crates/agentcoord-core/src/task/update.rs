@@ -37,18 +37,9 @@ impl UpdateTask {
     /// Makes the request that turns a task into what this one would be if it were created.
     #[must_use]
     pub fn new(key: String, task: NewTask) -> Self {
-        let task = task.seal();
+        let NewTask { id, title, tags, issue, description, .. } = task.seal();
         let name = |text: &String| format!("description-{}", &sha256(text.as_bytes())[..16]);
-        let text = task.description.as_ref().map(name);
-        Self {
-            key,
-            id: task.id,
-            title: task.title,
-            tags: task.tags,
-            issue: task.issue,
-            text,
-            description: task.description,
-        }
+        Self { key, id, title, tags, issue, text: description.as_ref().map(name), description }
     }
 }
 
