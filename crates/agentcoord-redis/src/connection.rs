@@ -9,7 +9,6 @@ use agentcoord_core::ids::Epoch;
 use agentcoord_core::record::SCHEMA_AFTER_FIRST;
 use agentcoord_core::{formats, script};
 use parking_lot::Mutex;
-use redis::aio::MultiplexedConnection;
 use redis::{Cmd, FromRedisValue};
 use tokio::sync::OnceCell;
 
@@ -19,7 +18,7 @@ use crate::keys::{Keys, STATE};
 use crate::namespace::{Role, ServerInfo, inspect};
 use crate::risk::Risk;
 use crate::wakes::Channels;
-use crate::wire::{Live, REFERRALS, call, in_time, open};
+use crate::wire::{Live, REFERRALS, in_time, open};
 
 /// Properties that a server must have before any operation is sent to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,18 +120,15 @@ impl Connection {
 
     pub(crate) async fn call<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Fault> {
         // Unlike a read, a mutation must not reach a server before the admission: a wrong one would run it.
-        let (live, ()) = self.admitted(|_| async {}).await?;
-        let answer = call(&live.connection, command, self.deadlines.call).await;
-        live.judge(answer)
+        let live = self.admit().await?;
+        live.judge(live.call(command).await)
     }
 
     /// Sends the commands of a read at once and reads their answers. The first reads travel together with the
     /// admission, which saves a round trip; their answers count only after it.
     pub(crate) async fn read<T: FromRedisValue>(&self, pipe: &redis::Pipeline) -> Result<T, Fault> {
-        let send = |live: Live| async move {
-            let mut connection = live.connection;
-            in_time(self.deadlines.call, pipe.query_async(&mut connection)).await
-        };
+        let send =
+            |mut live: Live| async move { in_time(self.deadlines.call, pipe.query_async(&mut live.connection)).await };
         let (live, answer) = self.admitted(send).await?;
         live.judge(answer)
     }
@@ -141,20 +137,20 @@ impl Connection {
     pub(crate) async fn subscribe(&self, channel: String) -> Result<(), Fault> {
         // First, because the connection may be replaced at any time.
         self.channels.add(&channel);
-        let (live, ()) = self.admitted(|_| async {}).await?;
+        let live = self.admit().await?;
         live.judge(self.listen(&live, &[channel]).await)
     }
 
     pub(crate) async fn unsubscribe(&self, channel: &str) -> Result<(), Fault> {
         self.channels.remove(channel);
-        let (mut live, ()) = self.admitted(|_| async {}).await?;
+        let mut live = self.admit().await?;
         let answer = in_time(self.deadlines.call, live.connection.unsubscribe(channel)).await;
         live.judge(answer)
     }
 
     /// Connects, unless there is an admitted connection.
-    pub(crate) async fn admit(&self) -> Result<(), Fault> {
-        self.admitted(|_| async {}).await.map(drop)
+    pub(crate) async fn admit(&self) -> Result<Live, Fault> {
+        Ok(self.admitted(|_| async {}).await?.0)
     }
 
     /// Returns the admitted connection, and the result of an exchange that may run before the admission is over.
@@ -195,11 +191,8 @@ impl Connection {
     async fn admission_of(&self, link: &Link) -> Result<(), Fault> {
         let check = || async {
             let (live, meta) = (&link.live, self.keys.meta());
-            let (server_info, permitted, state) = tokio::join!(
-                inspect(live, &meta, self.deadlines),
-                self.probe(&live.connection),
-                self.state(&live.connection)
-            );
+            let (server_info, permitted, state) =
+                tokio::join!(inspect(live, &meta), self.probe(live), self.state(live));
             let server_info = server_info?;
             if let Some(refusal) = self.admission.refuses(&live.server, &server_info) {
                 return Err(refusal);
@@ -246,16 +239,16 @@ impl Connection {
         }
     }
 
-    async fn state(&self, connection: &MultiplexedConnection) -> Result<Option<Vec<u8>>, Fault> {
-        call(connection, redis::cmd("HGET").arg(self.keys.hot()).arg(STATE), self.deadlines.connect).await
+    async fn state(&self, live: &Live) -> Result<Option<Vec<u8>>, Fault> {
+        live.look(redis::cmd("HGET").arg(self.keys.hot()).arg(STATE)).await
     }
 
     /// Checks that the user may run every command of a step, because a script that is stopped half-way keeps its
     /// writes.
-    async fn probe(&self, connection: &MultiplexedConnection) -> Result<(), Fault> {
+    async fn probe(&self, live: &Live) -> Result<(), Fault> {
         let mut command = redis::cmd("EVAL");
         command.arg(script::PROBE).arg(5).arg(&self.keys.of_script()).arg(self.keys.wake_prefix());
-        let mut forbidden: Vec<String> = call(connection, &command, self.deadlines.connect).await?;
+        let mut forbidden: Vec<String> = live.look(&command).await?;
         if let Some(at) = forbidden.iter().position(|c| c == "publish") {
             forbidden.remove(at);
             tracing::warn!(url = %self.url, "this Redis user must not publish, so waiting clients notice changes late");

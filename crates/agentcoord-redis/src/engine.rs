@@ -67,7 +67,7 @@ impl RedisEngine {
     /// `Unavailable` when the server cannot be reached or is another one; `Fenced` when the namespace is in another
     /// epoch.
     pub async fn admit(&self) -> Result<()> {
-        self.connection.admit().await.map_err(self.read_error())
+        self.connection.admit().await.map(drop).map_err(self.read_error())
     }
 
     /// Returns the settings with which the admitted server loses acknowledged changes.
@@ -89,12 +89,8 @@ impl RedisEngine {
         command.arg(script.function()).arg(5).arg(&self.keys.of_script());
         command.arg(call.epoch.0).arg(&self.connection.admission().instance);
         command.arg(call.client.as_str()).arg(call.request.0).arg(&call.digest).arg(actor).arg(actor_name);
-        command
-            .arg(&reading.boot_id)
-            .arg(reading.boot)
-            .arg(reading.own_wall)
-            .arg(self.keys.wake_prefix())
-            .arg(call.verb);
+        command.arg(&reading.boot_id).arg(reading.boot).arg(reading.own_wall);
+        command.arg(self.keys.wake_prefix()).arg(call.verb);
         let fence = call.fence.map(|token| token.to_string());
         command.arg(u8::from(call.again)).arg(&call.body).arg(fence.unwrap_or_default());
         command.arg(known.map(|csn| csn.to_string()).unwrap_or_default()).arg(link);

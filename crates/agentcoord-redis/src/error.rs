@@ -85,35 +85,29 @@ impl Fault {
             return Self::tls(format!("{url} {reason}"));
         }
         let detail = error.detail().unwrap_or_default();
+        let unusable = |policy, reason: &str| Self::Unusable { policy, reason: format!("{url} {reason}") };
         let advice = match (error.kind(), error.code()) {
             (_, Some("NOAUTH")) => {
-                return Self::login(format!(
-                    "{url} needs a password; put it into the URL: redis://:PASSWORD@HOST:PORT"
-                ));
+                return unusable(LOGIN, "needs a password; put it into the URL: redis://:PASSWORD@HOST:PORT");
             }
             (ErrorKind::AuthenticationFailed, _) | (_, Some("WRONGPASS")) => {
-                return Self::login(format!(
-                    "{url} does not accept the user and password of the URL; a `%` in them is written as %25"
-                ));
+                let reason = "does not accept the user and password of the URL; a `%` in them is written as %25";
+                return unusable(LOGIN, reason);
             }
             (_, Some("NOPROTO")) => {
-                return Self::Unusable {
-                    policy: SERVER,
-                    reason: format!(
-                        "{url} speaks only RESP2, and agentcoord needs RESP3: choose RESP3 in the settings of this database"
-                    ),
-                };
+                let reason =
+                    "speaks only RESP2, and agentcoord needs RESP3: choose RESP3 in the settings of this database";
+                return unusable(SERVER, reason);
             }
             (_, Some("DENIED")) => {
-                return Self::login(format!("{url} has no password, so it only answers clients of its own machine"));
+                return unusable(LOGIN, "has no password, so it only answers clients of its own machine");
             }
             (ErrorKind::Parse | ErrorKind::UnexpectedReturnType | ErrorKind::RESP3NotSupported, _) => {
-                let reason = format!("{url} is not Redis 7.0, Valkey, or newer: check host and port");
-                return Self::Unusable { policy: SERVER, reason };
+                return unusable(SERVER, "is not Redis 7.0, Valkey, or newer: check host and port");
             }
             // A server with too many clients may have fewer soon.
             (ErrorKind::Server(ServerErrorKind::ResponseError), _) if !detail.starts_with("max number of clients") => {
-                return Self::Unusable { policy: SERVER, reason: format!("{url} refuses: {detail}") };
+                return unusable(SERVER, &format!("refuses: {detail}"));
             }
             _ if error.is_connection_refusal() => "nothing listens there: start Redis, or check host and port",
             _ => "check that the server runs and can be reached",
@@ -173,6 +167,11 @@ impl Fault {
             }
             other => other.known(epoch),
         }
+    }
+
+    /// Converts the fault of an exchange that belongs to no epoch into a public error.
+    pub(crate) fn without_epoch(self) -> Error {
+        self.of_read(Epoch(0))
     }
 
     /// Converts the fault of a mutation into a public error.

@@ -4,19 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord_core::Result;
-use agentcoord_core::ids::{Epoch, Id};
+use agentcoord_core::ids::Id;
 use agentcoord_core::op::encode_compact;
 use agentcoord_core::record::Event;
 use agentcoord_core::snapshot::entries_of;
 use agentcoord_core::table::{Entry, Table};
-use redis::aio::MultiplexedConnection;
 use redis::{Pipeline, Value};
 
 use crate::config::{Deadlines, RedisUrl};
+use crate::error::Fault;
 use crate::keys::{BEGUN, EVENT, Keys, STATE, all};
 use crate::purge::sweep;
-use crate::snapshot::send;
-use crate::wire::{Live, call, with_server};
+use crate::wire::{Live, call_server};
 
 /// A changed record: its new content, or none when it was deleted.
 pub type Change = (Table, String, Option<Vec<u8>>);
@@ -33,8 +32,7 @@ pub fn new_generation() -> u64 {
 pub struct FailbackWriter {
     keys: Keys,
     namespace: String,
-    connection: MultiplexedConnection,
-    deadlines: Deadlines,
+    live: Live,
 }
 
 impl FailbackWriter {
@@ -45,15 +43,9 @@ impl FailbackWriter {
     /// `Unavailable`; `Invalid` for an invalid name of a namespace.
     pub async fn begin(url: &RedisUrl, namespace: &str, generation: u64, deadlines: Deadlines) -> Result<Self> {
         let keys = Keys::new(namespace, &generation.to_string())?;
-        let mut mark = redis::cmd("HSET");
-        mark.arg(keys.hot()).arg(BEGUN).arg(1);
-        let mark = &mark;
-        let begin = |live: Live| async move {
-            call::<Value>(&live.connection, mark, deadlines.call).await?;
-            Ok(live.connection)
-        };
-        let connection = with_server(url, deadlines, begin).await.map_err(|fault| fault.of_read(Epoch(0)))?;
-        Ok(Self { keys, namespace: namespace.to_owned(), connection, deadlines })
+        let (_, live) =
+            call_server::<Value>(url, redis::cmd("HSET").arg(keys.hot()).arg(BEGUN).arg(1), deadlines).await?;
+        Ok(Self { keys, namespace: namespace.to_owned(), live })
     }
 
     /// Writes records that do not exist there yet.
@@ -87,11 +79,8 @@ impl FailbackWriter {
                 reads.get(self.keys.record(*table, key));
             }
         }
-        let before: Vec<Option<Vec<u8>>> = if last.is_empty() {
-            Vec::new()
-        } else {
-            send(&self.connection, &reads, self.deadlines).await.map_err(|fault| fault.of_read(Epoch(0)))?
-        };
+        let before: Vec<Option<Vec<u8>>> =
+            if last.is_empty() { Vec::new() } else { self.live.page(&reads).await.map_err(Fault::without_epoch)? };
         let (mut pipe, mut entered, mut removed) = (redis::pipe(), BTreeSet::new(), BTreeSet::new());
         for (((table, key), after), before) in last.into_iter().zip(before) {
             if let Some(before) = before {
@@ -110,12 +99,9 @@ impl FailbackWriter {
                 }
             }
         }
-        let gone: Vec<&Entry> = removed.difference(&entered).collect();
+        let gone: Vec<&[u8]> = removed.difference(&entered).map(|entry| entry.0.as_slice()).collect();
         if !gone.is_empty() {
-            pipe.cmd("ZREM")
-                .arg(self.keys.index())
-                .arg(gone.iter().map(|e| e.0.as_slice()).collect::<Vec<_>>())
-                .ignore();
+            pipe.cmd("ZREM").arg(self.keys.index()).arg(gone).ignore();
         }
         self.enter(&mut pipe, &entered.difference(&removed).cloned().collect::<Vec<_>>());
         self.send(&pipe).await
@@ -176,9 +162,7 @@ impl FailbackWriter {
     /// `Unavailable`: some keys may be left. Errors of `are_left_over`.
     pub async fn forget_others(&self, are_left_over: impl Fn() -> Result<bool>) -> Result<()> {
         let is_meant = |key: &str| self.keys.is_of_another_generation(key);
-        sweep(&self.connection, all(&self.namespace)?, is_meant, async || are_left_over(), self.deadlines)
-            .await
-            .map(drop)
+        sweep(&self.live, all(&self.namespace)?, is_meant, async || are_left_over()).await.map(drop)
     }
 
     /// Deletes everything that was written, when this generation will not be opened.
@@ -186,7 +170,7 @@ impl FailbackWriter {
     /// # Errors
     /// `Unavailable`: some keys may be left.
     pub async fn forget(&self) -> Result<()> {
-        sweep(&self.connection, self.keys.pattern(), |_| true, async || Ok(true), self.deadlines).await.map(drop)
+        sweep(&self.live, self.keys.pattern(), |_| true, async || Ok(true)).await.map(drop)
     }
 
     fn put(&self, pipe: &mut Pipeline, table: Table, key: &str, bytes: &[u8]) {
@@ -208,7 +192,6 @@ impl FailbackWriter {
         if pipe.is_empty() {
             return Ok(());
         }
-        let answer = send::<Value>(&self.connection, pipe, self.deadlines).await;
-        answer.map(drop).map_err(|fault| fault.of_read(Epoch(0)))
+        self.live.page::<Value>(pipe).await.map(drop).map_err(Fault::without_epoch)
     }
 }

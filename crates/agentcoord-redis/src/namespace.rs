@@ -16,7 +16,7 @@ use crate::config::{Deadlines, RedisUrl};
 use crate::error::{Fault, SERVER};
 use crate::keys::{self, BEGUN, Keys};
 use crate::risk::Risk;
-use crate::wire::{Live, call, in_time, with_server};
+use crate::wire::{Live, in_time, with_server};
 
 /// Time to live of the key that [`probe_server`] writes.
 const PROBE_TTL: Duration = Duration::from_secs(60);
@@ -151,9 +151,9 @@ pub async fn probe_server(url: &RedisUrl, namespace: &str, deadlines: Deadlines)
     let (meta, probe) = (keys::meta(namespace)?, keys::probe(namespace)?);
     let (meta, probe) = (&meta, &probe);
     let exchange = |live: Live| async move {
-        let server_info = inspect(&live, meta, deadlines).await?;
+        let server_info = inspect(&live, meta).await?;
         if server_info.role == Role::Primary {
-            try_write(&live, probe, &server_info.version, deadlines).await?;
+            try_write(&live, probe, &server_info.version).await?;
         }
         Ok(server_info)
     };
@@ -166,7 +166,7 @@ pub async fn probe_server(url: &RedisUrl, namespace: &str, deadlines: Deadlines)
         Err(fault) => {
             // While sentinels choose another primary, the address of the old one refuses connections, too.
             let is_gone = url.sentinels().is_none() && fault.is_connection_refused();
-            match fault.of_read(Epoch(0)) {
+            match fault.without_epoch() {
                 error @ Error::Corrupt { .. } => return Err(error),
                 error if is_gone => ProbeResult::Gone(error),
                 error if error.disposition() == Disposition::Permanent => ProbeResult::Unusable(error),
@@ -188,12 +188,12 @@ fn replica(url: &RedisUrl) -> ProbeResult {
 /// `Unavailable` when the server cannot be reached or is not Redis 7.0, Valkey, or newer.
 pub async fn server_info(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<ServerInfo> {
     let meta = &keys::meta(namespace)?;
-    let exchange = |live| async move { inspect(&live, meta, deadlines).await };
-    with_server(url, deadlines, exchange).await.map_err(|fault| fault.of_read(Epoch(0)))
+    let exchange = |live| async move { inspect(&live, meta).await };
+    with_server(url, deadlines, exchange).await.map_err(Fault::without_epoch)
 }
 
 /// Does the work of [`server_info`] over an open connection.
-pub(crate) async fn inspect(live: &Live, meta: &str, deadlines: Deadlines) -> Result<ServerInfo, Fault> {
+pub(crate) async fn inspect(live: &Live, meta: &str) -> Result<ServerInfo, Fault> {
     let (url, mut connection) = (&live.server, live.connection.clone());
     let mut pipe = redis::pipe();
     pipe.cmd("HELLO").cmd("HMGET").arg(meta).arg(&keys::META_FIELDS);
@@ -205,7 +205,7 @@ pub(crate) async fn inspect(live: &Live, meta: &str, deadlines: Deadlines) -> Re
     type Info = RedisResult<String>;
     type Answers = (HashMap<String, Value>, RedisResult<Vec<Option<String>>>, Info, Info, Info, Info);
     let (hello, fields, server, memory, persistence, replication): Answers =
-        in_time(deadlines.connect, pipe.query_async(&mut connection)).await?;
+        in_time(live.deadlines.connect, pipe.query_async(&mut connection)).await?;
     let fact = |name: &str| {
         let value = hello.get(name).and_then(|value| String::from_redis_value_ref(value).ok());
         value.unwrap_or_default()
@@ -234,7 +234,7 @@ pub(crate) async fn inspect(live: &Live, meta: &str, deadlines: Deadlines) -> Re
     let role = if ["replica", "slave"].contains(&fact("role").as_str()) { Role::Replica } else { Role::Primary };
     let server = server.unwrap_or_default();
     let run_id = match server.lines().find_map(|line| line.strip_prefix("run_id:")) {
-        None if role == Role::Primary => marked_run(live, meta, deadlines).await?,
+        None if role == Role::Primary => marked_run(live, meta).await?,
         run_id => run_id.unwrap_or_default().trim().to_owned(),
     };
     let settings: String = [memory, persistence, replication].into_iter().flatten().chain([server]).collect();
@@ -243,30 +243,30 @@ pub(crate) async fn inspect(live: &Live, meta: &str, deadlines: Deadlines) -> Re
 
 /// Returns a name for the run of a server that hides its own: the hash of a script in its cache. A restart empties the
 /// cache, and a replica does not have it.
-async fn marked_run(live: &Live, meta: &str, deadlines: Deadlines) -> Result<String, Fault> {
-    let (key, connection) = (keys::run(meta), &live.connection);
-    let known: Option<String> = call(connection, redis::cmd("GET").arg(&key), deadlines.connect).await?;
+async fn marked_run(live: &Live, meta: &str) -> Result<String, Fault> {
+    let key = keys::run(meta);
+    let known: Option<String> = live.look(redis::cmd("GET").arg(&key)).await?;
     let known = known.unwrap_or_default();
-    let exists: Vec<bool> = call(connection, redis::cmd("SCRIPT").arg("EXISTS").arg(&known), deadlines.connect).await?;
+    let exists: Vec<bool> = live.look(redis::cmd("SCRIPT").arg("EXISTS").arg(&known)).await?;
     if exists == [true] {
         return Ok(known);
     }
     let script = format!("return '{}'", Id::random());
-    let mark: String = call(connection, redis::cmd("SCRIPT").arg("LOAD").arg(script), deadlines.connect).await?;
+    let mark: String = live.look(redis::cmd("SCRIPT").arg("LOAD").arg(script)).await?;
     // Hosts that do this at the same time get one name.
     let mut agree = redis::cmd("EVAL");
     agree.arg(script::MARK).arg(1).arg(key).arg(known).arg(mark);
-    call(connection, &agree, deadlines.connect).await
+    live.look(&agree).await
 }
 
 /// Writes a small key, and calls a function that does not exist. A server without functions does not know that command.
-async fn try_write(live: &Live, probe: &str, version: &str, deadlines: Deadlines) -> Result<(), Fault> {
+async fn try_write(live: &Live, probe: &str, version: &str) -> Result<(), Fault> {
     let mut pipe = redis::pipe();
     // With a time to live, so that nothing has to delete the key.
     pipe.cmd("SET").arg(probe).arg(1).arg("PX").arg(PROBE_TTL.as_millis() as u64);
     pipe.cmd("FCALL").arg("none").arg(1).arg(probe).ignore_errors();
     let mut connection = live.connection.clone();
-    let answers = in_time(deadlines.connect, pipe.query_async(&mut connection)).await?;
+    let answers = in_time(live.deadlines.connect, pipe.query_async(&mut connection)).await?;
     let (written, called): (RedisResult<()>, RedisResult<()>) = answers;
     written.map_err(Fault::calling)?;
     match called.map_err(Fault::calling) {
@@ -284,15 +284,9 @@ async fn try_write(live: &Live, probe: &str, version: &str, deadlines: Deadlines
 /// # Errors
 /// `Unavailable` when it did not happen, or when no answer came. Repeating the call is harmless.
 pub async fn found(url: &RedisUrl, namespace: &str, wanted: &Meta, deadlines: Deadlines) -> Result<Meta> {
-    let arguments = [
-        wanted.epoch.to_string(),
-        wanted.instance.clone(),
-        wanted.generation.clone(),
-        wanted.owner.clone(),
-        wanted.schema.to_string(),
-        wanted.run.clone(),
-    ];
-    run(url, namespace, script::FOUND, &arguments, deadlines).await
+    let Meta { epoch, instance, generation, owner, schema, run, .. } = wanted;
+    let arguments = [&epoch.to_string(), instance, generation, owner, &schema.to_string(), run];
+    eval(url, script::FOUND, &[keys::meta(namespace)?], &arguments, None, deadlines).await
 }
 
 /// Raises the epoch of a namespace, and changes its generation and owner, if the namespace is still as it was `seen`,
@@ -301,15 +295,9 @@ pub async fn found(url: &RedisUrl, namespace: &str, wanted: &Meta, deadlines: De
 /// # Errors
 /// `Unavailable` when it did not happen, or when no answer came. Repeating the call is harmless.
 pub async fn raise(url: &RedisUrl, namespace: &str, seen: &Meta, wanted: &Meta, deadlines: Deadlines) -> Result<Meta> {
-    let arguments = [
-        seen.instance.clone(),
-        seen.epoch.to_string(),
-        wanted.epoch.to_string(),
-        wanted.generation.clone(),
-        wanted.owner.clone(),
-        wanted.run.clone(),
-    ];
-    run_in(&wanted.run, url, &[keys::meta(namespace)?], script::RAISE, &arguments, deadlines).await
+    let Meta { epoch, generation, owner, run, .. } = wanted;
+    let arguments = [&seen.instance, &seen.epoch.to_string(), &epoch.to_string(), generation, owner, run];
+    eval(url, script::RAISE, &[keys::meta(namespace)?], &arguments, Some(run), deadlines).await
 }
 
 /// Closes a namespace, so that no step runs in it, if it is empty or was left by this owner in an earlier epoch.
@@ -318,14 +306,9 @@ pub async fn raise(url: &RedisUrl, namespace: &str, seen: &Meta, wanted: &Meta, 
 /// # Errors
 /// `Unavailable` when it did not happen, or when no answer came.
 pub async fn close(url: &RedisUrl, namespace: &str, wanted: &Meta, attempt: u64, deadlines: Deadlines) -> Result<Meta> {
-    let arguments = [
-        wanted.epoch.to_string(),
-        wanted.instance.clone(),
-        wanted.owner.clone(),
-        wanted.schema.to_string(),
-        attempt.to_string(),
-    ];
-    run(url, namespace, script::CLOSE, &arguments, deadlines).await
+    let Meta { epoch, instance, owner, schema, .. } = wanted;
+    let arguments = [&epoch.to_string(), instance, owner, &schema.to_string(), &attempt.to_string()];
+    eval(url, script::CLOSE, &[keys::meta(namespace)?], &arguments, None, deadlines).await
 }
 
 /// Opens a generation for steps. This needs a namespace that this attempt has closed, the same run of the server, and a
@@ -341,64 +324,39 @@ pub async fn reopen(
     attempt: u64,
     deadlines: Deadlines,
 ) -> Result<Meta> {
-    let run = wanted.run.clone();
-    let arguments = [wanted.epoch.to_string(), attempt.to_string(), wanted.generation.clone(), run, BEGUN.to_owned()];
-    let keys = Keys::new(namespace, &wanted.generation)?;
-    run_in(&wanted.run, url, &[keys.meta(), keys.hot()], script::OPEN, &arguments, deadlines).await
+    let Meta { epoch, generation, run, .. } = wanted;
+    let arguments = [&epoch.to_string(), &attempt.to_string(), generation, run, &BEGUN.to_owned()];
+    let keys = Keys::new(namespace, generation)?;
+    eval(url, script::OPEN, &[keys.meta(), keys.hot()], &arguments, Some(run), deadlines).await
 }
 
-/// Runs a script of the meta record in one run of the server. In another run, returns the record as it is.
+/// Runs a script that takes the key of the meta record first and returns the record. With `run`, only in that run of the
+/// server; in another run, returns the record as it is.
 ///
 /// A restart ends the connection, so it cannot happen in between. A script cannot check the run, because some servers
 /// hide it.
-async fn run_in(
-    run: &str,
+async fn eval(
     url: &RedisUrl,
-    keys: &[String],
     script: &str,
-    arguments: &[String],
+    keys: &[String],
+    arguments: &[&String],
+    run: Option<&str>,
     deadlines: Deadlines,
 ) -> Result<Meta> {
     let meta = &keys[0];
     let exchange = |live: Live| async move {
-        let server = inspect(&live, meta, deadlines).await?;
-        // Another run may have lost what this decision is based on.
-        if server.run_id != run {
-            return Ok(server.meta);
+        if let Some(run) = run {
+            let server = inspect(&live, meta).await?;
+            // Another run may have lost what this decision is based on.
+            if server.run_id != run {
+                return Ok(server.meta);
+            }
         }
-        eval(&live, script, keys, arguments, deadlines).await
+        // Not a function, because the server may not have the library yet.
+        let fields: Vec<Option<String>> =
+            live.call(redis::cmd("EVAL").arg(script).arg(keys.len()).arg(keys).arg(arguments)).await?;
+        Meta::from_fields(meta, &fields)
     };
-    existing(url, meta, with_server(url, deadlines, exchange).await)
-}
-
-async fn run(
-    url: &RedisUrl,
-    namespace: &str,
-    script: &str,
-    arguments: &[String],
-    deadlines: Deadlines,
-) -> Result<Meta> {
-    let keys = &[keys::meta(namespace)?];
-    let run = |live: Live| async move { eval(&live, script, keys, arguments, deadlines).await };
-    existing(url, &keys[0], with_server(url, deadlines, run).await)
-}
-
-/// Runs a script that takes the key of the meta record first and returns the record.
-async fn eval(
-    live: &Live,
-    script: &str,
-    keys: &[String],
-    arguments: &[String],
-    deadlines: Deadlines,
-) -> Result<Option<Meta>, Fault> {
-    let mut command = redis::cmd("EVAL");
-    // Not a function, because the server may not have the library yet.
-    command.arg(script).arg(keys.len()).arg(keys).arg(arguments);
-    let fields: Vec<Option<String>> = call(&live.connection, &command, deadlines.call).await?;
-    Meta::from_fields(&keys[0], &fields)
-}
-
-fn existing(url: &RedisUrl, key: &str, meta: Result<Option<Meta>, Fault>) -> Result<Meta> {
-    let missing = || Error::unavailable(format!("{key} does not exist on {url}"));
-    meta.map_err(|fault| fault.of_read(Epoch(0)))?.ok_or_else(missing)
+    let found = with_server(url, deadlines, exchange).await.map_err(Fault::without_epoch)?;
+    found.ok_or_else(|| Error::unavailable(format!("{meta} does not exist on {url}")))
 }

@@ -2,18 +2,16 @@
 //! part as the whole. Then its keys are deleted, the meta record last. After an interruption, another call finishes the
 //! deletion.
 
-use agentcoord_core::ids::Epoch;
 use agentcoord_core::op::decode;
 use agentcoord_core::record::State;
 use agentcoord_core::{Result, script};
-use redis::aio::MultiplexedConnection;
 
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
 use crate::keys::{self, Keys, STATE};
 use crate::namespace::Meta;
 use crate::snapshot::Cursor;
-use crate::wire::{Live, call, with_server};
+use crate::wire::{Live, call_server, with_server};
 
 /// Result of [`retire`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,10 +33,7 @@ pub enum Closing {
 pub async fn retire(url: &RedisUrl, namespace: &str, seen: &Meta, copy: bool, deadlines: Deadlines) -> Result<Closing> {
     let keys = &Keys::new(namespace, &seen.generation)?;
     let attempt = |live: Live| async move {
-        let connection = &live.connection;
-        let mut read = redis::cmd("HGET");
-        read.arg(keys.hot()).arg(STATE);
-        let bytes: Option<Vec<u8>> = call(connection, &read, deadlines.call).await?;
+        let bytes: Option<Vec<u8>> = live.call(redis::cmd("HGET").arg(keys.hot()).arg(STATE)).await?;
         let bytes = bytes.unwrap_or_default();
         let sessions = if bytes.is_empty() || copy { 0 } else { sessions(keys, &bytes)? };
         if sessions > 0 {
@@ -48,10 +43,10 @@ pub async fn retire(url: &RedisUrl, namespace: &str, seen: &Meta, copy: bool, de
         command.arg(script::RETIRE).arg(4).arg(keys.meta()).arg(keys.hot()).arg(keys.index()).arg(keys.events());
         // The script compares the state, because a session may have begun since it was read.
         command.arg(&seen.instance).arg(u8::from(copy)).arg(bytes);
-        let gone: i64 = call(connection, &command, deadlines.call).await?;
+        let gone: i64 = live.call(&command).await?;
         Ok(u64::try_from(gone).map_or(Closing::Changed, Closing::Closed))
     };
-    with_server(url, deadlines, attempt).await.map_err(|fault| fault.of_read(Epoch(0)))
+    with_server(url, deadlines, attempt).await.map_err(Fault::without_epoch)
 }
 
 fn sessions(keys: &Keys, bytes: &[u8]) -> Result<i64, Fault> {
@@ -65,33 +60,26 @@ fn sessions(keys: &Keys, bytes: &[u8]) -> Result<i64, Fault> {
 /// # Errors
 /// `Unavailable`: some keys may be left, and the namespace stays closed.
 pub async fn purge(url: &RedisUrl, namespace: &str, instance: &str, deadlines: Deadlines) -> Result<u64> {
-    let error = |fault: Fault| fault.of_read(Epoch(0));
     let meta = &keys::meta(namespace)?;
     // A node of a cluster lists only its own keys, so a command with a key comes first.
-    let find = |live: Live| async move {
-        call::<u64>(&live.connection, redis::cmd("EXISTS").arg(meta), deadlines.call).await?;
-        Ok(live.connection)
-    };
-    let connection = with_server(url, deadlines, find).await.map_err(error)?;
+    let (_, live) = call_server::<u64>(url, redis::cmd("EXISTS").arg(meta), deadlines).await?;
     // The meta record stays until the end, because it keeps the namespace closed.
-    let gone = sweep(&connection, keys::all(namespace)?, |key| key != meta, async || Ok(true), deadlines).await?;
+    let gone = sweep(&live, keys::all(namespace)?, |key| key != meta, async || Ok(true)).await?;
     // The script deletes the record only if it still is that of the closed namespace.
     let mut last = redis::cmd("EVAL");
     last.arg(script::REMOVE).arg(1).arg(meta).arg(instance);
-    Ok(gone + call::<u64>(&connection, &last, deadlines.call).await.map_err(error)?)
+    Ok(gone + live.call::<u64>(&last).await.map_err(Fault::without_epoch)?)
 }
 
 /// Deletes the keys that match a pattern and `is_meant`, as long as `may_go` returns true. Returns their number.
 pub(crate) async fn sweep(
-    connection: &MultiplexedConnection,
+    live: &Live,
     pattern: String,
     is_meant: impl Fn(&str) -> bool,
     may_go: impl AsyncFn() -> Result<bool>,
-    deadlines: Deadlines,
 ) -> Result<u64> {
-    let error = |fault: Fault| fault.of_read(Epoch(0));
     let (mut gone, mut cursor) = (0, Cursor::over(pattern));
-    while let Some(mut names) = cursor.next(connection, deadlines).await.map_err(error)? {
+    while let Some(mut names) = cursor.next(live).await.map_err(Fault::without_epoch)? {
         names.retain(|key| is_meant(key));
         if names.is_empty() {
             continue;
@@ -101,9 +89,7 @@ pub(crate) async fn sweep(
             break;
         }
         // Unlike DEL, this frees the memory in the background, so that other clients do not wait.
-        let mut command = redis::cmd("UNLINK");
-        command.arg(names);
-        gone += call::<u64>(connection, &command, deadlines.call).await.map_err(error)?;
+        gone += live.call::<u64>(redis::cmd("UNLINK").arg(names)).await.map_err(Fault::without_epoch)?;
     }
     Ok(gone)
 }

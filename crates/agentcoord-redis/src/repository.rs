@@ -1,11 +1,10 @@
 //! Which namespace the clones of a repository use on a server: the first clone writes it, and the others find it.
 
 use agentcoord_core::Result;
-use agentcoord_core::ids::Epoch;
 
 use crate::config::{Deadlines, RedisUrl};
 use crate::keys;
-use crate::wire::{Live, call, with_server};
+use crate::wire::call_server;
 
 /// The first clone of a repository on a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,10 +74,9 @@ async fn first(url: &RedisUrl, key: String, own: Option<String>, deadlines: Dead
         Some(own) => redis::cmd("SET").arg(key).arg(own).arg("NX").arg("GET").take(),
         None => redis::cmd("GET").arg(key).take(),
     };
-    let command = &command;
-    let exchange = |live: Live| async move { call::<Option<String>>(&live.connection, command, deadlines.call).await };
+    let (earlier, _) = call_server::<Option<String>>(url, &command, deadlines).await?;
     // Without an earlier text, this call has written its own.
-    Ok(with_server(url, deadlines, exchange).await.map_err(|fault| fault.of_read(Epoch(0)))?.or(own))
+    Ok(earlier.or(own))
 }
 
 #[cfg(test)]

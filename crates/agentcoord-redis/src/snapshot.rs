@@ -6,19 +6,16 @@
 use std::collections::BTreeMap;
 
 use agentcoord_core::formats::{self, Earlier};
-use agentcoord_core::ids::Epoch;
 use agentcoord_core::op::decode;
 use agentcoord_core::snapshot::Snapshot;
 use agentcoord_core::table::Table;
 use agentcoord_core::{Error, Result};
-use redis::aio::MultiplexedConnection;
-use redis::{FromRedisValue, Pipeline};
 use serde_bytes::ByteBuf;
 
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
 use crate::keys::{Keys, STATE, Stored};
-use crate::wire::{Live, call, in_time, with_server};
+use crate::wire::{Live, with_server};
 
 /// Number of keys that one SCAN reads, and of values that one pipeline carries.
 const PAGE: usize = 100;
@@ -35,8 +32,8 @@ pub async fn read_snapshot(
     deadlines: Deadlines,
 ) -> Result<Snapshot> {
     let keys = &Keys::new(namespace, generation)?;
-    let read = |live: Live| async move { read_all(&live.connection, keys, deadlines).await };
-    with_server(url, deadlines, read).await.map_err(|fault| fault.of_read(Epoch(0)))?.into_snapshot()
+    let read = |live: Live| async move { read_all(&live, keys).await };
+    with_server(url, deadlines, read).await.map_err(Fault::without_epoch)?.into_snapshot()
 }
 
 #[derive(Default)]
@@ -66,11 +63,9 @@ impl Raw {
     }
 }
 
-async fn read_all(connection: &MultiplexedConnection, keys: &Keys, deadlines: Deadlines) -> Result<Raw, Fault> {
+async fn read_all(live: &Live, keys: &Keys) -> Result<Raw, Fault> {
     let mut raw = Raw::default();
-    let mut hot = redis::pipe();
-    hot.hgetall(keys.hot());
-    let (fields,): (Vec<(String, Vec<u8>)>,) = send(connection, &hot, deadlines).await?;
+    let (fields,): (Vec<(String, Vec<u8>)>,) = live.page(redis::pipe().hgetall(keys.hot())).await?;
     for (field, bytes) in fields {
         match Keys::parse_field(&field) {
             Some(record) => drop(raw.records.insert(record, bytes)),
@@ -79,7 +74,7 @@ async fn read_all(connection: &MultiplexedConnection, keys: &Keys, deadlines: De
         }
     }
     let mut cursor = Cursor::over(keys.pattern());
-    while let Some(names) = cursor.next(connection, deadlines).await? {
+    while let Some(names) = cursor.next(live).await? {
         let stored: Vec<(String, Stored)> =
             names.into_iter().filter_map(|name| keys.parse(&name).map(|stored| (name, stored))).collect();
         if stored.is_empty() {
@@ -89,7 +84,7 @@ async fn read_all(connection: &MultiplexedConnection, keys: &Keys, deadlines: De
         for (name, _) in &stored {
             pipe.get(name);
         }
-        let values: Vec<Option<Vec<u8>>> = send(connection, &pipe, deadlines).await?;
+        let values: Vec<Option<Vec<u8>>> = live.page(&pipe).await?;
         for ((_, stored), bytes) in stored.into_iter().zip(values) {
             // It was deleted after SCAN had found it.
             let Some(bytes) = bytes else { continue };
@@ -115,26 +110,12 @@ impl Cursor {
     }
 
     /// Returns the next names, which may be none; `None` at the end.
-    pub(crate) async fn next(
-        &mut self,
-        connection: &MultiplexedConnection,
-        deadlines: Deadlines,
-    ) -> Result<Option<Vec<String>>, Fault> {
+    pub(crate) async fn next(&mut self, live: &Live) -> Result<Option<Vec<String>>, Fault> {
         let Some(at) = self.at else { return Ok(None) };
         let mut command = redis::cmd("SCAN");
         command.arg(at).arg("MATCH").arg(&self.pattern).arg("COUNT").arg(PAGE);
-        let (next, names): (u64, Vec<String>) = call(connection, &command, deadlines.call).await?;
+        let (next, names): (u64, Vec<String>) = live.call(&command).await?;
         self.at = (next != 0).then_some(next);
         Ok(Some(names))
     }
-}
-
-/// Sends a pipeline. Its deadline is that of two calls, because it carries a whole page.
-pub(crate) async fn send<T: FromRedisValue>(
-    connection: &MultiplexedConnection,
-    pipe: &Pipeline,
-    deadlines: Deadlines,
-) -> Result<T, Fault> {
-    let mut connection = connection.clone();
-    in_time(2 * deadlines.call, pipe.query_async(&mut connection)).await
 }

@@ -6,21 +6,20 @@
 
 use std::time::Duration;
 
-use agentcoord_core::ids::Epoch;
 use agentcoord_core::mode::next_epoch;
 use agentcoord_core::op::encode_compact;
 use agentcoord_core::record::SCHEMA_AFTER_FIRST;
 use agentcoord_core::{Error, Result, failpoint, formats};
-use redis::aio::MultiplexedConnection;
 use redis::{Cmd, Value};
 
 use crate::config::{Deadlines, RedisUrl};
+use crate::error::Fault;
 use crate::failback_writer::{FailbackWriter, new_generation};
 use crate::keys::{self, Keys, STATE};
 use crate::namespace::{Meta, ServerInfo, close, reopen, server_info};
 use crate::purge::sweep;
 use crate::snapshot::read_snapshot;
-use crate::wire::{Live, call, with_server};
+use crate::wire::{Live, call_server};
 
 /// Records and texts in one page.
 const PAGE: usize = 500;
@@ -38,11 +37,8 @@ pub async fn is_earlier(url: &RedisUrl, namespace: &str, meta: &Meta, deadlines:
     if meta.closed && meta.schema != SCHEMA_AFTER_FIRST {
         return Ok(false);
     }
-    let keys = &Keys::new(namespace, &meta.generation)?;
-    let read = |live: Live| async move {
-        call::<Option<Vec<u8>>>(&live.connection, redis::cmd("HGET").arg(keys.hot()).arg(STATE), deadlines.call).await
-    };
-    let state = with_server(url, deadlines, read).await.map_err(|fault| fault.of_read(Epoch(0)))?;
+    let hot = Keys::new(namespace, &meta.generation)?.hot();
+    let (state, _) = call_server::<Option<Vec<u8>>>(url, redis::cmd("HGET").arg(hot).arg(STATE), deadlines).await?;
     Ok(state.is_some_and(|state| formats::is_earlier(&state)))
 }
 
@@ -60,7 +56,7 @@ pub async fn upgrade(url: &RedisUrl, namespace: &str, server: &ServerInfo, deadl
 }
 
 async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, seen: &Meta, turn: &Turn) -> Result<Meta> {
-    let deadlines = turn.deadlines;
+    let deadlines = turn.live.deadlines;
     tracing::warn!(namespace, "converting the workspace in Redis from the format of an earlier version");
     let generation = new_generation();
     let wanted = Meta {
@@ -115,13 +111,12 @@ pub async fn forget_earlier(url: &RedisUrl, namespace: &str, deadlines: Deadline
 }
 
 async fn delete_invalid(url: &RedisUrl, namespace: &str, turn: &Turn) -> Result<bool> {
-    let deadlines = turn.deadlines;
-    let meta = server_info(url, namespace, deadlines).await?.meta;
+    let meta = server_info(url, namespace, turn.live.deadlines).await?.meta;
     let Some(meta) = meta.filter(|meta| !meta.closed) else { return Ok(false) };
     let valid = Keys::new(namespace, &meta.generation)?;
     let is_invalid = |key: &str| valid.is_of_another_generation(key);
     let renewed = async || turn.renew().await.map(|()| true);
-    Ok(sweep(&turn.connection, keys::all(namespace)?, is_invalid, renewed, deadlines).await? > 0)
+    Ok(sweep(&turn.live, keys::all(namespace)?, is_invalid, renewed).await? > 0)
 }
 
 fn busy() -> Error {
@@ -130,40 +125,27 @@ fn busy() -> Error {
 
 /// The right of one host to convert a namespace. It ends with [`Turn::end`], or when the host is silent.
 struct Turn {
-    connection: MultiplexedConnection,
+    live: Live,
     key: String,
-    deadlines: Deadlines,
 }
 
 impl Turn {
     async fn take(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<Self> {
         let key = keys::upgrade(namespace)?;
-        let take = |live: Live| {
-            let command = Self::set(&key, true);
-            async move { Ok((call::<Option<String>>(&live.connection, &command, deadlines.call).await?, live.connection)) }
-        };
-        match with_server(url, deadlines, take).await.map_err(|fault| fault.of_read(Epoch(0)))? {
-            (Some(_), connection) => Ok(Self { connection, key, deadlines }),
-            (None, _) => Err(busy()),
-        }
+        let (taken, live) = call_server::<Option<String>>(url, Self::set(&key).arg("NX"), deadlines).await?;
+        taken.map(|_| Self { live, key }).ok_or_else(busy)
     }
 
     async fn renew(&self) -> Result<()> {
-        let held = call::<Value>(&self.connection, &Self::set(&self.key, false), self.deadlines.call).await;
-        held.map(drop).map_err(|fault| fault.of_read(Epoch(0)))
+        self.live.call::<Value>(&Self::set(&self.key)).await.map(drop).map_err(Fault::without_epoch)
     }
 
     async fn end(self) {
         // Without an answer, the key ends with its time.
-        drop(call::<Value>(&self.connection, redis::cmd("DEL").arg(&self.key), self.deadlines.call).await);
+        drop(self.live.call::<Value>(redis::cmd("DEL").arg(&self.key)).await);
     }
 
-    fn set(key: &str, is_first: bool) -> Cmd {
-        let mut command = redis::cmd("SET");
-        command.arg(key).arg(1).arg("PX").arg(SILENCE.as_millis() as u64);
-        if is_first {
-            command.arg("NX");
-        }
-        command
+    fn set(key: &str) -> Cmd {
+        redis::cmd("SET").arg(key).arg(1).arg("PX").arg(SILENCE.as_millis() as u64).take()
     }
 }

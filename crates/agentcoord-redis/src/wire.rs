@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use agentcoord_core::Error;
 use agentcoord_core::engine::WakeSink;
 use redis::aio::MultiplexedConnection;
-use redis::{AsyncConnectionConfig, Client, Cmd, FromRedisValue, RedisError};
+use redis::{AsyncConnectionConfig, Client, Cmd, FromRedisValue, Pipeline, RedisError};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
@@ -22,16 +23,32 @@ use crate::wakes::Receiver;
 pub(crate) const REFERRALS: usize = 3;
 
 /// An open connection to a server.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct Live {
     pub(crate) connection: MultiplexedConnection,
     /// The address of the server itself: of the primary that sentinels have named, or of a node of a cluster.
     pub(crate) server: RedisUrl,
+    pub(crate) deadlines: Deadlines,
     /// Whether the connection is known to be broken.
     broken: Arc<AtomicBool>,
 }
 
 impl Live {
+    /// Sends a command, with the deadline of a call.
+    pub(crate) async fn call<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Fault> {
+        in_time(self.deadlines.call, command.query_async(&mut self.connection.clone())).await
+    }
+
+    /// Sends a command that looks at the server, with the deadline of a connection that opens.
+    pub(crate) async fn look<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Fault> {
+        in_time(self.deadlines.connect, command.query_async(&mut self.connection.clone())).await
+    }
+
+    /// Sends a pipeline. Its deadline is that of two calls, because it carries a whole page.
+    pub(crate) async fn page<T: FromRedisValue>(&self, pipe: &Pipeline) -> Result<T, Fault> {
+        in_time(2 * self.deadlines.call, pipe.query_async(&mut self.connection.clone())).await
+    }
+
     pub(crate) fn is_broken(&self) -> bool {
         self.broken.load(Ordering::Acquire)
     }
@@ -76,6 +93,16 @@ where
     }
 }
 
+/// Sends one command over a new connection to the server that has its key. Returns the answer and the connection.
+pub(crate) async fn call_server<T: FromRedisValue>(
+    url: &RedisUrl,
+    command: &Cmd,
+    deadlines: Deadlines,
+) -> Result<(T, Live), Error> {
+    let exchange = |live: Live| async move { Ok((live.call(command).await?, live)) };
+    with_server(url, deadlines, exchange).await.map_err(Fault::without_epoch)
+}
+
 /// Returns the address of the primary. Asks all sentinels at once, because some may be away.
 async fn primary(url: &RedisUrl, deadlines: Deadlines) -> Result<RedisUrl, Fault> {
     let Some((sentinels, name)) = url.sentinels() else { return Ok(url.clone()) };
@@ -103,7 +130,7 @@ async fn ask_sentinel(sentinel: RedisUrl, name: String, deadlines: Deadlines) ->
     };
     let mut command = redis::cmd("SENTINEL");
     command.arg("GET-MASTER-ADDR-BY-NAME").arg(&name);
-    match call(&live.connection, &command, deadlines.connect).await {
+    match live.look(&command).await {
         Ok(Some(address)) => Ok(address),
         Ok(None) => Err(Fault::wrong_address(format!("the sentinel {sentinel} knows no primary named {name}"))),
         Err(Fault::Unusable { .. }) => Err(Fault::wrong_address(format!("{sentinel} is not a sentinel"))),
@@ -156,7 +183,7 @@ async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -
             }
         }
     };
-    Ok(Live { connection, server: url.clone(), broken })
+    Ok(Live { connection, server: url.clone(), deadlines, broken })
 }
 
 async fn open_encrypted(
@@ -178,15 +205,6 @@ async fn open_encrypted(
     // Ends with the last clone of the connection.
     drop(tokio::spawn(driver));
     Ok(connection)
-}
-
-pub(crate) async fn call<T: FromRedisValue>(
-    connection: &MultiplexedConnection,
-    command: &Cmd,
-    deadline: Duration,
-) -> Result<T, Fault> {
-    let mut connection = connection.clone();
-    in_time(deadline, command.query_async(&mut connection)).await
 }
 
 pub(crate) async fn in_time<T>(
