@@ -9,6 +9,8 @@ use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, ReleaseTask, TaskChanged
 use agentcoord_core::time::millis;
 use agentcoord_core::{Disposition, Error, Result};
 
+use super::cancellations::InFlight;
+use super::housekeeping::Blockers;
 use super::queued::queue;
 use super::{Cancellation, Connection};
 
@@ -21,7 +23,8 @@ impl Connection {
     /// # Cancel safety
     /// Cancel-safe: dropped, it leaves the queue or releases the locks.
     pub async fn acquire(&self, actor: &Actor, body: AcquireLock) -> Result<Acquire> {
-        queue(self, actor, body).await
+        let (wait, blockers) = (body.wait, Blockers::Holders(body.paths.clone()));
+        queue(self, actor, body, wait, &blockers).await
     }
 
     /// Waits for at most `body.wait` until the locks are available, and acquires nothing: [`Acquire::Free`].
@@ -31,17 +34,15 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe: dropped, it leaves the queue.
-    pub async fn wait_free(&self, actor: &Actor, body: WaitLock) -> Result<Acquire> {
+    pub async fn wait_free(&self, actor: &Actor, mut body: WaitLock) -> Result<Acquire> {
         let give_up = body.wait.map(|wait| Instant::now() + Duration::from_millis(wait));
-        let mut body = body;
+        let blockers = Blockers::Holders(body.paths.clone());
         loop {
-            let outcome = queue(self, actor, body.clone()).await?;
+            let outcome = queue(self, actor, body.clone(), body.wait, &blockers).await?;
             let left = give_up.map(|at| at.saturating_duration_since(Instant::now()));
             match outcome {
                 // The answer arrived while this process was suspended and may be outdated.
-                Acquire::Lapsed { .. } if left.is_none_or(|left| !left.is_zero()) => {
-                    body.wait = left.map(millis);
-                }
+                Acquire::Lapsed { .. } if left.is_none_or(|left| !left.is_zero()) => body.wait = left.map(millis),
                 outcome => return Ok(outcome),
             }
         }
@@ -55,7 +56,8 @@ impl Connection {
     /// # Cancel safety
     /// Cancel-safe: dropped, it leaves the queue or puts the task back.
     pub async fn claim(&self, actor: &Actor, body: ClaimTask) -> Result<Claim> {
-        queue(self, actor, body).await
+        let (wait, blockers) = (body.wait, Blockers::Workers(body.id.clone()));
+        queue(self, actor, body, wait, &blockers).await
     }
 
     /// Claims a task and reads it. The caller ends the task in a later call, as shell commands do.
@@ -90,11 +92,11 @@ impl Connection {
         let number = request.number;
         // After a lost answer, only the same request under the same number tells which tasks it has claimed.
         let turn = Cancellation::Turn(actor.clone(), Box::new(body.clone()), request, self.fence);
-        let mut flight = TurnInFlight { connection: self, turn: Some(turn) };
+        let mut flight = InFlight { cancellations: self.cancellations(), if_dropped: Some(turn) };
         let outcome = self.send(number, actor, body).await;
         // With an answer, also a refusal, nothing is left to settle.
         if outcome.as_ref().err().is_none_or(|error| error.disposition() == Disposition::Permanent) {
-            flight.turn = None;
+            flight.if_dropped = None;
         }
         let Turned { ends, claims } = outcome?;
         let claims = claims.into_iter().map(|claim| Claimed::new(self.clone(), actor.clone(), claim));
@@ -109,20 +111,6 @@ impl Connection {
 }
 
 pub(crate) type Ended = Result<TaskChanged, Refusal>;
-
-/// A turn under way. Dropped before its outcome is known, it is settled in the background.
-struct TurnInFlight<'a> {
-    connection: &'a Connection,
-    turn: Option<Cancellation>,
-}
-
-impl Drop for TurnInFlight<'_> {
-    fn drop(&mut self) {
-        if let Some(turn) = self.turn.take() {
-            self.connection.cancel_later(turn);
-        }
-    }
-}
 
 /// A claim that is released on drop unless it is kept.
 #[derive(Debug)]

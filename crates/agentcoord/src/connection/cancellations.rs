@@ -20,10 +20,12 @@ pub(crate) struct CancelledRequest {
 }
 
 impl CancelledRequest {
+    /// The request is sent, and its answer is unknown.
     pub(super) fn asked(request: Unresolved) -> Self {
         Self { request: request.number, confirm: None, _unresolved: Some(request) }
     }
 
+    /// The request is queued. Its ticket stays in the store; the answer to a confirm is kept only while it is unknown.
     pub(super) fn waiting(request: RequestNo, confirm: Option<Unresolved>) -> Self {
         Self { request, confirm: confirm.as_ref().map(|confirm| confirm.number), _unresolved: confirm }
     }
@@ -49,6 +51,21 @@ pub(crate) struct Cancellations {
     ready: Notify,
     /// Number of queued and running cancellations.
     outstanding: watch::Sender<usize>,
+}
+
+/// A request under way. Dropped before it is settled, it leaves its cancellation to the background.
+pub(super) struct InFlight<'a> {
+    pub(super) cancellations: &'a Cancellations,
+    /// None once the request is settled.
+    pub(super) if_dropped: Option<Cancellation>,
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        if let Some(cancellation) = self.if_dropped.take() {
+            self.cancellations.add(cancellation);
+        }
+    }
 }
 
 /// A running cancellation. Dropped before it is done, it goes back to its place in the queue: a task must not be put

@@ -7,19 +7,18 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use agentcoord_core::ids::{RequestNo, Ticket};
-use agentcoord_core::lock::{Acquire, AcquireLock, ConfirmLock, WaitLock};
+use agentcoord_core::ids::Ticket;
+use agentcoord_core::lock::{Acquire, ConfirmLock};
 use agentcoord_core::op::{Actor, Verb};
-use agentcoord_core::task::{Claim, ClaimTask, ConfirmTask};
+use agentcoord_core::task::{Claim, ConfirmTask};
 use agentcoord_core::{Disposition, Error, Result};
 
-use super::cancellations::{Cancellation, CancelledRequest};
+use super::cancellations::{Cancellation, CancelledRequest, InFlight};
 use super::housekeeping::Blockers;
-use super::requests::Unresolved;
 use super::{Connection, SAFETY};
 use crate::engine::Style;
 
-/// Upper limit of this period for a client with many waits.
+/// Upper limit of [`SAFETY`] for a client with many waits.
 const SAFETY_OF_MANY: Duration = Duration::from_secs(30);
 /// Pause between the checks of one client, as long as the upper limit permits it.
 const CHECKS_APART: Duration = Duration::from_millis(500);
@@ -83,43 +82,6 @@ impl QueuedReply for Claim {
     }
 }
 
-/// A verb with requests that can queue.
-pub(crate) trait QueuedRequest: Verb<Reply: QueuedReply> + Clone {
-    fn blockers(&self) -> Blockers;
-    /// Returns how long the request waits at most, in milliseconds; none: without limit.
-    fn most(&self) -> Option<u64>;
-}
-
-impl QueuedRequest for AcquireLock {
-    fn blockers(&self) -> Blockers {
-        Blockers::Holders(self.paths.clone())
-    }
-
-    fn most(&self) -> Option<u64> {
-        self.wait
-    }
-}
-
-impl QueuedRequest for WaitLock {
-    fn blockers(&self) -> Blockers {
-        Blockers::Holders(self.paths.clone())
-    }
-
-    fn most(&self) -> Option<u64> {
-        self.wait
-    }
-}
-
-impl QueuedRequest for ClaimTask {
-    fn blockers(&self) -> Blockers {
-        Blockers::Workers(self.id.clone())
-    }
-
-    fn most(&self) -> Option<u64> {
-        self.wait
-    }
-}
-
 /// Returns the period of the check for a client with this number of waits.
 fn safety(blockers: &Blockers, waits: usize) -> Duration {
     match blockers {
@@ -132,98 +94,78 @@ fn safety(blockers: &Blockers, waits: usize) -> Duration {
     }
 }
 
-#[derive(Debug)]
-enum Stage {
-    /// Sent; its answer is unknown.
-    Asked(Unresolved),
-    /// Queued. The ticket stays in the store; the answer to a confirm is kept only while it is unknown.
-    Waiting(RequestNo, Option<Unresolved>),
-    Settled,
-}
-
-/// A request under way. Dropped before it is settled, it is withdrawn.
-struct InFlight<'a> {
-    connection: &'a Connection,
-    actor: &'a Actor,
-    stage: Stage,
-    cancellation: fn(Actor, CancelledRequest) -> Cancellation,
-    _counted: Arc<()>,
-}
-
-impl Drop for InFlight<'_> {
-    fn drop(&mut self) {
-        let left = match std::mem::replace(&mut self.stage, Stage::Settled) {
-            Stage::Asked(request) => CancelledRequest::asked(request),
-            Stage::Waiting(request, confirm) => CancelledRequest::waiting(request, confirm),
-            Stage::Settled => return,
-        };
-        self.connection.cancel_later((self.cancellation)(self.actor.clone(), left));
-    }
-}
-
-/// Sends a request, and waits for its turn.
+/// Sends a request, and waits for its turn. `wait` is the limit that the request names, in milliseconds.
 ///
 /// There may be no leader that ends the sessions of dead processes. So a command ends those that block its request, and
 /// asks once more.
-pub(super) async fn queue<V: QueuedRequest>(connection: &Connection, actor: &Actor, body: V) -> Result<V::Reply> {
-    let outcome = wait_in_queue(connection, actor, body.clone()).await;
+pub(super) async fn queue<V: Verb<Reply: QueuedReply> + Clone>(
+    connection: &Connection,
+    actor: &Actor,
+    body: V,
+    wait: Option<u64>,
+    blockers: &Blockers,
+) -> Result<V::Reply> {
+    let outcome = wait_in_queue(connection, actor, body.clone(), wait, blockers).await;
     let is_blocked = match &outcome {
         Ok(reply) => reply.is_blocked(),
         Err(error) => matches!(error, Error::Held { .. }),
     };
     let is_command = connection.engine().style() == Style::OneShot;
-    if is_blocked && is_command && connection.evict_dead(&body.blockers()).await > 0 {
-        return wait_in_queue(connection, actor, body).await;
+    if is_blocked && is_command && connection.evict_dead(blockers).await > 0 {
+        return wait_in_queue(connection, actor, body, wait, blockers).await;
     }
     outcome
 }
 
-async fn wait_in_queue<V: QueuedRequest>(connection: &Connection, actor: &Actor, body: V) -> Result<V::Reply> {
+async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
+    connection: &Connection,
+    actor: &Actor,
+    body: V,
+    wait: Option<u64>,
+    blockers: &Blockers,
+) -> Result<V::Reply> {
     // An outage of the engine ends the wait no earlier than its own limit.
-    let deadline = body.most().map(|wait| Instant::now() + Duration::from_millis(wait));
+    let deadline = wait.map(|wait| Instant::now() + Duration::from_millis(wait));
     let connection = &connection.waiting_until(deadline.map(Into::into));
     let request = connection.next_number().await;
     let number = request.number;
     let ticket = Ticket::of(connection.client(), number);
     // Before the request is sent, because a wake-up can overtake the answer.
     let interest = connection.notifications().subscribe(ticket.as_str());
-    let blockers = body.blockers();
     // Wake-ups sent before this client subscribes are missed.
     let mut subscribed_on = connection.subscribed();
     let (mut switches, mut subscribe_retries) = (None, None);
     let mut checks_blockers = connection.engine().style() == Style::OneShot;
-    let mut flight = InFlight {
-        connection,
-        actor,
-        stage: Stage::Asked(request),
-        cancellation: V::Reply::cancellation,
-        _counted: Arc::clone(connection.waits()),
-    };
+    let _counted = Arc::clone(connection.waits());
+    let withdraw = |left| Some(V::Reply::cancellation(actor.clone(), left));
+    let if_dropped = withdraw(CancelledRequest::asked(request));
+    let mut flight = InFlight { cancellations: connection.cancellations(), if_dropped };
+    let mut is_queued = false;
     let mut outcome = connection.send(number, actor, body).await;
     loop {
         let reply = match outcome {
             Ok(reply) => reply,
             Err(error) => {
-                // A refused request left nothing behind. A queued one, or one with an unknown outcome, is
-                // withdrawn.
-                let is_refused = error.disposition() == Disposition::Permanent;
-                if is_refused && matches!(flight.stage, Stage::Asked(..)) {
-                    flight.stage = Stage::Settled;
+                // A refused request left nothing behind. A queued one, or one with an unknown outcome, is withdrawn.
+                if error.disposition() == Disposition::Permanent && !is_queued {
+                    flight.if_dropped = None;
                 }
                 return Err(error);
             }
         };
         let Some((ticket, tick_in)) = reply.queued() else {
-            flight.stage = Stage::Settled;
+            flight.if_dropped = None;
             return Ok(reply);
         };
         // The ticket names the request from here on. Its number is given back, because a wait can outlast the window of
         // 256 requests.
-        flight.stage = Stage::Waiting(number, None);
+        flight.if_dropped = withdraw(CancelledRequest::waiting(number, None));
+        is_queued = true;
         let switches = switches.get_or_insert_with(|| connection.engine().switches());
         let subscribed = match connection.subscribe_to_tickets().await {
             Ok(opening) => {
                 subscribe_retries = None;
+                // After a new subscription, the request is confirmed without a pause: its wake-up may have come before.
                 subscribed_on.replace(opening) == Some(opening)
             }
             // No wake-ups for a moment. The next check also finds out which engine serves.
@@ -235,11 +177,11 @@ async fn wait_in_queue<V: QueuedRequest>(connection: &Connection, actor: &Actor,
         // A command checks for dead sessions before it waits. Other processes check when no wake-up came, in case
         // the leader is suspended or missing.
         if checks_blockers {
-            connection.evict_dead(&blockers).await;
+            connection.evict_dead(blockers).await;
         }
         checks_blockers = false;
         if subscribed {
-            let safety = safety(&blockers, Arc::strong_count(connection.waits()) - 1);
+            let safety = safety(blockers, Arc::strong_count(connection.waits()) - 1);
             let pause = tick_in.map_or(safety, |ms| Duration::from_millis(ms.saturating_add(1)).min(safety));
             tokio::select! {
                 () = interest.changed() => {}
@@ -251,7 +193,7 @@ async fn wait_in_queue<V: QueuedRequest>(connection: &Connection, actor: &Actor,
         let confirm = connection.next_number().await;
         let confirm_number = confirm.number;
         // Noted before it is sent: if the answer is lost, only the stored copy names the lock that was granted.
-        flight.stage = Stage::Waiting(number, Some(confirm));
+        flight.if_dropped = withdraw(CancelledRequest::waiting(number, Some(confirm)));
         outcome = connection.send(confirm_number, actor, V::Reply::confirm(ticket)).await;
     }
 }
