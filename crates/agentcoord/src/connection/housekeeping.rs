@@ -31,9 +31,7 @@ impl Connection {
     /// due and there is no leader. Failures are left to the next call. [`Connection::open`] does this too; long waits
     /// of commands repeat it.
     pub async fn housekeeping(&self) {
-        if let Err(error) = self.settle_in_doubt().await {
-            tracing::debug!(%error, "abandoned requests are not settled yet");
-        }
+        self.settle_in_doubt().await;
         if self.engine().style() == Style::OneShot
             && let Err(error) = self.fail_back_if_due().await
         {
@@ -41,8 +39,11 @@ impl Connection {
         }
     }
 
-    pub(crate) async fn settle_in_doubt(&self) -> Result<()> {
-        in_doubt::settle_own(self).await
+    /// Settles the in-doubt requests of this process. Failures are left to the next call.
+    pub(crate) async fn settle_in_doubt(&self) {
+        if let Err(error) = in_doubt::settle_own(self).await {
+            tracing::debug!(%error, "abandoned requests are not settled yet");
+        }
     }
 
     async fn fail_back_if_due(&self) -> Result<()> {
@@ -55,14 +56,11 @@ impl Connection {
 
     /// Ends the first few blocking sessions with a dead process. Returns their number.
     pub(super) async fn evict_dead(&self, blockers: &Blockers) -> usize {
-        match evict_blocking(self, blockers).await {
-            Ok(evicted) => evicted,
-            Err(error) => {
-                // They also end by their time to live.
-                tracing::debug!(%error, "the owners that block this request could not be checked");
-                0
-            }
-        }
+        evict_blocking(self, blockers).await.unwrap_or_else(|error| {
+            // They also end by their time to live.
+            tracing::debug!(%error, "the owners that block this request could not be checked");
+            0
+        })
     }
 
     /// Ends the sessions of agents that have lost their process. Returns whether there were any: whatever was read with

@@ -34,18 +34,11 @@ pub struct SessionBuilder {
     working_on: Option<String>,
     capabilities: Vec<String>,
     parent: Option<Owner>,
-    metadata: Option<String>,
     dir: PathBuf,
     state_dir: Option<PathBuf>,
     state_home: Option<PathBuf>,
-    namespace: Option<String>,
-    redis_url: Option<String>,
-    backend: BackendChoice,
-    ttl: Option<Duration>,
-    approvers: Option<Approvers>,
-    patience: Option<Duration>,
-    detection: Option<Duration>,
-    return_after: Option<Duration>,
+    /// Without its root and state directory, which are found when the session opens.
+    config: Config,
     connection: Option<Connection>,
 }
 
@@ -57,18 +50,10 @@ impl SessionBuilder {
             working_on: None,
             capabilities: Vec::new(),
             parent: None,
-            metadata: None,
             dir: PathBuf::from("."),
             state_dir: None,
             state_home: None,
-            namespace: None,
-            redis_url: None,
-            backend: BackendChoice::Auto,
-            ttl: None,
-            approvers: None,
-            patience: None,
-            detection: None,
-            return_after: None,
+            config: Config::new(PathBuf::new(), PathBuf::new()),
             connection: None,
         }
     }
@@ -100,13 +85,13 @@ impl SessionBuilder {
 
     /// Sets the Redis URL. Default: `redis://127.0.0.1:6379` if Redis runs there.
     pub fn redis_url(mut self, url: impl Into<String>) -> Self {
-        self.redis_url = Some(url.into());
+        self.config.redis_url = Some(url.into());
         self
     }
 
     /// Sets which engines may serve. Default: [`BackendChoice::Auto`].
     pub fn backend(mut self, backend: BackendChoice) -> Self {
-        self.backend = backend;
+        self.config.backend = backend;
         self
     }
 
@@ -130,38 +115,38 @@ impl SessionBuilder {
 
     /// Sets the namespace. Default: a random one that the state directory keeps.
     pub fn namespace(mut self, namespace: impl Into<String>) -> Self {
-        self.namespace = Some(namespace.into());
+        self.config.namespace = Some(namespace.into());
         self
     }
 
     /// Sets how long the session lasts after its last heartbeat. Default: 30 s.
     pub fn ttl(mut self, ttl: Duration) -> Self {
-        self.ttl = Some(ttl);
+        self.config.session_ttl = ttl;
         self
     }
 
     /// Sets the approvers: only their signed votes count. Default: votes need no signature.
     pub fn approvers(mut self, approvers: Approvers) -> Self {
-        self.approvers = Some(approvers);
+        self.config.approvers = Some(approvers);
         self
     }
 
     /// Sets how long calls are retried while the engine is unreachable. Default: 5 s. A call that waits is retried
     /// until its own time is over.
     pub fn patience(mut self, patience: Duration) -> Self {
-        self.patience = Some(patience);
+        self.config.patience = patience;
         self
     }
 
     /// Sets how long Redis may be unreachable before files take over. Default: 1 s.
     pub fn detection(mut self, window: Duration) -> Self {
-        self.detection = Some(window);
+        self.config.detection = window;
         self
     }
 
     /// Sets how long Redis must be healthy before the workspace returns to it. Default: 10 s.
     pub fn return_after(mut self, health: Duration) -> Self {
-        self.return_after = Some(health);
+        self.config.return_after = health;
         self
     }
 
@@ -174,17 +159,8 @@ impl SessionBuilder {
     fn config(&self) -> Result<Config> {
         // With a state directory, no home is needed.
         let home = self.state_home.as_deref().or(self.state_dir.as_deref());
-        let workspace = Workspace::discover(&self.dir, home)?;
-        let mut config = Config::new(workspace.root, self.state_dir.clone().unwrap_or(workspace.state_dir));
-        config.namespace.clone_from(&self.namespace);
-        config.redis_url.clone_from(&self.redis_url);
-        config.backend = self.backend;
-        config.approvers.clone_from(&self.approvers);
-        config.session_ttl = self.ttl.unwrap_or(config.session_ttl);
-        config.patience = self.patience.unwrap_or(config.patience);
-        config.detection = self.detection.unwrap_or(config.detection);
-        config.return_after = self.return_after.unwrap_or(config.return_after);
-        Ok(config)
+        let Workspace { root, state_dir, .. } = Workspace::discover(&self.dir, home)?;
+        Ok(Config { root, state_dir: self.state_dir.clone().unwrap_or(state_dir), ..self.config.clone() })
     }
 
     async fn open(self) -> Result<CoordinationClient> {
@@ -214,7 +190,7 @@ impl SessionBuilder {
             ttl,
             parent: self.parent,
             resume: false,
-            metadata: self.metadata,
+            metadata: None,
         };
         // Before the registration, so that every session has its lock file. If it fails, only the time to live ends the
         // session.
@@ -222,7 +198,7 @@ impl SessionBuilder {
         let registered = connection.run(&Actor::System, register).await?;
         let actor = Actor::Session(registered.session.clone());
         let (told, standing) = watch::channel(Standing::Live);
-        let heartbeat = HeartbeatThread::start(&connection, actor.clone(), told, session_lock)?;
+        let heartbeat = HeartbeatThread::start(&connection, &registered.session, told, session_lock)?;
         let session = Session { actor, registered, standing, heartbeat, cwd: cwd.into() };
         Ok(CoordinationClient { connection, session: Arc::new(session) })
     }

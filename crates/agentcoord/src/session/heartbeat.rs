@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use agentcoord_core::agent::{Deregister, Heartbeat};
 use agentcoord_core::engine::end_of;
+use agentcoord_core::ids::Id;
 use agentcoord_core::op::Actor;
 use agentcoord_core::{Error, Result};
 use agentcoord_fs::sessions::SessionLock;
@@ -19,17 +20,13 @@ use crate::connection::Connection;
 use crate::failover::failback::timing::{probe_interval, withdraw_outage_report};
 use crate::leader;
 
-enum Order {
-    /// End the session, withdraw what is outstanding, and answer.
-    Close(oneshot::Sender<Result<()>>),
-    /// The client was dropped: end the session without an answer.
-    Abandon,
-}
+/// An order to end the session: where its answer goes.
+type Close = oneshot::Sender<Result<()>>;
 
-/// The client's handle to the thread.
+/// The client's handle to the thread. Dropping it closes the channel, which ends the session without an answer.
 #[derive(Debug)]
 pub(crate) struct HeartbeatThread {
-    orders: mpsc::UnboundedSender<Order>,
+    orders: mpsc::UnboundedSender<Close>,
 }
 
 impl HeartbeatThread {
@@ -37,21 +34,22 @@ impl HeartbeatThread {
     /// other processes that this one is alive; it is released when the thread ends.
     pub(crate) fn start(
         connection: &Connection,
-        actor: Actor,
+        session: &Id,
         standing: watch::Sender<Standing>,
         session_lock: Option<SessionLock>,
     ) -> Result<Self> {
         let (orders, inbox) = mpsc::unbounded_channel();
-        let link = connection.sibling();
+        let keeper = Keeper { link: connection.sibling(), actor: Actor::Session(session.clone()), standing };
+        let topic = end_of(session.as_str(), connection.client());
         let candidacy = leader::join(connection);
         std::thread::Builder::new()
             .name("agentcoord".into())
             .spawn(move || {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
                 match runtime {
-                    Ok(runtime) => runtime.block_on(run(&link, &actor, &standing, inbox)),
+                    Ok(runtime) => runtime.block_on(keeper.run(&topic, inbox)),
                     // Without heartbeats, the engine will end the session.
-                    Err(_) => set_standing(&standing, Standing::Ended),
+                    Err(_) => keeper.set_standing(Standing::Ended),
                 }
                 drop((session_lock, candidacy));
             })
@@ -61,126 +59,123 @@ impl HeartbeatThread {
 
     pub(crate) async fn close(&self) -> Result<()> {
         let (done, answer) = oneshot::channel();
-        match self.orders.send(Order::Close(done)) {
+        match self.orders.send(done) {
             Ok(()) => answer.await.unwrap_or(Ok(())),
             Err(_) => Ok(()), // The thread has ended, and so has the session.
         }
     }
 }
 
-impl Drop for HeartbeatThread {
-    fn drop(&mut self) {
-        // It fails when the thread has ended.
-        drop(self.orders.send(Order::Abandon));
-    }
+/// The thread's side of a session.
+struct Keeper {
+    link: Connection,
+    actor: Actor,
+    standing: watch::Sender<Standing>,
 }
 
-async fn run(
-    link: &Connection,
-    actor: &Actor,
-    standing: &watch::Sender<Standing>,
-    mut orders: mpsc::UnboundedReceiver<Order>,
-) {
-    let ttl = link.config().session_ttl;
-    let mut believed_until = Instant::now() + ttl;
-    // The first heartbeat is early, because it subscribes to wake-ups. Sessions of short commands end before it.
-    let mut next_heartbeat = Instant::now() + ttl / 30;
-    let notifications = link.notifications().subscribe(&topic(link, actor));
-    let mut switches = link.engine().switches();
-    let probe_interval = probe_interval(link.config().return_after);
-    let mut next_probe = Instant::now() + probe_interval;
-    loop {
+impl Keeper {
+    /// Keeps the session alive until it ends. Its end from outside is announced on `topic`.
+    async fn run(&self, topic: &str, mut orders: mpsc::UnboundedReceiver<Close>) {
+        let link = &self.link;
+        let ttl = link.config().session_ttl;
+        let mut believed_until = Instant::now() + ttl;
+        // The first heartbeat is early, because it subscribes to wake-ups. Sessions of short commands end before it.
+        let mut next_heartbeat = Instant::now() + ttl / 30;
+        let notifications = link.notifications().subscribe(topic);
+        let mut switches = link.engine().switches();
+        let probe_interval = probe_interval(link.config().return_after);
+        let mut next_probe = Instant::now() + probe_interval;
+        loop {
+            tokio::select! {
+                order = orders.recv() => return self.close(order, &mut orders).await,
+                () = link.cancellations().ready() => {
+                    if let Err(error) = link.settle().await {
+                        tracing::debug!(%error, "dropped requests will be withdrawn later");
+                        // The next heartbeat finds out when the engine is back.
+                        next_heartbeat = next_heartbeat.min(retry_at(ttl));
+                    }
+                }
+                // The session may have been ended from outside: the next heartbeat tells.
+                () = notifications.changed() => next_heartbeat = Instant::now(),
+                // Another engine serves: a heartbeat confirms the session there, and subscribes to wake-ups.
+                _ = switches.changed() => next_heartbeat = Instant::now(),
+                () = tokio::time::sleep_until(next_probe) => {
+                    help_failover(link).await;
+                    next_probe = Instant::now() + probe_interval;
+                }
+                () = tokio::time::sleep_until(next_heartbeat) => {
+                    let sent = Instant::now();
+                    match self.send_heartbeat(believed_until).await {
+                        Ok(()) => {
+                            // Counted from the sending. The engine counts from later, so this process never believes in
+                            // its session for too long.
+                            believed_until = sent + ttl;
+                            self.set_standing(Standing::Live);
+                            next_heartbeat = sent + ttl / 3;
+                            // The engine answers, so earlier withdrawals that failed can succeed.
+                            link.cancellations().try_again();
+                        }
+                        Err(Error::Stale { .. }) => {
+                            self.set_standing(Standing::Ended);
+                            return;
+                        }
+                        Err(error) => {
+                            tracing::debug!(%error, "heartbeat failed");
+                            next_heartbeat = retry_at(ttl);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Sends a heartbeat. Without an answer, the session is in doubt from `believed_until` on.
+    async fn send_heartbeat(&self, believed_until: Instant) -> Result<()> {
+        let answer = async {
+            // Subscribes first: the heartbeat detects an earlier end of the session, a wake-up a later one.
+            if let Err(error) = self.link.subscribe_to_tickets().await {
+                tracing::debug!(%error, "no notification of the session's end; the next heartbeat detects it");
+            }
+            self.link.keep_up(&self.actor, Heartbeat { progress: false }).await.map(drop)
+        };
+        tokio::pin!(answer);
         tokio::select! {
-            order = orders.recv() => return close(link, actor, standing, order, &mut orders).await,
-            () = link.cancellations().ready() => {
-                if let Err(error) = link.settle().await {
-                    tracing::debug!(%error, "dropped requests will be withdrawn later");
-                    // The next heartbeat finds out when the engine is back.
-                    next_heartbeat = next_heartbeat.min(retry_at(ttl));
-                }
+            biased;
+            answer = &mut answer => return answer,
+            () = tokio::time::sleep_until(believed_until) => self.set_standing(Standing::InDoubt),
+        }
+        answer.await
+    }
+
+    /// Publishes the standing of the session if it has changed.
+    fn set_standing(&self, now: Standing) {
+        self.standing.send_if_modified(|known| std::mem::replace(known, now) != now);
+    }
+
+    /// Ends the session. When that fails, another [`CoordinationClient::close`](super::CoordinationClient::close) tries
+    /// again; without heartbeats, the session also ends by its time to live.
+    async fn close(&self, mut order: Option<Close>, orders: &mut mpsc::UnboundedReceiver<Close>) {
+        loop {
+            let outcome = self.end().await;
+            self.set_standing(Standing::Ended);
+            let has_ended = outcome.is_ok();
+            let Some(done) = order else { return };
+            // The caller may have given up.
+            drop(done.send(outcome));
+            if has_ended {
+                return;
             }
-            // The session may have been ended from outside: the next heartbeat tells.
-            () = notifications.changed() => next_heartbeat = Instant::now(),
-            // Another engine serves: a heartbeat confirms the session there, and subscribes to wake-ups.
-            _ = switches.changed() => next_heartbeat = Instant::now(),
-            () = tokio::time::sleep_until(next_probe) => {
-                help_failover(link).await;
-                next_probe = Instant::now() + probe_interval;
-            }
-            () = tokio::time::sleep_until(next_heartbeat) => {
-                let sent = Instant::now();
-                match send_heartbeat(link, actor, standing, believed_until).await {
-                    Ok(()) => {
-                        // Counted from the sending. The engine counts from later, so this process never believes in its
-                        // session for too long.
-                        believed_until = sent + ttl;
-                        set_standing(standing, Standing::Live);
-                        next_heartbeat = sent + ttl / 3;
-                        // The engine answers, so earlier withdrawals that failed can succeed.
-                        link.cancellations().try_again();
-                    }
-                    Err(Error::Stale { .. }) => {
-                        set_standing(standing, Standing::Ended);
-                        return;
-                    }
-                    Err(error) => {
-                        tracing::debug!(%error, "heartbeat failed");
-                        next_heartbeat = retry_at(ttl);
-                    }
-                }
-            }
+            order = orders.recv().await;
         }
     }
-}
 
-/// Sends a heartbeat. Without an answer, the session is in doubt from `believed_until` on.
-async fn send_heartbeat(
-    link: &Connection,
-    actor: &Actor,
-    standing: &watch::Sender<Standing>,
-    believed_until: Instant,
-) -> Result<()> {
-    let answer = async {
-        // Subscribes first: the heartbeat detects an earlier end of the session, a wake-up a later one.
-        if let Err(error) = link.subscribe_to_tickets().await {
-            tracing::debug!(%error, "no notification of the session's end; the next heartbeat detects it");
+    async fn end(&self) -> Result<()> {
+        // First, because the results of tasks cannot be recorded once the session has ended.
+        let settled = self.link.settle().await;
+        match self.link.keep_up(&self.actor, Deregister { reason: None }).await {
+            Ok(_) | Err(Error::Stale { .. }) => settled,
+            Err(error) => Err(error),
         }
-        link.keep_up(actor, Heartbeat { progress: false }).await.map(drop)
-    };
-    tokio::pin!(answer);
-    tokio::select! {
-        biased;
-        answer = &mut answer => return answer,
-        () = tokio::time::sleep_until(believed_until) => set_standing(standing, Standing::InDoubt),
-    }
-    answer.await
-}
-
-/// Publishes the standing of the session if it has changed.
-fn set_standing(standing: &watch::Sender<Standing>, now: Standing) {
-    standing.send_if_modified(|known| std::mem::replace(known, now) != now);
-}
-
-/// Ends the session. When that fails, another [`CoordinationClient::close`](super::CoordinationClient::close) tries
-/// again; without heartbeats, the session also ends by its time to live.
-async fn close(
-    link: &Connection,
-    actor: &Actor,
-    standing: &watch::Sender<Standing>,
-    mut order: Option<Order>,
-    orders: &mut mpsc::UnboundedReceiver<Order>,
-) {
-    loop {
-        let outcome = end(link, actor).await;
-        set_standing(standing, Standing::Ended);
-        let has_ended = outcome.is_ok();
-        let Some(Order::Close(done)) = order else { return };
-        // The caller may have given up.
-        drop(done.send(outcome));
-        if has_ended {
-            return;
-        }
-        order = orders.recv().await;
     }
 }
 
@@ -190,28 +185,9 @@ async fn help_failover(link: &Connection) {
         tracing::debug!(%error, "the outage report of this process could not be withdrawn; this may delay the switch \
          back to Redis");
     }
-    if let Err(error) = link.settle_in_doubt().await {
-        tracing::debug!(%error, "abandoned requests are not settled yet");
-    }
+    link.settle_in_doubt().await;
 }
 
 fn retry_at(ttl: Duration) -> Instant {
     Instant::now() + (ttl / 10).min(Duration::from_millis(500))
-}
-
-/// Returns the topic on which the end of the session is announced.
-fn topic(link: &Connection, actor: &Actor) -> String {
-    match actor {
-        Actor::Session(session) => end_of(session.as_str(), link.client()),
-        Actor::Human(_) | Actor::System => String::new(),
-    }
-}
-
-async fn end(link: &Connection, actor: &Actor) -> Result<()> {
-    // First, because the results of tasks cannot be recorded once the session has ended.
-    let settled = link.settle().await;
-    match link.keep_up(actor, Deregister { reason: None }).await {
-        Ok(_) | Err(Error::Stale { .. }) => settled,
-        Err(error) => Err(error),
-    }
 }
