@@ -122,17 +122,12 @@ impl EventStream {
     /// Follows the engine that serves, waits out short outages and, if `wait` is set, waits for events.
     async fn advance(&mut self, wait: bool) -> Result<()> {
         let mut retries = self.connection.retry_limit();
-        loop {
-            match self.attempt(wait).await {
-                Ok(()) => return Ok(()),
-                Err(error) => {
-                    // The engine that is opened next may lack events that were delivered, so the position is found
-                    // anew.
-                    self.follower = None;
-                    retries.wait_or_fail(error).await?;
-                }
-            }
+        while let Err(error) = self.attempt(wait).await {
+            // The engine that is opened next may lack events that were delivered, so the position is found anew.
+            self.follower = None;
+            retries.wait_or_fail(error).await?;
         }
+        Ok(())
     }
 
     async fn attempt(&mut self, wait: bool) -> Result<()> {
@@ -146,24 +141,15 @@ impl EventStream {
     }
 
     async fn follow_on(&mut self, opened: &Opened, wait: bool) -> Result<()> {
-        self.follow(opened).await?;
-        if wait { self.fill(opened).await } else { Ok(()) }
-    }
-
-    async fn follow(&mut self, opened: &Opened) -> Result<()> {
-        if self.follower.as_ref().is_some_and(|(serial, _)| *serial == opened.serial) {
-            return Ok(());
+        if self.follower.as_ref().is_none_or(|(serial, _)| *serial != opened.serial) {
+            let follower = opened.feed.follow().await?;
+            self.find_position(opened).await?;
+            self.follower = Some((opened.serial, follower));
         }
-        let follower = opened.feed.follow().await?;
-        self.find_position(opened).await?;
-        self.follower = Some((opened.serial, follower));
-        Ok(())
+        if wait && self.ready.is_empty() { self.fill(opened).await } else { Ok(()) }
     }
 
     async fn fill(&mut self, opened: &Opened) -> Result<()> {
-        if !self.ready.is_empty() {
-            return Ok(());
-        }
         let (Some((_, follower)), Some(after)) = (&mut self.follower, self.after) else { return Ok(()) };
         let events = follower.next(after, PAGE).await?;
         if events.is_empty() && self.connection.has_moved_on(opened) {

@@ -233,11 +233,8 @@ pub fn lock_paths<S: AsRef<str>>(root: &Path, cwd: &Path, named: &[S]) -> Result
 fn matches(root: &Path, cwd: &Path, word: &str) -> Result<BTreeSet<LockPath>> {
     let refuse = |allowed: String| Error::invalid("path", word, allowed);
     let subtrees = word.ends_with(is_separator);
-    let (fixed, rest): (Vec<&str>, Vec<&str>) = {
-        let parts: Vec<&str> = word.split(is_separator).filter(|part| !matches!(*part, "" | ".")).collect();
-        let first = parts.iter().position(|part| part.contains(['*', '?'])).unwrap_or(parts.len());
-        (parts[..first].to_vec(), parts[first..].to_vec())
-    };
+    let parts: Vec<&str> = word.split(is_separator).filter(|part| !matches!(*part, "" | ".")).collect();
+    let (fixed, rest) = parts.split_at(parts.iter().position(|part| part.contains(['*', '?'])).unwrap_or(parts.len()));
     if rest.contains(&"..") {
         return Err(refuse("`..` only before the first `*` or `?`".to_owned()));
     }

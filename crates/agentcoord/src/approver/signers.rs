@@ -251,10 +251,8 @@ fn fits(pattern: &str, text: &str) -> bool {
         match pattern.next() {
             None => return text.next().is_none(),
             Some('*') => {
-                let rest = pattern.as_str();
-                return std::iter::once(text.as_str())
-                    .chain(text.as_str().char_indices().map(|(at, c)| &text.as_str()[at + c.len_utf8()..]))
-                    .any(|tail| fits(rest, tail));
+                let text = text.as_str();
+                return (0..=text.len()).filter_map(|at| text.get(at..)).any(|tail| fits(pattern.as_str(), tail));
             }
             Some(wanted) => match text.next() {
                 Some(c) if wanted == '?' || wanted == c => {}

@@ -10,7 +10,7 @@ use agentcoord_core::engine::Channel;
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::op::Actor;
 use agentcoord_core::store::Backend;
-use agentcoord_core::time::WallMs;
+use agentcoord_core::time::{WallMs, millis};
 use agentcoord_core::{Error, Result};
 use serde_json::json;
 use tokio::time::Instant;
@@ -130,7 +130,10 @@ impl Connection {
             let by = format!("human:{name}");
             // The signature covers neither the note nor the time.
             let vote = Vote { by, verdict, note: None, at: 0, signature: signature.clone() };
-            counting.add(&vote).map_err(|doubt| refusal(&doubt, "the vote does not count"))?;
+            if let Err(doubt) = counting.add(&vote) {
+                let reason = format!("the vote does not count: {doubt}");
+                return Err(Error::Refused { policy: doubt.word(), reason });
+            }
         }
         let what = format!("{}: {}", approval.action_type, approval.description);
         let word = match verdict {
@@ -270,11 +273,6 @@ impl Connection {
     }
 }
 
-fn refusal(doubt: &Doubt, what: &str) -> Error {
-    Error::Refused { policy: doubt.word(), reason: format!("{what}: {doubt}") }
-}
-
 fn now() -> WallMs {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+    millis(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
 }

@@ -16,22 +16,16 @@ use tokio::time::Instant as Deadline;
 
 use super::Connection;
 use super::subscription::Subscription;
-use crate::engine::Opened;
 
-/// An engine that forwards each read to the one that serves at that time.
+/// An engine that forwards each read to the one that serves at that time. `kind` and `epoch` stay those of the first.
 #[derive(Debug)]
-pub(crate) struct ActiveReads {
+struct ActiveReads {
     connection: Connection,
     kind: EngineKind,
     epoch: Epoch,
 }
 
 impl ActiveReads {
-    /// Creates the engine. `kind` and `epoch` stay those of `opened`.
-    pub(crate) fn new(connection: Connection, opened: &Opened) -> Self {
-        Self { connection, kind: opened.serving.engine, epoch: opened.epoch }
-    }
-
     async fn read<T, F>(&self, read: impl Fn(Arc<dyn Engine>) -> F) -> Result<T>
     where
         F: Future<Output = Result<T>>,
@@ -59,12 +53,14 @@ impl Connection {
     /// outages, as this call does.
     pub async fn store(&self) -> Result<Store> {
         let mut retries = self.retry_limit();
-        loop {
+        let opened = loop {
             match self.opened().await {
-                Ok(opened) => return Ok(Store::new(Arc::new(ActiveReads::new(self.clone(), &opened)))),
+                Ok(opened) => break opened,
                 Err(error) => retries.wait_or_fail(error).await?,
             }
-        }
+        };
+        let reads = ActiveReads { connection: self.clone(), kind: opened.serving.engine, epoch: opened.epoch };
+        Ok(Store::new(Arc::new(reads)))
     }
 
     /// Returns a page of an inbox. While it is empty, waits for a message until `deadline` (none: without limit).

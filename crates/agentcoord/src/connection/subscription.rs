@@ -3,13 +3,14 @@
 
 use agentcoord_core::Result;
 use agentcoord_core::engine::Channel;
+use futures_util::future::select_all;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::{Connection, SAFETY};
 use crate::engine::notifications::Interest;
 
-/// A subscription to some channels.
+/// A subscription to one or more channels.
 #[derive(Debug)]
 pub(crate) struct Subscription<'a> {
     connection: &'a Connection,
@@ -40,15 +41,13 @@ impl<'a> Subscription<'a> {
         }
         let pause = Instant::now() + SAFETY;
         tokio::select! {
-            () = any(&self.interests) => {}
+            _ = select_all(self.interests.iter().map(|interest| Box::pin(interest.changed()))) => {}
             _ = self.switches.changed() => {}
             () = tokio::time::sleep_until(deadline.map_or(pause, |at| at.min(pause))) => {}
         }
         Ok(())
     }
-}
 
-impl Subscription<'_> {
     /// Ends the subscription on the engine, for channels that no other task of this process uses.
     pub(crate) async fn end(self) {
         // A subscription that is left over does no harm.
@@ -76,14 +75,4 @@ impl Subscription<'_> {
         self.subscribed = Some(opened.serial);
         Ok(true)
     }
-}
-
-/// Resolves when any interest is notified.
-async fn any(interests: &[Interest]) {
-    let mut waits: Vec<_> = interests.iter().map(|interest| Box::pin(interest.changed())).collect();
-    std::future::poll_fn(|context| {
-        let ready = waits.iter_mut().any(|wait| wait.as_mut().poll(context).is_ready());
-        if ready { std::task::Poll::Ready(()) } else { std::task::Poll::Pending }
-    })
-    .await;
 }

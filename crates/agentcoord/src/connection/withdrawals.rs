@@ -29,18 +29,19 @@ impl Cancellation {
                 Ok(())
             }
             Self::Release(actor, number) => {
-                match connection.keep_up(actor, ReleaseLock { number: *number, paths: Vec::new() }).await {
-                    // Already gone: released, expired, or ended with its session.
-                    Ok(_) | Err(Error::Stale { .. }) => Ok(()),
-                    Err(error) => Err(error),
-                }
+                done_if_stale(connection.keep_up(actor, ReleaseLock { number: *number, paths: Vec::new() }).await)
             }
-            Self::Unclaim(actor, body) => match connection.keep_up(actor, body.clone()).await {
-                // Already over: cancelled, expired, or ended with its session.
-                Ok(_) | Err(Error::Stale { .. }) => Ok(()),
-                Err(error) => Err(error),
-            },
+            Self::Unclaim(actor, body) => done_if_stale(connection.keep_up(actor, body.clone()).await),
         }
+    }
+}
+
+/// Counts a release as done when the lock or claim was over already: released, cancelled, expired, or ended with its
+/// session.
+fn done_if_stale<T>(outcome: Result<T>) -> Result<()> {
+    match outcome {
+        Ok(_) | Err(Error::Stale { .. }) => Ok(()),
+        Err(error) => Err(error),
     }
 }
 

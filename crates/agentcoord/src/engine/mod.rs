@@ -11,7 +11,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use agentcoord_core::engine::{Engine, EngineKind, Feed, Wakes};
-use agentcoord_core::ids::Epoch;
+use agentcoord_core::ids::{Epoch, Id, RequestNo};
+use agentcoord_core::op::{Actor, Op, Verb};
 use agentcoord_core::replica::Gap;
 use agentcoord_core::script::Script;
 use agentcoord_core::{Error, Result, Store};
@@ -85,6 +86,12 @@ impl Opened {
         self.redis.as_ref().filter(|_| self.serving.protected)
     }
 
+    /// Runs a mutation of AgentCoord itself on this engine, and does not repeat it.
+    async fn run_once(&self, client: Id, request: RequestNo, body: impl Verb) -> Result<()> {
+        let op = Op { epoch: self.epoch, client, request, actor: Actor::System, fence: None, body };
+        self.store.run(&op).await.map(drop)
+    }
+
     /// Returns the settings with which Redis loses what it has acknowledged. They are known once it has answered.
     #[must_use]
     pub fn risks(&self) -> Vec<Risk> {
@@ -104,20 +111,17 @@ struct Inner {
     host: Host,
     style: Style,
     serial: AtomicU64,
-    switches: Switches,
-}
-
-/// Notifies waiting tasks when another engine serves. The first subscription starts the thread that listens.
-#[derive(Debug, Default)]
-struct Switches {
-    changed: watch::Sender<u64>,
-    thread: OnceLock<Option<ModeWatch>>,
+    /// Notifies waiting tasks when another engine serves.
+    switches: watch::Sender<u64>,
+    /// The thread that listens for switches. The first subscription starts it.
+    mode_watch: OnceLock<Option<ModeWatch>>,
 }
 
 impl ActiveEngine {
     pub(crate) fn new(config: Config, style: Style) -> Result<Self> {
-        let (host, serial, switches) = (Host::new(config)?, AtomicU64::new(0), Switches::default());
-        Ok(Self { inner: Arc::new(Inner { host, style, serial, switches }) })
+        let (host, serial) = (Host::new(config)?, AtomicU64::new(0));
+        let inner = Inner { host, style, serial, switches: watch::Sender::default(), mode_watch: OnceLock::new() };
+        Ok(Self { inner: Arc::new(inner) })
     }
 
     pub(crate) fn host(&self) -> &Host {
@@ -130,14 +134,13 @@ impl ActiveEngine {
 
     /// Returns a receiver that changes when another engine or epoch serves.
     pub(crate) fn switches(&self) -> watch::Receiver<u64> {
-        let switches = &self.inner.switches;
-        switches.thread.get_or_init(|| {
-            let changed = switches.changed.clone();
+        self.inner.mode_watch.get_or_init(|| {
+            let changed = self.inner.switches.clone();
             let started = ModeWatch::start(self.host().namespace(), move || changed.send_modify(|n| *n += 1));
             // Without the thread, waiting tasks notice a switch at their next periodic check.
             started.inspect_err(|error| tracing::debug!(%error, "switches of the engine will be noticed late")).ok()
         });
-        switches.changed.subscribe()
+        self.inner.switches.subscribe()
     }
 
     /// Reports a failed call on Redis that was begun at `begun`.
@@ -291,14 +294,7 @@ impl ActiveEngine {
         serving: Serving,
         redis: Option<Arc<RedisEngine>>,
     ) -> Opened {
-        Opened {
-            store: Store::new(engine),
-            epoch: serving.epoch,
-            serving,
-            wakes,
-            feed,
-            redis,
-            serial: self.inner.serial.fetch_add(1, Ordering::Relaxed),
-        }
+        let serial = self.inner.serial.fetch_add(1, Ordering::Relaxed);
+        Opened { store: Store::new(engine), epoch: serving.epoch, serving, wakes, feed, redis, serial }
     }
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::ids::{Id, RequestNo};
 use agentcoord_core::mode::Goal;
-use agentcoord_core::op::{Actor, Op};
 use agentcoord_core::{Error, Result, limits};
 use agentcoord_fs::ModeRow;
 
@@ -73,13 +72,5 @@ impl Opened {
 
 /// Writes an entry about a new epoch to the audit log. A client can write one in each epoch.
 async fn log(opened: &Opened, client: Id, entry: Entry) -> Result<()> {
-    let op = Op {
-        epoch: opened.epoch,
-        client,
-        request: RequestNo(opened.epoch.0),
-        actor: Actor::System,
-        fence: None,
-        body: AppendAudit { entry: entry.encode()? },
-    };
-    opened.store.run(&op).await.map(drop)
+    opened.run_once(client, RequestNo(opened.epoch.0), AppendAudit { entry: entry.encode()? }).await
 }

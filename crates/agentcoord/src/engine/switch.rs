@@ -4,7 +4,6 @@ use agentcoord_core::agent::Tick;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::{Id, RequestNo};
 use agentcoord_core::mode::{Goal, ModeEngine, ModeRow, Phase};
-use agentcoord_core::op::{Actor, Op};
 use agentcoord_core::{Error, Result};
 
 use super::ActiveEngine;
@@ -48,15 +47,7 @@ pub(crate) async fn no_session_lives(engine: &ActiveEngine, row: &ModeRow) -> Re
         ModeEngine::Redis => engine.admitted(row, &Notifications::default()).await?,
     };
     // Expired sessions do not count: settle them first.
-    let tick = Op {
-        epoch: opened.epoch,
-        client: Id::random(),
-        request: RequestNo(1),
-        actor: Actor::System,
-        fence: None,
-        body: Tick { most: 64 },
-    };
-    opened.store.run(&tick).await?;
+    opened.run_once(Id::random(), RequestNo(1), Tick { most: 64 }).await?;
     let (counts, _) = opened.store.now().await?;
     if counts.sessions > 0 {
         let reason = format!(

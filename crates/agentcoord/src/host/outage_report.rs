@@ -11,12 +11,8 @@ pub(super) fn reporter() -> String {
 
 /// Returns the process that a reporter names; none for a person.
 pub(crate) fn reporting_process(reporter: &str) -> Option<ProcessIdentity> {
-    let mut words = reporter.split(' ');
-    let (Some("process"), Some(pid), Some(started), Some(boot_id), Some(namespace)) =
-        (words.next(), words.next(), words.next(), words.next(), words.next())
-    else {
-        return None;
-    };
+    let words: Vec<&str> = reporter.split(' ').collect();
+    let ["process", pid, started, boot_id, namespace, ..] = words[..] else { return None };
     Some(ProcessIdentity {
         pid: pid.parse().ok()?,
         started: started.parse().ok()?,

@@ -22,13 +22,10 @@ pub(crate) async fn run(link: &Connection) {
     let mut switches = link.engine().switches();
     let mut timer = FailbackTimer::default();
     loop {
-        let pause = match check(link, &mut timer).await {
-            Ok(pause) => pause,
-            Err(error) => {
-                tracing::debug!(%error, "failover housekeeping failed");
-                SAFETY
-            }
-        };
+        let pause = check(link, &mut timer).await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "failover housekeeping failed");
+            SAFETY
+        });
         tokio::select! {
             // Another engine serves, so there is other work to do.
             _ = switches.changed() => {}

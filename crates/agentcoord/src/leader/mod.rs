@@ -69,13 +69,9 @@ fn register(
 fn candidate(link: &Connection, members: &watch::Receiver<usize>) {
     let namespace = link.host().namespace();
     loop {
-        let leadership = match LeaderLock::take(namespace) {
-            Ok(leadership) => Some(leadership),
-            Err(error) => {
-                tracing::warn!(%error, "this process cannot become the leader");
-                None
-            }
-        };
+        let leadership = LeaderLock::take(namespace)
+            .inspect_err(|error| tracing::warn!(%error, "this process cannot become the leader"))
+            .ok();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         if let (Some(_), Ok(runtime)) = (&leadership, &runtime) {
             // Side by side, so that a long copy does not delay the end of a dead process' session.

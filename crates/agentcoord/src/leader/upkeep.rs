@@ -62,13 +62,10 @@ pub(super) async fn run(link: &Connection, mut members: watch::Receiver<usize>) 
     let mut leader = Leader { link, watched: HashMap::new(), ended, subscribed: None, prune_at: now, sessions_at: now };
     let mut first = true;
     loop {
-        let pause = match leader.check(std::mem::take(&mut first)).await {
-            Ok(pause) => pause,
-            Err(error) => {
-                tracing::debug!(%error, "the leader's check failed");
-                SAFETY
-            }
-        };
+        let pause = leader.check(std::mem::take(&mut first)).await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "the leader's check failed");
+            SAFETY
+        });
         let pause = pause.min(leader.prune().await);
         tokio::select! {
             _ = members.wait_for(|n| *n == 0) => return,
@@ -154,13 +151,8 @@ impl Leader<'_> {
     async fn prune(&mut self) -> Duration {
         if self.prune_at <= Instant::now() {
             let pruned = self.link.run(&Actor::System, self.link.config().retention).await;
-            let more = match pruned {
-                Ok(pruned) => pruned.more,
-                Err(error) => {
-                    tracing::debug!(%error, "old records could not be deleted");
-                    false
-                }
-            };
+            let pruned = pruned.inspect_err(|error| tracing::debug!(%error, "old records could not be deleted"));
+            let more = pruned.is_ok_and(|pruned| pruned.more);
             self.prune_at = Instant::now() + if more { PRUNE_PORTION } else { PRUNE_EVERY };
         }
         self.prune_at.saturating_duration_since(Instant::now())
@@ -186,13 +178,9 @@ impl Leader<'_> {
 
     /// Seals new audit entries. Returns true when there are more.
     async fn seal(&self) -> bool {
-        match audit::seal(self.link, SEALED).await {
-            Ok(extent) => extent.sealed < extent.entries,
-            Err(error) => {
-                tracing::warn!(%error, "the audit log could not be sealed");
-                false
-            }
-        }
+        let sealed = audit::seal(self.link, SEALED).await;
+        let sealed = sealed.inspect_err(|error| tracing::warn!(%error, "the audit log could not be sealed"));
+        sealed.is_ok_and(|extent| extent.sealed < extent.entries)
     }
 }
 

@@ -182,21 +182,18 @@ impl Worker {
         let mut failure = None;
         loop {
             tokio::select! {
-                ended = slots.join_next() => match ended {
-                    None => break,
-                    Some(Ok(Ok(()))) => {}
-                    Some(Ok(Err(error))) => {
+                ended = slots.join_next() => {
+                    let Some(ended) = ended else { break };
+                    let ended = ended.unwrap_or_else(|e| Err(Error::backend("a slot of the worker has ended", e)));
+                    if let Err(error) = ended {
                         phase.send_replace(Phase::Releasing);
                         failure.get_or_insert(error);
                     }
-                    Some(Err(error)) => {
-                        phase.send_replace(Phase::Releasing);
-                        failure.get_or_insert(Error::backend("a slot of the worker has ended", error));
-                    }
-                },
+                }
                 () = &mut conduct => {}
             }
         }
+        // When the session ends, the slots may stop without an error, which would look like a normal end.
         if client.is_lost() {
             failure = Some(client.lost_session());
         }
@@ -210,7 +207,6 @@ async fn conduct(client: &CoordinationClient, phase: &watch::Sender<Phase>, unti
         until.await;
         phase.send_if_modified(|now| now.advance(Phase::Finishing));
         release.await;
-        phase.send_replace(Phase::Releasing);
     };
     tokio::select! {
         () = client.lost() => {}
