@@ -16,13 +16,8 @@ impl Command {
         Self { words: verb.split(' ').map(str::to_owned).collect(), input: None }
     }
 
-    /// Adds an option if it has a value. The value can begin with a dash.
-    pub(crate) fn option(mut self, name: &str, value: Option<impl std::fmt::Display>) -> Self {
-        self.words.extend(value.map(|value| format!("--{name}={value}")));
-        self
-    }
-
-    pub(crate) fn options(mut self, name: &str, values: Vec<String>) -> Self {
+    /// Adds an option once for each of its values, which may be none. A value can begin with a dash.
+    pub(crate) fn option(mut self, name: &str, values: impl IntoIterator<Item: std::fmt::Display>) -> Self {
         self.words.extend(values.into_iter().map(|value| format!("--{name}={value}")));
         self
     }

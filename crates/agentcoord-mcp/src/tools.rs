@@ -41,7 +41,7 @@ enum Kind {
 /// Tools that Claude Code shows the model at once; it finds the others by a search.
 const FIRST: [&str; 3] = ["status", "lock_acquire", "task_claim"];
 
-pub(crate) const TOOLS: [Entry; 14] = [
+pub(crate) static TOOLS: [Entry; 14] = [
     entry::<Status>("status", Kind::Reads),
     entry::<AgentUpdate>("agent_update", Kind::Writes),
     entry::<LockAcquire>("lock_acquire", Kind::Writes),
@@ -65,8 +65,7 @@ const fn entry<T: Arguments>(name: &'static str, kind: Kind) -> Entry {
 impl Entry {
     /// Returns the tool with this name.
     pub(crate) fn named(name: &str) -> Option<&'static Self> {
-        const ALL: &[Entry] = &TOOLS;
-        ALL.iter().find(|tool| tool.name == name)
+        TOOLS.iter().find(|tool| tool.name == name)
     }
 
     /// Returns the commands for some arguments.
@@ -132,12 +131,11 @@ fn shorten(schema: &mut Value) {
         let first = types.first().cloned().unwrap_or_default();
         object.insert("type".to_owned(), first);
     }
-    for key in ["items", "properties"] {
-        match object.get_mut(key) {
-            Some(Value::Object(properties)) if key == "properties" => properties.values_mut().for_each(shorten),
-            Some(items) => shorten(items),
-            None => {}
-        }
+    if let Some(items) = object.get_mut("items") {
+        shorten(items);
+    }
+    if let Some(Value::Object(properties)) = object.get_mut("properties") {
+        properties.values_mut().for_each(shorten);
     }
 }
 
@@ -238,8 +236,8 @@ struct TaskCreate {
 impl Arguments for TaskCreate {
     fn commands(self) -> Vec<Command> {
         let command = Command::new("tasks add").input("description", self.description);
-        let command = command.option("priority", self.priority).options("tag", self.tags);
-        let command = command.options("depends-on", self.depends_on).options("touches", self.touches);
+        let command = command.option("priority", self.priority).option("tag", self.tags);
+        let command = command.option("depends-on", self.depends_on).option("touches", self.touches);
         vec![command.operands([self.title])]
     }
 }
@@ -258,7 +256,7 @@ struct TaskClaim {
 
 impl Arguments for TaskClaim {
     fn commands(self) -> Vec<Command> {
-        let command = Command::new("tasks claim").options("tag", self.tags).seconds("wait", at_most(self.wait_s));
+        let command = Command::new("tasks claim").option("tag", self.tags).seconds("wait", at_most(self.wait_s));
         vec![command.operands(self.task)]
     }
 }
@@ -314,7 +312,7 @@ struct TaskList {
 
 impl Arguments for TaskList {
     fn commands(self) -> Vec<Command> {
-        let command = Command::new("tasks list").option("status", self.status).options("tag", self.tags);
+        let command = Command::new("tasks list").option("status", self.status).option("tag", self.tags);
         vec![command.option("cursor", self.cursor)]
     }
 }
@@ -339,7 +337,7 @@ impl Arguments for BoardPost {
             Some(thread) => (Command::new("board reply"), thread),
             None => (Command::new("board post"), self.title.unwrap_or_else(|| title(&self.message))),
         };
-        let mut command = command.options("to", self.to).operands([first, "-".to_owned()]);
+        let mut command = command.option("to", self.to).operands([first, "-".to_owned()]);
         command.input = Some(self.message);
         vec![command]
     }

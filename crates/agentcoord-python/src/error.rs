@@ -39,7 +39,7 @@ impl Failure {
         let fields = |fields: &[(&str, Option<&str>)]| fields.into_py_dict(py);
         let noun = |noun: &Noun| noun.to_string();
         match &error {
-            Error::Held { noun: Noun::Lock, id, .. } => held(py, id, holder),
+            Error::Held { noun: Noun::Lock, id, .. } => held(py, id, holder.as_ref()),
             Error::Deadlock { .. } => exception(py, "Deadlock", &text, fields(&[])),
             Error::Stale { noun: Noun::Session, .. } => ended(py, "the session has ended"),
             Error::Stale { noun: of, id, owner, .. } => {
@@ -80,25 +80,16 @@ pub(crate) fn forked(py: Python<'_>, parent: u32) -> PyErr {
 }
 
 /// Returns the exception for a lock that another owner has.
-fn held(py: Python<'_>, path: &str, holder: Option<Lock>) -> PyErr {
-    let mut text = format!("{path} is locked by another agent");
-    let mut intent = None;
-    let mut until = None;
-    let mut known = None;
-    if let Some(lock) = holder {
-        text = format!("{path} is locked by {}", lock.name);
-        if let Some(why) = &lock.intent {
-            text = format!("{text} (\"{why}\")");
-        }
-        (intent, until, known) = (lock.intent.clone(), lock.deadline_at.map(moment), Some(lock.name.clone()));
-    }
-    text.push_str("; go on with other work and try again, or pass wait=SECONDS to wait for it");
+fn held(py: Python<'_>, path: &str, holder: Option<&Lock>) -> PyErr {
+    let (name, intent) = (holder.map(|lock| lock.name.as_str()), holder.and_then(|lock| lock.intent.as_deref()));
+    let why = intent.map(|why| format!(" (\"{why}\")")).unwrap_or_default();
+    let text = format!(
+        "{path} is locked by {}{why}; go on with other work and try again, or pass wait=SECONDS to wait for it",
+        name.unwrap_or("another agent")
+    );
     let fields = || {
-        let fields = PyDict::new(py);
-        fields.set_item("path", path)?;
-        fields.set_item("holder", known)?;
-        fields.set_item("intent", intent)?;
-        fields.set_item("until", until)?;
+        let fields = [("path", Some(path)), ("holder", name), ("intent", intent)].into_py_dict(py)?;
+        fields.set_item("until", holder.and_then(|lock| lock.deadline_at).map(moment))?;
         Ok(fields)
     };
     exception(py, "LockHeld", &text, fields())

@@ -41,7 +41,7 @@ pub(crate) enum Above {
 impl Within {
     pub(crate) fn open(self, py: Python<'_>) -> PyResult<Above> {
         match self {
-            Self::Lock(lock) => Ok(Above::Lock(Arc::clone(&lock.get().held(py)?.guard))),
+            Self::Lock(lock) => Ok(Above::Lock(Arc::clone(&lock.get().held.get(py)?.guard))),
             Self::Task(task) => Ok(Above::Task(task.get().claimed(py)?)),
         }
     }
@@ -106,17 +106,13 @@ impl Lock {
             held: Owned::new(Held { client, guard: Arc::new(Mutex::new(Some(lock))), paths }),
         }
     }
-
-    fn held(&self, py: Python<'_>) -> PyResult<&Held> {
-        self.held.get(py)
-    }
 }
 
 #[pymethods]
 impl Lock {
     /// Releases the lock. Does nothing when it was released before.
     fn release(&self, py: Python<'_>) -> PyResult<Call> {
-        let guard = Arc::clone(&self.held(py)?.guard);
+        let guard = Arc::clone(&self.held.get(py)?.guard);
         Ok(Call::new(async move {
             match guard.lock().await.take() {
                 Some(lock) => Ok(lock.release().await?),
@@ -128,7 +124,7 @@ impl Lock {
     /// Sets the deadline to `ttl` seconds from now.
     fn renew(&self, py: Python<'_>, ttl: f64) -> PyResult<Call> {
         let released = Error::Stale { noun: Noun::Lock, id: self.paths.join(", "), owner: None, current: None };
-        let guard = Arc::clone(&self.held(py)?.guard);
+        let guard = Arc::clone(&self.held.get(py)?.guard);
         Ok(Call::new(async move {
             match guard.lock().await.as_mut() {
                 Some(lock) => Ok(lock.renew(seconds("ttl", ttl)?).await?),
@@ -139,7 +135,7 @@ impl Lock {
 
     /// Returns whether the lock still protects all its files.
     fn is_held(&self, py: Python<'_>) -> PyResult<Call> {
-        let held = self.held(py)?;
+        let held = self.held.get(py)?;
         let (client, paths, guard) = (held.client.clone(), held.paths.clone(), Arc::clone(&held.guard));
         Ok(Call::new(async move {
             let Some(token) = guard.lock().await.as_ref().map(FileLock::token) else { return Ok(false) };

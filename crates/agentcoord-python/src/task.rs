@@ -53,8 +53,7 @@ impl Task {
 
     /// Returns the task for the library.
     pub(crate) fn claimed(&self, py: Python<'_>) -> PyResult<Arc<agentcoord::Task>> {
-        let claim = self.claim.get(py)?;
-        Ok(Arc::clone(&claim.task))
+        Ok(Arc::clone(&self.claim.get(py)?.task))
     }
 }
 
@@ -62,9 +61,8 @@ impl Task {
 impl Task {
     /// Completes the task with a result as JSON text, which is stored unchanged.
     fn complete(&self, py: Python<'_>, result: Option<String>) -> PyResult<Call> {
-        let task = self.claimed(py)?;
-        let client = self.claim.get(py)?.client.clone();
-        let id = task.detail().task.id.clone();
+        let Claim { client, task } = self.claim.get(py)?;
+        let (client, id) = (client.clone(), task.detail().task.id.clone());
         // `Task::complete` would encode the text as JSON once more.
         let body = CompleteTask::new(task.id().to_owned(), id, task.token(), result);
         Ok(Call::new(async move { Ok(client.run(body).await.map(drop)?) }))

@@ -44,8 +44,7 @@ pub fn beside(state_dir: &Path) -> Option<PathBuf> {
 /// Returns the state directory of a repository: `beside` it, or below `home`. Changes nothing.
 #[must_use]
 pub fn place(beside: &Path, home: &Path) -> PathBuf {
-    let named = names(beside).into_iter().map(|name| home.join(name));
-    if let Some(known) = named.into_iter().find(|dir| belongs(dir, beside)) {
+    if let Some(known) = names(beside).into_iter().map(|name| home.join(name)).find(|dir| belongs(dir, beside)) {
         return known;
     }
     if !beside.parent().is_some_and(is_foreign) {

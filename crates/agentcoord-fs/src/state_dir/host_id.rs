@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use agentcoord_core::ids::Id;
+use agentcoord_core::op::hex;
 use agentcoord_system::files::{self, path_of};
 use agentcoord_system::machine::{boot_id, machine_id};
 
@@ -115,7 +116,7 @@ impl Place {
     fn spell(&self, id: &Id) -> String {
         let Self { machine, inode, device, boot, path } = self;
         // A path may hold any byte but NUL.
-        let path: String = path.as_os_str().as_encoded_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
+        let path = hex(path.as_os_str().as_encoded_bytes());
         format!("{id} {machine} {inode} {device} {boot} {path}\n")
     }
 
