@@ -9,8 +9,6 @@ use strsim::levenshtein;
 use super::git::Git;
 use crate::error::CliError;
 
-/// The length of the markers of a conflict: a file may have lines such as `=======`.
-const MARKER: usize = 23;
 /// Extensions of texts in which entries have an order. Names without an extension, such as `AUTHORS`, are texts too.
 const PROSE: [&str; 7] = ["", "md", "markdown", "rst", "txt", "adoc", "org"];
 /// Words that begin a line which imports something.
@@ -45,23 +43,23 @@ pub(super) fn merge(git: &Git, rev: &str, path: &str, sides: [&str; 3]) -> Resul
         return Ok(None);
     }
     let dir = tempfile::tempdir().map_err(|cause| CliError::internal("a temporary directory cannot be made", cause))?;
-    let mut files = Vec::new();
+    let (mut files, mut marker) = (Vec::new(), 7);
     for (name, id) in [("base", sides[0]), ("main", sides[1]), ("branch", sides[2])] {
-        let file = dir.path().join(name);
-        std::fs::write(&file, git.run_as_user(&["cat-file", "blob", id])?)
-            .map_err(|cause| CliError::internal("a temporary file cannot be written", cause))?;
+        let (file, text) = (dir.path().join(name), git.run_as_user(&["cat-file", "blob", id])?);
+        // The markers are longer than any row of their signs in the file. Otherwise the line below a title could pass for one.
+        marker = text.split(|byte| !b"<|=>".contains(byte)).fold(marker, |marker, row| marker.max(row.len() + 1));
+        std::fs::write(&file, text).map_err(|cause| CliError::internal("a temporary file cannot be written", cause))?;
         files.push(file.to_string_lossy().into_owned());
     }
-    let size = format!("--marker-size={MARKER}");
+    let size = format!("--marker-size={marker}");
     let words = ["merge-file", "-p", "--diff3", &size, &files[1], &files[0], &files[2]];
     // Git refuses binary files.
     let Ok(Ok(text)) = git.answer(&words).map(String::from_utf8) else { return Ok(None) };
-    Ok(resolve(&text, path, || habit(git, rev, path)))
+    Ok(resolve(&parts(&text, marker), path, || habit(git, rev, path)))
 }
 
-/// Resolves the conflicts in the output of `git merge-file`, if all are additions.
-fn resolve(text: &str, path: &str, habit: impl Fn() -> Option<Place>) -> Option<String> {
-    let parts = parts(text);
+/// Resolves the conflicts of a file, if all are additions.
+fn resolve(parts: &[Part<'_>], path: &str, habit: impl Fn() -> Option<Place>) -> Option<String> {
     let mut merged: Vec<&str> = Vec::new();
     // The habit costs a call of git, which a real conflict does not need.
     let usual = LazyCell::new(habit);
@@ -85,12 +83,12 @@ enum Part<'a> {
     Conflict([Vec<&'a str>; 3]),
 }
 
-/// Reads the output of `git merge-file`.
-fn parts(text: &str) -> Vec<Part<'_>> {
+/// Reads the output of `git merge-file`, with markers of this length.
+fn parts(text: &str, marker: usize) -> Vec<Part<'_>> {
     let (mut parts, mut lines, mut sides) = (Vec::new(), Vec::new(), Vec::new());
     let marks = |line: &str, letter: char| {
         let rest = line.trim_start_matches(letter);
-        line.len() - rest.len() == MARKER && (rest.trim_end().is_empty() || rest.starts_with(' '))
+        line.len() - rest.len() == marker && (rest.trim_end().is_empty() || rest.starts_with(' '))
     };
     for line in text.split_inclusive('\n') {
         let is_inside = !sides.is_empty();
@@ -372,11 +370,11 @@ mod tests {
 
     /// Merges two additions between the lines before and after them.
     fn both(path: &str, around: [&str; 2], main: &str, branch: &str, usual: Option<Place>) -> String {
-        let mark = |letter: &str| letter.repeat(MARKER);
+        let mark = |letter: &str| letter.repeat(7);
         let [before, after] = around;
         let (begin, base, middle, end) = (mark("<"), mark("|"), mark("="), mark(">"));
         let text = format!("{before}{begin} main\n{main}{base} base\n{middle}\n{branch}{end} branch\n{after}");
-        resolve(&text, path, || usual).unwrap_or_default()
+        resolve(&parts(&text, 7), path, || usual).unwrap_or_default()
     }
 
     #[test]
@@ -422,7 +420,7 @@ mod tests {
         assert_eq!(both("CHANGES.md", list, "## 1.1\n", "- branch\n", None), "", "a release");
         let changed =
             format!("{0}\na\n{1}\nb\n{2}\nc\n{3}\n", "<".repeat(23), "|".repeat(23), "=".repeat(23), ">".repeat(23));
-        assert_eq!(resolve(&changed, "a", || None), None, "both have changed a line");
+        assert_eq!(resolve(&parts(&changed, 23), "a", || None), None, "both have changed a line");
         assert!(["Cargo.lock", "web/package-lock.json"].iter().all(|path| is_generated(path)));
     }
 }

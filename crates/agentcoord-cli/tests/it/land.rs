@@ -209,6 +209,23 @@ fn lines_that_both_sides_have_added_are_kept() {
     assert_eq!(yard.read("CHANGELOG.md"), "# Changes\n\n- start\n- ann\n- ben\n");
 }
 
+#[test]
+fn added_lines_that_look_like_markers_of_a_conflict_are_kept() {
+    let yard = Yard::new();
+    let (ann, ben) = (yard.agent("ann"), yard.agent("ben"));
+    yard.commit("ann", "a.rst", "Start.\n");
+    assert_said(&ann.run(&LAND), 0, &[]);
+    yard.scene.git("../ben", &["merge", "--quiet", "main"]);
+    let section = |width| format!("\n{}\n{}\n\nBody {width}.\n", "T".repeat(width), "=".repeat(width));
+    let sections: String = (7..40).map(section).collect();
+    yard.commit("ann", "a.rst", "Start.\nSome text of ann.\n");
+    yard.commit("ben", "a.rst", &format!("Start.\n{sections}"));
+    assert_said(&ann.run(&LAND), 0, &[]);
+    assert_said(&ben.run(&LAND), 0, &["kept in a.rst"]);
+    let landed = yard.read("a.rst");
+    assert!(landed.contains("Some text of ann.\n") && landed.contains(&sections), "{landed}");
+}
+
 /// Waits until a branch is in the queue.
 fn queued(terminal: &Terminal, branch: &str) {
     let intent = json!(format!("land {branch}"));
