@@ -129,7 +129,7 @@ impl Git {
     /// # Errors
     /// `GIT` with git's message.
     pub(crate) fn on_range(&self, words: &[&str], tip: &str, without: &[&str]) -> Result<String, CliError> {
-        self.line(&[words, &[tip, "--not"], without].concat())
+        self.line(&[words, &[tip, "--not"], without, &["--"]].concat())
     }
 
     /// Stores an object of a type, such as `blob`, and returns its id.

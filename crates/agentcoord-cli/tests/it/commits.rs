@@ -72,7 +72,8 @@ fn commit_takes_only_the_files_of_its_agent() {
     amber.data(&["locks", "acquire", "a.rs", "docs/"]);
     heron.data(&["locks", "acquire", "b.rs"]);
     std::fs::create_dir(root.join("docs")).unwrap();
-    for file in ["b.rs", "docs/new.md", "foreign"] {
+    // The last one has the name of a revision.
+    for file in ["b.rs", "docs/new.md", "HEAD"] {
         std::fs::write(root.join(file), "changed").unwrap();
     }
     std::fs::remove_file(root.join("a.rs")).unwrap();
@@ -87,7 +88,7 @@ fn commit_takes_only_the_files_of_its_agent() {
     assert_eq!(commit["files"], serde_json::json!(["a.rs", "docs/new.md"]));
     assert_eq!(commit["released"], serde_json::json!(["a.rs"]), "the directory may have more files");
     assert_eq!(git(&terminal, &["log", "-1", "--format=%s"]), "-m \"quoted\"\n");
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), "M  b.rs\n?? foreign\n", "what others have staged stays");
+    assert_eq!(git(&terminal, &["status", "--porcelain"]), "M  b.rs\n?? HEAD\n", "what others have staged stays");
 }
 
 #[test]

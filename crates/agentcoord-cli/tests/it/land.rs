@@ -165,6 +165,8 @@ fn conflict_is_a_rebase_that_the_agent_resolves() {
     let yard = Yard::new();
     let (ann, ben) = (yard.agent("ann"), yard.agent("ben"));
     yard.commit("ann", "a.rs", "ann\n");
+    // Git takes `HEAD` for this file, unless it is told that no path follows.
+    yard.write("../ben/HEAD", "");
     yard.commit("ben", "b.rs", "ben\n");
     yard.commit("ben", "a.rs", "ben\n");
     assert_said(&ann.run(&LAND), 0, &[]);
@@ -175,6 +177,8 @@ fn conflict_is_a_rebase_that_the_agent_resolves() {
         &["conflict: main has changed the same lines", "  a.rs   ", "ann changes a.rs (t)", "git rebase --abort"],
     );
     assert_said(&ben.run(&LAND), 12, &["  a.rs   "]);
+    let again: Value = serde_json::from_str(&ben.run(&["--json", "land"]).stdout).unwrap();
+    assert_eq!(again["data"]["branch"], "ben");
     // The resolution may need changes in other files, and new ones.
     for (file, text) in [("a.rs", "ann\nben\n"), ("src/a.rs", "ben\n"), ("new.rs", "ben\n")] {
         yard.write(&format!("../ben/{file}"), text);

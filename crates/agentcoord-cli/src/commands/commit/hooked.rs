@@ -97,7 +97,7 @@ pub(super) async fn commit(
 
 /// Returns the last commit that was made in a worktree. Others may have moved the branch since.
 fn last(git: &Git) -> Option<String> {
-    git.line(&["log", "--walk-reflogs", "-1", "--format=%H", "HEAD"]).ok().filter(|id| !id.is_empty())
+    git.line(&["log", "--walk-reflogs", "-1", "--format=%H", "HEAD", "--"]).ok().filter(|id| !id.is_empty())
 }
 
 /// Returns a new commit with its files, and notes it in the log of the checkout's HEAD.

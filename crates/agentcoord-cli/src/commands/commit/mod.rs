@@ -239,8 +239,7 @@ async fn plain(held: &mut Held<'_>, checkout: &Checkout, message: &str, files: &
     command.args(["commit", "--quiet", "--message", message, "--"]).args(pathspecs(files));
     Ok(match held.supervise(command).await {
         Exit::Code(0) => {
-            let words = ["diff-tree", "--root", "--no-commit-id", "--name-only", "--no-renames", "-r", "-z", "HEAD"];
-            let files = names(&checkout.git.run_as_user(&words)?);
+            let files = checkout.git.differing(&["diff-tree", "--root", "--no-commit-id", "-r", "HEAD"], &[])?;
             Outcome::Committed { id: checkout.git.line(&["rev-parse", "HEAD"])?, files }
         }
         exit => Outcome::Failed(exit),

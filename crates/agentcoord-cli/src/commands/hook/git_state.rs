@@ -91,7 +91,7 @@ impl Scene<'_> {
         }
         let (own, operation) = (self.maker(), operation(directory));
         let entries = if command.contains("stash") { stash(directory) } else { Vec::new() };
-        let words = ["log", MOST, "--format=%H %ct", "HEAD"];
+        let words = ["log", MOST, "--format=%H %ct", "HEAD", "--"];
         let made = if command.contains("commit") { commits(directory, &words) } else { Vec::new() };
         self.git_state(|known| {
             // Git counts in seconds.

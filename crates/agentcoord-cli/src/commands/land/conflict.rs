@@ -49,6 +49,13 @@ pub(super) fn is_open(checkout: &Checkout) -> bool {
     is_open
 }
 
+/// Returns the branch of an open conflict. A rebase detaches HEAD, and notes the branch apart.
+pub(super) fn branch(checkout: &Checkout) -> String {
+    let noted = std::fs::read_to_string(checkout.git_dir.join("rebase-merge/head-name"));
+    let head = noted.or_else(|_| checkout.git.line(&["symbolic-ref", "HEAD"])).unwrap_or_default();
+    head.trim().trim_start_matches("refs/heads/").to_owned()
+}
+
 /// Begins the rebase of a branch onto a commit, or the merge if the branch has merges. Returns the conflicts at which it stops.
 ///
 /// # Errors
@@ -95,7 +102,7 @@ fn resolve(checkout: &Checkout, mut is_new: bool) -> Result<Stop, CliError> {
         let words: &[&str] = match what {
             "merge" => &["commit", "--no-edit"],
             // The target has all changes of this commit.
-            _ if git.run_as_user(&["diff", "--cached", "--quiet", "HEAD"]).is_ok() => &["rebase", "--skip"],
+            _ if git.run_as_user(&["diff", "--cached", "--quiet", "HEAD", "--"]).is_ok() => &["rebase", "--skip"],
             _ => &["rebase", "--continue"],
         };
         // Git also fails when it stops at the next conflict.

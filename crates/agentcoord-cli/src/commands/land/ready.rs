@@ -36,7 +36,7 @@ pub(super) fn prepare(checkout: &Checkout, target: &Target, is_squashed: bool) -
     if is_resolved {
         let stop = conflict::go_on(checkout)?;
         if !stop.files.is_empty() {
-            return Ok(Ready::Told(String::new(), Told::Conflict(stop)));
+            return Ok(Ready::Told(conflict::branch(checkout), Told::Conflict(stop)));
         }
     }
     let refuse = |why: String| CliError::new(Exit::Refused, "REFUSED", format!("{why}; nothing has landed"));
