@@ -275,7 +275,8 @@ fn commits_of_other_agents_are_not_replaced() {
     one.shell("PreToolUse", "git commit -m one");
     scene.git(".", &["commit", "--quiet", "--allow-empty", "--message", "one"]);
     one.shell("PostToolUse", "git commit -m one");
-    for command in ["git commit --amend -m two", "git reset --soft HEAD~1", "git reset HEAD^"] {
+    for command in ["git commit --amend -m two", "git reset --soft HEAD~1", "git reset HEAD^", "git reset --hard HEAD^"]
+    {
         let answer = two.shell("PreToolUse", command);
         assert!(refused(&answer).contains(&format!("which {} has made", one.name())), "{command}: {answer}");
         assert_eq!(one.shell("PreToolUse", command), Value::Null, "its own commit");

@@ -42,8 +42,18 @@ pub(super) fn read(call: &Call<'_>, command: &Command, found: &mut Writes) {
     if COMMITS.contains(&verb.as_str()) {
         found.commits.push((dir.clone(), format!("git {verb}")));
     }
-    let mut sweep = |command: String| found.sweeps.push((dir.clone(), command));
+    // One command can change both the history and the files, so the two are asked apart.
     let mut rewrite = |command: &str, stays: &str| found.rewrites.push((dir.clone(), command.into(), stays.into()));
+    match verb.as_str() {
+        "reset" if words.first().is_some_and(|first| !is_file(first)) => rewrite("git reset", &words[0]),
+        "commit" if call.has("--amend") => rewrite("git commit --amend", "HEAD^"),
+        // Such a rebase can leave commits out.
+        "rebase" if call.has_one(&["--onto", "-i", "--interactive"]) => {
+            rewrite("git rebase", first.unwrap_or("@{upstream}"));
+        }
+        _ => {}
+    }
+    let mut sweep = |command: String| found.sweeps.push((dir.clone(), command));
     match verb.as_str() {
         "checkout" | "switch" if call.has("--detach") => sweep(format!("git {verb} --detach")),
         "checkout" => {
@@ -72,19 +82,13 @@ pub(super) fn read(call: &Call<'_>, command: &Command, found: &mut Writes) {
             }
         }
         "reset" if call.has_one(&["--hard", "--merge", "--keep"]) => sweep("git reset".to_owned()),
-        "reset" if words.first().is_some_and(|first| !is_file(first)) => rewrite("git reset", &words[0]),
-        "commit" if call.has("--amend") => rewrite("git commit --amend", "HEAD^"),
         // Without git's hook, the commit can take unfinished work of others along.
         "commit" if call.has_one(&["-n", "--no-verify"]) => sweep("git commit --no-verify".to_owned()),
-        // Such a rebase can leave commits out.
-        "rebase" if call.has_one(&["--onto", "-i", "--interactive"]) => {
-            rewrite("git rebase", first.unwrap_or("@{upstream}"));
-        }
+        "pull" | "rebase" | "merge" if stashes(&call, &verb, &dir) => sweep(format!("git {verb} --autostash")),
         "update-index" if call.has("--stdin") => sweep("git update-index".to_owned()),
         "update-index" | "rm" => found.files.extend(words.iter().map(path)),
         "clean" if !call.has_one(&["-n", "--dry-run"]) => sweep("git clean".to_owned()),
         "bisect" if !matches!(first, Some("log" | "view" | "visualize" | "terms")) => sweep("git bisect".to_owned()),
-        "pull" | "rebase" | "merge" if stashes(&call, &verb, &dir) => sweep(format!("git {verb} --autostash")),
         "stash" => {
             let command = format!("git stash {}", first.unwrap_or("push"));
             let number = words.iter().skip(1).find_map(|word| entry(word)).unwrap_or(0);

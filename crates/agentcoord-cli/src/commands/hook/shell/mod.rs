@@ -372,6 +372,8 @@ mod tests {
             "git restore .",
             "git pull --rebase --autostash",
             "git rebase --autostash main",
+            "git rebase -i --autostash main",
+            "git commit -a --amend --no-verify",
             "timeout 60 git reset --hard",
             "nice git stash",
             "env -u X git stash",
