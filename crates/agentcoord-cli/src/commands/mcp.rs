@@ -43,7 +43,12 @@ pub(crate) struct Args {
 /// When the client does not speak the protocol.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     let program = std::env::current_exe().map_err(|cause| CliError::internal("this program", cause))?;
-    let options = std::env::args_os().skip(1).take_while(|word| word != "mcp").collect();
+    let mut words = std::env::args_os().skip(1);
+    let mut options: Vec<_> = words.by_ref().take_while(|word| word != "mcp").collect();
+    // Global options can also follow the command, between its own.
+    options.extend(words.by_ref().take_while(|word| word != "--http"));
+    options.extend(words.skip(1));
+    options.retain(|word| !word.as_encoded_bytes().starts_with(b"--http="));
     let context = Context::collecting(context.settings().clone());
     let server = Server { context, client: Client::above(), program, options };
     match args.http {

@@ -494,6 +494,10 @@ fn first_calls_of_an_mcp_client_are_one_agent() {
     let names: Vec<&str> =
         agents["items"].as_array().unwrap().iter().filter_map(|agent| agent["name"].as_str()).collect();
     assert_eq!(names, ["amber"]);
+    // Options after the command reach the tools too. In the first namespace, the files are taken.
+    hook(&scene.terminal, &["--as", "heron", "mcp", "--namespace", "other"], text.as_bytes());
+    let locks = scene.terminal.data(&["--namespace", "other", "locks", "--by", "heron"]);
+    assert_ne!(locks["items"], json!([]));
 }
 
 #[test]
