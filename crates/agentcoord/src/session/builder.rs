@@ -83,7 +83,7 @@ impl SessionBuilder {
         self
     }
 
-    /// Sets the Redis URL. Default: `redis://127.0.0.1:6379` if Redis runs there.
+    /// Sets the Redis URL. Default: that of the Redis that has served the workspace before, if any.
     pub fn redis_url(mut self, url: impl Into<String>) -> Self {
         self.config.redis_url = Some(url.into());
         self
@@ -150,7 +150,7 @@ impl SessionBuilder {
         self
     }
 
-    /// Uses an open connection instead of opening one; its settings of place and engine apply.
+    /// Uses an open connection instead of opening one; its [`Config`] applies, also the approvers and all times.
     pub fn on(mut self, connection: Connection) -> Self {
         self.connection = Some(connection);
         self
@@ -168,6 +168,11 @@ impl SessionBuilder {
             Error::invalid("dir", self.dir.display().to_string(), format!("a directory that exists ({e})"))
         })?;
         let connection = match self.connection.clone() {
+            // Votes would count without the signatures that the caller has asked for.
+            Some(connection) if self.config.approvers.is_some() && connection.config().approvers.is_none() => {
+                let allowed = "those of the connection: set them in its `Config`";
+                return Err(Error::invalid("approvers", "set beside a connection without any", allowed));
+            }
             Some(connection) => connection,
             None => Connection::open(self.config()?, Style::LongRunning).await?,
         };

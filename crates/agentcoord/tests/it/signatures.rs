@@ -378,6 +378,15 @@ async fn judgement_is_that_of_ssh_keygen() {
     agent.close().await.unwrap();
 }
 
+#[tokio::test]
+async fn approvers_beside_a_connection_without_any_are_refused() {
+    let (place, people) = (Place::files(), People::new());
+    people.make("ada", &["-t", "ed25519"]);
+    let connection = place.session("first").await.unwrap().connection().clone();
+    let second = place.session("second").approvers(people.approvers(&[("ada", "ada")], &[])).on(connection).await;
+    assert!(matches!(second, Err(Error::Invalid { field: "approvers", .. })), "{second:?}");
+}
+
 /// Checks that a person learns which key to use instead of one that only `ssh-keygen` can check.
 #[tokio::test]
 async fn key_that_only_ssh_keygen_can_check_is_refused_with_its_kind() {
