@@ -228,7 +228,7 @@ pub struct TaskFilter {
     pub claimed_by: Option<String>,
     /// With this text in the title, whatever its case.
     pub text: Option<String>,
-    /// At most this many.
+    /// At most this many; 0 for all that one page looks at.
     pub limit: usize,
     /// Where the last page ended.
     pub cursor: Option<String>,

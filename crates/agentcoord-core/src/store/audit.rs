@@ -20,7 +20,7 @@ impl AuditLog for Store {
     async fn read(&self, after: u64, limit: usize) -> Result<Page<AuditEntry>> {
         let head = self.extent().await?.entries;
         let last = head.min(after.saturating_add(limit as u64));
-        let items = self.audit_entries((after + 1..=last).collect()).await?;
+        let items = self.audit_entries((after..last).map(|before| before + 1).collect()).await?;
         Ok(Page { items, cursor: (last < head).then(|| last.to_string()) })
     }
 

@@ -107,7 +107,7 @@ impl Board for Store {
 
     async fn messages(&self, thread: &Thread, after: u64, limit: usize) -> Result<Vec<Message>> {
         let last = thread.count.min(after.saturating_add(limit as u64));
-        let keys: Vec<(String, u64)> = (after + 1..=last).map(|number| (thread.key.clone(), number)).collect();
+        let keys: Vec<(String, u64)> = (after..last).map(|before| (thread.key.clone(), before + 1)).collect();
         Ok(self.messages_by_key(&keys).await?.into_iter().map(|(_, message)| message).collect())
     }
 

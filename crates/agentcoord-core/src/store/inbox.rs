@@ -97,6 +97,8 @@ impl Store {
 
     async fn merged(&self, reader: &str, addresses: &[String], after: u64, last: u64, limit: usize) -> Result<Page> {
         let (mut others, mut all) = (Waiting::new(), BTreeSet::new());
+        // A caller may mean "all" by the largest number, which no engine takes.
+        let limit = limit.min(1 << 30);
         for address in addresses {
             let entries = self.engine.scan(&index::inbox_between(address, after, last), limit + 1).await?;
             for entry in &entries {

@@ -202,7 +202,7 @@ impl NewTask {
             return Err(Error::invalid("touches", format!("{} paths", self.touches.len()), allowed));
         }
         let named = |error| match error {
-            Error::Invalid { given, allowed, .. } => Error::invalid("touches", given, allowed),
+            Error::Invalid { given, allowed, .. } => Error::Invalid { field: "touches", given, allowed },
             other => other,
         };
         self.touches.iter().try_for_each(|path| LockPath::parse(path).map(drop).map_err(named))

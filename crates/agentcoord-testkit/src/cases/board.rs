@@ -42,6 +42,7 @@ pub async fn concurrent_posts_are_all_kept(scene: Scene) {
     }
     let tail = scene.store().board().messages(&found, 58, 10).await.expect("readable");
     assert_eq!(tail, messages[58..]);
+    assert_eq!(scene.store().board().messages(&found, u64::MAX, 10).await.expect("readable"), []);
 }
 
 /// Checks that a thread with a first message returns title, author, priority, link and text as they were posted.

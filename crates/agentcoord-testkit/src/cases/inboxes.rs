@@ -15,7 +15,7 @@ fn letter(to: &[&str], text: &str) -> OpenThread {
 }
 
 async fn inbox(scene: &Scene, reader: &str) -> Inbox {
-    scene.store().board().inbox(reader, None, 100).await.expect("readable")
+    scene.store().board().inbox(reader, None, usize::MAX).await.expect("readable")
 }
 
 /// Returns the unread texts of a reader.

@@ -117,7 +117,7 @@ pub async fn paths_that_cannot_be_locked_are_refused(scene: Scene) {
     let ada = scene.agent("ada").await;
     for path in ["", ".", "../a", "/etc/passwd", "a\nb"] {
         let created = ada.ask(CreateTasks::new(vec![touching("a task", &[path])])).await;
-        refused!(created, agentcoord_core::Error::Invalid { field: "touches", .. });
+        refused!(created, agentcoord_core::Error::Invalid { field: "touches", given, .. } if given.matches('`').count() <= 2);
     }
     let many: Vec<String> = (0..=limits::TOUCHES).map(|n| format!("f{n}")).collect();
     let created = ada.ask(CreateTasks::new(vec![NewTask { touches: many, ..NewTask::titled("a task") }])).await;
