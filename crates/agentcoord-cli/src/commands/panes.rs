@@ -132,7 +132,7 @@ pub(crate) const KINDS: [Kind; 5] = [
     Kind {
         name: "thread",
         opens: "board show",
-        actions: &[action("write", "board reply", Text::Message, &["active", "resolved"])],
+        actions: &[action("write", "board reply", Text::Message, &["active", "waiting", "resolved"])],
     },
 ];
 
@@ -262,6 +262,18 @@ impl<'a> Feed<'a> {
             }
             log.send_replace(self.log.iter().rev().cloned().collect());
             tokio::time::sleep(PAUSE).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use agentcoord::core::board::ThreadStatus;
+
+    #[test]
+    fn thread_can_be_answered_in_every_state() {
+        for status in ThreadStatus::ALL {
+            assert_eq!(super::actions("board show", Some(status.word())).len(), 1, "{status:?}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord_system::machine::HOME;
 
-use super::keys::{self, KEYS, Kind, MOST_SLOTS, Right, SLOTS};
+use super::keys::{self, KEYS, Key, Kind, MOST_SLOTS, Right, SLOTS};
 use crate::environment::variable;
 use crate::error::CliError;
 use crate::suggest;
@@ -59,15 +59,14 @@ impl File {
         let Some(file) = places.into_iter().find(|path| path.is_file()).map(Self::read).transpose()? else {
             return Ok(None);
         };
-        match file.values.keys().find(|key| right(key) == Some(Right::Own)) {
-            Some(key) => Err(file.bad(&format!(
-                "`{key}` is a personal setting, which a repository cannot make; set AGENTCOORD_{}, or write it into \
-                 your own {}",
-                key.to_uppercase().replace('.', "_"),
-                own_path().map_or_else(|| "configuration".to_owned(), |path| path.display().to_string())
-            ))),
-            None => Ok(Some(file)),
-        }
+        let Some(key) = file.values.keys().find(|key| right(key) == Some(Right::Own)) else { return Ok(Some(file)) };
+        // The settings of slots have no variables.
+        let variable = KEYS.iter().find(|known| known.name == key).and_then(Key::variable);
+        Err(file.bad(&format!(
+            "`{key}` is a personal setting, which a repository cannot make; {}write it into your own {}",
+            variable.map(|name| format!("set {name}, or ")).unwrap_or_default(),
+            own_path().map_or_else(|| "configuration".to_owned(), |path| path.display().to_string())
+        )))
     }
 
     /// Reads the user's file.

@@ -112,9 +112,9 @@ fn below(state: &State, width: usize) -> Vec<Line> {
         return lines;
     }
     // The end has what the person types.
-    let hidden = lines.len() - MOST;
+    let hidden = lines.len() - (MOST - 1);
     let more = (Tone::Faint, format!("{hidden} more"));
-    lines[..MOST / 2].iter().cloned().chain([more]).chain(lines[MOST / 2 + hidden + 1..].iter().cloned()).collect()
+    lines[..MOST / 2].iter().cloned().chain([more]).chain(lines[MOST / 2 + hidden..].iter().cloned()).collect()
 }
 
 fn tabs(state: &State) -> Spans<'static> {
@@ -177,5 +177,17 @@ fn style(tone: Tone) -> Style {
         Tone::Bad => Style::new().fg(Color::Red),
         Tone::Added => Style::new().fg(Color::Green),
         Tone::Place => Style::new().fg(Color::Cyan),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn notices_that_do_not_fit_are_counted() {
+        let state = State { notices: (1..=7).map(|n| (Tone::Plain, n.to_string())).collect(), ..State::default() };
+        let shown: Vec<String> = below(&state, 80).into_iter().map(|(_, line)| line).collect();
+        assert_eq!(shown, ["1", "2", "3", "2 more", "6", "7"]);
     }
 }
