@@ -1,4 +1,6 @@
-//! Makes the page of all limits and defaults from core's `limits.rs`.
+//! Makes the page of all limits and defaults: those of the rules, from core's `limits.rs`, and those of the programs.
+
+mod programs;
 
 use std::fmt::Write;
 use std::fs;
@@ -16,7 +18,7 @@ type Units = &'static [(u64, &'static str)];
 
 const TIMES: Units =
     &[(31_536_000_000, "years"), (86_400_000, "d"), (3_600_000, "h"), (60_000, "min"), (1_000, "s"), (1, "ms")];
-const BYTES: Units = &[(1 << 20, "MiB"), (1 << 10, "KiB"), (1, "bytes")];
+const BYTES: Units = &[(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB"), (1, "bytes")];
 
 /// A constant, as the page shows it.
 #[derive(Debug, PartialEq, Eq)]
@@ -28,8 +30,9 @@ struct Limit {
 
 pub(crate) fn page() -> Result<String> {
     let source = fs::read_to_string(command::root().join(SOURCE)).with_context(|| format!("cannot read {SOURCE}"))?;
-    let limits = read(&source)?;
-    let mut text = format!("# Limits and defaults\n\nMade from `{SOURCE}` by `cargo xtask docs`; do not edit.\n");
+    let mut limits = read(&source)?;
+    limits.extend(read(&programs::as_source()?)?);
+    let mut text = "# Limits and defaults\n\nMade from the sources by `cargo xtask docs`; do not edit.\n".to_owned();
     let mut last = "";
     for Limit { heading, says, value } in limits.iter().filter(|limit| limit.heading != INTERNAL) {
         if heading != last {

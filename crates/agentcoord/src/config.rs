@@ -9,6 +9,9 @@ pub use agentcoord_fs::Durability;
 
 use crate::approver::Approvers;
 
+/// The default of [`Config::patience`].
+const PATIENCE: Duration = Duration::from_secs(5);
+
 /// Which engines serve a workspace. This counts when it is founded; `agentcoord store` changes it later.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BackendChoice {
@@ -83,7 +86,7 @@ impl Config {
             session_ttl: Duration::from_millis(limits::SESSION_TTL),
             retention: PruneHistory::default(),
             approvers: None,
-            patience: Duration::from_secs(5),
+            patience: PATIENCE,
             detection: Duration::from_millis(limits::DETECTION),
             return_after: Duration::from_millis(limits::RETURN_AFTER),
         }

@@ -42,7 +42,7 @@ fn invalid_values_are_errors_that_name_the_file() {
 #[test]
 fn personal_setting_in_a_repository_is_refused_with_its_variable_if_it_has_one() {
     let repository = Repository::new();
-    for (text, advice) in [("agent = 'a'", "set AGENTCOORD_AGENT, or write"), ("machine.build = 2", "make; write")] {
+    for (text, advice) in [("signing_key = 'k'", "_SIGNING_KEY, or write"), ("machine.build = 2", "make; write")] {
         configure(&repository.root(), text);
         let said = repository.bare().run(&["status"]);
         assert!(said.exit == 2 && said.stderr.contains(advice), "{}", said.stderr);

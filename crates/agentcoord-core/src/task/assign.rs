@@ -9,8 +9,9 @@ use crate::ids::{Id, IdPrefix};
 use crate::limits;
 use crate::op::Verb;
 
-/// A person gives a task to an agent, or back to the queue. If another agent has claimed it, that claim ends, and the
-/// attempt does not count.
+/// A person gives a task to an agent, or back to the queue.
+///
+/// If another agent has claimed it, that claim ends, and the attempt does not count.
 ///
 /// # Behavior
 /// - `a_person_gives_a_task_to_another_agent_or_back`.

@@ -24,7 +24,7 @@ pub(crate) struct Args {
     /// A tag; repeat for several
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
-    /// A related path or task; repeat for several
+    /// A related path or task
     #[arg(long, value_name = "PATH|ID")]
     link: Option<String>,
     /// Idempotency key: the same key within 24 h returns the first thread

@@ -12,10 +12,8 @@ pub(super) fn markdown(mut root: Command) -> String {
          Durations are `30s`, `10 min`, `1h30m`, `2d`, `1w`; a bare number is seconds. Times are `9:00`, `tomorrow 9:00`, \
          `2026-01-31 12:00` in the zone of the machine, or `2026-01-31T12:00:00Z`; a note says which moment was taken. \
          `lock PATH` is short for `locks acquire PATH`, `unlock PATH` for `locks release PATH`, and `message NAME TEXT` \
-         for `agents tell`.\n\n\
-         Settings come from, in this order: flags, \
-         environment variables, the repository's `.agentcoord/config.toml` (after `agentcoord trust`), and your own \
-         `~/.config/agentcoord/config.toml`. `agentcoord config` lists them with their sources.\n\n\
+         for `agents tell`. A noun without a verb takes the options of its `list`. \
+         `agentcoord help settings` says where else an option can be set.\n\n\
          ## Global options\n\n",
     );
     for arg in root.get_arguments().filter(|arg| arg.is_global_set()) {
@@ -42,7 +40,8 @@ fn describe(out: &mut String, command: &Command, parent: &str, level: usize) {
     out.push_str(&format!("\n{heading} {name}\n\n{about}.\n\n```text\n{usage}\n```\n"));
     let is_shown = |arg: &Arg| arg.is_positional() || !arg.is_hide_set();
     let is_own = |arg: &&Arg| !arg.is_global_set() && is_shown(arg) && arg.get_id() != "help";
-    let own: Vec<&Arg> = command.get_arguments().filter(is_own).collect();
+    let of_list: Vec<&Arg> = command.find_subcommand("list").into_iter().flat_map(Command::get_arguments).collect();
+    let own: Vec<&Arg> = command.get_arguments().filter(is_own).filter(|arg| !of_list.contains(arg)).collect();
     if !own.is_empty() {
         out.push('\n');
     }

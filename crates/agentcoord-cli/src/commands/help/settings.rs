@@ -37,7 +37,7 @@ const AFTER: &str = "\
 | `machine.NAME` | how many commands may use `@machine/NAME` [at once](turns.md); 0 is off | a whole number up to 64 | 1; for `build` \
 by cores and memory | no |
 
-The last column says when a repository's value counts. `yes`: for everybody who clones it. `after agentcoord trust`: for each \
+The last column says when a repository's value counts. `yes`: in every clone. `after agentcoord trust`: for each \
 person who has [agreed](security.md#a-hostile-repository). `no`: never. Paths in a file are relative to the repository, or to \
 the folder of your own file. A key that a version does not know has no effect, and each command warns about it.
 

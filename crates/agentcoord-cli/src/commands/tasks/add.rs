@@ -43,7 +43,7 @@ pub(crate) struct Args {
     /// Earliest time to claim it: a time such as 2026-01-31T12:00:00Z, or a duration from now
     #[arg(long, value_name = "TIME|DURATION", value_parser = moment::future, allow_hyphen_values = true)]
     not_before: Option<Stamp>,
-    /// Maximum number of attempts
+    /// Maximum number of attempts [default: 3]
     #[arg(long, value_name = "N")]
     max_attempts: Option<u32>,
     /// Delay before the first retry [default: 1s]; it doubles with each failure, up to 10m; 0 = no delay

@@ -1,0 +1,100 @@
+//! The limits that users meet outside of the rules. Each is a constant beside its code, and is read from there.
+
+use std::fmt::Write;
+use std::fs;
+
+use anyhow::{Context, Result};
+
+use crate::command;
+
+/// Written as core's `limits.rs`. In the place of each value stand a file, without `crates/agentcoord`, and its constant.
+const LIMITS: &str = "
+// Hooks and tools of coding agents
+/// Time for which a lock of a hook lasts after the agent's last action.
+-cli/src/commands/hook/before.rs TTL; // ms
+/// Time for which a running command counts as work.
+-cli/src/commands/hook/before.rs COMMAND; // ms
+/// Time for which a hook waits for the store.
+-cli/src/commands/hook/mod.rs PATIENCE; // ms
+/// Shortest time between two trial merges of two worktrees.
+-cli/src/commands/hook/merges.rs PAUSE; // ms
+/// Most files of a pattern in a shell command; for more, their directory is locked.
+-cli/src/commands/hook/shell/expand.rs FILES;
+/// Longest wait of an MCP tool, in seconds.
+-mcp/src/tools.rs WAIT;
+
+// Turns and landings
+/// Cores for each build that a machine runs at a time, by default.
+-cli/src/commands/turns/machine.rs CORES;
+/// Memory for each of these builds.
+-cli/src/commands/turns/machine.rs MEMORY; // bytes
+/// Longest wait for a turn in a hook.
+-cli/src/commands/turns/machine.rs LONGEST; // ms
+/// Time in which a command must begin to keep its slot.
+-cli/src/commands/turns/watched.rs BEGINS; // ms
+/// Most branches that one check lands.
+-cli/src/commands/land/turn.rs MOST;
+/// Time after which `land` answers in the shell of a coding agent.
+-cli/src/commands/land/mod.rs SHELL; // ms
+
+// Commands
+/// Time from the signal to the kill, for a command of `run` or `locks run`.
+-cli/src/process/mod.rs PATIENCE; // ms
+/// Largest plan for `tasks import`; JSON lines have no limit.
+-cli/src/commands/tasks/import/source.rs TEXT_BYTES; // bytes
+/// Pages that one call of `tasks` reads.
+-cli/src/commands/tasks/list.rs LOOKS;
+/// Pages that one call of `board search` reads.
+-cli/src/commands/board/search.rs PAGES;
+/// Entries that a command about the audit log seals.
+-cli/src/commands/audit/view.rs SHARE;
+
+// Engines
+/// Time for which a call waits for an engine, unless a Rust program sets `patience`.
+/src/config.rs PATIENCE; // ms
+/// Time for which a call waits for a busy database.
+-fs/src/sqlite/connection.rs BUSY; // ms
+/// Largest jump of the engine's wall clock that counts when the caller's clock disagrees.
+-core/src/time.rs WALL_STEP_LIMIT; // ms
+/// Largest database that a single command returns to Redis.
+/src/failover/failback/timing.rs SMALL; // bytes
+/// Longest name of a namespace.
+-fs/src/layout.rs NAMESPACE_BYTES; // bytes
+";
+
+/// Returns the list with the values of the constants.
+pub(super) fn as_source() -> Result<String> {
+    let mut source = String::new();
+    for line in LIMITS.lines() {
+        let Some((file, (name, unit))) = line.split_once(".rs ").and_then(|(f, rest)| Some((f, rest.split_once(';')?)))
+        else {
+            writeln!(source, "{line}")?;
+            continue;
+        };
+        let path = format!("crates/agentcoord{file}.rs");
+        let text = fs::read_to_string(command::root().join(&path)).with_context(|| format!("cannot read {path}"))?;
+        let value = value_of(&text, name).with_context(|| format!("{path} has no constant {name}"))?;
+        writeln!(source, "pub const {name}: u64 = {value};{unit}")?;
+    }
+    Ok(source)
+}
+
+/// Returns the expression of a constant; that of a duration in milliseconds.
+fn value_of(text: &str, name: &str) -> Option<String> {
+    let value = text.split_once(&format!("const {name}: "))?.1.split_once(" = ")?.1.split_once(';')?.0;
+    let seconds = value.strip_prefix("Duration::from_secs(").and_then(|rest| rest.strip_suffix(')'));
+    Some(seconds.map_or_else(|| value.to_owned(), |seconds| format!("{seconds} * 1_000")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn constant_is_found_by_its_whole_name() {
+        let text = "const LAST_WAIT: u64 = 1;\npub(crate) const WAIT: Duration = Duration::from_secs(30 * 60);";
+        assert_eq!(value_of(text, "WAIT").as_deref(), Some("30 * 60 * 1_000"));
+        assert_eq!(value_of(text, "LAST_WAIT").as_deref(), Some("1"));
+        assert_eq!(value_of(text, "LAST"), None);
+    }
+}
