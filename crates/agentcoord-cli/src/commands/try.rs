@@ -1,7 +1,5 @@
 //! `try`: runs the project's check on an agent's own changes, while others are in the middle of theirs.
 
-use serde::Serialize;
-
 use super::commit::Own;
 use super::commit::check::{self, Checked};
 use crate::caller::identity::Unknown;
@@ -9,7 +7,7 @@ use crate::caller::owner;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{Page, Render};
+use crate::output::Fact;
 
 /// What to check.
 #[derive(Debug, clap::Args)]
@@ -23,34 +21,16 @@ pub(crate) struct Args {
     paths: Vec<String>,
 }
 
-/// The result.
-#[derive(Debug, Serialize)]
-pub(crate) struct View {
-    passed: bool,
-    files: Vec<String>,
-    #[serde(skip)]
-    exit: Exit,
-}
-
-impl Render for View {
-    fn table(&self, page: &mut Page) {
-        let word = if self.passed { "passed" } else { "failed" };
-        page.line(format!("{word}, with your changes alone: {}", self.files.join(", ")));
-    }
-
-    fn exit(&self) -> Exit {
-        self.exit
-    }
-}
-
 /// # Errors
 /// `NOT_FOUND` when no file has changed, or no check is configured.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let owner = owner::maybe(context, Unknown::Register).await?;
     let Own { checkout, files, .. } = Own::find(context, owner.as_ref(), &args.paths).await?;
     let exit = match check::tree(context, &checkout, &files).await? {
         Checked::Passed(_) => Exit::Done,
         Checked::Failed(exit) => exit,
     };
-    Ok(View { passed: exit == Exit::Done, files, exit })
+    let passed = exit == Exit::Done;
+    let line = format!("{}, with your changes alone: {}", if passed { "passed" } else { "failed" }, files.join(", "));
+    Ok(Fact::of_lines(vec![line], [("passed", passed.into()), ("files", files.into())]).with_exit(exit))
 }

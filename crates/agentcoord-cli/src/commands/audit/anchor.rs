@@ -4,12 +4,11 @@ use std::path::PathBuf;
 
 use agentcoord::audit;
 use agentcoord::core::audit::chain::Head;
-use serde::Serialize;
 
 use super::anchors::{self, NOTES};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::{Page, Render, Tone};
+use crate::output::{Fact, Tone};
 
 /// Where to store the anchor.
 #[derive(Debug, clap::Args)]
@@ -22,34 +21,11 @@ pub(crate) struct Args {
     git: bool,
 }
 
-#[derive(Debug, Serialize)]
-pub(crate) struct View {
-    seq: u64,
-    hash: String,
-    anchor: String,
-    place: Option<String>,
-    #[serde(skip)]
-    noted: bool,
-}
-
-impl Render for View {
-    fn table(&self, page: &mut Page) {
-        page.line(&self.anchor);
-        if self.noted {
-            page.toned(Tone::Faint, format!("to store it on the remote too   git push origin {NOTES}"));
-        }
-    }
-
-    fn ids(&self) -> Vec<String> {
-        vec![self.anchor.clone()]
-    }
-}
-
 /// Seals the log and anchors it.
 ///
 /// # Errors
 /// `INVALID` for a file that cannot be written; `GIT` where there is no commit to put a note on.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let anchor = audit::anchor(context.staying().await?).await?;
     let line = anchor.to_string();
     let place = match &args.file {
@@ -58,5 +34,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         None => Some(anchors::note(&context.settings().root, &line)?),
     };
     let Head { seq, hash } = anchor.head;
-    Ok(View { seq, hash: hash.to_string(), anchor: line, place, noted: args.git })
+    let data = [
+        ("seq", seq.into()),
+        ("hash", hash.to_string().into()),
+        ("anchor", line.as_str().into()),
+        ("place", place.into()),
+    ];
+    let answer = Fact::new(&line, &line, data);
+    let push = format!("to store it on the remote too   git push origin {NOTES}");
+    Ok(if args.git { answer.with_last(Tone::Faint, push) } else { answer })
 }

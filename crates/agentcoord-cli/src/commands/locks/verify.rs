@@ -2,12 +2,11 @@
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::store::Backend;
-use serde::Serialize;
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{Page, Render, Tone};
+use crate::output::{Fact, Tone};
 
 /// Which token on which path.
 #[derive(Debug, clap::Args)]
@@ -20,48 +19,28 @@ pub(crate) struct Args {
     token: u64,
 }
 
-/// The result. A stale token is a result, not an error.
-#[derive(Debug, Serialize)]
-pub(crate) struct View {
-    path: String,
-    token: u64,
-    current: bool,
-    current_token: Option<u64>,
-}
-
-impl Render for View {
-    fn table(&self, page: &mut Page) {
-        if self.current {
-            page.line(format!("token {} protects {}", self.token, self.path));
-            return;
-        }
-        let now = match self.current_token {
-            Some(token) => format!("the current token is {token}"),
-            None => "the path is not locked".to_owned(),
-        };
-        page.toned(Tone::Bad, format!("stale: token {} no longer protects {}; {now}", self.token, self.path));
-    }
-
-    fn ids(&self) -> Vec<String> {
-        self.current_token.iter().map(ToString::to_string).collect()
-    }
-
-    fn exit(&self) -> Exit {
-        if self.current { Exit::Done } else { Exit::Stale }
-    }
-}
-
-/// Verifies the token.
+/// Verifies the token. A stale token is a result, not an error.
 ///
 /// # Errors
 /// `INVALID` for a word that is no path.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let path = context.lock_path(&args.path)?;
     let verified = context.store().await?.locks().verify(&path, Token(args.token)).await?;
-    Ok(View {
-        path: path.to_string(),
-        token: args.token,
-        current: verified.current,
-        current_token: verified.current_token.map(|token| token.0),
-    })
+    let (token, current_token) = (args.token, verified.current_token.map(|token| token.0));
+    let data = [
+        ("path", path.to_string().into()),
+        ("token", token.into()),
+        ("current", verified.current.into()),
+        ("current_token", current_token.into()),
+    ];
+    let ids = current_token.iter().map(ToString::to_string).collect();
+    if verified.current {
+        return Ok(Fact::of_lines(vec![format!("token {token} protects {path}")], data).with_ids(ids));
+    }
+    let now = match current_token {
+        Some(token) => format!("the current token is {token}"),
+        None => "the path is not locked".to_owned(),
+    };
+    let stale = format!("stale: token {token} no longer protects {path}; {now}");
+    Ok(Fact::of_lines(Vec::new(), data).with_last(Tone::Bad, stale).with_ids(ids).with_exit(Exit::Stale))
 }

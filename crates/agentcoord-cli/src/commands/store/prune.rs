@@ -4,15 +4,14 @@ use std::time::Duration;
 
 use agentcoord::core::history::{PruneHistory, Pruned};
 use agentcoord::core::op::Actor;
-use serde::Serialize;
 
 use crate::caller::fence;
 use crate::caller::principal;
 use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::output::Fact;
 use crate::output::text::count;
-use crate::output::{Page, Render};
 
 /// What to keep.
 #[derive(Debug, clap::Args)]
@@ -32,34 +31,11 @@ pub(crate) struct Args {
     keep: Option<u64>,
 }
 
-#[derive(Debug, Serialize)]
-pub(crate) struct View {
-    tasks: u64,
-    threads: u64,
-    approvals: u64,
-    sessions: u64,
-    agents: u64,
-    /// Whether a copy that an update or a loss of Redis has left was deleted.
-    earlier_copy: bool,
-}
-
-impl Render for View {
-    fn table(&self, page: &mut Page) {
-        let Self { tasks, threads, approvals, sessions, agents, earlier_copy } = *self;
-        let deleted =
-            [(tasks, "task"), (threads, "thread"), (approvals, "approval"), (sessions, "session"), (agents, "agent")];
-        page.line(format!("deleted: {}", deleted.map(|(number, noun)| count(number, noun)).join(", ")));
-        if earlier_copy {
-            page.line("deleted the copy of an earlier state");
-        }
-    }
-}
-
 /// Prunes in bounded steps, until nothing is left to delete.
 ///
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     fence::people_only(context.settings(), "store prune")?;
     let actor = Actor::Human(principal::person(None)?);
     // The agents that prune in the background use the same settings.
@@ -77,5 +53,18 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     let earlier_copy = connection.forget_earlier().await?;
     let Pruned { tasks, threads, approvals, sessions, agents, .. } = pruned;
-    Ok(View { tasks, threads, approvals, sessions, agents, earlier_copy })
+    let deleted =
+        [(tasks, "task"), (threads, "thread"), (approvals, "approval"), (sessions, "session"), (agents, "agent")];
+    let mut lines = vec![format!("deleted: {}", deleted.map(|(number, noun)| count(number, noun)).join(", "))];
+    lines.extend(earlier_copy.then(|| "deleted the copy of an earlier state".to_owned()));
+    let data = [
+        ("tasks", tasks.into()),
+        ("threads", threads.into()),
+        ("approvals", approvals.into()),
+        ("sessions", sessions.into()),
+        ("agents", agents.into()),
+        // Whether a copy that an update or a loss of Redis has left was deleted.
+        ("earlier_copy", earlier_copy.into()),
+    ];
+    Ok(Fact::of_lines(lines, data))
 }
