@@ -33,12 +33,12 @@ pub(super) fn append(file: &Path, line: &str) -> Result<String, CliError> {
 /// `GIT` where there is no repository or no commit.
 pub(super) fn note(root: &Path, line: &str) -> Result<String, CliError> {
     let git = Git::at(root);
-    let commit = git.run_as_user(&["rev-parse", "--verify", "HEAD"])?;
+    let commit = git.line(&["rev-parse", "--verify", "HEAD"])?;
     let notes = format!("--ref={NOTES}");
     // A note is a commit, and needs an author even if git has none configured.
     let author = ["-c", "user.name=agentcoord", "-c", "user.email=agentcoord@localhost"];
     git.run_as_user(&[&author[..], &["notes", &notes, "append", "-m", line, "HEAD"]].concat())?;
-    Ok(format!("{NOTES} on {}", String::from_utf8_lossy(&commit).trim()))
+    Ok(format!("{NOTES} on {commit}"))
 }
 
 /// Returns the anchors of a namespace in a file.

@@ -1,7 +1,7 @@
 //! `audit export`: writes the whole log as JSON lines, from which its hashes can be computed again.
 
 use std::fs::File;
-use std::io::{BufWriter, Write};
+use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::PathBuf;
 
 use agentcoord::audit;
@@ -14,7 +14,7 @@ use crate::context::progress::Progress;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::text::count;
-use crate::output::{self, Page, Render};
+use crate::output::{self, Answer, Fact, IntoAnswer};
 
 /// Entries read at once.
 const PAGE: u64 = 2_000;
@@ -28,12 +28,6 @@ pub(crate) struct Args {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct View {
-    entries: u64,
-    file: String,
-}
-
-#[derive(Debug, Serialize)]
 struct Line<'a> {
     seq: u64,
     /// Milliseconds since 1970, as the hash has it.
@@ -43,17 +37,21 @@ struct Line<'a> {
     entry: &'a str,
 }
 
-impl Render for View {
-    fn table(&self, page: &mut Page) {
-        page.line(format!("{}   {}", count(self.entries, "entry"), self.file));
+impl<'a> Line<'a> {
+    fn of(place: &'a Place) -> Result<Self, CliError> {
+        let Stored::Entry(record) = &place.stored else {
+            let message = format!("audit entry {} is missing or unreadable", place.seq);
+            let error = CliError::new(Exit::CheckFailed, "CORRUPT", message);
+            return Err(error.next("to find the cause", "agentcoord audit verify"));
+        };
+        let hash = place.seal.map(|hash| hash.to_string());
+        Ok(Self { seq: place.seq, time: record.at, hash, entry: &record.entry })
     }
 
-    fn ids(&self) -> Vec<String> {
-        vec![self.file.clone()]
-    }
-
-    fn silent(&self) -> bool {
-        self.file == "-"
+    fn write(&self, out: &mut impl Write) -> io::Result<()> {
+        // Escapes in JSON leave the value as it is, so the hashes can still be computed from it.
+        out.write_all(output::json::visible(&serde_json::to_string(self)?).as_bytes())?;
+        out.write_all(b"\n")
     }
 }
 
@@ -61,52 +59,37 @@ impl Render for View {
 ///
 /// # Errors
 /// `INVALID` for a file that cannot be written; `CORRUPT` for a missing or unreadable entry.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
     let connection = context.staying().await?;
     // Sealed to its end first, because an entry has a hash only once it is sealed.
     let entries = audit::seal(connection, u64::MAX).await?.entries;
     let to_stdout = args.file.as_os_str() == "-";
     let path = context.settings().cwd.join(&args.file);
-    let cannot = |e: std::io::Error| CliError::invalid(format!("{} cannot be written: {e}", args.file.display()));
+    let cannot = |e: io::Error| CliError::invalid(format!("{} cannot be written: {e}", args.file.display()));
     let sink: Box<dyn Write> =
         if to_stdout { Box::new(output::stdout()) } else { Box::new(File::create(&path).map_err(cannot)?) };
     let mut out = BufWriter::new(sink);
     let progress = Progress::new(context, "export", entries);
     let store = connection.store().await?;
-    let mut first = 1;
-    while first <= entries {
+    'log: for first in (1..=entries).step_by(PAGE as usize) {
         let last = entries.min(first + PAGE - 1);
-        let written = store.inspect(first, last).await?.iter().try_for_each(|place| write(&mut out, place));
-        match written {
-            Err(Failure::Output(e)) if e.kind() == std::io::ErrorKind::BrokenPipe => break,
-            Err(Failure::Output(e)) => return Err(cannot(e)),
-            Err(Failure::Entry(error)) => return Err(error),
-            Ok(()) => progress.at(last),
+        for place in store.inspect(first, last).await? {
+            match Line::of(&place)?.write(&mut out) {
+                Err(e) if e.kind() == ErrorKind::BrokenPipe => break 'log,
+                written => written.map_err(cannot)?,
+            }
         }
-        first = last + 1;
+        progress.at(last);
     }
     match out.flush() {
-        Err(e) if e.kind() != std::io::ErrorKind::BrokenPipe => return Err(cannot(e)),
+        Err(e) if e.kind() != ErrorKind::BrokenPipe => return Err(cannot(e)),
         // A closed pipe is no failure.
         _ => drop(progress),
     }
-    Ok(View { entries, file: args.file.display().to_string() })
-}
-
-enum Failure {
-    Output(std::io::Error),
-    Entry(CliError),
-}
-
-fn write(out: &mut impl Write, place: &Place) -> Result<(), Failure> {
-    let Stored::Entry(record) = &place.stored else {
-        let message = format!("audit entry {} is missing or unreadable", place.seq);
-        let error = CliError::new(Exit::CheckFailed, "CORRUPT", message);
-        return Err(Failure::Entry(error.next("to find the cause", "agentcoord audit verify")));
-    };
-    let hash = place.seal.map(|hash| hash.to_string());
-    let line = Line { seq: place.seq, time: record.at, hash, entry: &record.entry };
-    let text = serde_json::to_string(&line).map_err(|e| Failure::Output(e.into()))?;
-    // Escapes in JSON leave the value as it is, so the hashes can still be computed from it.
-    out.write_all(output::json::visible(&text).as_bytes()).and_then(|()| out.write_all(b"\n")).map_err(Failure::Output)
+    if to_stdout {
+        return Ok(Exit::Done.into_answer());
+    }
+    let file = args.file.display().to_string();
+    let line = format!("{}   {file}", count(entries, "entry"));
+    Ok(Fact::new(line, &file, [("entries", entries.into()), ("file", file.as_str().into())]).into_answer())
 }

@@ -31,20 +31,13 @@ impl EntryView {
     /// # Errors
     /// `CORRUPT` for a record that is no entry.
     pub(super) fn read(stored: &AuditEntry) -> Result<Self, CliError> {
-        let entry = Entry::decode(&stored.entry).map_err(|error| {
+        let unreadable = |error: Error| {
             let error = CliError::from(error);
             CliError { message: format!("audit entry {}: {}", stored.seq, error.message), ..error }
-        })?;
-        Ok(Self {
-            seq: stored.seq,
-            id: entry.id.to_string(),
-            time: entry.time,
-            agent: entry.agent,
-            decision_type: entry.decision_type,
-            context: entry.context,
-            reason: entry.reason,
-            details: entry.details,
-        })
+        };
+        let Entry { id, time, agent, decision_type, context, reason, details } =
+            Entry::decode(&stored.entry).map_err(unreadable)?;
+        Ok(Self { seq: stored.seq, id: id.to_string(), time, agent, decision_type, context, reason, details })
     }
 
     /// Returns the kind for people; that of a vote is its verdict.
