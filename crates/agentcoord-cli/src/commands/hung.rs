@@ -74,10 +74,8 @@ fn grid(items: &[SuspectView]) -> Grid {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        if self.items.is_empty() {
-            page.line(format!("no agent is silent or stuck (threshold {})", duration::short(self.threshold_s * 1_000)));
-        }
-        page.grid(grid(&self.items), page.rows(), "agentcoord hung | less");
+        let none = format!("no agent is silent or stuck (threshold {})", duration::short(self.threshold_s * 1_000));
+        page.grid(grid(&self.items).or_line(none), page.rows(), "agentcoord hung | less");
     }
 
     items!(|item| item.agent.id.clone());

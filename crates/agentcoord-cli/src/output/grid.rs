@@ -50,6 +50,8 @@ pub(crate) struct Grid {
     prose: Vec<&'static str>,
     path: Option<&'static str>,
     rows: Vec<Row>,
+    /// What a page says when the table has no rows.
+    pub(super) none: Option<String>,
 }
 
 #[derive(Debug)]
@@ -81,7 +83,7 @@ impl Row {
 impl Grid {
     /// Creates a table with these columns.
     pub(crate) fn new<const N: usize>(header: [&'static str; N]) -> Self {
-        Self { header: header.to_vec(), prose: Vec::new(), path: None, rows: Vec::new() }
+        Self { header: header.to_vec(), prose: Vec::new(), path: None, rows: Vec::new(), none: None }
     }
 
     /// Sets the columns that are cut first when the terminal is too narrow. Without any, that is the widest one.
@@ -95,6 +97,11 @@ impl Grid {
     pub(crate) fn path(mut self, column: &'static str) -> Self {
         self.path = Some(column);
         self
+    }
+
+    /// Sets the line that says why the table has no rows, in case it has none.
+    pub(crate) fn or_line(self, none: impl Into<String>) -> Self {
+        Self { none: Some(none.into()), ..self }
     }
 
     /// Adds a row, and returns it.

@@ -153,7 +153,7 @@ impl Page {
     /// Adds a page of a list and, if there is more, how many of all matching rows it shows. `command` lists them.
     pub(crate) fn list(&mut self, grid: Grid, total: Total, command: &str, cursor: Option<&str>) {
         let (loaded, shown) = (grid.len(), self.rows().min(grid.len()));
-        self.parts.push(Part::Table(grid, shown));
+        self.table(grid, shown);
         if total.is(shown) {
             return;
         }
@@ -169,10 +169,17 @@ impl Page {
     /// Adds a table with at most `most` rows, then the number of further rows and the command that shows them.
     pub(crate) fn grid(&mut self, grid: Grid, most: usize, more: &str) {
         let hidden = grid.len().saturating_sub(most);
-        self.parts.push(Part::Table(grid, most));
+        self.table(grid, most);
         if hidden > 0 {
             self.advise(&format!("{hidden} more"), more);
         }
+    }
+
+    fn table(&mut self, grid: Grid, most: usize) {
+        if let Some(none) = grid.none.as_ref().filter(|_| grid.rows().is_empty()) {
+            self.line(none);
+        }
+        self.parts.push(Part::Table(grid, most));
     }
 
     /// Says which state the thing has that the page is about.

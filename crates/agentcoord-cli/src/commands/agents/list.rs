@@ -28,10 +28,8 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        if self.items.is_empty() {
-            page.line("no agents; `agentcoord init` sets up coding agents, and `agentcoord run` starts others");
-        }
-        page.grid(grid(&self.items), page.rows(), "agentcoord agents | less");
+        let none = "no agents; `agentcoord init` sets up coding agents, and `agentcoord run` starts others";
+        page.grid(grid(&self.items).or_line(none), page.rows(), "agentcoord agents | less");
     }
 
     items!(|agent| agent.id.clone());

@@ -46,10 +46,8 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        if self.items.is_empty() {
-            page.line(if self.waiting { "no pending approvals" } else { "no approvals" });
-        }
-        page.list(grid(&self.items), self.total, "agentcoord approvals", None);
+        let none = if self.waiting { "no pending approvals" } else { "no approvals" };
+        page.list(grid(&self.items).or_line(none), self.total, "agentcoord approvals", None);
     }
 
     items!(|approval| approval.id.clone());

@@ -63,10 +63,7 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        if self.items.is_empty() {
-            page.line("no entries");
-        }
-        let mut grid = Grid::new(["SEQ", "WHEN", "WHO", "TYPE", "ABOUT", "WHY"]);
+        let mut grid = Grid::new(["SEQ", "WHEN", "WHO", "TYPE", "ABOUT", "WHY"]).or_line("no entries");
         for entry in &self.items {
             let cells = [
                 entry.seq.to_string(),

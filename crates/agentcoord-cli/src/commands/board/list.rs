@@ -51,10 +51,7 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        if self.items.is_empty() {
-            page.line("no threads");
-        }
-        page.list(grid(&self.items), self.total, "agentcoord board", self.cursor.as_deref());
+        page.list(grid(&self.items).or_line("no threads"), self.total, "agentcoord board", self.cursor.as_deref());
     }
 
     items!(|thread| thread.id.clone());

@@ -62,10 +62,8 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        if self.items.is_empty() {
-            page.line(if self.cursor.is_some() { "nothing found yet" } else { "nothing found" });
-        }
-        let mut grid = Grid::new(["ID", "TITLE", "WHERE", "TEXT"]).prose(["TEXT"]);
+        let none = if self.cursor.is_some() { "nothing found yet" } else { "nothing found" };
+        let mut grid = Grid::new(["ID", "TITLE", "WHERE", "TEXT"]).prose(["TEXT"]).or_line(none);
         for hit in &self.items {
             let place = match (&hit.number, &hit.author) {
                 (Some(number), Some(author)) => format!("#{number} {author}"),
@@ -74,8 +72,7 @@ impl Render for View {
             let text = if hit.found_in == "title" { String::new() } else { hit.text.clone() };
             grid.row(Tone::Plain, [hit.thread.id.clone(), hit.thread.title.clone(), place, text]);
         }
-        let rows = page.rows();
-        page.grid(grid, rows, "agentcoord board search ... | less");
+        page.grid(grid, page.rows(), "agentcoord board search ... | less");
         if let Some(cursor) = &self.cursor {
             page.toned(Tone::Faint, format!("more   --cursor {cursor}"));
         }

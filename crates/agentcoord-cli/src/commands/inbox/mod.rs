@@ -47,7 +47,7 @@ pub(crate) fn show(needs: &[Need], page: &mut Page, most: usize) {
         let tone = if need.kind == Kind::Approval { Tone::Warn } else { Tone::Bad };
         grid.row(tone, cells).about(need.kind.shown_by(), &need.id, need.state);
     }
-    page.grid(grid, most, "agentcoord inbox");
+    page.grid(grid.or_line("nothing needs you"), most, "agentcoord inbox");
     let mut commands: Vec<&str> = needs.iter().take(most).map(|need| need.kind.commands()).collect();
     // The needs are sorted by kind, so equal commands are neighbours.
     commands.dedup();
@@ -58,9 +58,6 @@ pub(crate) fn show(needs: &[Need], page: &mut Page, most: usize) {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        if self.items.is_empty() {
-            page.line("nothing needs you");
-        }
         show(&self.items, page, page.rows());
     }
 

@@ -31,10 +31,7 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        if self.items.is_empty() {
-            page.line("nothing is locked");
-        }
-        page.list(grid(&self.items), self.total, "agentcoord locks", None);
+        page.list(grid(&self.items).or_line("nothing is locked"), self.total, "agentcoord locks", None);
     }
 
     items!(|lock| lock.path.clone());

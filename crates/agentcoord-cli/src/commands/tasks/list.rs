@@ -61,10 +61,8 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        if self.items.is_empty() {
-            page.line(if self.cursor.is_none() { "no tasks" } else { "no tasks found yet" });
-        }
-        page.list(grid(&self.items), self.total, "agentcoord tasks", self.cursor.as_deref());
+        let none = if self.cursor.is_none() { "no tasks" } else { "no tasks found yet" };
+        page.list(grid(&self.items).or_line(none), self.total, "agentcoord tasks", self.cursor.as_deref());
     }
 
     items!(|task| task.id.clone());
