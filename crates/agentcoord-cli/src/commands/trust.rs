@@ -1,15 +1,13 @@
 //! `trust`: a person approves the repository's configuration.
 
-use std::io::{BufRead, IsTerminal};
-
 use serde_json::Value;
 
 use crate::caller::fence;
 use crate::config::trust::Request;
-use crate::context::Context;
+use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{self, Fact, text};
+use crate::output::{Fact, text};
 
 /// No arguments.
 #[derive(Debug, clap::Args)]
@@ -41,15 +39,10 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     if request.is_trusted {
         return Ok(approved);
     }
-    let shown = described(request)?;
-    // Both the question and the answer go through the terminal.
-    if settings.no_input || !std::io::stdin().is_terminal() || !output::is_watched() {
+    let Some(is_yes) = input::confirm(context, &format!("{}Approve these settings?", described(request)?))? else {
         return Err(CliError::new(Exit::Refused, "HUMANS_ONLY", "`trust` needs the answer of a person at a terminal"));
-    }
-    output::complain(&format!("{shown}Approve these settings? [y/N] "));
-    let mut answer = String::new();
-    std::io::stdin().lock().read_line(&mut answer).map_err(|e| CliError::internal("the answer cannot be read", e))?;
-    if !matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes") {
+    };
+    if !is_yes {
         return Err(CliError::new(Exit::Refused, "NOT_TRUSTED", "the answer was no; nothing has changed"));
     }
     request.agree()?;

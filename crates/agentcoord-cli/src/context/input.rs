@@ -1,13 +1,15 @@
-//! Long texts that a command line names instead of containing: `-` is stdin, `@FILE` is a file.
+//! Long texts that a command line names instead of containing: `-` is stdin, `@FILE` is a file. And the yes or
+//! no of a person.
 
 use std::fs::File;
-use std::io::Read;
+use std::io::{IsTerminal, Read};
 
 use agentcoord::core::limits;
 use serde_json::Value;
 
 use super::Context;
 use crate::error::CliError;
+use crate::output;
 
 /// Returns the typed text, or stdin for `-`.
 ///
@@ -48,6 +50,21 @@ pub(crate) fn json(context: &Context, field: &str, typed: String) -> Result<Stri
 /// Parses stored JSON text. Text that is no JSON becomes a string.
 pub(crate) fn value(stored: String) -> Value {
     serde_json::from_str(&stored).unwrap_or(Value::String(stored))
+}
+
+/// Asks a person, and returns whether the answer is yes; none when no person can be asked.
+///
+/// # Errors
+/// When stdin cannot be read.
+pub(crate) fn confirm(context: &Context, question: &str) -> Result<Option<bool>, CliError> {
+    // Both the question and the answer go through the terminal.
+    if context.settings().no_input || !std::io::stdin().is_terminal() || !output::is_watched() {
+        return Ok(None);
+    }
+    output::complain(&format!("{question} [y/N] "));
+    let mut answer = String::new();
+    std::io::stdin().read_line(&mut answer).map_err(|e| CliError::internal("the answer cannot be read", e))?;
+    Ok(Some(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")))
 }
 
 fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> {

@@ -9,7 +9,6 @@ mod plan;
 mod toml;
 pub(crate) mod unprotected;
 
-use std::io::{BufRead, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use agentcoord::Workspace;
@@ -19,7 +18,7 @@ use serde::Serialize;
 use self::plan::{Change, Missing, Plan, Step};
 use self::unprotected::Unprotected;
 use crate::config::{CHECK, Origin, Settings, trust};
-use crate::context::Context;
+use crate::context::{Context, input};
 use crate::environment::variable;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -178,7 +177,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     if plan.files.iter().any(Step::is_changed) && !args.dry_run {
         if !args.yes {
-            ask(&plan.files, settings.no_input)?;
+            ask(context, &plan.files)?;
         }
         plan.write();
         if let Some((check, step)) = check.filter(|_| !args.remove).zip(plan.settings()) {
@@ -215,18 +214,13 @@ pub(crate) fn found(root: &Path, all: bool) -> Vec<&'static Program> {
 }
 
 /// Shows the changes, and asks for a yes.
-fn ask(files: &[Step], no_input: bool) -> Result<(), CliError> {
+fn ask(context: &Context, files: &[Step]) -> Result<(), CliError> {
     let refuse = |message: &str| {
         CliError::new(Exit::Refused, "REFUSED", message).next("write it without asking", "agentcoord init --yes")
     };
-    if no_input || !std::io::stdin().is_terminal() || !output::is_watched() {
-        return Err(refuse("`init` asks before it writes, and there is no terminal; nothing was written"));
-    }
-    output::complain(&format!("{}Write this? [y/N] ", described(files)));
-    let mut answer = String::new();
-    std::io::stdin().lock().read_line(&mut answer).map_err(|e| CliError::internal("the answer cannot be read", e))?;
-    match answer.trim().to_ascii_lowercase().as_str() {
-        "y" | "yes" => Ok(()),
-        _ => Err(refuse("the answer was no; nothing was written")),
+    match input::confirm(context, &format!("{}Write this?", described(files)))? {
+        Some(true) => Ok(()),
+        Some(false) => Err(refuse("the answer was no; nothing was written")),
+        None => Err(refuse("`init` asks before it writes, and there is no terminal; nothing was written")),
     }
 }
