@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+pub(crate) use agentcoord::core::time::millis;
 use jiff::{Span, SpanRelativeTo};
 
 const FORM: &str = "expected a duration such as 30s, 10 min, 1h30m, 2d or 1w, or a number of seconds";
@@ -36,10 +37,6 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
 /// As [`parse`], and for zero.
 pub(crate) fn parse_positive(text: &str) -> Result<Duration, String> {
     parse(text).and_then(|d| if d.is_zero() { Err("it must be more than zero".to_owned()) } else { Ok(d) })
-}
-
-pub(crate) fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// Formats a duration in its largest unit that fits: `42s`, `5m`, `3h`, `12d`.

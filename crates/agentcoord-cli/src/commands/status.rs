@@ -5,7 +5,7 @@ use std::time::Duration;
 use agentcoord::Serving;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
-use agentcoord_system::signals::{Caught, Signal};
+use agentcoord_system::signals::Signal;
 use indexmap::IndexMap;
 use serde::Serialize;
 
@@ -21,7 +21,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::text::count;
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, is_screen, rendered, write};
-use crate::process::Ending;
+use crate::process::{Ending, Signals};
 
 /// The shortest time between two updates.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -130,8 +130,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
 /// Those of the engine, except while it is unavailable.
 async fn watch(context: &Context) -> Result<Exit, CliError> {
     let mut ending = if is_screen() { Ending::of_screen()? } else { Ending::of_output()? };
-    let resized = Caught::of(&[Signal::WINCH]);
-    let mut resized = resized.map_err(|cause| CliError::internal("a signal cannot be caught", cause))?;
+    let mut resized = Signals::of(&[Signal::WINCH])?;
     let mut stream = context.connection().await?.events(None);
     // The stream begins before the first reading, so that no change falls between the two.
     stream.begin().await?;
@@ -164,7 +163,7 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
         };
         tokio::select! {
             changed = change => changed?,
-            _ = resized.next(), if is_screen() => {}
+            _ = resized.wait(), if is_screen() => {}
             exit = ending.next() => return Ok(exit),
         }
     }

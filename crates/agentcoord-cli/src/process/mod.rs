@@ -32,7 +32,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) struct Signals(Caught);
 
 impl Signals {
-    fn of(signals: &[Signal]) -> Result<Self, CliError> {
+    pub(crate) fn of(signals: &[Signal]) -> Result<Self, CliError> {
         Caught::of(signals).map(Self).map_err(|cause| CliError::internal("a signal cannot be caught", cause))
     }
 
@@ -66,6 +66,15 @@ pub(crate) fn exit_of_signal(signal: Signal) -> Exit {
     Exit::Signal(u8::try_from(signal.as_raw()).unwrap_or(0))
 }
 
+/// Starts a thread. Nothing waits for its end.
+///
+/// # Errors
+/// When the system refuses a thread.
+pub(crate) fn start_thread(name: &str, run: impl FnOnce() + Send + 'static) -> Result<(), CliError> {
+    let thread = std::thread::Builder::new().name(name.to_owned()).spawn(run);
+    thread.map(drop).map_err(|cause| CliError::internal("a thread cannot be started", cause))
+}
+
 /// Runs a blocking wait in a thread of its own, and returns a future that resolves when the wait returns true. The
 /// thread may outlast the future.
 ///
@@ -82,8 +91,7 @@ pub(crate) fn in_thread(
         }
     };
     // Not a blocking task of the runtime: at its end, the runtime waits for those.
-    let thread = std::thread::Builder::new().name(name.to_owned()).spawn(run);
-    drop(thread.map_err(|cause| CliError::internal("a thread cannot be started", cause))?);
+    start_thread(name, run)?;
     Ok(async move {
         // The wait has returned false, or its thread has panicked.
         if done.await.is_err() {

@@ -21,6 +21,7 @@ use super::{desktop, names};
 use crate::environment::variable;
 use crate::error::CliError;
 use crate::output::complain;
+use crate::process::start_thread;
 
 /// The variable with the access token of a server that has users.
 const TOKEN: &str = "AGENTCOORD_NTFY_TOKEN";
@@ -53,7 +54,7 @@ impl Channel {
         let (answers, codes) = unbounded_channel();
         let url = format!("{server}/{}", topics.answers);
         let (stream, mine) = (format!("{url}/json"), login.clone());
-        spawn("agentcoord-answers", move || subscribe(&stream, mine.as_deref(), &answers))?;
+        start_thread("agentcoord-answers", move || subscribe(&stream, mine.as_deref(), &answers))?;
         let phones = Phones { topic: topics.messages.clone(), answers: url, login: login.clone() };
         Ok(Self { messages: sender(server.to_owned(), login, phones)?, codes })
     }
@@ -73,7 +74,8 @@ impl Channel {
     pub(super) fn desktop() -> Result<Self, CliError> {
         let program = desktop::program()?;
         let (messages, received) = mpsc::channel::<Message>();
-        spawn("agentcoord-messages", move || received.into_iter().for_each(|message| desktop::show(program, message)))?;
+        let show = move || received.into_iter().for_each(|message| desktop::show(program, message));
+        start_thread("agentcoord-messages", show)?;
         Ok(Self { messages, codes: unbounded_channel().1 })
     }
 
@@ -111,11 +113,6 @@ fn with_login<B>(request: RequestBuilder<B>, login: Option<&str>) -> RequestBuil
     }
 }
 
-fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<(), CliError> {
-    let thread = thread::Builder::new().name(name.to_owned()).spawn(run);
-    thread.map(drop).map_err(|cause| CliError::internal("a thread cannot be started", cause))
-}
-
 /// Starts a thread that posts messages in order. One that the server refuses is sent again shorter.
 fn sender(
     url: String,
@@ -146,7 +143,7 @@ fn sender(
             }
         }
     };
-    spawn("agentcoord-messages", post)?;
+    start_thread("agentcoord-messages", post)?;
     Ok(sender)
 }
 

@@ -9,6 +9,7 @@ use crossterm::event::{self, Event};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use crate::error::CliError;
+use crate::process::start_thread;
 
 /// The keys that a person presses, pasted text, and new sizes of the window.
 pub(super) struct Keyboard {
@@ -26,9 +27,8 @@ impl Keyboard {
         let (ask, asked) = mpsc::channel();
         let (sender, events) = unbounded_channel();
         let read = move || while asked.recv().is_ok() && sender.send(event::read()).is_ok() {};
-        let thread = std::thread::Builder::new().name("agentcoord-keys".to_owned()).spawn(read);
         // Nothing waits for the end of the thread, because it may never return from a read.
-        drop(thread.map_err(|cause| CliError::internal("a thread cannot be started", cause))?);
+        start_thread("agentcoord-keys", read)?;
         Ok(Self { ask, events, asked: false })
     }
 

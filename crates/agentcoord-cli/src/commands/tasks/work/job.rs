@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use crate::caller::owner::OWNER;
 use crate::commands::tasks::view::TaskView;
-use crate::context::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, TASK_ID};
+use crate::context::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, TASK_ID, input};
 use crate::exit::Exit;
 use crate::output;
 use crate::process::{self, Signals, exit_of};
@@ -260,6 +260,5 @@ fn result_of(bytes: Vec<u8>) -> Result<Option<Value>, Failure> {
     }
     let text = String::from_utf8(bytes).map_err(|_| Failure::fatal("the result is not UTF-8"))?;
     let text = text.trim();
-    let value = || serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.to_owned()));
-    Ok((!text.is_empty()).then(value))
+    Ok((!text.is_empty()).then(|| input::value(text.to_owned())))
 }
