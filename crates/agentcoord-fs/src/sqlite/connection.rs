@@ -49,16 +49,11 @@ pub(super) fn create(path: &Path) -> Result<Connection> {
 }
 
 fn set_durability(conn: Connection, durability: Durability) -> Result<Connection> {
-    let level = match durability {
-        Durability::Process => "NORMAL",
-        Durability::Power => "FULL",
-    };
-    let conn = match durability {
-        Durability::Process => conn,
-        // macOS leaves data in the cache of the disk unless this is set. Other systems ignore it.
-        Durability::Power => set(conn, "fullfsync", true)?,
-    };
-    set(conn, "synchronous", level)
+    match durability {
+        Durability::Process => set(conn, "synchronous", "NORMAL"),
+        // macOS leaves data in the cache of the disk unless `fullfsync` is set. Other systems ignore it.
+        Durability::Power => set(set(conn, "fullfsync", true)?, "synchronous", "FULL"),
+    }
 }
 
 /// Opens a connection for reads. Quick commits of the same process use it too, because each connection parses the whole

@@ -32,7 +32,7 @@ pub(crate) fn write(conn: &Connection, to: &Path, doing: &'static str) -> Result
     created
 }
 
-/// Deletes a copy. Returns whether there was one.
+/// Deletes a copy, or another file beside the database. Returns whether there was one.
 pub(crate) fn delete(path: &Path) -> Result<bool, Fault> {
     match fs::remove_file(path) {
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(false),

@@ -1,8 +1,5 @@
 //! The database of one namespace: its connections, and the turns of its writers.
 
-use std::fs;
-use std::io::ErrorKind;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -13,7 +10,7 @@ use rusqlite::{Connection, Transaction, TransactionBehavior};
 
 use super::connection::{self, Durability, OPEN};
 use super::reads::Reader;
-use super::schema;
+use super::{copies, schema};
 use crate::error::{Fault, on_disk_of};
 use crate::file_owner::hand_over;
 use crate::ipc::fair_file_lock::{FairFileLock, Guard};
@@ -79,11 +76,7 @@ impl Database {
     /// Deletes the write-ahead log that a lost database has left. SQLite would apply it to the next file of that name,
     /// such as a restored backup. The caller holds the mode lock and has found no database.
     pub(crate) fn delete_log(&self) -> Result<(), Fault> {
-        let delete = |path: &PathBuf| match fs::remove_file(path) {
-            Err(e) if e.kind() != ErrorKind::NotFound => Err(Fault::io("delete", path)(e)),
-            _ => Ok(()),
-        };
-        self.files.database_log.iter().try_for_each(delete)
+        self.files.database_log.iter().try_for_each(|path| copies::delete(path).map(drop))
     }
 
     /// Opens a connection that may write.

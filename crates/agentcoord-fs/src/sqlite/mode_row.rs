@@ -7,6 +7,7 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::types::Null;
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
+use super::rows::signed;
 use super::statements;
 use crate::error::Fault;
 
@@ -41,17 +42,16 @@ fn decode(row: &Row<'_>) -> Option<ModeRow> {
 
 /// Writes the row, in the caller's transaction.
 pub(crate) fn write(conn: &Connection, row: &ModeRow) -> Result<()> {
-    let number = |n: u64| i64::try_from(n).unwrap_or(i64::MAX);
     let values = params![
-        number(row.epoch.0),
+        signed(row.epoch.0),
         row.engine.word(),
         row.phase.word(),
-        number(row.attempt),
+        signed(row.attempt),
         row.reported_by,
         row.reason,
         row.run_id,
         row.instance,
-        number(row.generation),
+        signed(row.generation),
         row.replica_complete,
         row.right_to_take_over,
         row.owner.as_ref().map(Id::as_str),

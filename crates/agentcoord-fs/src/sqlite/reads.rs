@@ -10,7 +10,7 @@ use agentcoord_core::table::{Entry, Range, Table};
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, Params, Row, params};
 
-use super::rows::{TOPIC_END, read_entries, read_one, read_state};
+use super::rows::{TOPIC_END, read_entries, read_one, read_state, signed};
 use super::{mode_row, statements};
 use crate::error::Fault;
 
@@ -158,8 +158,4 @@ impl Reader {
 /// Returns a blob, in the caller's transaction.
 pub(crate) fn read_blob(conn: &Connection, name: &str) -> Result<Option<Vec<u8>>> {
     read_one(conn, statements::BLOB_GET, params![name])
-}
-
-fn signed(number: u64) -> i64 {
-    i64::try_from(number).unwrap_or(i64::MAX)
 }

@@ -58,6 +58,11 @@ impl<'c> SqliteRows<'c> {
     }
 }
 
+/// Returns a number as SQLite takes it; the largest one if it does not fit.
+pub(super) fn signed(number: u64) -> i64 {
+    i64::try_from(number).unwrap_or(i64::MAX)
+}
+
 pub(crate) fn read_state(conn: &Connection) -> Result<State> {
     let bytes = read_one(conn, statements::STATE_GET, params![])?;
     bytes.map_or_else(|| Ok(State::default()), |b| decode(&b, "state"))
@@ -69,7 +74,7 @@ pub(crate) fn read_one(conn: &Connection, sql: &str, params: impl Params) -> Res
 }
 
 pub(crate) fn read_entries(conn: &Connection, range: &Range, limit: usize) -> Result<Vec<Entry>> {
-    let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+    let limit = signed(limit as u64);
     let found = conn.prepare_cached(statements::ENTRY_SCAN).and_then(|mut s| {
         let entries = s.query_map(params![range.from, range.to, limit], |row| row.get(0).map(Entry))?;
         entries.collect::<rusqlite::Result<Vec<_>>>()
@@ -127,7 +132,7 @@ impl Rows for SqliteRows<'_> {
 
     fn append(&mut self, event: &Event) -> Result<()> {
         let wakes = (!event.wakes.is_empty()).then(|| event.wakes.join(&TOPIC_END.to_string()));
-        let csn = i64::try_from(event.csn.0).unwrap_or(i64::MAX);
+        let csn = signed(event.csn.0);
         self.execute(statements::EVENT_PUT, params![csn, wakes, encode_compact(event)?], "append an event")?;
         if event.csn.0.is_multiple_of(TRIM_EVERY) && event.csn.0 > limits::EVENT_WINDOW {
             let last = i64::try_from(event.csn.0 - limits::EVENT_WINDOW).unwrap_or(0);
