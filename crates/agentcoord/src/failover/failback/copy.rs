@@ -63,17 +63,7 @@ impl StateCopy {
             self.writer.log(&events).await?;
         }
         for table in Table::ALL.into_iter().filter(|table| *table != Table::Pulse) {
-            let mut after = String::new();
-            loop {
-                let page = self.files.records_after(table, &after, PAGE)?;
-                self.writer.records(table, &page).await?;
-                self.records += page.len();
-                self.note_changes().await?;
-                match page.last() {
-                    Some((key, _)) if page.len() == PAGE => after.clone_from(key),
-                    _ => break,
-                }
-            }
+            self.table(table).await?;
         }
         let mut after = String::new();
         loop {
@@ -158,7 +148,8 @@ impl StateCopy {
     /// Copies the last changes while no engine serves. Redis is complete afterwards, but still closed.
     pub(super) async fn rest(&mut self) -> Result<()> {
         while self.catch_up().await? > 0 {}
-        self.heartbeats().await?;
+        // Heartbeats are in no event, so they are copied last.
+        self.table(Table::Pulse).await?;
         let state = self.files.state()?;
         if state.csn != self.csn {
             return Err(Error::unavailable("the local files have changed although they are closed"));
@@ -169,12 +160,17 @@ impl StateCopy {
         Ok(())
     }
 
-    /// Copies all heartbeats. They are in no event, so they are copied last.
-    async fn heartbeats(&mut self) -> Result<()> {
+    /// Copies all records of a table, page by page.
+    async fn table(&mut self, table: Table) -> Result<()> {
         let mut after = String::new();
         loop {
-            let page = self.files.records_after(Table::Pulse, &after, PAGE)?;
-            self.writer.records(Table::Pulse, &page).await?;
+            let page = self.files.records_after(table, &after, PAGE)?;
+            self.writer.records(table, &page).await?;
+            // Heartbeats do not count as records, and are copied when the files are closed and cannot change.
+            if table != Table::Pulse {
+                self.records += page.len();
+                self.note_changes().await?;
+            }
             match page.last() {
                 Some((key, _)) if page.len() == PAGE => after.clone_from(key),
                 _ => return Ok(()),

@@ -37,8 +37,7 @@ pub(crate) async fn fail_back(host: &Host) -> Result<Switched> {
         return Err(not_ours(host));
     }
     let mut copy = StateCopy::begin(host).await?;
-    let arrived = carry_over(host, row.epoch, &mut copy).await;
-    let arrived = match arrived {
+    let arrived = match carry_over(host, row.epoch, &mut copy).await {
         Ok(arrived) => arrived,
         Err(error) => {
             // Once all was copied, an error does not tell whether Redis serves the copy. It stays until the next
