@@ -29,8 +29,8 @@ pub(super) struct StateCopy {
     pub(super) is_whole: bool,
     /// Records that have changed while pages were copied.
     changed: BTreeSet<(Table, String)>,
+    /// Texts that were written or deleted meanwhile.
     texts: BTreeSet<String>,
-    gone: Vec<String>,
 }
 
 impl StateCopy {
@@ -40,8 +40,8 @@ impl StateCopy {
         let files = host.namespace().open_reader()?;
         // Read before the first page: the events after it have every change that a page may lack.
         let csn = files.state()?.csn;
-        let (changed, texts, gone) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
-        Ok(Self { files, writer, generation, csn, records: 0, is_whole: false, changed, texts, gone })
+        let (changed, texts) = (BTreeSet::new(), BTreeSet::new());
+        Ok(Self { files, writer, generation, csn, records: 0, is_whole: false, changed, texts })
     }
 
     /// Deletes an unfinished copy, so that it does not fill Redis.
@@ -85,9 +85,8 @@ impl StateCopy {
             self.writer.log(&events).await?;
             for event in &events {
                 self.changed.extend(event.images.iter().map(|image| (image.table, image.key.clone())));
-                self.texts.extend(event.texts.iter().cloned());
-                self.gone.extend(event.gone.iter().cloned());
             }
+            self.note_texts(&events);
             self.csn = events.last().map_or(self.csn, |event| event.csn);
             if events.len() < PAGE {
                 return Ok(());
@@ -103,12 +102,24 @@ impl StateCopy {
             let changes: Vec<Change> = keys.iter().map(now).collect::<Result<_>>()?;
             self.writer.changes(&changes).await?;
         }
+        self.carry_texts().await
+    }
+
+    fn note_texts(&mut self, events: &[Event]) {
+        self.texts.extend(events.iter().flat_map(|event| event.texts.iter().chain(&event.gone)).cloned());
+    }
+
+    /// Copies the noted texts as the files have them. What the events say is not enough: a text can be deleted, and then
+    /// written again under the same name.
+    async fn carry_texts(&mut self) -> Result<()> {
+        let mut gone = Vec::new();
         for name in std::mem::take(&mut self.texts) {
-            if let Some(bytes) = self.files.blob(&name)? {
-                self.writer.blobs(&[(name, bytes)]).await?;
+            match self.files.blob(&name)? {
+                Some(bytes) => self.writer.blobs(&[(name, bytes)]).await?,
+                None => gone.push(name),
             }
         }
-        self.writer.forget_blobs(&std::mem::take(&mut self.gone)).await
+        self.writer.forget_blobs(&gone).await
     }
 
     /// Reads a page of events. Fails when the log has a gap.
@@ -133,13 +144,8 @@ impl StateCopy {
             })
             .collect();
         self.writer.changes(&changes).await?;
-        for name in events.iter().flat_map(|event| &event.texts) {
-            if let Some(bytes) = self.files.blob(name)? {
-                self.writer.blobs(&[(name.clone(), bytes)]).await?;
-            }
-        }
-        let gone: Vec<String> = events.iter().flat_map(|event| event.gone.clone()).collect();
-        self.writer.forget_blobs(&gone).await?;
+        self.note_texts(&events);
+        self.carry_texts().await?;
         self.writer.log(&events).await?;
         self.csn = last;
         Ok(events.len())

@@ -4,7 +4,9 @@
 use std::time::{Duration, Instant};
 
 use agentcoord::core::engine::EngineKind;
-use agentcoord::{Config, Connection, Error, Style};
+use agentcoord::core::op::Actor;
+use agentcoord::core::task::{CreateTasks, TaskQueue, UpdateTask};
+use agentcoord::{Config, Connection, Error, NewTask, Style};
 use agentcoord_testkit::PATIENCE;
 
 use super::matrix::{Case, each};
@@ -174,6 +176,23 @@ async fn a_leader_ends_the_sessions_of_the_dead_while_it_copies_a_state() {
     assert_eq!(scene.condition().await.engine, "files");
     scene.falling().go_on();
     scene.served_by("redis").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_text_that_is_deleted_and_written_again_during_a_failback_arrives() {
+    let mut scene = stopped_in_a_failback("failback/copied").await;
+    let person = Actor::Human("eve".into());
+    let task = NewTask { requires: vec!["rare".into()], ..NewTask::titled("no worker can claim it") };
+    let key = task.id.as_str()[..8].to_owned();
+    scene.watch.run(&person, CreateTasks::new(vec![task.clone()])).await.unwrap();
+    for text in ["first", "second", "first"] {
+        let edited = NewTask { description: Some(text.into()), ..task.clone() };
+        scene.watch.run(&person, UpdateTask::new(key.clone(), edited)).await.unwrap();
+    }
+    scene.falling().go_on();
+    scene.served_by("redis").await;
+    let shown = scene.watch.store().await.unwrap().show(&(&task.id).into()).await.unwrap();
+    assert_eq!(shown.description.as_deref(), Some("first"));
 }
 
 async fn stopped_in_a_failback(place: &'static str) -> Scene {
