@@ -115,6 +115,8 @@ fn anchor_in_a_file_shows_that_the_log_was_replaced() {
     log(&terminal, 3);
     let first = terminal.data(&["audit", "anchor", "anchors.txt"]);
     log(&terminal, 1);
+    // An editor can save the file without the end of its last line.
+    std::fs::write(repository.root().join("anchors.txt"), first["anchor"].as_str().unwrap()).unwrap();
     terminal.data(&["audit", "anchor", "anchors.txt"]);
     let text = std::fs::read_to_string(repository.root().join("anchors.txt")).unwrap();
     assert_eq!(text.lines().next(), first["anchor"].as_str());

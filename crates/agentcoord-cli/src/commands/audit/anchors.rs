@@ -18,8 +18,11 @@ pub(super) const NOTES: &str = "refs/notes/agentcoord-audit";
 /// # Errors
 /// `INVALID` when the file cannot be written.
 pub(super) fn append(file: &Path, line: &str) -> Result<String, CliError> {
+    // An anchor counts only at the beginning of a line. A pipe or a device is not read: that could block.
+    let is_open =
+        file.is_file() && std::fs::read(file).is_ok_and(|text| text.last().is_some_and(|last| *last != b'\n'));
     let written = OpenOptions::new().append(true).create(true).open(file).and_then(|mut out| {
-        out.write_all(format!("{line}\n").as_bytes())?;
+        out.write_all(format!("{}{line}\n", if is_open { "\n" } else { "" }).as_bytes())?;
         // An anchor shows what a power cut has taken from the log, so it must outlast the power cut itself.
         out.sync_all()
     });
