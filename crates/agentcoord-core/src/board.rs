@@ -260,7 +260,7 @@ pub struct Posted {
     pub away: Vec<String>,
 }
 
-/// Changes a thread's state, urgency or tags. Absent fields stay as they are.
+/// Changes a thread's state, priority or tags. Absent fields stay as they are.
 ///
 /// # Behavior
 /// - `a_thread_is_resolved_reopened_and_tagged`

@@ -45,7 +45,7 @@ pub const TOUCHES: usize = 16;
 pub const CLAIM_TAGS: usize = 32;
 /// Most tasks in one request to create them.
 pub const CREATE_CHUNK: usize = 100;
-/// Most tasks that one turn ends, and most that it claims. A larger turn would save little, and would hold up other
+/// Most tasks that one `task/turn` ends, and most that it claims. A larger turn would save little, and would hold up other
 /// steps.
 pub const TURN: usize = 64;
 /// Most dependencies of all tasks in one request.

@@ -77,7 +77,7 @@ pub struct ThreadBuilder<'a> {
 }
 
 impl ThreadBuilder<'_> {
-    /// Adds an addressee: `@ada` is an agent, `human:eve` a person, any other word a role. May be called several times.
+    /// Adds an addressee: `ada` or `@ada` is an agent or else a role, `human:eve` a person. May be called several times.
     pub fn to(mut self, addressee: &str) -> Self {
         self.body.to.push(address::plain(addressee));
         self

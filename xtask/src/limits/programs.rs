@@ -46,7 +46,7 @@ const LIMITS: &str = "
 -cli/src/commands/tasks/list.rs LOOKS;
 /// Pages that one call of `board search` reads.
 -cli/src/commands/board/search.rs PAGES;
-/// Entries that a command about the audit log seals.
+/// Most entries that one `audit` command seals.
 -cli/src/commands/audit/view.rs SHARE;
 
 // Engines

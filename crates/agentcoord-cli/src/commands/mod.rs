@@ -141,9 +141,9 @@ commands! {
         Status(status),
         /// What waits for you: approvals, agents that hang, failed tasks
         Inbox(inbox),
-        /// The same, live in the terminal, with keys to approve, reject and more
+        /// The status, live in the terminal, with keys to approve, reject and more
         Top(top),
-        /// The same as a web page
+        /// The status as a web page
         #[command(aliases = ["ui", "web", "dashboard"])]
         Serve(serve),
         /// Send what waits for you to your phone, with buttons to approve, or to a webhook
@@ -188,7 +188,7 @@ commands! {
         Agents(agents),
         /// Run a command as an agent whose session ends with the command
         Run(run),
-        /// What agents and people did; with files, who changed them and in which commits
+        /// What agents and people did; with files, which agents changed them and in which commits
         #[command(alias = "history")]
         Log(log),
         /// Show events as they happen

@@ -149,7 +149,7 @@ pub(crate) const KEYS: &[Key] = {
         key(HOOKS_MODE, Free, Word(&["auto", "warn", "off"]), "`warn` lets edits of locked files pass, with a note"),
         key(HOOKS_ON_ERROR, Asked, Word(&["open", "closed"]), "`closed` refuses edits while no store answers"),
         key(HOOKS_PROMPTS, Asked, Span(0, [0, HOUR]), "how long people can answer a permission prompt; 0 is off"),
-        key(LAND_ONTO, Free, Text("a branch"), "the branch on which the others land"),
+        key(LAND_ONTO, Free, Text("a branch"), "the branch on which the others land; without it, the main branch"),
         key(LAND_REMOTE, Own, Text("a remote"), "where a landing pushes that branch"),
         key(LAND_TIMEOUT, Free, Span(HOUR / 2, WORK), "how long the check of a landing may take"),
         key("namespace", Asked, Text("a name"), "the workspace that several clones share"),

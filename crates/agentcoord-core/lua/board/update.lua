@@ -1,4 +1,4 @@
--- board/update: changes a thread's state, urgency or tags.
+-- board/update: changes a thread's state, priority or tags.
 -- op {thread, status, priority, tags}
 -- returns {thread, messages, duplicate, away}
 

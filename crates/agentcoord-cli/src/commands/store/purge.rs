@@ -21,7 +21,7 @@ const NAMED_BY: &str = "--namespace";
 #[command(
     after_help = "Deletes only the namespace given with the flag --namespace, never one from the environment or a \
      file. In Redis it deletes all keys of the namespace and no others; on this host, the directory of the namespace \
-     in the state directory. This cannot be undone: run `agentcoord export` first to keep a copy. Refused while an \
+     in the state directory. This cannot be undone: to keep a copy, make a backup first. Refused while an \
      agent has a live session. An interrupted purge is finished by the next one; until then the namespace cannot be \
      used."
 )]

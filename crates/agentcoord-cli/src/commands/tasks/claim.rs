@@ -26,7 +26,7 @@ pub(crate) struct Args {
     /// Wait up to this long for a task; 0 = fail at once
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
-    /// End the wait as soon as no task is pending, scheduled or claimed by others
+    /// End the wait as soon as no task is pending or scheduled, and no other agent has claimed one
     #[arg(long, requires = "wait")]
     until_empty: bool,
     /// Lease: the claim expires after this time unless extended [default: the task's lease, else 1h]
