@@ -188,7 +188,7 @@ commands! {
         Agents(agents),
         /// Run a command as an agent whose session ends with the command
         Run(run),
-        /// What agents and people did; with files, which agents changed them and in which commits
+        /// What agents and people did; with files, their changes by agent and commit
         #[command(alias = "history")]
         Log(log),
         /// Show events as they happen
