@@ -129,8 +129,22 @@ async fn measure(bench: &mut Bench) {
     }
     let locked = "one at a time, under a lock";
     let rows = [
-        row("10 agents, worktrees: checks for a landing", locked, Count, 0.9, "").headline(),
-        row("10 agents, worktrees: ready to landed, median", locked, Time, 0.6, "").headline(),
+        row(
+            "10 agents, worktrees: checks for a landing",
+            locked,
+            Count,
+            0.9,
+            "a failed check runs again for half of its branches",
+        )
+        .headline(),
+        row(
+            "10 agents, worktrees: ready to landed, median",
+            locked,
+            Time,
+            0.6,
+            "a branch waits for the running check, and then for its own",
+        )
+        .headline(),
         row(
             "10 agents, worktrees: ready to landed, p95",
             locked,
@@ -173,9 +187,21 @@ async fn measure(bench: &mut Bench) {
         row("one holder to the next among 500, files", "among 50", Time, 2.0, why),
     ];
     bench.rows("program-waiters", rows, waiters::in_a_long_queue).await;
-    let search = row("`audit --agent` without a match among 100,000, files", "among 10,000", Time, 2.0, "");
+    let search = row(
+        "`audit --agent` without a match among 100,000, files",
+        "among 10,000",
+        Time,
+        2.0,
+        "it reads a summary for every 256 entries",
+    );
     bench.row("program-audit", search.headline(), searches::in_the_audit_log).await;
-    let search = row("`board search` among 100,000 (a call reads 10,000), Redis", "among 10,000", Time, 2.0, "");
+    let search = row(
+        "`board search` among 100,000 (a call reads 10,000), Redis",
+        "among 10,000",
+        Time,
+        2.0,
+        "a larger board has longer keys",
+    );
     bench.row("program-board", search.headline(), searches::on_the_board).await;
 
     let locks = row(
@@ -186,7 +212,13 @@ async fn measure(bench: &mut Bench) {
         "the rules also pack records and derive index entries",
     );
     bench.row("lock-redis", locks, locks::on_redis).await;
-    let protected = row("lock + release, protected against a loss of Redis", "unprotected", Time, 1.25, "");
+    let protected = row(
+        "lock + release, protected against a loss of Redis",
+        "unprotected",
+        Time,
+        1.25,
+        "each answer is written to a journal first",
+    );
     bench.row("lock-protected", protected, locks::protected).await;
     let next = row(
         "release → code of the next holder, Redis",
@@ -196,11 +228,23 @@ async fn measure(bench: &mut Bench) {
         "the next holder confirms what it is offered, so it waits for two scripts",
     );
     bench.row("handover-redis", next, locks::handover_on_redis).await;
-    let next = row("release → code of the next holder, files", "one bare transaction", Time, 23.0, "");
+    let next = row(
+        "release → code of the next holder, files",
+        "one bare transaction",
+        Time,
+        23.0,
+        "it takes two steps and a wake-up",
+    );
     bench.row("handover-files", next, locks::handover_on_files).await;
-    let next = row("kill -9 of the holder → code of the next one, files", "release → the same", Time, 4.0, "");
+    let next = row(
+        "kill -9 of the holder → code of the next one, files",
+        "release → the same",
+        Time,
+        4.0,
+        "the process must end, and then its session",
+    );
     bench.row("handover-crash", next, locks::handover_after_a_crash).await;
-    let crowd = row("acquire beside 100,000 held locks, files", "no other locks", Time, 1.3, "");
+    let crowd = row("acquire beside 100,000 held locks, files", "no other locks", Time, 1.3, "the index is deeper");
     bench.row("lock-crowd", crowd, locks::crowded).await;
 
     let idle = row(
@@ -211,9 +255,15 @@ async fn measure(bench: &mut Bench) {
         "the worker confirms what it is offered, so it waits for two scripts",
     );
     bench.row("task-redis", idle, tasks::to_an_idle_worker).await;
-    let crowd = row("claim among 100,000 ready tasks, files", "among 1,000", Time, 1.3, "");
+    let crowd = row("claim among 100,000 ready tasks, files", "among 1,000", Time, 1.3, "the index is deeper");
     bench.row("task-crowd", crowd, tasks::crowded).await;
-    let hosts = row("complete + claim, Redis, 20 workers on 10 hosts", "on one host", Rate, 0.9, "");
+    let hosts = row(
+        "complete + claim, Redis, 20 workers on 10 hosts",
+        "on one host",
+        Rate,
+        0.9,
+        "each host has its own connections and leader",
+    );
     bench.row("hosts", hosts, tasks::on_ten_hosts).await;
     if bench.options.all {
         // A step keeps an event and the answer for a repeat, which BullMQ has not. Records and index entries take less than
@@ -223,17 +273,35 @@ async fn measure(bench: &mut Bench) {
         bench.row("queue-redis", slots.headline(), tasks::beside_bullmq).await;
         let processes = row("complete + claim, Redis, 50 processes", "BullMQ, the same", Rate, 2.0, why);
         bench.row("queue-processes", processes.headline(), tasks::processes_beside_bullmq).await;
-        let files = row("claim + complete, files, 64 at once in a process", "plainjob", Rate, 1.5, "");
+        let files = row("claim + complete, files, 64 at once in a process", "plainjob", Rate, 1.5, why);
         bench.row("queue-files", files.headline(), tasks::beside_plainjob).await;
-        let memory = row("memory of a waiting task, Redis", "of a waiting job of BullMQ", Memory, 1.5, "");
+        let memory = row(
+            "memory of a waiting task, Redis",
+            "of a waiting job of BullMQ",
+            Memory,
+            1.5,
+            "a task has more fields and index entries",
+        );
         bench.row("queue-memory", memory, tasks::memory).await;
     }
 
-    let pause = row("longest pause of an agent, Redis is killed", "detection time", Time, 0.1, "");
+    let pause = row(
+        "longest pause of an agent, Redis is killed",
+        "detection time",
+        Time,
+        0.1,
+        "the journals must be applied first",
+    );
     bench.row("outage-killed", pause.headline(), failover::killed).await;
-    let pause = row("longest pause of an agent, Redis hangs", "detection time", Time, 1.2, "");
+    let pause = row(
+        "longest pause of an agent, Redis hangs",
+        "detection time",
+        Time,
+        1.2,
+        "the journals must be applied after the detection",
+    );
     bench.row("outage-hangs", pause, failover::hangs).await;
-    let idle = row("CPU time of an idle agent, Redis", "of the idle server", Time, 1.0, "");
+    let idle = row("CPU time of an idle agent, Redis", "of the idle server", Time, 1.0, "it sends heartbeats");
     bench.row("idle", idle, failover::idle).await;
     if bench.options.all {
         let first =

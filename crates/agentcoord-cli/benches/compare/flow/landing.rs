@@ -127,6 +127,8 @@ fn run(agent: usize, dir: &Path, check: &str, words: &[&str]) -> Outcome<i32> {
     let mut command = Command::new(words[0]);
     command.args(&words[1..]).current_dir(dir).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.env("AGENTCOORD_BACKEND", "files").env("AGENTCOORD_CHECK", check);
+    // Rounds run side by side. As one machine, they would take turns with their checks, and the other side would not.
+    command.env("XDG_STATE_HOME", dir.with_file_name("machine"));
     let status = command.env("AGENTCOORD_AGENT", format!("agent-{agent}")).status()?;
     Ok(status.code().ok_or("a signal has ended a call")?)
 }
