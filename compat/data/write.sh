@@ -6,7 +6,9 @@ set -euo pipefail
 program=$(realpath "$1")
 mkdir -p "$2"
 out=$(realpath "$2")
-work=$(mktemp -d)
+# Agents record the directory they work in, so use one that says nothing about this machine.
+work=/tmp/agentcoord-compat
+mkdir -m 700 "$work"
 server=
 finish() {
     [ -z "$server" ] || kill "$server"
@@ -33,6 +35,35 @@ abandon() {
     wait "$waiter" 2>/dev/null || true
 }
 
+# Succeeds if the release has a feature, judging by a command's help.
+help_mentions() {
+    local text=$1
+    shift
+    [[ $("$program" "$@" --help 2>&1) == *"$text"* ]]
+}
+
+# Of the three pending tasks, only the last is free to work on: amber has locked the first one's path, and finch has
+# claimed a task that touches the second one's.
+add_tasks_with_paths() {
+    as finch tasks claim "$("$program" -o id tasks add "Add coupons" --tag paths --touches src/cart/ --lease 8h)"
+    "$program" tasks add "Shorten the tokens" --tag paths --touches src/token.rs
+    "$program" tasks add "Round the totals" --tag paths --touches src/cart/total.rs --touches CHANGELOG.md
+    "$program" tasks add "Index the products" --tag paths --touches src/search.rs
+}
+
+# Imports the output of `gh issue list --json`, then closes #9, which cancels its task.
+import_issues() {
+    local state
+    for state in OPEN CLOSED; do
+        "$program" tasks import - <<EOF
+[{"number":42,"title":"Parse numbers","body":"Fails on 1,000.","labels":[{"name":"bug"}],"state":"OPEN",
+  "url":"https://github.com/ann/shop/issues/42"},
+ {"number":9,"title":"Parse dates","body":"","labels":[],"state":"$state","url":"https://github.com/ann/shop/issues/9"},
+ {"number":7,"title":"Parse times","body":"","labels":[],"state":"OPEN","url":"https://github.com/ann/shop/issues/7"}]
+EOF
+    done
+}
+
 scene() {
     as amber locks acquire src/token.rs src/keys/ -m "key rotation" --ttl 8h
     as heron locks acquire docs/guide.md --shared --ttl 8h
@@ -53,6 +84,8 @@ scene() {
     as wren tasks claim "$failing"
     as wren tasks fail "$failing" --reason "no route to the mirror"
     "$program" tasks cancel "$("$program" -o id tasks add "Paint the shed")"
+    if help_mentions --touches tasks add; then add_tasks_with_paths; fi
+    if help_mentions "gh issue list" tasks import; then import_issues; fi
 
     local thread approval
     thread=$(as amber -o id board post "Keys rotate on Friday" "Old keys stay valid until then." --to @heron --priority high \

@@ -4,3 +4,4 @@ mod answers;
 mod flags;
 mod scripts;
 mod stored;
+mod tasks;

@@ -10,18 +10,19 @@ use serde_json::Value;
 use crate::terminal::{Repository, Terminal};
 
 /// The releases, by their commits.
-const RELEASES: [&str; 2] = ["9d94254", "1863788"];
+const RELEASES: [&str; 3] = ["9d94254", "1863788", "45eb191e"];
 
-/// Times that are told from the lease clock. It stands still while no program runs.
-const MOVING: [&str; 3] = ["deadline", "last_heartbeat", "last_progress"];
+/// Fields that are computed rather than stored. The times come from the lease clock, which stands still while no program
+/// runs. An agent's branch is read from its checkout, which no longer exists.
+const COMPUTED: [&str; 4] = ["deadline", "last_heartbeat", "last_progress", "branch"];
 
-fn data(release: &str, store: &str) -> PathBuf {
+pub(super) fn data(release: &str, store: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/data").join(release).join(store)
 }
 
 /// Copies a state directory to the place of a repository's own. If it has an id, it keeps it, as a directory does that
 /// stays where it is; so it still owns its namespace in Redis.
-fn bring(state: &Path, repository: &Repository) {
+pub(super) fn bring(state: &Path, repository: &Repository) {
     // The program names this machine and place in the file of a new directory.
     repository.terminal().data(&["status"]);
     let own = repository.root().join(".git/agentcoord");
@@ -34,7 +35,7 @@ fn bring(state: &Path, repository: &Repository) {
     }
 }
 
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     use std::os::unix::fs::DirBuilderExt;
     fs::DirBuilder::new().recursive(true).mode(0o700).create(to).unwrap();
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
@@ -75,7 +76,7 @@ fn lost(before: &Value, now: &Value, at: &str) -> Vec<String> {
                 let today = if name == "setbacks" { "failed_attempts" } else { name };
                 lost(value, now.get(today).unwrap_or(&Value::Null), &format!("{at}.{name}"))
             };
-            before.iter().filter(|(name, _)| !MOVING.contains(&name.as_str())).flat_map(known).collect()
+            before.iter().filter(|(name, _)| !COMPUTED.contains(&name.as_str())).flat_map(known).collect()
         }
         (Value::Array(before), Value::Array(now)) if before.len() == now.len() => {
             let each = before.iter().zip(now).enumerate();
@@ -114,10 +115,11 @@ fn go_on(terminal: &Terminal, release: &str) {
 }
 
 /// Lets the copied state continue in a later epoch, as after a failover: the time since it was stored ends no leases.
-fn begin_epoch(repository: &Repository) {
-    let database = repository.root().join(".git/agentcoord/namespaces/shop/agentcoord.db");
-    let database = rusqlite::Connection::open(database).unwrap();
-    database.execute("UPDATE mode SET epoch = epoch + 1", []).unwrap();
+pub(super) fn begin_epoch(repository: &Repository) {
+    for namespace in fs::read_dir(repository.root().join(".git/agentcoord/namespaces")).unwrap() {
+        let database = rusqlite::Connection::open(namespace.unwrap().path().join("agentcoord.db")).unwrap();
+        database.execute("UPDATE mode SET epoch = epoch + 1", []).unwrap();
+    }
 }
 
 #[test]
@@ -192,7 +194,7 @@ fn files_of_every_release_take_over_from_a_redis_that_is_gone() {
     }
 }
 
-fn in_redis(repository: &Repository, server: &RedisServer) -> Terminal {
+pub(super) fn in_redis(repository: &Repository, server: &RedisServer) -> Terminal {
     let terminal = repository.bare().variable("AGENTCOORD_NAMESPACE", "shop");
     terminal.variable("AGENTCOORD_REDIS_URL", &server.url())
 }
