@@ -2,6 +2,7 @@
 
 mod answers;
 mod flags;
+mod repository;
 mod scripts;
 mod stored;
 mod tasks;

@@ -1,0 +1,258 @@
+//! Upgrading in the middle of work: the approved check, the hook state and the merge queue of 45eb191e still take effect.
+//!
+//! `compat/data/write-repository.sh` recorded the repository, and describes what each agent was doing at the time.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use walkdir::WalkDir;
+
+use super::stored::{begin_epoch, bring, copy, data};
+use crate::conversation::{Conversation, refused, told};
+use crate::terminal::{Repository, Said, Terminal, configure};
+
+const RELEASE: &str = "45eb191e";
+
+/// The directory that held the main checkout and the linked worktrees when they were recorded.
+const RECORDED_DIR: &str = "/tmp/agentcoord-compat";
+
+/// The main checkout when it was recorded.
+const RECORDED_ROOT: &str = "/tmp/agentcoord-compat/shop";
+
+/// Each of these branches has a worktree and an agent of the same name.
+const BRANCHES: [&str; 3] = ["search", "taxes", "totals"];
+
+/// The recorded repository, restored into a temporary directory.
+struct Shop {
+    repository: Repository,
+    terminal: Terminal,
+    /// The check appends a line to this file each time it runs.
+    check_log: PathBuf,
+}
+
+impl Shop {
+    fn restore() -> Self {
+        let repository = Repository::new();
+        let check_log = repository.root().with_file_name("checks");
+        let terminal = repository.terminal().variable("CHECK_LOG", check_log.to_str().unwrap());
+        let shop = Self { repository, terminal, check_log };
+
+        let fixture = data(RELEASE, "repository");
+        shop.restore_history(&fixture.join("history"));
+        shop.restore_state(&fixture.join("git"));
+        shop.restore_approval(&fixture.join("trust"));
+        shop
+    }
+
+    fn restore_history(&self, stream: &Path) {
+        self.git(&["init", "--quiet"]);
+        self.git(&["config", "user.name", "Ada"]);
+        self.git(&["config", "user.email", "ada@example.com"]);
+
+        let mut import = self.terminal.program("git");
+        let imported = import.arg("fast-import").stdin(File::open(stream).unwrap()).output().unwrap();
+        assert!(imported.status.success(), "{imported:?}");
+    }
+
+    fn restore_state(&self, recorded: &Path) {
+        // This runs the program, so it has to come before the checkout has settings that need approval.
+        bring(&recorded.join("agentcoord"), &self.repository);
+        begin_epoch(&self.repository);
+
+        self.git(&["reset", "--quiet", "--hard"]);
+        for branch in BRANCHES {
+            self.git(&["worktree", "add", "--quiet", &format!("../{branch}"), branch]);
+        }
+
+        let root = self.repository.root();
+        copy(&recorded.join("worktrees"), &root.join(".git/worktrees"));
+        for file in WalkDir::new(recorded).into_iter().map(Result::unwrap) {
+            relocate_paths(&root.join(".git").join(file.path().strip_prefix(recorded).unwrap()), &root);
+        }
+    }
+
+    /// Stores the approval under the name that the release would have given it in this directory.
+    fn restore_approval(&self, recorded: &Path) {
+        let root = self.repository.root();
+        let trust = root.with_file_name("home").join(".local/state/agentcoord/trust");
+        copy(recorded, &trust);
+
+        // Finding the recorded file by its name also proves that `approval_name` matches the release.
+        fs::rename(trust.join(approval_name(Path::new(RECORDED_ROOT))), trust.join(approval_name(&root))).unwrap();
+    }
+
+    fn git(&self, args: &[&str]) -> String {
+        let output = self.terminal.program("git").args(args).output().unwrap();
+        assert!(output.status.success(), "git {args:?}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Returns the terminal of a branch's agent, in its worktree.
+    fn on_branch(&self, branch: &str) -> Terminal {
+        self.terminal.agent(branch).directory(format!("../{branch}"))
+    }
+
+    /// Returns a Claude Code conversation in the main checkout.
+    fn conversation(&self, id: &'static str) -> Conversation {
+        let terminal = self.terminal.clone();
+        Conversation { terminal, root: self.repository.root(), program: "claude-code", session: id, subagent: None }
+    }
+
+    /// Changes a file in the main checkout and runs `try` on it.
+    fn try_change(&self, file: &str, text: &str) -> Said {
+        fs::write(self.repository.root().join(file), text).unwrap();
+        self.terminal.agent("ann").run(&["--json", "try", file])
+    }
+
+    /// Releases the lock that kept the merge queue waiting during the recording.
+    fn resume_queue(&self) {
+        self.terminal.agent("keeper").data(&["locks", "release", "@land/main"]);
+    }
+
+    fn has_run_check(&self) -> bool {
+        self.check_log.exists()
+    }
+}
+
+/// Rewrites the recorded paths in a text file. The database keeps its paths, which only tell people where an agent works.
+fn relocate_paths(file: &Path, root: &Path) {
+    // Directories and binary files can't be read as text.
+    let Ok(text) = fs::read_to_string(file) else { return };
+    let text = text.replace(RECORDED_ROOT, root.to_str().unwrap());
+    let text = text.replace(RECORDED_DIR, root.parent().unwrap().to_str().unwrap());
+    fs::write(file, text).unwrap();
+}
+
+/// Returns the name of the file in which 45eb191e keeps a repository's approvals. Users already have files with these
+/// names, so don't update this to follow the program.
+fn approval_name(root: &Path) -> String {
+    let mut hash = Sha256::new();
+    for part in [root.join(".git").to_str().unwrap(), ".agentcoord/config.toml"] {
+        hash.update((part.len() as u64).to_le_bytes());
+        hash.update(part);
+    }
+    format!("{:x}", hash.finalize())[..32].to_owned()
+}
+
+#[track_caller]
+fn assert_allowed(response: &Value) {
+    assert_ne!(response["hookSpecificOutput"]["permissionDecision"], "deny", "{response}");
+}
+
+#[track_caller]
+fn assert_contains(text: &str, expected: &str) {
+    assert!(text.contains(expected), "expected `{expected}` in: {text}");
+}
+
+#[test]
+fn an_approved_check_runs_until_someone_changes_it() {
+    let shop = Shop::restore();
+
+    let approved = shop.try_change("src/new.rs", "fn new() {}\n");
+    assert_eq!(approved.exit, 0, "{}", approved.stderr);
+    assert!(shop.has_run_check());
+
+    fs::remove_file(&shop.check_log).unwrap();
+    configure(&shop.repository.root(), "check = \"sh -e check.sh\"\n");
+    let changed = shop.try_change("src/new.rs", "fn newer() {}\n");
+    assert_eq!(changed.exit, 5, "{}", changed.stderr);
+    assert_contains(&changed.stderr, "NOT_TRUSTED");
+    assert!(!shop.has_run_check());
+}
+
+#[test]
+fn try_does_not_repeat_a_check_that_has_passed() {
+    let shop = Shop::restore();
+
+    let tried = shop.try_change("src/total.rs", "fn total() { round(sum()) }\n");
+
+    assert_eq!(tried.exit, 0, "{}", tried.stderr);
+    assert!(!shop.has_run_check());
+}
+
+#[test]
+fn a_waiting_branch_is_still_queued_and_lands_only_its_new_commit() {
+    let shop = Shop::restore();
+    let totals = shop.on_branch("totals");
+    let old_main = shop.git(&["rev-parse", "main"]);
+
+    let queued = totals.data(&["me"])["landing"].take();
+    assert_eq!(queued["branch"], "totals");
+    assert_eq!(queued["state"], "waits");
+
+    shop.resume_queue();
+    assert_eq!(totals.data(&["land", "--wait", "5m"])["state"], "landed");
+
+    // Only the stored entry knows that the branch's first two commits are on main already, squashed into one.
+    assert_eq!(shop.git(&["log", "--format=%s", &format!("{}..main", old_main.trim())]), "Round the total\n");
+    assert_eq!(shop.git(&["show", "main:src/total.rs"]), "fn total() { round(sum()) }\n");
+}
+
+#[test]
+fn an_unread_success_is_reported_once() {
+    let shop = Shop::restore();
+    let search = shop.on_branch("search");
+    shop.resume_queue();
+
+    let landed = search.data(&["land"]);
+    assert_eq!(landed["state"], "landed");
+    assert!(shop.git(&["rev-parse", "search"]).starts_with(landed["commit"].as_str().unwrap()), "{landed}");
+
+    assert_eq!(search.data(&["land"])["state"], "nothing");
+}
+
+#[test]
+fn an_unread_failure_is_reported_with_the_output_of_its_check() {
+    let shop = Shop::restore();
+    let taxes = shop.on_branch("taxes");
+    shop.resume_queue();
+    assert_eq!(taxes.data(&["me"])["landing"]["state"], "check_failed");
+
+    let failed = taxes.run(&["land"]);
+
+    let output = failed.stdout + &failed.stderr;
+    assert_eq!(failed.exit, 8, "{output}");
+    assert_contains(&output, "src/tax.rs:fn tax() { broken() }");
+    assert!(!shop.has_run_check());
+}
+
+#[test]
+fn a_conversation_continues_as_the_same_agent_and_keeps_its_locks() {
+    let shop = Shop::restore();
+    let holder = shop.conversation("holder");
+    let newcomer = shop.conversation("newcomer");
+
+    let resumed = holder.answer(json!({"hook_event_name": "SessionStart", "source": "resume", "cwd": holder.root}));
+    assert_contains(told(&resumed), "claude-dove");
+    assert_contains(refused(&newcomer.edit("src/cart.rs")), "claude-dove");
+    assert_contains(refused(&newcomer.edit("src/stock.rs")), "explore-f55f");
+
+    assert_allowed(&holder.edit("src/cart.rs"));
+    assert_allowed(&holder.subagent("a1").edit("src/stock.rs"));
+    assert_eq!(holder.name(), "claude-dove");
+}
+
+#[test]
+fn ending_a_conversation_frees_its_files_and_notifies_the_agent_that_was_refused() {
+    let shop = Shop::restore();
+    let waiter = shop.conversation("waiter");
+    assert_eq!(told(&waiter.fire("UserPromptSubmit")), "");
+
+    shop.conversation("holder").fire("SessionEnd");
+
+    assert_contains(told(&waiter.fire("UserPromptSubmit")), "src/cart.rs");
+    assert_allowed(&waiter.edit("src/cart.rs"));
+    // The subagent held this one.
+    assert_allowed(&waiter.edit("src/stock.rs"));
+}
+
+#[test]
+fn a_commit_made_by_a_conversation_is_still_protected_from_others() {
+    let shop = Shop::restore();
+    let command = "git reset --soft HEAD~3";
+
+    assert_contains(refused(&shop.conversation("waiter").shell("PreToolUse", command)), "claude-dove");
+    assert_allowed(&shop.conversation("holder").shell("PreToolUse", command));
+}
