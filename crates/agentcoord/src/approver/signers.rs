@@ -8,15 +8,21 @@ use agentcoord_core::Error;
 use agentcoord_core::time::WallMs;
 use ssh_key::PublicKey;
 use ssh_key::public::KeyData;
-use time::macros::offset;
 use time::{Date, Month, PrimitiveDateTime, Time, UtcOffset};
 
 use super::SIGNATURE_NAMESPACE;
 use super::signature::{self, Doubt, fingerprint};
 
 /// The time zones in which a day begins first and last.
-const EASTERNMOST: UtcOffset = offset!(+14);
-const WESTERNMOST: UtcOffset = offset!(-12);
+const EASTERNMOST: UtcOffset = utc_offset(14);
+const WESTERNMOST: UtcOffset = utc_offset(-12);
+
+const fn utc_offset(hours: i8) -> UtcOffset {
+    match UtcOffset::from_hms(hours, 0, 0) {
+        Ok(offset) => offset,
+        Err(_) => panic!("not a valid UTC offset"),
+    }
+}
 
 /// The people that may approve, with their keys.
 #[derive(Clone, Debug, Default)]
