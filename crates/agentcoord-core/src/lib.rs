@@ -21,6 +21,7 @@ pub mod lock;
 pub mod machine;
 pub mod memory;
 pub mod mode;
+mod msgpack;
 mod numbers;
 pub mod op;
 pub mod owner;
@@ -37,5 +38,15 @@ pub mod time;
 mod verbs;
 mod words;
 
+/// Makes an `async fn` return a boxed future, so that its body is compiled once.
+///
+/// rustc copies the body of a plain `async fn` into every codegen unit that awaits it, in every crate, together with
+/// everything that the body awaits in turn. Use this on internal functions that have several callers or that await a
+/// lot. Public functions stay plain `async fn`s and call boxed ones.
+///
+/// The body becomes an `async move` block, which only captures what it uses. Pass guards by reference, because one
+/// that's passed by value and never used as a whole would be dropped before the future runs.
+#[doc(hidden)]
+pub use async_recursion::async_recursion as boxed;
 pub use error::{Disposition, Error, Noun, Result};
 pub use store::Store;

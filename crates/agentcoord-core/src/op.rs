@@ -1,4 +1,7 @@
 //! The envelope of every mutation, and the form of its answer.
+//!
+//! The generic functions here are `#[inline(never)]`, which lets other crates reuse the instances that this crate has
+//! already compiled.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -7,6 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::check;
 use crate::error::{Error, Refusal, Result};
 use crate::ids::{Csn, Epoch, Id, RequestNo, Token};
+use crate::msgpack::decode_prefix;
 use crate::table::head;
 
 /// The actor of a mutation.
@@ -123,6 +127,7 @@ pub struct Call {
 
 impl Call {
     /// Validates and encodes an operation.
+    #[inline(never)]
     pub fn encode<V: Verb>(op: &Op<V>) -> Result<Self> {
         if let Actor::Human(name) = &op.actor {
             check::person("by", name)?;
@@ -130,16 +135,6 @@ impl Call {
         op.body.validate()?;
         let body = encode(&op.body)?;
         let blobs = op.body.blobs();
-        let mut hash = Sha256::new();
-        hash.update(V::NAME);
-        hash.update(&body);
-        for blob in &blobs {
-            // With their lengths, the same bytes cannot be divided in another way and have the same digest.
-            hash.update((blob.name.len() as u64).to_be_bytes());
-            hash.update(&blob.name);
-            hash.update((blob.bytes.len() as u64).to_be_bytes());
-            hash.update(&blob.bytes);
-        }
         Ok(Self {
             verb: V::NAME,
             epoch: op.epoch,
@@ -147,12 +142,27 @@ impl Call {
             request: op.request,
             actor: op.actor.clone(),
             fence: op.fence,
-            digest: hex(&hash.finalize()[..8]),
+            digest: digest(V::NAME, &body, &blobs),
             body,
             blobs,
             again: false,
         })
     }
+}
+
+/// Computes [`Call::digest`].
+fn digest(verb: &str, body: &[u8], blobs: &[Blob]) -> String {
+    let mut hash = Sha256::new();
+    hash.update(verb);
+    hash.update(body);
+    for blob in blobs {
+        // With their lengths, the same bytes cannot be divided in another way and have the same digest.
+        hash.update((blob.name.len() as u64).to_be_bytes());
+        hash.update(&blob.name);
+        hash.update((blob.bytes.len() as u64).to_be_bytes());
+        hash.update(&blob.bytes);
+    }
+    hex(&hash.finalize()[..8])
 }
 
 /// The answer of a step.
@@ -182,14 +192,18 @@ pub(crate) fn with_more(answer: &[u8], value: &[u8], list: &[&[u8]]) -> Vec<u8> 
 impl<R: DeserializeOwned> Answer<R> {
     /// Decodes the bytes that a step has returned, and returns the rest of them: what the answer brings along. `what` names
     /// the answer in the error.
+    #[inline(never)]
     pub fn read<'a>(bytes: &'a [u8], what: &str) -> Result<(Self, &'a [u8])> {
-        let Some((&WITH_MORE, mut rest)) = bytes.split_first() else { return Ok((decode(bytes, what)?, &[])) };
-        let answer = rmp_serde::from_read(&mut rest).map_err(|e| Error::corrupt(what, e))?;
-        Ok((answer, rest))
+        let decoded = match bytes.split_first() {
+            Some((&WITH_MORE, parts)) => decode_prefix(parts),
+            _ => decode_prefix(bytes).map(|(answer, _)| (answer, &[][..])),
+        };
+        decoded.map_err(|e| Error::corrupt(what, e))
     }
 }
 
 /// Decodes the answer of a step. A refusal becomes an error.
+#[inline(never)]
 pub fn answer<V: Verb>(bytes: &[u8]) -> Result<V::Reply> {
     match Answer::read(bytes, V::NAME)? {
         (Answer::Done { reply, .. }, []) => Ok(reply),
@@ -199,19 +213,25 @@ pub fn answer<V: Verb>(bytes: &[u8]) -> Result<V::Reply> {
 }
 
 /// Encodes a value as MessagePack with field names, the form of bodies and answers.
+#[inline(never)]
 pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>> {
     rmp_serde::to_vec_named(value).map_err(|e| Error::backend("a value cannot be encoded", e))
 }
 
 /// Encodes a value as MessagePack without field names: fields go by their order. The form of the state and
 /// of events, which are encoded with almost every step; that of records is [`Shape`](crate::table::Shape).
+#[inline(never)]
 pub fn encode_compact<T: Serialize>(value: &T) -> Result<Vec<u8>> {
     rmp_serde::to_vec(value).map_err(|e| Error::backend("a value cannot be encoded", e))
 }
 
 /// Decodes either form of MessagePack; `what` names the value in the error.
+#[inline(never)]
 pub fn decode<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T> {
-    rmp_serde::from_slice(bytes).map_err(|e| Error::corrupt(what, e))
+    match decode_prefix(bytes) {
+        Ok((value, _)) => Ok(value),
+        Err(error) => Err(Error::corrupt(what, error)),
+    }
 }
 
 /// Writes bytes as lower-case hex digits.

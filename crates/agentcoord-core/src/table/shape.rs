@@ -39,6 +39,8 @@ impl Fields {
         Self(head(length))
     }
 
+    // One copy for each field type, instead of one for each field of each record.
+    #[inline(never)]
     pub(crate) fn push<T: Serialize>(&mut self, field: &T) -> crate::Result<()> {
         rmp_serde::encode::write_named(&mut self.0, field).map_err(|e| Error::backend("a value cannot be encoded", e))
     }
