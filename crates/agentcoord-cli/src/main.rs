@@ -36,6 +36,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use agentcoord::core::board::ReadInbox;
+use agentcoord::core::boxed;
 use clap::CommandFactory;
 use clap::error::{ContextKind, ContextValue};
 
@@ -82,6 +83,7 @@ fn answer(cli: Cli) -> Exit {
     exit.unwrap_or_else(|error| output::fail(&error, format))
 }
 
+#[boxed(?Send)]
 async fn work(context: &Context, cli: Cli) -> Result<Exit, CliError> {
     let answer = cli.command.run(context).await?;
     let meta = context.meta().await;

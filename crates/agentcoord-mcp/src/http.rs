@@ -17,7 +17,7 @@ use rmcp::transport::streamable_http_server::StreamableHttpService;
 use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
 use tokio::net::TcpListener;
 
-use crate::{Runner, Server};
+use crate::{DynRunner, Runner, Server, boxed};
 
 /// Serves clients at a port, until the future is dropped. `host` is the name under which they may address it, beside those
 /// of the loopback interface.
@@ -32,11 +32,20 @@ pub async fn serve_http(
     host: Option<String>,
     token: &str,
 ) -> std::io::Result<()> {
+    accept_clients(Arc::new(runner), listener, host, token).await
+}
+
+#[boxed]
+async fn accept_clients(
+    runner: Arc<dyn DynRunner>,
+    listener: TcpListener,
+    host: Option<String>,
+    token: &str,
+) -> std::io::Result<()> {
     let mut config = StreamableHttpServerConfig::default().enforce_origin_validation();
     // Each request names its agent in its address, so there is no session that a restart could lose.
     config = config.with_legacy_session_mode(false).with_json_response(true);
     config.allowed_hosts.extend(host);
-    let runner = Arc::new(runner);
     let server = move || Ok(Server { runner: Arc::clone(&runner) });
     let service = StreamableHttpService::new(server, Arc::new(NeverSessionManager::default()), config);
     let expected: Arc<str> = format!("Bearer {token}").into();

@@ -6,9 +6,11 @@ mod command;
 mod http;
 mod tools;
 
+use std::pin::Pin;
 use std::sync::Arc;
 
 use ::http::request::Parts;
+use async_recursion::async_recursion as boxed;
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, Implementation, ListToolsResult,
     PaginatedRequestParams, ServerCapabilities, ServerConfig,
@@ -48,6 +50,24 @@ pub trait Runner: Send + Sync + 'static {
     fn end(&self) -> impl Future<Output = ()> + Send;
 }
 
+type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// A [`Runner`] as a trait object, so that the server is compiled in this crate instead of its caller's.
+trait DynRunner: Send + Sync {
+    fn run(&self, commands: Vec<Command>, caller: Caller) -> BoxFuture<'_, Output>;
+    fn end(&self) -> BoxFuture<'_, ()>;
+}
+
+impl<R: Runner> DynRunner for R {
+    fn run(&self, commands: Vec<Command>, caller: Caller) -> BoxFuture<'_, Output> {
+        Box::pin(Runner::run(self, commands, caller))
+    }
+
+    fn end(&self) -> BoxFuture<'_, ()> {
+        Box::pin(Runner::end(self))
+    }
+}
+
 /// What commands have printed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Output {
@@ -62,7 +82,11 @@ pub struct Output {
 /// # Errors
 /// When the client does not speak the protocol.
 pub async fn serve(runner: impl Runner) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let runner = Arc::new(runner);
+    serve_stdio(Arc::new(runner)).await
+}
+
+#[boxed]
+async fn serve_stdio(runner: Arc<dyn DynRunner>) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let server = Server { runner: Arc::clone(&runner) }.serve(rmcp::transport::stdio()).await?;
     let ended = server.waiting().await;
     // Also after an error: the agent has gone in either case, and its locks must become free.
@@ -71,11 +95,11 @@ pub async fn serve(runner: impl Runner) -> Result<(), Box<dyn std::error::Error 
     Ok(())
 }
 
-struct Server<R> {
-    runner: Arc<R>,
+struct Server {
+    runner: Arc<dyn DynRunner>,
 }
 
-impl<R: Runner> ServerHandler for Server<R> {
+impl ServerHandler for Server {
     fn get_info(&self) -> ServerConfig {
         ServerConfig::new(ServerCapabilities::builder().enable_tools().build())
             .with_server_info(Implementation::new("agentcoord", env!("CARGO_PKG_VERSION")))

@@ -8,7 +8,7 @@ use agentcoord_core::engine::{Engine, Feed, Follower};
 use agentcoord_core::ids::Csn;
 use agentcoord_core::record::Event;
 use agentcoord_core::replica::Logged;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use async_trait::async_trait;
 use fred::clients::Client;
 use fred::prelude::{Builder, ClientLike, StreamsInterface};
@@ -39,6 +39,11 @@ impl RedisFeed {
     /// # Errors
     /// `Unavailable` when the server cannot be reached.
     pub async fn follower(&self) -> Result<RedisFollower> {
+        self.connect().await
+    }
+
+    #[boxed]
+    async fn connect(&self) -> Result<RedisFollower> {
         let engine = Arc::clone(&self.engine);
         // Finds the server that has the log.
         engine.admit().await?;
@@ -99,6 +104,13 @@ impl RedisFollower {
         if !logged.is_empty() {
             return Ok(logged);
         }
+        self.wait_for_events(after).await?;
+        self.engine.log(after, limit).await
+    }
+
+    /// Waits until the log has events after `after`, or for [`BLOCK`] if none arrive.
+    #[boxed]
+    async fn wait_for_events(&mut self, after: Csn) -> Result<()> {
         let growth = self.growth.get_or_insert_with(|| {
             let (client, events) = (self.client.clone(), self.engine.keys.events());
             let deadline = BLOCK + self.engine.connection.deadlines().call;
@@ -112,8 +124,7 @@ impl RedisFollower {
         });
         let grown = growth.await;
         self.growth = None;
-        grown.map_err(|e| Error::backend("the wait for events was interrupted", e))??;
-        self.engine.log(after, limit).await
+        grown.map_err(|e| Error::backend("the wait for events was interrupted", e))?
     }
 }
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use agentcoord_core::engine::WakeSink;
 use agentcoord_core::ids::Epoch;
 use agentcoord_core::record::SCHEMA_AFTER_FIRST;
-use agentcoord_core::{formats, script};
+use agentcoord_core::{boxed, formats, script};
 use parking_lot::Mutex;
-use redis::{Cmd, FromRedisValue};
+use redis::{Cmd, Value};
 use tokio::sync::OnceCell;
 
 use crate::config::{Deadlines, RedisUrl};
@@ -18,7 +18,7 @@ use crate::keys::{Keys, STATE};
 use crate::namespace::{Role, ServerInfo, inspect};
 use crate::risk::Risk;
 use crate::wakes::Channels;
-use crate::wire::{Live, REFERRALS, in_time, open};
+use crate::wire::{Live, REFERRALS, convert, in_time, open};
 
 /// Properties that a server must have before any operation is sent to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,7 +118,8 @@ impl Connection {
         &self.admission
     }
 
-    pub(crate) async fn call<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Fault> {
+    #[boxed]
+    pub(crate) async fn call(&self, command: &Cmd) -> Result<Value, Fault> {
         // Unlike a read, a mutation must not reach a server before the admission: a wrong one would run it.
         let live = self.admit().await?;
         live.judge(live.call(command).await)
@@ -126,14 +127,15 @@ impl Connection {
 
     /// Sends the commands of a read at once and reads their answers. The first reads travel together with the
     /// admission, which saves a round trip; their answers count only after it.
-    pub(crate) async fn read<T: FromRedisValue>(&self, pipe: &redis::Pipeline) -> Result<T, Fault> {
-        let send =
-            |mut live: Live| async move { in_time(self.deadlines.call, pipe.query_async(&mut live.connection)).await };
+    #[boxed]
+    pub(crate) async fn read(&self, pipe: &redis::Pipeline) -> Result<Vec<Value>, Fault> {
+        let send = |live: Live| async move { live.send_pipeline(pipe, self.deadlines.call).await.and_then(convert) };
         let (live, answer) = self.admitted(send).await?;
         live.judge(answer)
     }
 
     /// Subscribes to a channel over this connection, and over each one that replaces it.
+    #[boxed]
     pub(crate) async fn subscribe(&self, channel: String) -> Result<(), Fault> {
         // First, because the connection may be replaced at any time.
         self.channels.add(&channel);
@@ -149,6 +151,7 @@ impl Connection {
     }
 
     /// Connects, unless there is an admitted connection.
+    #[boxed]
     pub(crate) async fn admit(&self) -> Result<Live, Fault> {
         Ok(self.admitted(|_| async {}).await?.0)
     }
@@ -171,6 +174,7 @@ impl Connection {
     }
 
     /// Returns the open connection; opens a new one when there is none or it is broken.
+    #[boxed]
     async fn link(&self) -> Result<Link, Fault> {
         let link = {
             let mut link = self.link.lock();
@@ -188,6 +192,7 @@ impl Connection {
         link.get_or_try_init(connect).await.cloned()
     }
 
+    #[boxed]
     async fn admission_of(&self, link: &Link) -> Result<(), Fault> {
         let check = || async {
             let (live, meta) = (&link.live, self.keys.meta());
@@ -217,6 +222,7 @@ impl Connection {
 
     /// Waits until subscriptions are active. Without the permission there are no wake-ups, and waiting callers notice
     /// changes at their next check.
+    #[boxed]
     async fn listen(&self, live: &Live, channels: &[String]) -> Result<(), Fault> {
         let mut connection = live.connection.clone();
         match in_time(self.deadlines.call, connection.subscribe(channels)).await {

@@ -10,7 +10,7 @@ use agentcoord_core::replica::{Logged, WithLog};
 use agentcoord_core::script::{Script, library};
 use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::time::{Clock, Reading};
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use async_trait::async_trait;
 use redis::{Cmd, FromRedisValue, Pipeline, Value};
 
@@ -102,14 +102,14 @@ impl RedisEngine {
 
     async fn run(&self, script: &Script, call: &Call, known: Option<Csn>, link: &str) -> Result<Value, Fault> {
         let command = self.command(script, call, known, link);
-        match self.connection.call::<Value>(&command).await {
+        match self.connection.call(&command).await {
             // The server does not have the library, so it has run nothing.
             Err(Fault::Server(reason)) if reason.contains("Function not found") => {
                 // Replacing is safe: the name of the library has a digest of its text, so this changes no other
                 // version.
                 let mut load = redis::cmd("FUNCTION");
                 load.arg("LOAD").arg("REPLACE").arg(&library().source);
-                self.connection.call::<String>(&load).await?;
+                self.connection.call(&load).await?;
                 self.connection.call(&command).await
             }
             answer => answer,
@@ -138,6 +138,7 @@ impl RedisEngine {
         self.step_after(call, known, "").await
     }
 
+    #[boxed]
     async fn step_after(&self, call: &Call, known: Option<Csn>, link: &str) -> Result<Stepped> {
         let script = Script::of(call.verb)
             .ok_or_else(|| Error::unavailable(format!("this version knows no verb {}", call.verb)))?;
@@ -170,6 +171,7 @@ impl RedisEngine {
     ///
     /// Checks after the read that the namespace is still the admitted one. Without this check, a server that has lost
     /// its data would answer over an open connection that nothing exists.
+    #[boxed]
     async fn read<T: FromRedisValue>(&self, mut pipe: Pipeline, known: Option<Csn>) -> Result<WithLog<T>, Fault> {
         // Other clients can write between the commands of a pipeline. After the read, the meta record shows a flush
         // that the read has met, and the log has every event that the read may reflect.
@@ -177,7 +179,7 @@ impl RedisEngine {
         if let Some(after) = known {
             log_reader::add_read(&mut pipe, &self.keys, after, log_reader::PAGE);
         }
-        let mut values: Vec<Value> = self.connection.read(&pipe).await?;
+        let mut values = self.connection.read(&pipe).await?;
         let malformed = |e: redis::ParsingError| Fault::calling(e.into());
         let events = match known {
             Some(_) => log_reader::entries(values.pop().unwrap_or(Value::Nil))?,
@@ -203,6 +205,7 @@ impl RedisEngine {
     }
 
     /// Reads string keys. Uses GET, because MGET treats a key of another type as absent.
+    #[boxed]
     async fn strings(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
         if names.is_empty() {
             return Ok(WithLog { after: known.unwrap_or_default(), ..WithLog::default() });

@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentcoord_core::Result;
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::encode_compact;
 use agentcoord_core::record::Event;
 use agentcoord_core::snapshot::entries_of;
 use agentcoord_core::table::{Entry, Table};
+use agentcoord_core::{Result, boxed};
 use redis::{Pipeline, Value};
 
 use crate::config::{Deadlines, RedisUrl};
@@ -162,7 +162,7 @@ impl FailbackWriter {
     /// `Unavailable`: some keys may be left. Errors of `are_left_over`.
     pub async fn forget_others(&self, are_left_over: impl Fn() -> Result<bool>) -> Result<()> {
         let is_meant = |key: &str| self.keys.is_of_another_generation(key);
-        sweep(&self.live, all(&self.namespace)?, is_meant, async || are_left_over()).await.map(drop)
+        sweep(&self.live, all(&self.namespace)?, is_meant, || async { are_left_over() }).await.map(drop)
     }
 
     /// Deletes everything that was written, when this generation will not be opened.
@@ -170,7 +170,7 @@ impl FailbackWriter {
     /// # Errors
     /// `Unavailable`: some keys may be left.
     pub async fn forget(&self) -> Result<()> {
-        sweep(&self.live, self.keys.pattern(), |_| true, async || Ok(true)).await.map(drop)
+        sweep(&self.live, self.keys.pattern(), |_| true, || async { Ok(true) }).await.map(drop)
     }
 
     fn put(&self, pipe: &mut Pipeline, table: Table, key: &str, bytes: &[u8]) {
@@ -188,6 +188,7 @@ impl FailbackWriter {
         }
     }
 
+    #[boxed]
     async fn send(&self, pipe: &Pipeline) -> Result<()> {
         if pipe.is_empty() {
             return Ok(());

@@ -7,6 +7,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::process::{Command, Stdio};
 
+use agentcoord_core::boxed;
 use redis::RedisFuture;
 use redis::io::AsyncDNSResolver;
 use tokio::net::{TcpStream, lookup_host};
@@ -62,6 +63,7 @@ impl AsyncDNSResolver for Names {
     }
 }
 
+#[boxed]
 async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let found = if needs_system(host) {
         let host = host.to_owned();

@@ -9,7 +9,7 @@ use agentcoord_core::error::Disposition;
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::mode::{Found, FoundMeta};
 use agentcoord_core::record::SCHEMA;
-use agentcoord_core::{Error, Result, script};
+use agentcoord_core::{Error, Result, boxed, script};
 use redis::{FromRedisValue, RedisResult, Value};
 
 use crate::config::{Deadlines, RedisUrl};
@@ -193,6 +193,7 @@ pub async fn server_info(url: &RedisUrl, namespace: &str, deadlines: Deadlines) 
 }
 
 /// Does the work of [`server_info`] over an open connection.
+#[boxed]
 pub(crate) async fn inspect(live: &Live, meta: &str) -> Result<ServerInfo, Fault> {
     let (url, mut connection) = (&live.server, live.connection.clone());
     let mut pipe = redis::pipe();
@@ -260,6 +261,7 @@ async fn marked_run(live: &Live, meta: &str) -> Result<String, Fault> {
 }
 
 /// Writes a small key, and calls a function that does not exist. A server without functions does not know that command.
+#[boxed]
 async fn try_write(live: &Live, probe: &str, version: &str) -> Result<(), Fault> {
     let mut pipe = redis::pipe();
     // With a time to live, so that nothing has to delete the key.
@@ -335,6 +337,7 @@ pub async fn reopen(
 ///
 /// A restart ends the connection, so it cannot happen in between. A script cannot check the run, because some servers
 /// hide it.
+#[boxed]
 async fn eval(
     url: &RedisUrl,
     script: &str,

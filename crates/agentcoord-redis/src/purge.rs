@@ -64,7 +64,7 @@ pub async fn purge(url: &RedisUrl, namespace: &str, instance: &str, deadlines: D
     // A node of a cluster lists only its own keys, so a command with a key comes first.
     let (_, live) = call_server::<u64>(url, redis::cmd("EXISTS").arg(meta), deadlines).await?;
     // The meta record stays until the end, because it keeps the namespace closed.
-    let gone = sweep(&live, keys::all(namespace)?, |key| key != meta, async || Ok(true)).await?;
+    let gone = sweep(&live, keys::all(namespace)?, |key| key != meta, || async { Ok(true) }).await?;
     // The script deletes the record only if it still is that of the closed namespace.
     let mut last = redis::cmd("EVAL");
     last.arg(script::REMOVE).arg(1).arg(meta).arg(instance);
@@ -72,11 +72,11 @@ pub async fn purge(url: &RedisUrl, namespace: &str, instance: &str, deadlines: D
 }
 
 /// Deletes the keys that match a pattern and `is_meant`, as long as `may_go` returns true. Returns their number.
-pub(crate) async fn sweep(
+pub(crate) async fn sweep<F: Future<Output = Result<bool>>>(
     live: &Live,
     pattern: String,
     is_meant: impl Fn(&str) -> bool,
-    may_go: impl AsyncFn() -> Result<bool>,
+    may_go: impl Fn() -> F,
 ) -> Result<u64> {
     let (mut gone, mut cursor) = (0, Cursor::over(pattern));
     while let Some(mut names) = cursor.next(live).await.map_err(Fault::without_epoch)? {

@@ -1,6 +1,6 @@
 //! Which namespace the clones of a repository use on a server: the first clone writes it, and the others find it.
 
-use agentcoord_core::Result;
+use agentcoord_core::{Result, boxed};
 
 use crate::config::{Deadlines, RedisUrl};
 use crate::keys;
@@ -68,6 +68,7 @@ pub async fn repository_of(
 }
 
 /// Returns the text of a key, and writes it when there is none.
+#[boxed]
 async fn first(url: &RedisUrl, key: String, own: Option<String>, deadlines: Deadlines) -> Result<Option<String>> {
     let command = match &own {
         // One command, so that two clones that come first agree.

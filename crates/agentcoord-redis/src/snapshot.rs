@@ -9,7 +9,7 @@ use agentcoord_core::formats::{self, Earlier};
 use agentcoord_core::op::decode;
 use agentcoord_core::snapshot::Snapshot;
 use agentcoord_core::table::Table;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use serde_bytes::ByteBuf;
 
 use crate::config::{Deadlines, RedisUrl};
@@ -63,6 +63,7 @@ impl Raw {
     }
 }
 
+#[boxed]
 async fn read_all(live: &Live, keys: &Keys) -> Result<Raw, Fault> {
     let mut raw = Raw::default();
     let (fields,): (Vec<(String, Vec<u8>)>,) = live.page(redis::pipe().hgetall(keys.hot())).await?;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use agentcoord_core::mode::next_epoch;
 use agentcoord_core::op::encode_compact;
 use agentcoord_core::record::SCHEMA_AFTER_FIRST;
-use agentcoord_core::{Error, Result, failpoint, formats};
+use agentcoord_core::{Error, Result, boxed, failpoint, formats};
 use redis::{Cmd, Value};
 
 use crate::config::{Deadlines, RedisUrl};
@@ -55,6 +55,7 @@ pub async fn upgrade(url: &RedisUrl, namespace: &str, server: &ServerInfo, deadl
     converted
 }
 
+#[boxed]
 async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, seen: &Meta, turn: &Turn) -> Result<Meta> {
     let deadlines = turn.live.deadlines;
     tracing::warn!(namespace, "converting the workspace in Redis from the format of an earlier version");
@@ -110,12 +111,13 @@ pub async fn forget_earlier(url: &RedisUrl, namespace: &str, deadlines: Deadline
     found
 }
 
+#[boxed]
 async fn delete_invalid(url: &RedisUrl, namespace: &str, turn: &Turn) -> Result<bool> {
     let meta = server_info(url, namespace, turn.live.deadlines).await?.meta;
     let Some(meta) = meta.filter(|meta| !meta.closed) else { return Ok(false) };
     let valid = Keys::new(namespace, &meta.generation)?;
     let is_invalid = |key: &str| valid.is_of_another_generation(key);
-    let renewed = async || turn.renew().await.map(|()| true);
+    let renewed = || async { turn.renew().await.map(|()| true) };
     Ok(sweep(&turn.live, keys::all(namespace)?, is_invalid, renewed).await? > 0)
 }
 

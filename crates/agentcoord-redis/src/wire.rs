@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use agentcoord_core::Error;
 use agentcoord_core::engine::WakeSink;
+use agentcoord_core::{Error, boxed};
 use redis::aio::MultiplexedConnection;
-use redis::{AsyncConnectionConfig, Client, Cmd, FromRedisValue, Pipeline, RedisError};
+use redis::{AsyncConnectionConfig, Client, Cmd, FromRedisValue, Pipeline, RedisError, Value};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
@@ -36,17 +36,27 @@ pub(crate) struct Live {
 impl Live {
     /// Sends a command, with the deadline of a call.
     pub(crate) async fn call<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Fault> {
-        in_time(self.deadlines.call, command.query_async(&mut self.connection.clone())).await
+        convert(self.send(command, self.deadlines.call).await?)
     }
 
     /// Sends a command that looks at the server, with the deadline of a connection that opens.
     pub(crate) async fn look<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Fault> {
-        in_time(self.deadlines.connect, command.query_async(&mut self.connection.clone())).await
+        convert(self.send(command, self.deadlines.connect).await?)
     }
 
     /// Sends a pipeline. Its deadline is that of two calls, because it carries a whole page.
     pub(crate) async fn page<T: FromRedisValue>(&self, pipe: &Pipeline) -> Result<T, Fault> {
-        in_time(2 * self.deadlines.call, pipe.query_async(&mut self.connection.clone())).await
+        convert(self.send_pipeline(pipe, 2 * self.deadlines.call).await?)
+    }
+
+    #[boxed]
+    async fn send(&self, command: &Cmd, deadline: Duration) -> Result<Value, Fault> {
+        in_time(deadline, command.query_async(&mut self.connection.clone())).await
+    }
+
+    #[boxed]
+    pub(crate) async fn send_pipeline(&self, pipe: &Pipeline, deadline: Duration) -> Result<Value, Fault> {
+        in_time(deadline, pipe.query_async(&mut self.connection.clone())).await
     }
 
     pub(crate) fn is_broken(&self) -> bool {
@@ -68,6 +78,11 @@ impl Live {
         }
         answer
     }
+}
+
+/// Converts a reply to the type that the caller expects.
+pub(crate) fn convert<T: FromRedisValue>(reply: Value) -> Result<T, Fault> {
+    redis::from_redis_value(reply).map_err(|error| Fault::calling(error.into()))
 }
 
 /// Runs an exchange over a new connection to the server that has its keys, without admission.
@@ -94,6 +109,7 @@ where
 }
 
 /// Sends one command over a new connection to the server that has its key. Returns the answer and the connection.
+#[boxed]
 pub(crate) async fn call_server<T: FromRedisValue>(
     url: &RedisUrl,
     command: &Cmd,
@@ -140,6 +156,7 @@ async fn ask_sentinel(sentinel: RedisUrl, name: String, deadlines: Deadlines) ->
 
 /// Opens a connection to a node of a cluster, or else to the primary of a URL, without admission. Its wake-ups go to
 /// `sink`.
+#[boxed]
 pub(crate) async fn open(
     url: &RedisUrl,
     node: Option<&RedisUrl>,
@@ -152,6 +169,7 @@ pub(crate) async fn open(
     }
 }
 
+#[boxed]
 async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -> Result<Live, Fault> {
     let broken = Arc::new(AtomicBool::new(false));
     let config = AsyncConnectionConfig::new()

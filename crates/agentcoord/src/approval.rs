@@ -3,10 +3,10 @@
 use std::future::IntoFuture;
 use std::time::Duration;
 
-use agentcoord_core::Result;
 use agentcoord_core::approval::{ApprovalStatus, CancelApproval, Consumed, RequestApproval};
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::store::Backend;
+use agentcoord_core::{Result, boxed};
 use tokio::time::Instant;
 
 use crate::connection::Asked;
@@ -171,6 +171,7 @@ impl Approval {
         self.decision_until(Instant::now().checked_add(wait)).await
     }
 
+    #[boxed]
     async fn decision_until(&self, deadline: Option<Instant>) -> Result<Decision> {
         let answer = self.client.connection().verdict(self.client.actor(), &self.asked, deadline).await?;
         Ok(Decision::from(&answer))

@@ -7,7 +7,7 @@ use std::time::Instant;
 use agentcoord_core::engine::Follower;
 use agentcoord_core::ids::{Csn, Id, RequestNo};
 use agentcoord_core::record::Event;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 
 use crate::connection::Connection;
 use crate::engine::Opened;
@@ -120,6 +120,7 @@ impl EventStream {
     }
 
     /// Follows the engine that serves, waits out short outages and, if `wait` is set, waits for events.
+    #[boxed]
     async fn advance(&mut self, wait: bool) -> Result<()> {
         let mut retries = self.connection.retry_limit();
         while let Err(error) = self.attempt(wait).await {
@@ -130,6 +131,7 @@ impl EventStream {
         Ok(())
     }
 
+    #[boxed]
     async fn attempt(&mut self, wait: bool) -> Result<()> {
         let opened = self.connection.opened().await?;
         let outcome = self.follow_on(&opened, wait).await;

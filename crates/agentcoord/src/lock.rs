@@ -12,7 +12,7 @@ use agentcoord_core::op::Verb;
 use agentcoord_core::owner::Lane;
 use agentcoord_core::store::Backend;
 use agentcoord_core::time::millis;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use crate::connection::{Cancellation, News, SAFETY, TakenHere};
@@ -67,6 +67,7 @@ impl CoordinationClient {
     }
 
     /// Asks the store whether a lock still covers all its paths.
+    #[boxed]
     async fn holds(&self, lock: &Grant) -> Result<bool> {
         // Listens before it asks, so that no change is missed.
         self.connection().subscribe_to_tickets().await?;

@@ -4,6 +4,7 @@
 //! Their hooks register the agent together with the program's process, and the server has the same process above it.
 
 use agentcoord::core::agent::{ProcessIdentity, Register};
+use agentcoord::core::boxed;
 use agentcoord::core::store::Backend;
 use agentcoord::process;
 use tokio::sync::Mutex;
@@ -37,6 +38,7 @@ impl ClientAgent {
     ///
     /// # Errors
     /// `INVALID` for an invalid name.
+    #[boxed]
     pub(crate) async fn named(context: &Context, name: String) -> Result<Self, CliError> {
         let key = format!("http:{name}");
         let known = context.store().await?.agent_known_as(&name, &key).await?;
@@ -71,6 +73,7 @@ impl Client {
     ///
     /// # Errors
     /// When the engine cannot be reached.
+    #[boxed]
     pub(crate) async fn agent(&self, context: &Context, session: Option<&str>) -> Result<ClientAgent, CliError> {
         let mut last = self.last.lock().await;
         let agent = match (self.of_hooks(context, session).await?, last.take()) {

@@ -12,9 +12,9 @@ use std::process::{Command, Stdio};
 
 use agentcoord::core::agent::{Identity, Register, SessionKind, UpdateAgent};
 use agentcoord::core::ids::{Id, SHORT_ID};
-use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
+use agentcoord::core::{boxed, limits};
 use agentcoord::{Connection, Error, Noun, Store};
 use agentcoord_system::machine;
 use serde_json::json;
@@ -111,6 +111,7 @@ fn user() -> Option<String> {
 
 /// # Errors
 /// `NO_AGENT` when nothing names the agent; `NOT_FOUND` for an unknown name, unless the verb registers it; `AMBIGUOUS`.
+#[boxed]
 pub(crate) async fn caller(context: &Context, unknown: Unknown) -> Result<Caller, CliError> {
     if let Some(caller) = maybe(context, unknown).await? {
         return Ok(caller);
@@ -140,6 +141,7 @@ pub(crate) async fn maybe(context: &Context, unknown: Unknown) -> Result<Option<
     Ok(caller)
 }
 
+#[boxed]
 async fn find(context: &Context, unknown: Unknown) -> Result<Option<Caller>, CliError> {
     let connection = context.connection().await?;
     let store = connection.store().await?;
@@ -233,6 +235,7 @@ pub(crate) fn shell_agent(name: &str, role: &str) -> Register {
 
 /// # Errors
 /// Those of the verb.
+#[boxed]
 pub(crate) async fn register(connection: &Connection, body: Register) -> Result<Caller, CliError> {
     let registered = connection.run(&Actor::System, body).await?;
     Ok(Caller::new(registered.session, registered.agent, registered.name))
@@ -268,6 +271,7 @@ async fn parent_session(store: &Store, named: Option<&str>) -> Result<Option<Cal
 
 /// # Errors
 /// `NAME_TAKEN` for the name of another conversation's agent.
+#[boxed]
 pub(crate) async fn by_name(
     context: &Context,
     store: &Store,

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use agentcoord::Connection;
 use agentcoord::core::board::ThreadPriority;
+use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
@@ -34,6 +35,7 @@ struct Told {
 
 /// Notes new messages for the agent that the command has acted as, each once; an urgent one in full. Nothing depends on it, so
 /// no failure is reported.
+#[boxed]
 pub(crate) async fn tell(context: &Context) {
     // The MCP server counts them itself.
     let Some(agent) = context.agent().filter(|_| variable(KEY).is_none()) else { return };
@@ -79,6 +81,7 @@ pub(crate) async fn last(context: &Context, agent: &str) -> Option<u64> {
 }
 
 /// Notes that an agent has read its messages up to a number, so that it is not told of them again.
+#[boxed]
 pub(crate) async fn heard(context: &Context, agent: &str, up_to: u64) {
     let Ok(connection) = context.connection().await else { return };
     memo::change(&place(context, connection, agent), |told: &mut Told| {

@@ -4,6 +4,7 @@
 //! end with the surrounding command, and do not conflict with the locks of that command. Elsewhere the owner is the
 //! calling agent. With `--as` for another agent, the owner is that agent.
 
+use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::Actor;
@@ -33,6 +34,7 @@ pub(crate) struct LockOwner {
 ///
 /// # Errors
 /// `STALE` when the variable names a session that has ended, `INVALID` when it names no owner; as [`identity::maybe`].
+#[boxed]
 pub(crate) async fn maybe(context: &Context, unknown: Unknown) -> Result<Option<LockOwner>, CliError> {
     let around = exported(context).await?;
     let named = context.settings().value("agent");
@@ -52,6 +54,7 @@ pub(crate) async fn maybe(context: &Context, unknown: Unknown) -> Result<Option<
 ///
 /// # Errors
 /// `NO_AGENT` when nothing names one; as [`maybe`].
+#[boxed]
 pub(crate) async fn known(context: &Context, unknown: Unknown) -> Result<LockOwner, CliError> {
     if let Some(owner) = maybe(context, unknown).await? {
         return Ok(owner);
@@ -115,6 +118,7 @@ impl LockOwner {
     ///
     /// # Errors
     /// When the store cannot be read.
+    #[boxed]
     pub(crate) async fn locks(&self, store: &Store) -> Result<(String, Vec<Lock>), CliError> {
         let own = &self.owner.session;
         // Redis may be far away, so both reads travel together.
@@ -133,6 +137,7 @@ impl LockOwner {
     ///
     /// # Errors
     /// `DEADLOCK`.
+    #[boxed]
     pub(crate) async fn may_wait_for(&self, store: &Store, paths: &[LockPath]) -> Result<(), CliError> {
         let Some(around) = &self.around else { return Ok(()) };
         for path in paths {

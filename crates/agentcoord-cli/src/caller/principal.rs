@@ -1,7 +1,7 @@
 //! The principal of verbs that agents and people share: the calling agent, else the person at the terminal.
 
-use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
+use agentcoord::core::{boxed, limits};
 
 use super::conversation::Conversation;
 use super::identity::{self, Unknown};
@@ -21,6 +21,7 @@ pub(crate) struct Speaker {
 /// # Errors
 /// As [`identity::caller`]; `NO_AGENT` also when an agent's shell does not name its agent, because an agent never acts
 /// as a person.
+#[boxed]
 pub(crate) async fn speaker(context: &Context, unknown: Unknown) -> Result<Speaker, CliError> {
     // The locks of a shell belong to an agent of its own, but what a person says there is theirs.
     let is_agent = context.settings().is_agent() || Conversation::current().is_some();

@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 
 use agentcoord::core::agent::Identity;
+use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
@@ -28,6 +29,7 @@ struct Last {
 ///
 /// # Errors
 /// When the store cannot be read.
+#[boxed]
 pub(crate) async fn agent(context: &Context, name: &str, key: &str) -> Result<Option<Identity>, CliError> {
     let store = context.store().await?;
     // The embedded file is searched faster than a note is read.

@@ -48,6 +48,14 @@ pub(crate) mod turns;
 mod version;
 mod watch;
 
+use futures_util::future::LocalBoxFuture;
+
+use crate::error::CliError;
+use crate::output::Answer;
+
+/// A running command. Each one is boxed separately, so it's compiled once and only takes the memory it needs.
+pub(crate) type Running<'a> = LocalBoxFuture<'a, Result<Box<dyn Answer>, CliError>>;
+
 /// Declares a set of commands: one line each, `Name(module)`. `Name(module, value)` passes a value to the `run` of the
 /// module.
 macro_rules! commands {
@@ -65,16 +73,12 @@ macro_rules! commands {
             ///
             /// # Errors
             /// Those of the command.
-            $vis async fn run(
-                self,
-                context: &$crate::context::Context,
-            ) -> Result<Box<dyn $crate::output::Answer>, $crate::error::CliError> {
+            $vis fn run(self, context: &$crate::context::Context) -> $crate::commands::Running<'_> {
                 match self {
-                    // Boxed, so that the largest command does not make every one's stack large.
-                    $(Self::$name(args) => {
-                        let answer = Box::pin($module::run(context, args.0 $(, $given)?)).await?;
+                    $(Self::$name(args) => Box::pin(async move {
+                        let answer = $module::run(context, args.0 $(, $given)?).await?;
                         Ok($crate::output::IntoAnswer::into_answer(answer))
-                    })+
+                    }),)+
                 }
             }
         }

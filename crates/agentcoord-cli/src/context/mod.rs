@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
 use agentcoord::{Connection, Error, Serving, Store, Style};
@@ -125,7 +126,8 @@ impl Context {
         self.open(Style::LongRunning).await
     }
 
-    async fn open(&self, style: Style) -> Result<&Connection, CliError> {
+    #[boxed]
+    async fn open<'a>(&'a self, style: Style) -> Result<&'a Connection, CliError> {
         let open = async {
             let Settings { root, state_dir, .. } = &self.settings;
             // Before the connection, which creates the directory.
@@ -175,6 +177,7 @@ impl Context {
 
     /// Notes the settings with which Redis loses locks and tasks, and that other machines do not see them. Redis has answered
     /// before.
+    #[boxed]
     pub(crate) async fn tell_of_risks(&self, connection: &Connection) -> Result<(), CliError> {
         if let Some(unseen) = connection.unseen() {
             self.note(unseen);
@@ -196,6 +199,7 @@ impl Context {
     ///
     /// # Errors
     /// As [`Context::connection`].
+    #[boxed]
     pub(crate) async fn store(&self) -> Result<Store, CliError> {
         Ok(self.connection().await?.store().await?)
     }
@@ -285,6 +289,7 @@ impl Context {
     }
 
     /// Does failover housekeeping until it is dropped.
+    #[boxed]
     pub(crate) async fn attend(&self) -> Infallible {
         loop {
             tokio::time::sleep(MOMENT).await;
@@ -294,6 +299,7 @@ impl Context {
         }
     }
 
+    #[boxed]
     pub(crate) async fn meta(&self) -> Meta {
         let warnings = self.settings.unknown_keys.iter().map(ToString::to_string).collect();
         let mut meta = Meta { backend: None, degraded: None, namespace: None, now: Stamp::now(), warnings };

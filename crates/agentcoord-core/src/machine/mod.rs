@@ -28,7 +28,7 @@ pub(crate) use lock::{overlapping, overlapping_holders};
 use reap::reap;
 use rows::Rows;
 pub use step::Stepped;
-use step::{Ruled, Step, Stop};
+use step::{EncodeAnswer, Ruled, Step, Stop};
 
 /// Runs one call as one step. The caller owns the transaction: commit it when this returns `Ok`, else roll back.
 ///
@@ -37,7 +37,7 @@ pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<Steppe
     macro_rules! dispatch {
         ($($noun:ident/$verb:ident: $request:ident $(($flag:ident))?,)+) => {
             match call.verb {
-                $(<crate::$noun::$request>::NAME => run_verb::<crate::$noun::$request>(rows, call, reading, $noun::$verb),)+
+                $(<crate::$noun::$request>::NAME => run_step(rows, call, reading, |step| apply::<crate::$noun::$request>(step, $noun::$verb)),)+
                 other => Err(Error::unavailable(format!("this version knows no verb {other}"))),
             }
         };
@@ -45,13 +45,20 @@ pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<Steppe
     with_all_verbs!(dispatch)
 }
 
-fn run_verb<V: Verb>(
+/// Decodes the request and applies its rule. This is the only part of a step that's compiled for each verb.
+fn apply<V: Verb>(step: &mut Step<'_>, rule: fn(&mut Step<'_>, V) -> Ruled<V::Reply>) -> Ruled<EncodeAnswer> {
+    let body = decode(&step.call.body, V::NAME)?;
+    let reply = rule(step, body)?;
+    Ok(Box::new(move |csn| encode(&Answer::Done { csn, reply })))
+}
+
+fn run_step(
     rows: &mut dyn Rows,
     call: &Call,
     reading: &Reading,
-    rule: impl FnOnce(&mut Step<'_>, V) -> Ruled<V::Reply>,
+    apply_rule: fn(&mut Step<'_>) -> Ruled<EncodeAnswer>,
 ) -> Result<Stepped> {
-    let framed = || -> Ruled<Stepped> {
+    let mut framed = || -> Ruled<Stepped> {
         let mut step = Step::begin(rows, call, reading)?;
         // A repeat gets the first answer even when its session or its lock has ended since, so nothing else is checked
         // before.
@@ -61,19 +68,18 @@ fn run_verb<V: Verb>(
         // No timer runs in a store: only steps end what is over. The rule then finds the paths of an expired lock free.
         reap(&mut step, limits::REAP_PER_STEP)?;
         lock::check_fence(&mut step)?;
-        let body: V = decode(&call.body, V::NAME)?;
-        let reply = rule(&mut step, body)?;
+        let answer = apply_rule(&mut step)?;
         // Rules only note the paths that they free. The waiters get them in the same step, so no later request comes
         // first.
         lock::hand_over(&mut step)?;
-        step.commit(|csn| encode(&Answer::Done { csn, reply }))
+        step.commit(answer)
     };
     match framed() {
         Ok(stepped) => Ok(stepped),
         Err(Stop::Refused(refusal)) => {
             // These refusals are about the replay slot. Storing one of them would replace the answer that the slot has.
             let of_replay = matches!(refusal, Refusal::TooOld { .. } | Refusal::Reused { .. });
-            let answer = encode(&Answer::<V::Reply>::Refused(refusal))?;
+            let answer = encode(&Answer::<()>::Refused(refusal))?;
             // A first refusal is not kept, because the same request may succeed later. Of a repeat, an earlier copy can
             // still arrive. It must not succeed, because its caller has been told that it was refused.
             if call.again && !of_replay {
@@ -94,7 +100,7 @@ fn settled(rows: &mut dyn Rows, call: &Call, reading: &Reading, answer: Vec<u8>)
         // The texts are named after records that the request did not change. The result of a lost claim would otherwise
         // stay when another worker completes the task, because files never replace a stored text.
         step.refused_blobs.extend(0..call.blobs.len());
-        step.commit(|_| Ok(answer))
+        step.commit(Box::new(|_| Ok(answer)))
     };
     match refused() {
         Ok(stepped) => Ok(stepped),

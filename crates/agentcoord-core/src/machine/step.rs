@@ -53,6 +53,9 @@ pub struct Stepped {
 
 pub(crate) type Ruled<T> = std::result::Result<T, Stop>;
 
+/// Encodes the answer of a step once its commit sequence number is known.
+pub(crate) type EncodeAnswer = Box<dyn FnOnce(Csn) -> Result<Vec<u8>>>;
+
 /// The acting session, checked to be live.
 #[derive(Clone, Debug)]
 pub(crate) struct Acting {
@@ -389,7 +392,7 @@ impl<'a> Step<'a> {
     }
 
     /// Writes everything. Appends an event when a record other than a pulse was changed, or the request is a repeat.
-    pub(crate) fn commit(mut self, answer: impl FnOnce(Csn) -> Result<Vec<u8>>) -> Ruled<Stepped> {
+    pub(crate) fn commit(mut self, answer: EncodeAnswer) -> Ruled<Stepped> {
         // A heartbeat changes pulses only. It may happen twice, so it needs neither an event nor a stored answer.
         let changed =
             self.call.again || self.touched.iter().any(|((table, _), t)| *table != Table::Pulse && t.is_changed());

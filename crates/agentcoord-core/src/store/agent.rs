@@ -9,7 +9,6 @@ use super::{CANDIDATES, Store, keys_of};
 use crate::agent::{Agent, AgentRegistry, AgentState, Identity, SessionKind, Suspect};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix};
-use crate::limits;
 use crate::lock::LockPath;
 use crate::record::{
     AgentRecord, ApprovalRecord, LockRecord, LockTicketRecord, PulseRecord, SessionRecord, State, TaskRecord,
@@ -17,6 +16,7 @@ use crate::record::{
 use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::TaskStatus;
 use crate::time::{LeaseClock, WallMs};
+use crate::{boxed, limits};
 
 /// What the sessions of an agent hold and wait for.
 #[derive(Clone, Debug, Default)]
@@ -89,6 +89,7 @@ fn lives(session: &SessionRecord, pulse: Option<&PulseRecord>, state: &State) ->
 
 impl Store {
     /// Selects those of some sessions that live, and reads the time.
+    #[boxed]
     pub(super) async fn living(&self, ids: BTreeSet<Id>) -> Result<(BTreeSet<Id>, LeaseClock)> {
         let keys: Vec<String> = ids.iter().map(ToString::to_string).collect();
         let ((sessions, pulses), state) = try_join(self.sessions(&keys), self.state()).await?;
@@ -100,12 +101,14 @@ impl Store {
     }
 
     /// Reads the entries of an index by session: of these sessions, or of all.
+    #[boxed]
     async fn of_sessions(&self, index: &str, sessions: Option<&[String]>) -> Result<Vec<Entry>> {
         let Some(sessions) = sessions else { return self.scan_all(Range::under(&[index])).await };
         let scans = sessions.iter().map(|session| self.scan_all(Range::under(&[index, session])));
         Ok(try_join_all(scans).await?.concat())
     }
 
+    #[boxed]
     async fn holdings(&self, sessions: Option<&[String]>) -> Result<BTreeMap<String, Holdings>> {
         let mut by_session: BTreeMap<String, Holdings> = BTreeMap::new();
         let (mut locks, mut tickets, mut tasks) = (Vec::new(), Vec::new(), Vec::new());
@@ -153,6 +156,7 @@ impl Store {
     }
 
     /// Reads the agents of some keys, as far as they exist.
+    #[boxed]
     async fn known(&self, keys: Vec<String>) -> Result<Vec<Known>> {
         let agents = self.keyed::<AgentRecord>(keys).await?;
         let ids: Vec<String> = agents.iter().map(|agent| agent.session.to_string()).collect();
@@ -198,6 +202,7 @@ impl Store {
         known.pop().map(|known| Identity::of(known, &state)).ok_or_else(|| Error::not_found(Noun::Agent, who))
     }
 
+    #[boxed]
     async fn agent_key(&self, who: &str) -> Result<String> {
         let named = self.engine.scan(&Range::under(&["name", who]), CANDIDATES).await?;
         // Names come before ids: a name can look like a short id.
@@ -244,6 +249,7 @@ impl Store {
         self.bound(sessions.into_iter().collect()).await
     }
 
+    #[boxed]
     async fn bound(&self, ids: Vec<String>) -> Result<Vec<(Id, SessionRecord)>> {
         let sessions = self.keyed::<SessionRecord>(ids).await?;
         let bound = sessions.into_iter().filter(|session| session.ended_at.is_none() && session.process.is_some());
@@ -251,6 +257,7 @@ impl Store {
     }
 
     /// Collects the capabilities of the live sessions, each combination once.
+    #[boxed]
     pub(super) async fn live_capabilities(&self) -> Result<BTreeSet<Vec<String>>> {
         let ids: Vec<String> = self.live_sessions().await?.into_values().flatten().collect();
         let ((sessions, pulses), state) = try_join(self.sessions(&ids), self.state()).await?;
@@ -265,6 +272,7 @@ impl Store {
         self.live_below(Range::under(&["live"])).await
     }
 
+    #[boxed]
     async fn live_below(&self, range: Range) -> Result<BTreeMap<String, Vec<String>>> {
         let mut live: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for entry in self.scan_all(range).await? {

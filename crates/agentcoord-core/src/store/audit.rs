@@ -8,6 +8,7 @@ use crate::audit::chain::{HASH_DIGITS, Hash};
 use crate::audit::label::{self, LABEL_DIGITS, Sought};
 use crate::audit::verify::{Place, Stored};
 use crate::audit::{AuditEntry, AuditLog, Extent};
+use crate::boxed;
 use crate::error::{Error, Result};
 use crate::limits::SEAL_RUN;
 use crate::op::decode;
@@ -99,6 +100,7 @@ impl Store {
         Ok(last)
     }
 
+    #[boxed]
     async fn audit_entries(&self, places: Vec<u64>) -> Result<Vec<AuditEntry>> {
         let keys: Vec<String> = places.iter().map(u64::to_string).collect();
         let records = self.get_all::<AuditRecord>(&keys).await?;

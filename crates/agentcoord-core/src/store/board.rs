@@ -6,11 +6,11 @@ use super::{FETCH_PAGE, Store, keys_of};
 use crate::board::{Board, Hit, Inbox, Message, Search, Thread, ThreadFilter, ThreadStatus};
 use crate::error::{Error, Noun, Result};
 use crate::ids::IdPrefix;
-use crate::limits;
 use crate::op::Blob;
 use crate::page::{Page, cursor, entry_of};
 use crate::record::{MessageRecord, ThreadRecord};
 use crate::table::Range;
+use crate::{boxed, limits};
 
 impl ThreadFilter {
     /// Gives the range of all threads of one state that may fit, in their order.
@@ -34,6 +34,7 @@ impl ThreadFilter {
 
 impl Store {
     /// Reads messages by key, in the order asked; missing ones are left out.
+    #[boxed]
     pub(super) async fn messages_by_key(&self, keys: &[(String, u64)]) -> Result<Vec<(String, Message)>> {
         let names: Vec<String> = keys.iter().map(|(thread, number)| MessageRecord::key(thread, *number)).collect();
         let records = self.get_all::<MessageRecord>(&names).await?;

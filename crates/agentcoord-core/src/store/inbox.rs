@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{FETCH_PAGE, Store};
 use crate::board::{Inbox, Mail, Thread, ThreadStatus};
 use crate::error::{Error, Result};
-use crate::limits;
 use crate::record::{AgentRecord, InboxRecord, MessageRecord, ThreadRecord};
 use crate::table::{Range, index};
+use crate::{boxed, limits};
 
 /// What an index entry says about a message: its place, and its thread and number.
 type Waiting = BTreeMap<u64, (String, u64)>;
 
 impl Store {
+    #[boxed]
     pub(super) async fn inbox_of(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<Inbox> {
         let inbox = self.waiting(reader, after, limit).await?;
         let keys: Vec<(String, u64)> = inbox.messages.into_values().collect();
@@ -75,6 +76,7 @@ impl Store {
     }
 
     /// Reads the first `limit` messages for a reader after a place, or else after its read mark.
+    #[boxed]
     async fn waiting(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<Page> {
         // A message that is posted from here on may be seen at one address and not at another. It is left for the next
         // page.
@@ -95,6 +97,7 @@ impl Store {
         }
     }
 
+    #[boxed]
     async fn merged(&self, reader: &str, addresses: &[String], after: u64, last: u64, limit: usize) -> Result<Page> {
         let (mut others, mut all) = (Waiting::new(), BTreeSet::new());
         // A caller may mean "all" by the largest number, which no engine takes.

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use futures_util::future::{try_join, try_join_all};
 
 use super::{Store, keys_of};
+use crate::boxed;
 use crate::error::Result;
 use crate::ids::{Id, Token};
 use crate::lock::{FileLocks, Lock, LockPath, PathState, Verified, Waiter};
@@ -37,6 +38,7 @@ fn holds(entry: &Entry) -> bool {
 
 impl Store {
     /// Reads the locks that overlap with some paths. Each waiter asks this at intervals, so it must not read the queue.
+    #[boxed]
     pub(super) async fn holders_around(&self, paths: &[LockPath]) -> Result<Vec<Lock>> {
         let scans = paths.iter().flat_map(crate::machine::overlapping_holders).map(|range| self.scan_all(range));
         let entries: Vec<Entry> = try_join_all(scans).await?.into_iter().flatten().filter(holds).collect();
@@ -49,6 +51,7 @@ impl Store {
     }
 
     /// Reads the holders and waiters of the paths that these entries name, in order of the path.
+    #[boxed]
     async fn paths(&self, entries: &[Entry]) -> Result<Vec<(LockPath, PathState)>> {
         let (holders, waiting): (Vec<&Entry>, Vec<&Entry>) = entries.iter().partition(|entry| holds(entry));
         let (tokens, tickets) = (keys_of(holders), keys_of(waiting));

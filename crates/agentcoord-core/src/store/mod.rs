@@ -20,6 +20,7 @@ use crate::agent::AgentRegistry;
 use crate::approval::ApprovalWorkflow;
 use crate::audit::AuditLog;
 use crate::board::Board;
+use crate::boxed;
 use crate::engine::{Engine, EngineKind};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, SHORT_ID};
@@ -40,6 +41,17 @@ const CANDIDATES: usize = 6;
 /// Lists the keys of the records that some entries belong to.
 fn keys_of<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Vec<String> {
     entries.into_iter().map(|entry| entry.key().to_owned()).collect()
+}
+
+/// Decodes the records that were fetched for `keys`.
+#[inline(never)]
+fn decode_records<T: Record>(keys: &[String], stored: Vec<Option<Vec<u8>>>) -> Result<Vec<Option<T>>> {
+    let mut records = Vec::with_capacity(keys.len());
+    for (bytes, key) in stored.into_iter().zip(keys) {
+        let decode = |bytes: Vec<u8>| decode(&bytes, &format!("{}/{key}", T::TABLE.name()));
+        records.push(bytes.map(decode).transpose()?);
+    }
+    Ok(records)
 }
 
 /// The six components on one engine.
@@ -139,12 +151,14 @@ impl Store {
 
     /// Reads records in the order of their keys; missing ones are `None`.
     async fn get_all<T: Record>(&self, keys: &[String]) -> Result<Vec<Option<T>>> {
+        decode_records(keys, self.fetch_all(T::TABLE, keys).await?)
+    }
+
+    #[boxed]
+    async fn fetch_all(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
         let mut records = Vec::with_capacity(keys.len());
         for page in keys.chunks(FETCH_PAGE) {
-            for (bytes, key) in self.engine.fetch(T::TABLE, page).await?.into_iter().zip(page) {
-                let decode = |b: Vec<u8>| decode::<T>(&b, &format!("{}/{key}", T::TABLE.name()));
-                records.push(bytes.map(decode).transpose()?);
-            }
+            records.extend(self.engine.fetch(table, page).await?);
         }
         Ok(records)
     }
@@ -155,6 +169,7 @@ impl Store {
         Ok(keys.into_iter().zip(records).filter_map(|(key, record)| Some(Keyed { key, record: record? })).collect())
     }
 
+    #[boxed]
     async fn scan_all(&self, mut range: Range) -> Result<Vec<Entry>> {
         let mut all = Vec::new();
         loop {
@@ -171,6 +186,7 @@ impl Store {
     }
 
     /// Reads blobs of a record as texts, in the order asked.
+    #[boxed]
     async fn texts<const N: usize>(&self, noun: &str, id: &Id, fields: [&str; N]) -> Result<[Option<String>; N]> {
         let names = fields.map(|field| Blob::name(noun, id, field));
         let mut blobs = self.engine.blobs(&names).await?.into_iter();

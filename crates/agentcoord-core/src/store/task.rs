@@ -7,12 +7,12 @@ use super::pending::{self, Pending, Place};
 use super::{CANDIDATES, FETCH_PAGE, SCAN_PAGE, Store, keys_of};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, SHORT_ID};
-use crate::limits;
 use crate::page::{self, Page, entry_of};
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::{ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskFilter, TaskQueue, TaskStatus};
 use crate::time::LeaseClock;
+use crate::{boxed, limits};
 
 fn task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
     let deadline_at = record.deadline.map(|at| clock.wall_at(at));
@@ -24,6 +24,7 @@ impl Store {
     /// Finds entries of the tasks with short ids that begin with these digits, at most as many as an ambiguous id lists.
     ///
     /// Tasks have no index of ids, so that adding one stays cheap. All lists of tasks are read instead.
+    #[boxed]
     pub(super) async fn tasks_like(&self, digits: &str) -> Result<Vec<Entry>> {
         let mut found = Vec::new();
         // So many digits are a key or more, and the caller has looked for those.
@@ -64,6 +65,7 @@ impl Source {
     }
 
     /// Reads the next page; empty at the end.
+    #[boxed]
     async fn page(&mut self, store: &Store) -> Result<Vec<Place>> {
         let rest = match self {
             Self::Queues(queues) => return queues.page(store).await,
@@ -165,6 +167,7 @@ impl Store {
         self.detail(claim.key.clone(), task, &clock).await
     }
 
+    #[boxed]
     async fn detail(&self, key: String, record: TaskRecord, clock: &LeaseClock) -> Result<TaskDetail> {
         // Most tasks have no texts, and a worker waits for this answer.
         let has_texts = [record.has_description, record.has_payload, record.has_result].contains(&Some(true));

@@ -9,7 +9,7 @@ use agentcoord_core::audit::verify::{Place, Stored};
 use agentcoord_core::audit::{AuditLog, Extent, SealAudit, label};
 use agentcoord_core::limits::SEAL_RUN;
 use agentcoord_core::op::Actor;
-use agentcoord_core::{Error, Result, Store};
+use agentcoord_core::{Error, Result, Store, boxed};
 use agentcoord_fs::AuditCheckpoint;
 
 use crate::connection::Connection;
@@ -72,6 +72,7 @@ fn seals(places: Vec<Place>, from: Head) -> Result<(SealAudit, Head)> {
     Ok((SealAudit { after: from.seq, hashes, labels }, head))
 }
 
+#[boxed]
 async fn head_at(store: &Store, seq: u64) -> Result<Head> {
     head_in(&store.inspect(seq, seq).await?, seq)
 }
@@ -87,6 +88,7 @@ fn head_in(places: &[Place], seq: u64) -> Result<Head> {
 
 /// Stores the head outside of the engine, if the log still contains the head stored before. `heads` are known to be in
 /// the log.
+#[boxed]
 async fn keep(connection: &Connection, store: &Store, sealed: u64, heads: &[Head]) -> Result<()> {
     let checkpoint = AuditCheckpoint::of(connection.host().namespace());
     let at = async |seq| match heads.iter().find(|head| head.seq == seq) {

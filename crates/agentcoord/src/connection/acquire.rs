@@ -7,7 +7,7 @@ use agentcoord_core::lock::{Acquire, AcquireLock, WaitLock};
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, ReleaseTask, TaskChanged, TaskDetail, TurnTasks, Turned};
 use agentcoord_core::time::millis;
-use agentcoord_core::{Disposition, Error, Result};
+use agentcoord_core::{Disposition, Error, Result, boxed};
 
 use super::cancellations::InFlight;
 use super::housekeeping::Blockers;
@@ -87,6 +87,7 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe: dropped once the request is under way, the tasks end all the same, and nothing is claimed.
+    #[boxed]
     pub(crate) async fn turn(&self, actor: &Actor, body: TurnTasks) -> Result<(Vec<Ended>, Vec<Claimed>)> {
         let request = self.next_number().await;
         let number = request.number;
@@ -127,10 +128,12 @@ impl Claimed {
     }
 
     /// Reads the task as it was claimed.
+    #[boxed]
     pub(crate) async fn read(&self) -> Result<TaskDetail> {
         self.connection.store().await?.claimed(&self.claim).await
     }
 
+    #[boxed]
     async fn put_back(&self) -> Result<()> {
         let request = self.connection.next_number().await;
         let body = ReleaseTask { key: self.claim.key.clone(), token: self.claim.token };

@@ -11,7 +11,7 @@ use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::op::Actor;
 use agentcoord_core::store::Backend;
 use agentcoord_core::time::{WallMs, millis};
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -117,6 +117,7 @@ impl Connection {
         cast
     }
 
+    #[boxed]
     async fn cast(&self, actor: &Actor, name: &str, approval: &Approval, ballot: &Ballot) -> Result<ApprovalRef> {
         let Ballot { verdict, note, signature } = ballot.clone();
         if let Some(approvers) = &self.config().approvers {
@@ -192,6 +193,7 @@ impl Connection {
     }
 
     /// Reads the terms from the store only if the requester does not know them, and checks their digest.
+    #[boxed]
     async fn terms(&self, asked: &Asked) -> Result<Terms> {
         if let Some(terms) = &asked.terms {
             return Ok(terms.clone());
@@ -206,6 +208,7 @@ impl Connection {
     }
 
     /// Verifies a verdict by its votes, and writes votes that do not count to the audit log.
+    #[boxed]
     async fn verify_votes(&self, actor: &Actor, terms: &Terms, answer: &Consumed, roll: &Roll) -> Result<()> {
         let needed = match answer.status {
             ApprovalStatus::Approved => terms.quorum,
@@ -253,6 +256,7 @@ impl Connection {
         self.run(actor, AppendAudit { entry: entry.encode()? }).await.map(drop)
     }
 
+    #[boxed]
     async fn wait_for_decision(&self, actor: &Actor, asked: &Asked, deadline: Option<Instant>) -> Result<Consumed> {
         // An approval that is decided already needs no subscription.
         let mut subscription = None;

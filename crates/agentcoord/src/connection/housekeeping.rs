@@ -5,7 +5,7 @@ use agentcoord_core::agent::{Agent, EvictAgent, ProcessIdentity};
 use agentcoord_core::ids::{Id, IdPrefix};
 use agentcoord_core::lock::LockPath;
 use agentcoord_core::op::Actor;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::process::{self, Liveness};
 use agentcoord_fs::sessions;
 
@@ -40,12 +40,14 @@ impl Connection {
     }
 
     /// Settles the in-doubt requests of this process. Failures are left to the next call.
+    #[boxed]
     pub(crate) async fn settle_in_doubt(&self) {
         if let Err(error) = in_doubt::settle_own(self).await {
             tracing::debug!(%error, "abandoned requests are not settled yet");
         }
     }
 
+    #[boxed]
     async fn fail_back_if_due(&self) -> Result<()> {
         // Held until the end, so that no other process begins a failback of its own.
         if let Some(_leadership) = is_due_for_command(self.host()).await? {
@@ -55,6 +57,7 @@ impl Connection {
     }
 
     /// Ends the first few blocking sessions with a dead process. Returns their number.
+    #[boxed]
     pub(super) async fn evict_dead(&self, blockers: &Blockers) -> usize {
         evict_blocking(self, blockers).await.unwrap_or_else(|error| {
             // They also end by their time to live.
@@ -89,6 +92,7 @@ impl Connection {
         (liveness == Liveness::Dead).then_some(process.pid)
     }
 
+    #[boxed]
     pub(crate) async fn evict(&self, session: &Id, pid: u32) -> Result<()> {
         let reason = format!("its process {pid} has ended");
         let audit = Entry::new("system", "eviction", format!("session {session}"), &reason).encode()?;

@@ -1,10 +1,10 @@
 //! Settles in-doubt requests: those of dead processes and those that callers have given up. A packet that arrives late
 //! then has no effect, and journals need not keep the request.
 
-use agentcoord_core::Result;
 use agentcoord_core::ids::{Csn, Epoch};
 use agentcoord_core::op::Actor;
 use agentcoord_core::request::VoidRequest;
+use agentcoord_core::{Result, boxed};
 use agentcoord_fs::Journal;
 use agentcoord_fs::journal::InDoubtRequest;
 
@@ -14,6 +14,7 @@ use super::Connection;
 ///
 /// # Errors
 /// The first failure; the other requests are retried next time.
+#[boxed]
 pub(crate) async fn settle_all(link: &Connection) -> Result<()> {
     settle_own(link).await?;
     let Some((epoch, journal)) = journal(link).await? else { return Ok(()) };
@@ -53,6 +54,7 @@ async fn journal(link: &Connection) -> Result<Option<(Epoch, Journal)>> {
 }
 
 /// Voids the requests that have not been executed. Returns the end of the log afterwards.
+#[boxed]
 async fn void_all(link: &Connection, in_doubt: &[InDoubtRequest]) -> Result<Csn> {
     for request in in_doubt {
         void(link, request).await?;

@@ -26,7 +26,7 @@ use agentcoord_core::engine::{Channel, EngineKind};
 use agentcoord_core::error::BoxError;
 use agentcoord_core::ids::{Epoch, Id, RequestNo, Token};
 use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
-use agentcoord_core::{Disposition, Error, Result};
+use agentcoord_core::{Disposition, Error, Result, boxed};
 use agentcoord_fs::ModeEngine;
 use tokio::sync::Mutex as AsyncMutex;
 
@@ -48,6 +48,9 @@ pub(crate) use taken::TakenHere;
 
 /// Period of the check behind every wake-up: the longest delay that a lost wake-up can cause.
 pub(crate) const SAFETY: Duration = Duration::from_secs(5);
+
+/// Decodes and keeps the reply to a call. A trait object, so that the retry loop isn't compiled for every verb.
+type DecodeReply<'a> = &'a mut (dyn FnMut(&[u8]) -> Result<()> + Send);
 
 /// A connection of this process to its workspace. Clones share it.
 #[derive(Clone, Debug)]
@@ -191,13 +194,17 @@ impl Connection {
     /// Opens the engine that serves, unless it is open. Does not repeat a failed attempt, as [`Connection::store`]
     /// does.
     pub async fn opened(&self) -> Result<Arc<Opened>> {
+        self.open_if_needed().await
+    }
+
+    #[boxed]
+    async fn open_if_needed(&self) -> Result<Arc<Opened>> {
         // Locked until the engine is open: tasks that come meanwhile share this opening.
         let mut opened = self.inner.opened.lock().await;
         if let Some(opened) = opened.as_ref().filter(|opened| !self.has_moved_on(opened)) {
             return Ok(Arc::clone(opened));
         }
-        // Boxed, because it is large and rare, and would be part of every future that uses the engine.
-        let fresh = Arc::new(Box::pin(self.inner.engine.open(&self.inner.notifications)).await?);
+        let fresh = Arc::new(self.inner.engine.open(&self.inner.notifications).await?);
         *opened = Some(Arc::clone(&fresh));
         Ok(fresh)
     }
@@ -235,7 +242,7 @@ impl Connection {
     /// # Cancel safety
     /// Dropped before the answer, the mutation may or may not happen.
     pub async fn run<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
-        let number = self.inner.shared.requests.next().await;
+        let number = self.next_number().await;
         self.send(number.number, actor, body).await
     }
 
@@ -252,13 +259,13 @@ impl Connection {
 
     pub(crate) async fn send<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
         let call = self.call(number, actor, body)?;
-        self.repeat_until_answered::<V>(call).await
+        self.send_call::<V>(call).await
     }
 
     /// Repeats a request that had no answer, under its number. A refusal now is also valid for the first copy.
     pub(crate) async fn send_again<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
         let call = Call { again: true, ..self.call(number, actor, body)? };
-        self.repeat_until_answered::<V>(call).await
+        self.send_call::<V>(call).await
     }
 
     fn call<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<Call> {
@@ -273,13 +280,22 @@ impl Connection {
         })
     }
 
+    /// Sends an encoded call and decodes its reply.
+    async fn send_call<V: Verb>(&self, call: Call) -> Result<V::Reply> {
+        let mut reply = None;
+        let mut decode = |bytes: &[u8]| answer::<V>(bytes).map(|decoded| reply = Some(decoded));
+        self.repeat_until_answered(call, &mut decode).await?;
+        Ok(reply.expect("a call only succeeds once its reply has been decoded"))
+    }
+
     /// Repeats a call until the engine answers or the retry limit is reached. Once a copy may have been executed, every
     /// failure other than an answer means that the outcome is unknown.
-    async fn repeat_until_answered<V: Verb>(&self, mut call: Call) -> Result<V::Reply> {
+    #[boxed]
+    async fn repeat_until_answered<'a>(&'a self, mut call: Call, decode: DecodeReply<'a>) -> Result<()> {
         let mut retries = self.retry_limit();
         loop {
             let error = match self.send_once(&call).await {
-                Ok(bytes) => match answer::<V>(&bytes) {
+                Ok(bytes) => match decode(&bytes) {
                     // The engine has answered, so the request may have happened.
                     Err(error @ Error::Corrupt { .. }) => {
                         call.again = true;
@@ -311,6 +327,7 @@ impl Connection {
 
     /// Reports a failure on this engine of a call begun at `begun`. The engine is opened again for the next call,
     /// unless that has happened already.
+    #[boxed]
     pub(crate) async fn has_failed(&self, failed: &Arc<Opened>, error: &Error, begun: Instant) {
         // Another opening would get the same answer.
         if error.disposition() == Disposition::Permanent {
@@ -338,6 +355,7 @@ impl Connection {
         self.host().namespace().word().is_none_or(|word| !word.serves(opened.epoch, engine))
     }
 
+    #[boxed]
     pub(crate) async fn next_number(&self) -> Unresolved {
         self.inner.shared.requests.next().await
     }
@@ -358,6 +376,7 @@ impl Connection {
     }
 
     /// Subscribes to this client's tickets. Returns the serial number of the engine's opening.
+    #[boxed]
     pub(crate) async fn subscribe_to_tickets(&self) -> Result<u64> {
         let begun = Instant::now();
         let opened = self.opened().await?;

@@ -11,7 +11,7 @@ use agentcoord_core::ids::Ticket;
 use agentcoord_core::lock::{Acquire, ConfirmLock};
 use agentcoord_core::op::{Actor, Verb};
 use agentcoord_core::task::{Claim, ConfirmTask};
-use agentcoord_core::{Disposition, Error, Result};
+use agentcoord_core::{Disposition, Error, Result, boxed};
 
 use super::cancellations::{Cancellation, CancelledRequest, InFlight};
 use super::housekeeping::Blockers;
@@ -98,6 +98,7 @@ fn safety(blockers: &Blockers, waits: usize) -> Duration {
 ///
 /// There may be no leader that ends the sessions of dead processes. So a command ends those that block its request, and
 /// asks once more.
+#[boxed]
 pub(super) async fn queue<V: Verb<Reply: QueuedReply> + Clone>(
     connection: &Connection,
     actor: &Actor,
@@ -117,6 +118,7 @@ pub(super) async fn queue<V: Verb<Reply: QueuedReply> + Clone>(
     outcome
 }
 
+#[boxed]
 async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
     connection: &Connection,
     actor: &Actor,

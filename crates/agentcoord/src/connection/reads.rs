@@ -10,7 +10,7 @@ use agentcoord_core::op::Call;
 use agentcoord_core::record::{Event, State};
 use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::time::Reading;
-use agentcoord_core::{Result, Store};
+use agentcoord_core::{Result, Store, boxed};
 use async_trait::async_trait;
 use tokio::time::Instant as Deadline;
 
@@ -92,6 +92,7 @@ impl Connection {
     }
 
     /// Returns the messages of a thread after a number; waits while there are none.
+    #[boxed]
     pub(crate) async fn messages_after(&self, key: &str, after: u64, limit: usize) -> Result<Vec<Message>> {
         let id = IdPrefix::parse("thread", key)?;
         let connection = self.waiting_until(None);

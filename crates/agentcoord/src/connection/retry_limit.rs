@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use agentcoord_core::{Disposition, Error, Result};
+use agentcoord_core::{Disposition, Error, Result, boxed};
 use agentcoord_fs::is_disk_full;
 
 /// Pause between two tries while the engine is unreachable.
@@ -32,6 +32,7 @@ impl RetryLimit {
     ///
     /// # Errors
     /// The failure itself, when another try would not help, or the time is over.
+    #[boxed]
     pub(crate) async fn wait_or_fail(&mut self, error: Error) -> Result<()> {
         let now = Instant::now();
         // A full disk counts as unavailable, but waiting for space would only delay the error.

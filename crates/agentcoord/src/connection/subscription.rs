@@ -1,8 +1,8 @@
 //! Waits for changes by others: read, wait for a wake-up, read again. Nothing is registered in the store, so there is
 //! nothing to withdraw.
 
-use agentcoord_core::Result;
 use agentcoord_core::engine::Channel;
+use agentcoord_core::{Result, boxed};
 use futures_util::future::select_all;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -30,6 +30,7 @@ impl<'a> Subscription<'a> {
 
     /// Waits for a wake-up after a read without result, at most until `deadline` or until the next periodic check. The
     /// first wait on an engine returns at once, because changes before the subscription must be read first.
+    #[boxed]
     pub(crate) async fn wait(&mut self, deadline: Option<Instant>) -> Result<()> {
         let mut retries = self.connection.retry_limit();
         loop {

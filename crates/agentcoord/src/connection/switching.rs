@@ -1,9 +1,9 @@
 //! Switches of the engine, on request of a person or when Redis is healthy again, with their audit entries.
 
-use agentcoord_core::Result;
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::op::Actor;
+use agentcoord_core::{Result, boxed};
 
 use super::Connection;
 use crate::audit_entry::Entry;
@@ -97,6 +97,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` when the failback has failed; the files go on serving.
+    #[boxed]
     pub(crate) async fn fail_back(&self) -> Result<Switched> {
         let host = self.host().clone();
         let done = on_own_thread(move || async move { failback::fail_back(&host).await }).await?;
@@ -105,6 +106,7 @@ impl Connection {
     }
 
     /// Writes a failback to the audit log. A failover writes its own entry, in the step that completes it.
+    #[boxed]
     async fn log_failback(&self, done: &Switched, by: &str, reason: &str) {
         if done.from == done.to || done.to != EngineKind::Redis {
             return;

@@ -2,12 +2,13 @@
 
 use agentcoord_core::lock::{ReleaseLock, WithdrawLock};
 use agentcoord_core::task::{TurnTasks, WithdrawTask};
-use agentcoord_core::{Disposition, Error, Result};
+use agentcoord_core::{Disposition, Error, Result, boxed};
 
 use super::Connection;
 use super::cancellations::{Cancellation, UnderWay};
 
 impl Cancellation {
+    #[boxed]
     async fn run(&self, connection: &Connection) -> Result<()> {
         match self {
             Self::Lock(actor, left) => {

@@ -15,7 +15,7 @@ use agentcoord_core::ids::{Epoch, Id, RequestNo};
 use agentcoord_core::op::{Actor, Op, Verb};
 use agentcoord_core::replica::Gap;
 use agentcoord_core::script::Script;
-use agentcoord_core::{Error, Result, Store};
+use agentcoord_core::{Error, Result, Store, boxed};
 use agentcoord_fs::{FsEngine, FsFeed, FsWakes, ModeEngine, ModeRow, ModeWatch};
 use agentcoord_redis::{RedisEngine, RedisFeed, Risk};
 use tokio::sync::watch;
@@ -166,6 +166,7 @@ impl ActiveEngine {
     }
 
     /// Opens the engine that serves. Its wake-ups go to `notifications`.
+    #[boxed]
     pub(crate) async fn open(&self, notifications: &Notifications) -> Result<Opened> {
         let row = mode::selected(self.host()).await?;
         match row.engine {
@@ -249,12 +250,14 @@ impl ActiveEngine {
     }
 
     /// Opens Redis exactly as the row describes it, or returns an error.
+    #[boxed]
     async fn admitted(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
         let engine = self.host().redis_engine(row)?.waking(notifications.sink());
         engine.admit().await?;
         self.wired(row, engine).await
     }
 
+    #[boxed]
     async fn wired(&self, row: &ModeRow, engine: RedisEngine) -> Result<Opened> {
         let (host, epoch) = (self.host(), row.epoch);
         let engine = Arc::new(engine);

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::mode::Goal;
 use agentcoord_core::record::Counts;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Phase, StateDir};
 use agentcoord_redis::{Closing, Deadlines, Meta, upgrade};
 use agentcoord_system::files::MOVES_WHILE_OPEN;
@@ -99,11 +99,12 @@ impl Purge {
         Ok(purged)
     }
 
+    #[boxed]
     async fn delete(&self) -> Result<Purged> {
         let host = self.engine.host();
         let lock = host.lock_mode().await?;
         let row = match lock.publish()? {
-            Some(_) => Some(mode::reach_under(host, &lock, Goal::Serve, async || Ok(())).await?),
+            Some(_) => Some(mode::reach_under(host, &lock, Goal::Serve).await?),
             None => None,
         };
         let on_files = row.as_ref().is_some_and(|row| row.engine == ModeEngine::Files);
@@ -153,7 +154,7 @@ impl Purge {
             Some(meta) if row.instance.as_ref() == Some(&meta.instance) || (!serves && meta.owner == host_id) => {
                 let first = self.close(row, &meta, serves).await?;
                 // The files of this host must not take over and restore what is deleted in Redis.
-                mode::reach_under(host, lock, Goal::Retire, async || Ok(())).await?;
+                mode::reach_under(host, lock, Goal::Retire).await?;
                 let (url, name) = (host.url()?, host.namespace().name());
                 Ok(first + agentcoord_redis::purge(&url, name, &meta.instance, Deadlines::default()).await?)
             }
@@ -187,6 +188,7 @@ impl Purge {
 ///
 /// # Errors
 /// `Unavailable`: a part of it may be left.
+#[boxed]
 pub(crate) async fn forget_earlier(host: &Host) -> Result<bool> {
     let (lock, namespace) = (host.lock_mode().await?, host.namespace());
     let row = lock.publish()?;

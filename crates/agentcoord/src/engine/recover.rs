@@ -6,7 +6,7 @@ use std::time::Duration;
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::ids::{Id, RequestNo};
 use agentcoord_core::mode::Goal;
-use agentcoord_core::{Error, Result, limits};
+use agentcoord_core::{Error, Result, boxed, limits};
 use agentcoord_fs::ModeRow;
 
 use super::notifications::Notifications;
@@ -18,13 +18,14 @@ use crate::mode;
 ///
 /// # Errors
 /// `Refused` when nothing is lost; `Unavailable` when Redis served last and cannot be reached.
+#[boxed]
 pub(crate) async fn recover(engine: &ActiveEngine, by: &str) -> Result<()> {
     let lock = engine.host().lock_mode().await?;
     if lock.publish()?.is_some() {
         let reason = "the database of this workspace exists; there is nothing to recover".to_owned();
         return Err(Error::Refused { policy: "nothing_lost", reason });
     }
-    let row = mode::reach_under(engine.host(), &lock, Goal::Recover, async || Ok(())).await?;
+    let row = mode::reach_under(engine.host(), &lock, Goal::Recover).await?;
     // Opening the engine may need the lock itself.
     drop(lock);
     let opened = engine.open(&Notifications::default()).await?;
@@ -36,6 +37,7 @@ pub(crate) async fn recover(engine: &ActiveEngine, by: &str) -> Result<()> {
 ///
 /// # Errors
 /// `Refused` on files; `Unavailable` when Redis does not answer, or does not have the workspace.
+#[boxed]
 pub(crate) async fn share(engine: &ActiveEngine, by: &str) -> Result<()> {
     let row = mode::reach(engine.host(), Goal::Share).await?;
     let opened = engine.open(&Notifications::default()).await?;

@@ -4,7 +4,7 @@ use agentcoord_core::agent::Tick;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::{Id, RequestNo};
 use agentcoord_core::mode::{Goal, ModeEngine, ModeRow, Phase};
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 
 use super::ActiveEngine;
 use super::notifications::Notifications;
@@ -15,13 +15,14 @@ use crate::mode;
 /// answers of Redis; else a switch from Redis to files requires that no session lives.
 ///
 /// If a switch was interrupted, the next one completes it or undoes it.
+#[boxed]
 pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> Result<Switched> {
     let host = engine.host();
     let lock = host.lock_mode().await?;
     let none = || Error::unavailable("no engine has been chosen yet; run any command first");
     let before = lock.publish()?.ok_or_else(none)?;
     if to == EngineKind::Redis {
-        let row = mode::reach_under(host, &lock, Goal::Serve, async || Ok(())).await?;
+        let row = mode::reach_under(host, &lock, Goal::Serve).await?;
         // A failback copies most of the state without the lock, so that other processes go on.
         drop(lock);
         return match row.engine {
@@ -33,7 +34,7 @@ pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> R
         // Agents of other hosts could not follow to the files of this one.
         no_session_lives(engine, &before).await?;
     }
-    let row = mode::reach_under(host, &lock, Goal::UseFiles(by.to_owned()), async || Ok(())).await?;
+    let row = mode::reach_under(host, &lock, Goal::UseFiles(by.to_owned())).await?;
     if before.engine == ModeEngine::Files && before.phase != Phase::Preparing {
         return Ok(Switched { from: to, to, epoch: row.epoch, records: 0 });
     }
@@ -41,6 +42,7 @@ pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> R
 }
 
 /// Refuses a change while sessions live that it would cut off.
+#[boxed]
 pub(crate) async fn no_session_lives(engine: &ActiveEngine, row: &ModeRow) -> Result<()> {
     let opened = match row.engine {
         ModeEngine::Files => engine.open_files(row, &Notifications::default())?,

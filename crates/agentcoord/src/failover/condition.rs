@@ -1,8 +1,8 @@
 //! State of a workspace between its two engines, for display.
 
-use agentcoord_core::Result;
 use agentcoord_core::ids::{Csn, Epoch};
 use agentcoord_core::mode::{Finding, Loss, ModeEngine, ModeRow, Phase};
+use agentcoord_core::{Result, boxed};
 use agentcoord_fs::journal;
 use agentcoord_redis::{ProbeResult, Risk};
 
@@ -63,6 +63,7 @@ pub enum RedisNow {
 ///
 /// # Errors
 /// `Unavailable` when the state directory cannot be read.
+#[boxed]
 pub(crate) async fn condition(host: &Host) -> Result<Option<Condition>> {
     let Some(row) = host.namespace().row()? else { return Ok(None) };
     let (journal_bytes, journals) = journal::size(host.namespace());

@@ -12,7 +12,7 @@ use agentcoord_core::record::{Event, State};
 use agentcoord_core::replica::{Gap, Logged, WithLog};
 use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::time::Reading;
-use agentcoord_core::{Error, Result, failpoint};
+use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::Journal;
 use agentcoord_fs::journal::Noted;
 use agentcoord_redis::{RedisEngine, RedisFeed, RedisFollower, Stepped};
@@ -96,6 +96,7 @@ impl JournaledEngine {
     }
 
     /// Waits until the journal contains all changes up to `last`.
+    #[boxed]
     async fn wait_for_journal(&self, last: Csn) -> Result<()> {
         let deadline = tokio::time::Instant::now() + WAIT_FOR_OTHERS;
         loop {
@@ -124,6 +125,7 @@ impl JournaledEngine {
     }
 
     /// Reads the log up to its end.
+    #[boxed]
     async fn catch_up(&self) -> Result<()> {
         loop {
             let after = self.journal.known(self.epoch());

@@ -8,7 +8,7 @@ use std::time::Duration;
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::{Csn, Epoch};
 use agentcoord_core::replica::Logged;
-use agentcoord_core::{Error, Result, failpoint};
+use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::Replica;
 use agentcoord_redis::{RedisEngine, RedisFeed};
 
@@ -58,6 +58,7 @@ pub(crate) async fn advance_if_behind(host: &Host, redis: &RedisEngine, known: C
 }
 
 /// Brings the replica up to `known`. This can run beside the leader: applying an event twice has no effect.
+#[boxed]
 pub(crate) async fn up_to(host: &Host, redis: &RedisEngine, known: Csn) -> Result<()> {
     if host.namespace().csn()? >= known {
         return Ok(());
@@ -66,6 +67,7 @@ pub(crate) async fn up_to(host: &Host, redis: &RedisEngine, known: Csn) -> Resul
 }
 
 /// Applies the log up to `last`, or to its end. The row of the files is still of `epoch`.
+#[boxed]
 pub(super) async fn apply_log(
     host: &Host,
     mut replica: Replica,

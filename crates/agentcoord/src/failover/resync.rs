@@ -1,9 +1,9 @@
 //! Fills the files of a host that lacks data of Redis, because it joined a namespace with data or lost its files. Until
 //! then this host may not take over.
 
-use agentcoord_core::Result;
 use agentcoord_core::ids::Csn;
 use agentcoord_core::mode::{Goal, ModeEngine, ModeRow, next_epoch};
+use agentcoord_core::{Result, boxed};
 use agentcoord_fs::Replica;
 
 use super::replicate;
@@ -20,6 +20,7 @@ const ALL: Csn = Csn(u64::MAX);
 ///
 /// # Errors
 /// `Unavailable` on failure: Redis goes on serving, usually in the same epoch.
+#[boxed]
 pub(crate) async fn resync(host: &Host) -> Result<()> {
     let row = host.namespace().row()?.ok_or_else(mode_is_gone)?;
     if row.engine != ModeEngine::Redis || row.is_journaled() || !row.right_to_take_over {
@@ -31,12 +32,10 @@ pub(crate) async fn resync(host: &Host) -> Result<()> {
     let mut replica = Replica::open(host.namespace(), host.config().durability)?;
     // Before the epoch is raised: a full disk must not stop the agents, which go on in Redis.
     replica.begin_anew(row.epoch, snapshot)?;
-    let mut replica = Some(replicate::apply_log(host, replica, &host.redis_engine(&row)?, row.epoch, ALL).await?);
+    let replica = replicate::apply_log(host, replica, &host.redis_engine(&row)?, row.epoch, ALL).await?;
     let next = ModeRow { epoch: next_epoch(row.epoch), ..row.clone() };
-    let copy_rest = async || {
-        let replica = replica.take().ok_or_else(mode_is_gone)?;
-        replicate::apply_log(host, replica, &host.redis_engine(&next)?, row.epoch, ALL).await.map(drop)
-    };
+    let copy_rest =
+        async { replicate::apply_log(host, replica, &host.redis_engine(&next)?, row.epoch, ALL).await.map(drop) };
     let lock = host.lock_mode().await?;
-    mode::reach_under(host, &lock, Goal::Protect(row.epoch), copy_rest).await.map(drop)
+    mode::reach_with_copy(host, &lock, Goal::Protect(row.epoch), Box::pin(copy_rest)).await.map(drop)
 }

@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::process;
 use agentcoord_redis::{Deadlines, Founder};
 
@@ -14,6 +14,7 @@ use crate::config::BackendChoice;
 
 /// Returns an error when the agents of this workspace would miss those of other clones in Redis. Call this before its
 /// state is written there for the first time.
+#[boxed]
 pub(crate) async fn settle(host: &Host) -> Result<()> {
     let (is_named, choice) = (host.config().namespace.is_some(), host.choice());
     let Some(commit) = first_commit(host).await else {
@@ -47,6 +48,7 @@ pub(crate) async fn settle(host: &Host) -> Result<()> {
 }
 
 /// Returns the first clone of this repository on the server; none without a first commit, or when no clone was there.
+#[boxed]
 pub(crate) async fn founder(host: &Host) -> Result<Option<Founder>> {
     match first_commit(host).await {
         Some(commit) => agentcoord_redis::founder(&host.url()?, &commit, None, Deadlines::default()).await,
@@ -55,6 +57,7 @@ pub(crate) async fn founder(host: &Host) -> Result<Option<Founder>> {
 }
 
 /// Returns the first commit of another repository that this namespace in Redis belongs to.
+#[boxed]
 pub(crate) async fn other_repository(host: &Host) -> Result<Option<String>> {
     let Some(own) = first_commit(host).await else { return Ok(None) };
     let known =

@@ -5,18 +5,20 @@
 pub(crate) mod clones;
 mod detector;
 pub(crate) mod outage_report;
+mod own_thread;
 
 use std::sync::Arc;
 
 use agentcoord_core::ids::{Id, RequestNo};
 use agentcoord_core::time::Clock;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::{Journal, ModeLock, ModeRow, Namespace, StateDir, SystemClock, relocation, upgrade};
 use agentcoord_redis::{Admission, Deadlines, ProbeResult, RedisEngine, RedisUrl, Risk, ServerInfo};
 
 use crate::config::{BackendChoice, Config};
 use crate::workspace;
 use detector::FailureDetector;
+pub(crate) use own_thread::on_own_thread;
 use parking_lot::Mutex;
 
 /// Owner name of a namespace that several state directories share; none of them has a fallback.
@@ -137,6 +139,7 @@ impl Host {
     }
 
     /// Acquires the mode lock. Waiting for it blocks a thread, not the executor.
+    #[boxed]
     pub(crate) async fn lock_mode(&self) -> Result<ModeLock> {
         let namespace = self.namespace().clone();
         let waited = tokio::task::spawn_blocking(move || ModeLock::take(&namespace)).await;
@@ -182,11 +185,13 @@ impl Host {
     }
 
     /// Looks at Redis without joining the namespace there.
+    #[boxed]
     pub(crate) async fn probe(&self) -> Result<ProbeResult> {
         agentcoord_redis::probe_server(&self.url()?, self.namespace().name(), self.deadlines()).await
     }
 
     /// Looks at Redis and returns an error unless it is a primary that accepts writes.
+    #[boxed]
     pub(crate) async fn primary(&self) -> Result<ServerInfo> {
         self.probe().await?.server()
     }
@@ -252,25 +257,4 @@ pub(crate) fn closed() -> Error {
 
 pub(crate) fn mode_is_gone() -> Error {
     Error::unavailable("the mode record of the workspace is missing; was its state directory removed?")
-}
-
-/// Runs a decision about the engine on its own thread and runtime. The decision may hold the mode lock across awaits,
-/// so an agent that blocks its executor, or stops polling a future, must not delay the whole host.
-pub(crate) async fn on_own_thread<T, F>(work: impl FnOnce() -> F + Send + 'static) -> Result<T>
-where
-    T: Send + 'static,
-    F: Future<Output = Result<T>>,
-{
-    let (done, answer) = tokio::sync::oneshot::channel();
-    let thread = std::thread::Builder::new().name("agentcoord-select".into()).spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let outcome = match runtime {
-            Ok(runtime) => runtime.block_on(work()),
-            Err(error) => Err(Error::backend("the runtime that selects the engine cannot be started", error)),
-        };
-        // The caller may have been dropped; the decision holds.
-        drop(done.send(outcome));
-    });
-    drop(thread.map_err(|error| Error::backend("the thread that selects the engine cannot be started", error))?);
-    answer.await.unwrap_or_else(|_| Err(Error::unavailable("the selection of the engine was interrupted")))
 }

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use agentcoord_core::Result;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::replica::Gap;
+use agentcoord_core::{Result, boxed};
 
 use super::SAFETY;
 use crate::connection::{Connection, settle_all_in_doubt};
@@ -18,6 +18,7 @@ use crate::mode;
 const RETRY: Duration = Duration::from_millis(200);
 
 /// Does this work for as long as it is polled.
+#[boxed]
 pub(crate) async fn run(link: &Connection) {
     let mut switches = link.engine().switches();
     let mut timer = FailbackTimer::default();
@@ -52,6 +53,7 @@ async fn check(link: &Connection, timer: &mut FailbackTimer) -> Result<Duration>
 }
 
 /// Keeps the replica up to date for as long as it is polled.
+#[boxed]
 pub(super) async fn replicate(link: &Connection) {
     let mut switches = link.engine().switches();
     loop {

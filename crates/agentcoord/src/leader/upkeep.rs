@@ -9,7 +9,7 @@ use agentcoord_core::engine::{Channel, LEADER};
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::Actor;
 use agentcoord_core::record::SessionRecord;
-use agentcoord_core::{Result, limits};
+use agentcoord_core::{Result, boxed, limits};
 use agentcoord_fs::process::{self, Liveness, Sight, own_identity};
 use agentcoord_fs::sessions;
 use agentcoord_system::processes::{self, End};
@@ -55,6 +55,7 @@ struct Leader<'a> {
     sessions_at: Instant,
 }
 
+#[boxed(?Send)]
 pub(super) async fn run(link: &Connection, mut members: watch::Receiver<usize>) {
     let (ended, mut ends) = mpsc::unbounded_channel();
     let notifications = link.notifications().subscribe(LEADER);

@@ -16,7 +16,7 @@ use crate::audit_entry::Entry;
 use crate::host::outage_report::reporting_process;
 use crate::host::{SHARED, clones, mode_is_gone, owner_of};
 
-impl<C: AsyncFnMut() -> Result<()>> Decision<'_, C> {
+impl Decision<'_> {
     pub(super) async fn ask(&mut self, question: &Question) -> Result<()> {
         match question {
             Question::Probe => {
@@ -34,7 +34,10 @@ impl<C: AsyncFnMut() -> Result<()>> Decision<'_, C> {
             Question::Fetch => self.fetch().await,
             Question::InstallPart => self.install_part(),
             Question::Close => self.close().await,
-            Question::CopyRest => (self.copy_rest)().await,
+            Question::CopyRest => match self.copy_rest.take() {
+                Some(copy_rest) => copy_rest.await,
+                None => Err(Error::unavailable("this backend switch has no copy of the state to complete")),
+            },
             Question::Open => self.open().await,
         }
     }
@@ -154,7 +157,7 @@ impl<C: AsyncFnMut() -> Result<()>> Decision<'_, C> {
 
     /// Fences Redis against late writers and returns a snapshot of this workspace. Returns none when Redis does not
     /// have the workspace, or has less than this host knows of.
-    async fn held_by_redis(&self) -> Result<Option<Snapshot>> {
+    async fn held_by_redis(&mut self) -> Result<Option<Snapshot>> {
         let (host, row) = (self.host, self.row()?);
         let server = host.primary().await?;
         let Some(meta) = server.meta.as_ref().filter(|meta| Some(&meta.instance) == row.instance.as_ref()) else {

@@ -10,9 +10,10 @@ use std::time::{Duration, Instant, SystemTime};
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::mode::{Engines, FIRST_EPOCH, Goal, Known, ModeEngine, ModeRow, Next, Phase, Probed, decide};
 use agentcoord_core::replica::Gap;
-use agentcoord_core::{Error, Result, failpoint};
+use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::ModeLock;
 use agentcoord_redis::{ProbeResult, ServerInfo};
+use futures_util::future::BoxFuture;
 
 pub(crate) use errors::not_ours;
 use refusals::refused;
@@ -43,6 +44,7 @@ pub(crate) async fn selected(host: &Host) -> Result<ModeRow> {
 /// # Errors
 /// `Unavailable` while an outage is not confirmed yet, or when files may not take over; `Refused` when Redis has the state
 /// of another workspace, or a later one.
+#[boxed]
 pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
     let goal = Goal::CheckRedis(row.epoch);
     let known = Known { row: Some(row.clone()), ..known(host, Some(row))? };
@@ -57,7 +59,7 @@ pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
     }
     // Even a refusal is checked again: other processes may have left Redis and returned since this row was read.
     let lock = host.lock_mode().await?;
-    let mut decision = Decision::begin(host, &lock, goal, async || Ok(()))?;
+    let mut decision = Decision::begin(host, &lock, goal)?;
     // Another probe of a Redis that hangs would double the time of a failover.
     if probed_at.elapsed() <= FRESH {
         decision.known.redis = known.redis;
@@ -73,7 +75,7 @@ pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
 /// `Unavailable` when the mode cannot be read or written.
 pub(crate) async fn lacks(host: &Host, gap: Gap) -> Result<ModeRow> {
     let lock = host.lock_mode().await?;
-    let mut decision = Decision::begin(host, &lock, Goal::Refill, async || Ok(()))?;
+    let mut decision = Decision::begin(host, &lock, Goal::Refill)?;
     // Another process may have updated the files since.
     decision.known.is_behind = host.namespace().csn()? < gap.from;
     decision.run().await
@@ -82,17 +84,23 @@ pub(crate) async fn lacks(host: &Host, gap: Gap) -> Result<ModeRow> {
 /// Takes the mode lock, and all steps to a goal. Returns the row in force afterwards.
 pub(crate) async fn reach(host: &Host, goal: Goal) -> Result<ModeRow> {
     let lock = host.lock_mode().await?;
-    reach_under(host, &lock, goal, async || Ok(())).await
+    reach_under(host, &lock, goal).await
 }
 
-/// Takes all steps to a goal. `copy_rest` copies the last changes to the other engine while none serves.
-pub(crate) async fn reach_under(
+/// Takes all steps to a goal, under a mode lock that the caller holds.
+pub(crate) async fn reach_under(host: &Host, lock: &ModeLock, goal: Goal) -> Result<ModeRow> {
+    Decision::begin(host, lock, goal)?.run().await
+}
+
+/// Like [`reach_under`], for a goal that moves data. `copy_rest` copies the last changes to the other backend, and is
+/// only polled while neither backend is active.
+pub(crate) async fn reach_with_copy(
     host: &Host,
     lock: &ModeLock,
     goal: Goal,
-    copy_rest: impl AsyncFnMut() -> Result<()>,
+    copy_rest: BoxFuture<'_, Result<()>>,
 ) -> Result<ModeRow> {
-    Decision::begin(host, lock, goal, copy_rest)?.run().await
+    Decision { copy_rest: Some(copy_rest), ..Decision::begin(host, lock, goal)? }.run().await
 }
 
 /// Returns whether the state of the files may replace what Redis has.
@@ -150,7 +158,7 @@ fn known(host: &Host, row: Option<&ModeRow>) -> Result<Known> {
 }
 
 /// A decision on its way, under the mode lock.
-struct Decision<'a, C> {
+struct Decision<'a> {
     host: &'a Host,
     lock: &'a ModeLock,
     goal: Goal,
@@ -161,29 +169,31 @@ struct Decision<'a, C> {
     gap: Option<Gap>,
     /// Why a question has failed, or Redis is away.
     failure: Option<Error>,
-    copy_rest: C,
+    /// Answers `Question::CopyRest`, which a decision asks at most once.
+    copy_rest: Option<BoxFuture<'a, Result<()>>>,
 }
 
-impl<'a, C: AsyncFnMut() -> Result<()>> Decision<'a, C> {
-    fn begin(host: &'a Host, lock: &'a ModeLock, goal: Goal, copy_rest: C) -> Result<Self> {
+impl<'a> Decision<'a> {
+    fn begin(host: &'a Host, lock: &'a ModeLock, goal: Goal) -> Result<Self> {
         let row = lock.publish()?;
         let has_database = row.is_some() || lock.row()?.is_some();
         let known = Known { has_database, ..known(host, row.as_ref())? };
         let known = Known { row, ..known };
-        Ok(Self { host, lock, goal, known, server: None, gap: None, failure: None, copy_rest })
+        Ok(Self { host, lock, goal, known, server: None, gap: None, failure: None, copy_rest: None })
     }
 
-    async fn run(mut self) -> Result<ModeRow> {
+    #[boxed]
+    async fn run(&mut self) -> Result<ModeRow> {
         loop {
             match decide(&self.goal, &self.known) {
                 Next::Serve => {
                     if let Goal::CheckRedis(epoch) = self.goal {
                         self.host.detector().clear(epoch);
                     }
-                    return self.known.row.ok_or_else(mode_is_gone);
+                    return self.known.row.take().ok_or_else(mode_is_gone);
                 }
                 Next::Write(row) => self.write(row)?,
-                Next::Refuse(refusal) => return Err(refused(self.host, &self.goal, refusal, self.failure)),
+                Next::Refuse(refusal) => return Err(refused(self.host, &self.goal, refusal, self.failure.take())),
                 Next::Ask(question) => match self.ask(&question).await {
                     Ok(()) => self.known.answered.push(question),
                     // The files go on serving.
@@ -230,6 +240,7 @@ impl<'a, C: AsyncFnMut() -> Result<()>> Decision<'a, C> {
 
 /// Probes Redis until it answers or is known to be gone: a slow server may have this workspace. Returns the server, or
 /// the error with which it does not answer.
+#[boxed]
 async fn probe(host: &Host, goal: &Goal, known: &Known) -> Result<(Probed, Result<ServerInfo>)> {
     let give_up = Instant::now() + host.config().patience;
     // Files may serve in its place, once the outage has lasted.

@@ -10,7 +10,7 @@ use agentcoord_core::agent::{Deregister, Heartbeat};
 use agentcoord_core::engine::end_of;
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::Actor;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::sessions::SessionLock;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
@@ -75,6 +75,7 @@ struct Keeper {
 
 impl Keeper {
     /// Keeps the session alive until it ends. Its end from outside is announced on `topic`.
+    #[boxed]
     async fn run(&self, topic: &str, mut orders: mpsc::UnboundedReceiver<Close>) {
         let link = &self.link;
         let ttl = link.config().session_ttl;

@@ -16,7 +16,7 @@ use agentcoord_core::task::{
     ProgressTask, RedriveTask, ReleaseTask, SettleTask, StartTask, TaskChanged, TaskDetail, TaskStatus,
 };
 use agentcoord_core::time::millis;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -138,6 +138,7 @@ impl<'a> IntoFuture for ClaimBuilder<'a> {
     }
 }
 
+#[boxed]
 pub(crate) async fn claim(client: &CoordinationClient, body: ClaimTask) -> Result<Option<Task>> {
     match client.connection().claim(client.actor(), body).await? {
         Claim::Claimed(claim) => {
@@ -259,6 +260,7 @@ impl Task {
     }
 
     /// Resolves when the claim is over. `known` is its remaining time, if that need not be asked.
+    #[boxed]
     async fn over(&self, mut known: Option<Duration>) {
         let taken = async {
             let mut news = News::about(self.detail.task.ticket.as_ref(), self.client.connection());

@@ -11,15 +11,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::task::ClaimTask;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use serde::Serialize;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::session::CoordinationClient;
-use crate::task::{Failure, Tags, Task};
+use crate::task::{Failure, Tags, Task, as_json};
 use agentcoord_core::time::millis;
-use slot::{OnFailure, Phase, Shared};
+use slot::{Handler, OnFailure, Phase, Shared};
 pub use worked::Worked;
 
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -170,6 +170,15 @@ impl Worker {
         F: Future<Output = Result<T, Failure>> + Send + 'static,
         T: Serialize + 'static,
     {
+        let handler: Handler = Arc::new(move |task| {
+            let running = handler(task);
+            Box::pin(async move { as_json(&running.await?).map_err(Failure::fatal) })
+        });
+        self.run_slots(handler).await
+    }
+
+    #[boxed]
+    async fn run_slots(self, handler: Handler) -> Result<Worked> {
         let Self { client, claim, concurrency, most, until_empty, on_failure, until, release } = self;
         let (phase, phases) = watch::channel(Phase::Claiming);
         let shared = Arc::new(Shared::new(client.clone(), claim, most, until_empty, on_failure, phases, handler));

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use agentcoord_core::error::Refusal;
 use agentcoord_core::task::ClaimTask;
 use agentcoord_core::time::millis;
-use agentcoord_core::{Error, Result, limits};
+use agentcoord_core::{Error, Result, boxed, limits};
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use serde::Serialize;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -17,7 +17,10 @@ use super::held::Held;
 use super::turns::{Part, Turns};
 use super::worked::Worked;
 use crate::session::CoordinationClient;
-use crate::task::{self, Failure, Outcome, RetryPolicy, Task, as_json};
+use crate::task::{self, Failure, Outcome, RetryPolicy, Task};
+
+/// The user's handler with its types erased, so that the worker is compiled here rather than in the user's crate.
+pub(super) type Handler = Arc<dyn Fn(Arc<Task>) -> BoxFuture<'static, Outcome> + Send + Sync>;
 
 /// Callback for a failed attempt: the task, the reason, and the longest pause before the next attempt, if there is one.
 pub(super) type OnFailure = Box<dyn Fn(&Task, &str, Option<Duration>) + Send + Sync>;
@@ -67,7 +70,7 @@ impl Drop for ClaimPermit<'_> {
 }
 
 /// State shared by all slots of a worker.
-pub(super) struct Shared<H> {
+pub(super) struct Shared {
     client: CoordinationClient,
     claim: ClaimTask,
     turns: Arc<Turns>,
@@ -75,14 +78,14 @@ pub(super) struct Shared<H> {
     until_empty: bool,
     on_failure: OnFailure,
     phases: watch::Receiver<Phase>,
-    handler: Arc<H>,
+    handler: Handler,
     claims: AtomicU64,
     /// When the pauses of all tasks that failed here are over; none: no task is tried again.
     rested: Mutex<Option<Instant>>,
     endings: [AtomicU64; 5],
 }
 
-impl<H> Shared<H> {
+impl Shared {
     pub(super) fn new(
         client: CoordinationClient,
         claim: ClaimTask,
@@ -90,7 +93,7 @@ impl<H> Shared<H> {
         until_empty: bool,
         on_failure: OnFailure,
         phases: watch::Receiver<Phase>,
-        handler: H,
+        handler: Handler,
     ) -> Self {
         Self {
             turns: Arc::new(Turns::new(client.clone(), claim.tags.clone(), claim.lease)),
@@ -100,7 +103,7 @@ impl<H> Shared<H> {
             until_empty,
             on_failure,
             phases,
-            handler: Arc::new(handler),
+            handler,
             claims: AtomicU64::new(0),
             rested: Mutex::default(),
             endings: Default::default(),
@@ -175,6 +178,7 @@ impl<H> Shared<H> {
     }
 
     /// Records the outcome of a task. If the attempt failed and is repeated, notes its pause.
+    #[boxed]
     async fn settle(&self, held: &Arc<Held>, outcome: &Outcome) -> Result<(Ending, Option<Task>)> {
         let task = &held.task;
         let (is_lost, next) = self.end(held, outcome).await?;
@@ -230,15 +234,9 @@ impl<H> Shared<H> {
     fn count(&self, ending: Ending) {
         self.endings[ending as usize].fetch_add(1, Ordering::Relaxed);
     }
-}
 
-impl<H, F, T> Shared<H>
-where
-    H: Fn(Arc<Task>) -> F + Send + Sync + 'static,
-    F: Future<Output = Result<T, Failure>> + Send + 'static,
-    T: Serialize + 'static,
-{
     /// Claims and runs tasks until there is nothing more to do.
+    #[boxed]
     pub(super) async fn work(self: Arc<Self>) -> Result<()> {
         let mut ready = None;
         loop {
@@ -273,7 +271,7 @@ where
         // Alone in its set, so that it is dropped with the set, before the task is put back.
         let mut running = JoinSet::new();
         let (handler, its) = (Arc::clone(&self.handler), Arc::clone(task));
-        running.spawn(async move { handler(its).await.and_then(|value| as_json(&value).map_err(Failure::fatal)) });
+        running.spawn(async move { handler(its).await });
         let outcome = tokio::select! {
             ended = running.join_next() => match ended {
                 Some(Ok(outcome)) => outcome,

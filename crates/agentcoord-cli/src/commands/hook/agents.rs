@@ -1,6 +1,7 @@
 //! The agent of an event: that of the conversation, or one of its subagents.
 
 use agentcoord::core::agent::{Deregister, Register};
+use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::Lock;
 use agentcoord::core::op::{Actor, sha256};
@@ -29,6 +30,7 @@ impl Agent {
     ///
     /// # Errors
     /// As [`owner::known`].
+    #[boxed]
     pub(super) async fn of(context: &Context, event: &Event, memory: &Memory) -> Result<Self, CliError> {
         let mut main = match owner::known(context, Unknown::Register).await {
             Ok(known) => Self { owner: known.owner, name: known.name },
@@ -92,6 +94,7 @@ impl Agent {
 
     /// Returns a subagent as a session below this one, so that subagents exclude each other. The name is the same in each
     /// call.
+    #[boxed]
     async fn subagent(self, context: &Context, subagent: &Subagent, memory: &Memory) -> Result<Self, CliError> {
         // The program chooses this text, and it becomes a part of a name that people type.
         let kind: String = subagent.kind.chars().map(|c| if c.is_alphanumeric() { c } else { '-' }).take(40).collect();

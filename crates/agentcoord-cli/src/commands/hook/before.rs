@@ -5,6 +5,7 @@ use std::path::Path;
 
 use agentcoord::core::agent::{Heartbeat, UpdateAgent};
 use agentcoord::core::board::ThreadPriority;
+use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::limits::PATHS;
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, Lock, LockPath, ReleaseLock};
@@ -102,6 +103,7 @@ impl Scene<'_> {
     }
 
     /// Locks files of one checkout.
+    #[boxed]
     async fn lock(&self, root: &Path, here: &Id, paths: &[LockPath]) -> Result<Locking, CliError> {
         let connection = self.context.connection().await?;
         let mut body = AcquireLock::new(paths.to_vec());

@@ -30,6 +30,7 @@ use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use agentcoord::Workspace;
+use agentcoord::core::boxed;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -248,6 +249,7 @@ fn reply(event: &Event, area: Area, conversation: &str, is_check: bool) -> Optio
 }
 
 /// Acts on an event. When that fails before a change, also returns which agent holds one of its files.
+#[boxed(?Send)]
 async fn work(case: &Case, is_check: bool) -> (Result<Reply, CliError>, Option<String>) {
     if is_check {
         return (case.context.store().await.map(|_| Reply::Silence), None);

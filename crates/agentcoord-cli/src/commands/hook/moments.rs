@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use agentcoord::core::board::{ReadInbox, ThreadPriority};
+use agentcoord::core::boxed;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
 
@@ -26,6 +27,7 @@ const MESSAGES: usize = 10;
 ///
 /// # Errors
 /// When the workspace cannot be used.
+#[boxed(?Send)]
 pub(super) async fn act(Case { context, event, area, memory }: &Case) -> Result<Reply, CliError> {
     permission::withdraw(context, event, memory).await;
     if matches!(event.moment, Moment::End | Moment::SubagentEnd) {
@@ -83,6 +85,7 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// When the engine cannot be reached.
+    #[boxed]
     pub(super) async fn messages(&self, urgent: bool) -> Result<Vec<String>, CliError> {
         let (connection, address) = (self.context.connection().await?, self.agent.address());
         // Between two prompts nothing counts as read, so that the next prompt has the other messages.
@@ -130,6 +133,7 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// When the engine cannot be reached.
+    #[boxed]
     pub(super) async fn freed(&self) -> Result<Option<String>, CliError> {
         let wanted = self.memory.change(|known| known.wanted.clone());
         if wanted.is_empty() {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::core::agent::UpdateAgent;
 use agentcoord::core::board::{OpenThread, ThreadPriority};
+use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::sha256;
@@ -76,6 +77,7 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// When the engine cannot be reached.
+    #[boxed]
     pub(super) async fn tell(
         &self,
         name: &str,
@@ -100,6 +102,7 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// When the engine cannot be reached.
+    #[boxed]
     pub(super) async fn status(&self, status: &str) -> Result<(), CliError> {
         // What begins with `/` is a command of the program.
         let prompt = self.event.prompt.as_ref().filter(|prompt| !prompt.starts_with('/'));

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use agentcoord::core::agent::Agent;
+use agentcoord::core::boxed;
 use agentcoord::core::error::Waits;
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::lock::{Acquire, Conflict, Grant, Lock, LockMode, LockPath, PathState, Waiter};
@@ -120,6 +121,7 @@ fn add<T>(groups: &mut Vec<(String, Vec<T>)>, said: String, path: T) {
 ///
 /// # Errors
 /// When the store cannot be read.
+#[boxed]
 pub(super) async fn awaited(store: &Store, paths: &[LockPath], session: &Id) -> Result<String, CliError> {
     let mut blocked: Vec<(String, Vec<String>)> = Vec::new();
     for path in paths {
@@ -250,6 +252,7 @@ pub(super) async fn blocking(context: &Context, mut conflicts: Vec<Conflict>) ->
 
 /// Returns the grant of a session, or the error that names what blocks it. `paths` are the user's own words, so that
 /// the commands in the error work in the same directory.
+#[boxed]
 pub(super) async fn granted(
     context: &Context,
     session: &Id,

@@ -1,6 +1,7 @@
 //! `tasks list`.
 
 use agentcoord::Store;
+use agentcoord::core::boxed;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use serde::Serialize;
@@ -88,6 +89,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 ///
 /// # Errors
 /// When the engine cannot be reached.
+#[boxed]
 pub(crate) async fn held_by(context: &Context, agent: &str) -> Result<View, CliError> {
     let statuses = vec![TaskStatus::Claimed, TaskStatus::InProgress];
     let claimed_by = Some(agent.to_owned());

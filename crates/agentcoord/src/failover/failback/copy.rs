@@ -6,7 +6,7 @@ use agentcoord_core::ids::Csn;
 use agentcoord_core::op::encode_compact;
 use agentcoord_core::record::Event;
 use agentcoord_core::table::Table;
-use agentcoord_core::{Error, Result, failpoint};
+use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::Reader;
 use agentcoord_redis::{Change, FailbackWriter, new_generation};
 
@@ -132,6 +132,7 @@ impl StateCopy {
     }
 
     /// Copies the changes of one page of events. Returns the number of events.
+    #[boxed]
     pub(super) async fn catch_up(&mut self) -> Result<usize> {
         let events = self.next_events()?;
         let Some(last) = events.last().map(|event| event.csn) else { return Ok(0) };
@@ -167,6 +168,7 @@ impl StateCopy {
     }
 
     /// Copies all records of a table, page by page.
+    #[boxed]
     async fn table(&mut self, table: Table) -> Result<()> {
         let mut after = String::new();
         loop {

@@ -9,7 +9,7 @@ pub(crate) mod timing;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::Epoch;
 use agentcoord_core::mode::{Goal, ModeRow};
-use agentcoord_core::{Result, failpoint};
+use agentcoord_core::{Result, boxed, failpoint};
 use agentcoord_redis::{FailbackWriter, ProbeResult};
 
 use super::Switched;
@@ -27,6 +27,7 @@ const ROUNDS: usize = 50;
 /// # Errors
 /// `Unavailable` when the failback has failed; the files go on serving. `Refused` when Redis holds the state of
 /// another workspace, or a later one.
+#[boxed]
 pub(crate) async fn fail_back(host: &Host) -> Result<Switched> {
     let row = host.namespace().row()?.ok_or_else(mode_is_gone)?;
     if row.instance.is_none() {
@@ -65,7 +66,7 @@ async fn carry_over(host: &Host, begun_in: Epoch, copy: &mut StateCopy) -> Resul
     let lock = host.lock_mode().await?;
     // In another epoch, the copy would be refused: the state may have been in Redis and back since.
     let goal = Goal::UseRedis(begun_in, copy.generation);
-    mode::reach_under(host, &lock, goal, async || copy.rest().await).await
+    mode::reach_with_copy(host, &lock, goal, Box::pin(copy.rest())).await
 }
 
 /// Returns whether Redis is healthy, and the state of the files may replace what it holds.

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use agentcoord_core::Result;
 use agentcoord_core::agent::ProcessIdentity;
 use agentcoord_core::mode::{Goal, ModeEngine, ModeRow, Phase};
 use agentcoord_core::time::millis;
+use agentcoord_core::{Result, boxed};
 use agentcoord_fs::RedisHealth;
 use agentcoord_fs::process::{self, Liveness};
 use agentcoord_fs::sessions::LeaderLock;
@@ -94,6 +94,7 @@ pub(crate) async fn is_due_for_command(host: &Host) -> Result<Option<LeaderLock>
 ///
 /// # Errors
 /// When the mode cannot be read or written.
+#[boxed]
 pub(crate) async fn withdraw_outage_report(host: &Host) -> Result<()> {
     let is_own = |row: &ModeRow| row.reported_by.as_deref() == Some(host.reporter());
     let Some(row) = waits_for_redis(host)?.filter(is_own) else { return Ok(()) };

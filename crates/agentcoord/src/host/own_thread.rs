@@ -1,0 +1,39 @@
+//! Runs work on a thread of its own, where the caller's executor can't hold it up.
+
+use agentcoord_core::{Error, Result, boxed};
+use futures_util::future::LocalBoxFuture;
+use tokio::sync::oneshot;
+
+/// Runs a decision about the engine on its own thread and runtime. The decision may hold the mode lock across awaits,
+/// so an agent that blocks its executor, or stops polling a future, must not delay the whole host.
+pub(crate) async fn on_own_thread<T, F>(work: impl FnOnce() -> F + Send + 'static) -> Result<T>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<T>> + 'static,
+{
+    let (done, outcome) = oneshot::channel();
+    // The caller may have been dropped; the decision holds.
+    run_job(Box::new(move || Box::pin(async move { drop(done.send(work().await)) }))).await?;
+    outcome.await.unwrap_or_else(|_| Err(interrupted()))
+}
+
+/// Creates the future that a thread runs.
+type Job = Box<dyn FnOnce() -> LocalBoxFuture<'static, ()> + Send>;
+
+/// Runs a job on a new thread, and waits until that thread's runtime has shut down.
+#[boxed]
+async fn run_job(job: Job) -> Result<()> {
+    let (done, finished) = oneshot::channel();
+    let thread = std::thread::Builder::new().name("agentcoord-select".into()).spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        drop(done.send(runtime.map(|runtime| runtime.block_on(job()))));
+    });
+    drop(thread.map_err(|error| Error::backend("the thread that selects the engine cannot be started", error))?);
+
+    let started = finished.await.map_err(|_| interrupted())?;
+    started.map_err(|error| Error::backend("the runtime that selects the engine cannot be started", error))
+}
+
+fn interrupted() -> Error {
+    Error::unavailable("the selection of the engine was interrupted")
+}
