@@ -1,4 +1,4 @@
-# Runs the test command of the README on each system.
+# Runs all three tiers of checks; see "Build and test" in CONTRIBUTING.md.
 name: test
 
 on:
@@ -16,7 +16,28 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: .ci/run
-  # `.ci/run` runs these under Wine.
+
+  # What `cargo xtask ci --all` adds, one job for each stage.
+  full:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [models, servers, privileged, portable, wine, wheel, frameworks, agents, packages]
+    runs-on: ubuntu-latest
+    # Several stages unpack Debian packages, mount file systems or create namespaces.
+    container:
+      image: rust:1-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - run: git config --global --add safe.directory '*'
+      - run: apt-get update && apt-get install -y --no-install-recommends iproute2 python3-venv
+      - run: cargo xtask ci setup ${{ matrix.stage }}
+
+  # The `wine` stage runs the same tests on Linux.
   windows:
     runs-on: windows-latest
     steps:

@@ -66,7 +66,7 @@ fn place() -> PathBuf {
 /// Runs a command in the box.
 fn boxed(words: &[&str]) -> Result<()> {
     // Only root may make the box.
-    let is_root = command::output(Command::new("id").arg("-u"))?.trim() == "0";
+    let is_root = command::is_root()?;
     let mut boxed = Command::new(if is_root { "sh" } else { "sudo" });
     if !is_root {
         boxed.arg("sh");

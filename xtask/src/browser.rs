@@ -1,6 +1,6 @@
 //! `browser`: tests the page of `agentcoord serve` in Chromium.
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 
 use crate::{command, setup};
 
@@ -10,18 +10,12 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     test(arguments)
 }
 
-/// Checks that the browser is there.
-///
-/// # Errors
-/// Says what is missing.
+/// Installs Chromium and its driver if they're missing.
 pub(crate) fn prepare() -> Result<()> {
-    if !command::installed(setup::BROWSER) {
-        bail!("{} is not installed. Try: cargo xtask setup", setup::BROWSER);
-    }
-    Ok(())
+    setup::program("chromedriver", |manager| manager.browser)
 }
 
 pub(crate) fn test(arguments: &[&str]) -> Result<()> {
-    let mut test = command::cargo(&["test", "-p", "agentcoord-cli", "--test", "browser", "--"]);
+    let mut test = command::cargo(&["test", "--workspace", "--test", "browser", "--"]);
     command::run(test.args(arguments))
 }

@@ -1,99 +1,176 @@
-//! `ci`: runs all checks that a change must pass, the fastest first.
+//! `test`, `check` and `ci`: run the project's checks, which [`stages`] divides into three tiers.
 
-use std::path::PathBuf;
+mod stages;
+mod summary;
+
 use std::time::Instant;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 
-use crate::agents::Which;
-use crate::python::{FRAMEWORKS, PACKAGE};
-use crate::{agents, browser, command, dist, docs, lua, macos, report, servers, setup, test, tidy, windows};
+use self::stages::{STAGES, Stage, Tier};
+use self::summary::{Outcome, Summary};
+use crate::report;
 
-pub(crate) fn run(with_setup: bool, with_agents: bool) -> Result<()> {
-    let begun = Instant::now();
-    let mut matrix = None;
-    if with_setup {
-        setup::run()?;
-        matrix = more_servers();
+/// Which stages to run, and what happens when one can't be set up.
+struct Plan {
+    stages: Vec<&'static Stage>,
+    /// Whether a stage that can't be set up is reported and skipped. Otherwise it fails the run.
+    may_skip: bool,
+    /// The highest tier that was asked for as a whole. The summary names the stages above it.
+    tier: Option<Tier>,
+}
+
+/// Runs the first tier: the Rust tests.
+pub(crate) fn test() -> Result<()> {
+    execute(&Plan::for_tiers(Tier::Test, Tier::Test))
+}
+
+/// Runs the second tier without the first.
+pub(crate) fn check() -> Result<()> {
+    execute(&Plan::for_tiers(Tier::Check, Tier::Check))
+}
+
+/// Runs the first two tiers, all three, or the named stages.
+pub(crate) fn run(arguments: &[&str]) -> Result<()> {
+    execute(&Plan::from_arguments(arguments)?)
+}
+
+impl Plan {
+    fn for_tiers(lowest: Tier, highest: Tier) -> Self {
+        let stages = STAGES.iter().filter(|stage| (lowest..=highest).contains(&stage.tier)).collect();
+        Self { stages, may_skip: highest == Tier::Check, tier: Some(highest) }
     }
-    stage("fmt", || command::run(&mut command::cargo(&["fmt", "--all", "--check"])))?;
-    stage("tidy", tidy::run)?;
-    stage("lua", lua::run)?;
-    stage("docs", docs::check)?;
-    stage("clippy", || {
-        let lints = ["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
-        command::run(&mut command::cargo(&lints))?;
-        // `cargo demo` builds the command without its features.
-        let demo = ["clippy", "--package", "agentcoord-cli", "--no-default-features", "--", "-D", "warnings"];
-        command::run(&mut command::cargo(&demo))
-    })?;
-    // This test generates the documentation. Alone, it slows no other test down.
-    stage("doc", || test::run(&["--test", "it", "released::public_items_stay"]))?;
-    stage("test", || test::run_with(&[], matrix.as_deref()))?;
-    let mut not_run = Vec::new();
-    if cfg!(target_os = "linux") {
-        stage("portable", macos::test)?;
-        where_possible("macos", macos::prepare, macos::check, &mut not_run)?;
-        where_possible("windows", windows::prepare, windows::test, &mut not_run)?;
+
+    fn from_arguments(arguments: &[&str]) -> Result<Self> {
+        // Every stage installs what it needs, so `--setup` changes nothing.
+        let arguments: Vec<&str> = arguments.iter().copied().filter(|argument| *argument != "--setup").collect();
+
+        match arguments[..] {
+            [] => Ok(Self::for_tiers(Tier::Test, Tier::Check)),
+            ["--all"] => Ok(Self::for_tiers(Tier::Test, Tier::Full)),
+            ["--real-agents"] => {
+                let mut plan = Self::for_tiers(Tier::Test, Tier::Check);
+                plan.stages.extend([find_stage("agents")?, find_stage("frameworks")?]);
+                Ok(plan)
+            }
+            _ => {
+                let stages = arguments.into_iter().map(find_stage).collect::<Result<_>>()?;
+                Ok(Self { stages, may_skip: false, tier: None })
+            }
+        }
     }
-    where_possible("browser", browser::prepare, || browser::test(&[]), &mut not_run)?;
-    where_possible("python", || PACKAGE.prepare(), || PACKAGE.test(&[]), &mut not_run)?;
-    if with_agents {
-        stage("agents", || agents::run(Which::Fast))?;
-        stage("frameworks", || FRAMEWORKS.run(&[]))?;
-    } else if std::env::var_os("CI").is_some_and(|value| !value.is_empty()) {
-        where_possible("packages", dist::prepare, dist::check, &mut not_run)?;
-        where_possible("agents", || agents::prepare(Which::Fast), agents::meet, &mut not_run)?;
-        where_possible("frameworks", || FRAMEWORKS.prepare(), || FRAMEWORKS.test(&[]), &mut not_run)?;
-    } else {
-        not_run.push("packages: they are built where CI is set, and by `cargo xtask dist --test here`".into());
-        not_run
-            .push("agents: the test with real coding agents runs where CI is set, and by `cargo xtask agents`".into());
-        not_run.push("frameworks: their examples run where CI is set, and by `cargo xtask python --frameworks`".into());
+
+    /// Returns the stages of higher tiers that this plan doesn't run.
+    fn deferred(&self) -> Vec<&'static Stage> {
+        let is_higher = |stage: &&Stage| self.tier.is_some_and(|tier| stage.tier > tier);
+        let is_planned = |stage: &Stage| self.stages.iter().any(|planned| planned.name == stage.name);
+        STAGES.iter().filter(is_higher).filter(|stage| !is_planned(stage)).collect()
     }
-    report::line(&format!("ci: everything that ran passes, in {} s", begun.elapsed().as_secs()));
-    for reason in not_run {
-        report::line(&format!("ci: not run: {reason}"));
+}
+
+fn find_stage(name: &str) -> Result<&'static Stage> {
+    let Some(stage) = STAGES.iter().find(|stage| stage.name == name) else {
+        let names: Vec<&str> = STAGES.iter().map(|stage| stage.name).collect();
+        bail!("there is no stage `{name}`; pass `--all` on its own, or any of: {}", names.join(", "));
+    };
+    Ok(stage)
+}
+
+fn execute(plan: &Plan) -> Result<()> {
+    let mut summary = Summary::default();
+    let result = run_stages(plan, &mut summary);
+    report::line(&summary.render(&plan.deferred()));
+    result
+}
+
+/// Runs the stages in order, up to the first failure.
+fn run_stages(plan: &Plan, summary: &mut Summary) -> Result<()> {
+    for stage in &plan.stages {
+        report::stage(stage.name);
+        let started = Instant::now();
+
+        let result = match (stage.prepare)() {
+            Ok(()) => (stage.run)().map(|()| Outcome::Passed),
+            Err(error) if plan.may_skip => Ok(Outcome::Skipped(format!("{error:#}"))),
+            Err(error) => Err(error.context("it can't be set up")),
+        };
+
+        let outcome = result.as_ref().map_or(Outcome::Failed, Outcome::clone);
+        summary.record(stage.name, started.elapsed(), outcome);
+        result.with_context(|| format!("stage `{0}` failed (rerun it with `cargo xtask ci {0}`)", stage.name))?;
     }
     Ok(())
 }
 
-/// Runs a stage that needs programs from elsewhere. If they cannot be installed, notes that: a build must not fail because
-/// of what its machine lacks.
-fn where_possible(
-    name: &str,
-    prepare: impl FnOnce() -> Result<()>,
-    run: impl FnOnce() -> Result<()>,
-    not_run: &mut Vec<String>,
-) -> Result<()> {
-    report::stage(name);
-    match prepare() {
-        Ok(()) => run().with_context(|| format!("stage {name} failed")),
-        Err(error) => {
-            not_run.push(format!("{name}: {error:#}"));
-            Ok(())
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::command;
+
+    static UNAVAILABLE: Stage =
+        Stage { name: "unavailable", tier: Tier::Check, prepare: || bail!("no such tool"), run: || Ok(()) };
+    static BROKEN: Stage = Stage { name: "broken", tier: Tier::Check, prepare: || Ok(()), run: || bail!("a bug") };
+
+    fn names(stages: &[&'static Stage]) -> Vec<&'static str> {
+        stages.iter().map(|stage| stage.name).collect()
+    }
+
+    fn plan(arguments: &[&str]) -> Plan {
+        Plan::from_arguments(arguments).expect("valid arguments")
+    }
+
+    /// Runs one stage under the rules of a plan, and returns the result and the summary.
+    fn run_under(plan: Plan, stage: &'static Stage) -> (Result<()>, String) {
+        let mut summary = Summary::default();
+        let result = run_stages(&Plan { stages: vec![stage], ..plan }, &mut summary);
+        (result, summary.render(&[]))
+    }
+
+    #[test]
+    fn every_tier_runs_each_stage_or_names_it_as_left_for_later() {
+        let all: Vec<&str> = STAGES.iter().map(|stage| stage.name).collect();
+        for plan in [Plan::for_tiers(Tier::Test, Tier::Test), plan(&[]), plan(&["--setup"]), plan(&["--all"])] {
+            assert_eq!([names(&plan.stages), names(&plan.deferred())].concat(), all);
+        }
+        assert!(plan(&["--all"]).deferred().is_empty());
+    }
+
+    #[test]
+    fn a_stage_that_cannot_be_set_up_is_reported_by_ci_and_fails_the_full_tier() {
+        let (result, summary) = run_under(plan(&[]), &UNAVAILABLE);
+        assert!(result.is_ok() && summary.contains("NOT RUN: no such tool"), "{summary}");
+
+        for strict in [plan(&["--all"]), plan(&["browser"]), Plan::for_tiers(Tier::Test, Tier::Test)] {
+            let (result, summary) = run_under(strict, &UNAVAILABLE);
+            assert!(result.is_err() && summary.contains("FAILED"), "{summary}");
         }
     }
-}
 
-fn stage(name: &str, run: impl FnOnce() -> Result<()>) -> Result<()> {
-    report::stage(name);
-    run().with_context(|| format!("stage {name} failed"))
-}
-
-/// Unpacks Redis 8 and Valkey 8 for the tests, where that is possible. Elsewhere the tests run on the system's Redis
-/// only.
-fn more_servers() -> Option<String> {
-    if std::env::var_os(servers::VARIABLE).is_some() || !command::installed("apt-get") {
-        return None;
+    #[test]
+    fn a_failing_stage_fails_every_tier() {
+        let (result, _) = run_under(plan(&[]), &BROKEN);
+        assert!(format!("{:#}", result.expect_err("the stage fails")).contains("cargo xtask ci broken"));
     }
-    report::stage("servers");
-    let directory: PathBuf = command::root().join("target/servers");
-    match servers::unpack(&directory) {
-        Ok(list) => Some(list),
-        Err(error) => {
-            report::note(&format!("testing on the system's Redis only: {error:#}"));
-            None
-        }
+
+    #[test]
+    fn an_unknown_stage_is_refused_with_the_known_ones() {
+        let error = Plan::from_arguments(&["clipy"]).err().expect("no such stage").to_string();
+        assert!(error.contains("`clipy`") && error.contains("clippy"), "{error}");
+    }
+
+    #[test]
+    fn the_ci_script_runs_the_first_two_tiers() {
+        let script = fs::read_to_string(command::root().join(".ci/run")).expect("the script");
+        let commands: Vec<&str> = script.lines().filter(|line| line.starts_with("cargo")).collect();
+        assert_eq!(commands, ["cargo xtask test", "cargo xtask check"]);
+    }
+
+    #[test]
+    fn the_github_workflow_has_a_job_for_every_stage_of_the_full_tier() {
+        let workflow = fs::read_to_string(command::root().join(".github/workflows/test.yml")).expect("the workflow");
+        let matrix = format!("stage: [{}]", names(&plan(&[]).deferred()).join(", "));
+        assert!(workflow.contains(&matrix), "test.yml needs `{matrix}`");
     }
 }

@@ -11,6 +11,17 @@ pub(crate) fn root() -> PathBuf {
     manifest.parent().unwrap_or(manifest).to_owned()
 }
 
+/// Returns the directory that cargo builds into.
+pub(crate) fn target_dir() -> Result<PathBuf> {
+    let metadata = output(&mut cargo(&["metadata", "--no-deps", "--format-version", "1"]))?;
+    let metadata: serde_json::Value = serde_json::from_str(&metadata)?;
+    metadata["target_directory"].as_str().map(PathBuf::from).context("cargo metadata names no target directory")
+}
+
+pub(crate) fn is_root() -> Result<bool> {
+    Ok(output(Command::new("id").arg("-u"))?.trim() == "0")
+}
+
 /// Returns a call of a program in the repository's root.
 pub(crate) fn here(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
@@ -44,11 +55,11 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
     String::from_utf8(output.stdout).with_context(|| format!("{} wrote something else than text", spelled(command)))
 }
 
-/// Removes the variables with which cargo describes the package xtask. With them, build scripts of other packages would run
-/// again.
+/// Removes the variables that cargo sets to describe the xtask package. Some build scripts watch them, so they would run
+/// again, and everything above them would be rebuilt.
 fn without_package(command: &mut Command) -> &mut Command {
     for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("CARGO_PKG_") {
+        if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
             command.env_remove(name);
         }
     }

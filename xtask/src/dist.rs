@@ -9,12 +9,12 @@ mod release;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 
 use self::platform::{PLATFORMS, Platform, Tools, Values};
 use self::release::{Release, fill};
 use crate::command::{self, empty, here};
-use crate::report;
+use crate::{report, setup};
 
 /// Selects the cargo profile of the programs, also in packaging/python/backend.py.
 const PROFILE: &str = "AGENTCOORD_PROFILE";
@@ -25,8 +25,12 @@ const INDEXES: [&str; 4] = ["homebrew/agentcoord.rb", "mcp/server.json", "shell/
 /// The name of this machine's platform.
 const HERE: &str = "here";
 
-/// Installs what builds the packages of this machine.
+/// Installs everything that [`check`] needs, so that it skips nothing.
 pub(crate) fn prepare() -> Result<()> {
+    if !can_try_other_systems()? {
+        bail!("trying the packages on other Linux systems needs root and apt-get");
+    }
+    setup::program("ruby", |_| &["ruby"])?;
     Tools::install("dev", &platforms(&[HERE])?).map(drop)
 }
 
@@ -88,13 +92,16 @@ pub(crate) fn test() -> Result<()> {
     report::stage("install");
     command::run(&mut here("packaging/test.sh"))?;
     command::run(&mut here("packaging/sources.sh"))?;
-    let is_root = command::output(here("id").arg("-u"))?.trim() == "0";
-    if is_root && command::installed("apt-get") {
+    if can_try_other_systems()? {
         command::run(&mut here("packaging/systems.sh"))?;
     } else {
         report::note("the other systems are not tried: packaging/systems.sh needs root and apt-get");
     }
     Ok(())
+}
+
+fn can_try_other_systems() -> Result<bool> {
+    Ok(command::is_root()? && command::installed("apt-get"))
 }
 
 /// Packs a package of npm into `dist/`: the description in its folder of `packaging/npm`, and files of the repository.

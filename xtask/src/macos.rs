@@ -1,8 +1,8 @@
 //! `macos`: checks AgentCoord for macOS, on Linux.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
-use crate::command;
+use crate::{command, lint, setup};
 
 const TARGET: &str = "aarch64-apple-darwin";
 
@@ -22,14 +22,10 @@ pub(crate) fn test() -> Result<()> {
 
 /// Installs Rust's standard library for macOS if it is missing.
 pub(crate) fn prepare() -> Result<()> {
-    command::run(command::here("rustup").args(["target", "add", TARGET]))
-        .context("Rust's standard library for macOS cannot be installed")
+    setup::rust_target(TARGET)
 }
 
 /// Compiles the workspace and its tests for macOS, without linking them.
 pub(crate) fn check() -> Result<()> {
-    let lints = ["clippy", "--workspace", "--all-targets", "--target", TARGET, "--", "-D", "warnings"];
-    // Compiled C code is needed only for linking, so `true` takes the place of the C compiler.
-    let no_c = [("CC_aarch64_apple_darwin", "true"), ("AR_aarch64_apple_darwin", "true"), ("SDKROOT", "/")];
-    command::run(command::cargo(&lints).envs(no_c))
+    lint::clippy_for(TARGET, &["--all-targets"])
 }

@@ -4,13 +4,16 @@
 //! The crate depends on no other crate of the workspace, so it runs when they do not compile.
 
 mod agents;
+mod api;
 mod bench;
 mod browser;
 mod ci;
+mod code_size;
 mod command;
 mod dist;
 mod docs;
 mod limits;
+mod lint;
 mod lua;
 mod macos;
 mod python;
@@ -30,18 +33,20 @@ use anyhow::{Result, bail};
 use crate::agents::Which;
 
 const USAGE: &str = "\
-cargo xtask ci [--setup] [--real-agents]
-                                       format, clippy, docs, tests, tidy, Lua; --setup installs what is missing first;
-                                       --real-agents runs `agents` and the tests of `python --frameworks` too, as it
-                                       does where CI is set
+cargo xtask test                       installs redis-server if it's missing, and runs the Rust tests
+cargo xtask test ARG...                the same, but passes ARGs to `cargo test --workspace`
+cargo xtask check                      formatting, clippy, docs, the public API, the browser, Python, and compile checks
+                                       for macOS and Windows
+cargo xtask ci                         `test`, then `check`: what every change has to pass
+cargo xtask ci --all                   adds the full-size models, other Redis versions, tests that need root, Wine, the
+                                       packages, agent frameworks and real coding agents
+cargo xtask ci STAGE...                runs only these stages
 cargo xtask agents [--all]             drives Claude Code and Codex offline; npm installs them below target/ (0.7 GB);
                                        --all adds Gemini CLI, Copilot CLI and opencode (1.4 GB)
 cargo xtask browser [ARG...]           tests the web page in Chromium; ARGs go to the tests
-cargo xtask setup                      installs redis-server and Chromium (system packages), rustfmt and clippy where
-                                       missing
-cargo xtask test [--setup] [ARG...]    the tests of the workspace; ARGs go to cargo test
+cargo xtask setup                      installs redis-server and Chromium if they're missing
 cargo xtask tidy                       the house rules
-cargo xtask lua                        syntax of the Lua scripts, where luac5.1 is installed
+cargo xtask lua                        checks the syntax of the Lua scripts
 cargo xtask macos                      compiles the workspace for macOS and tests the code for it, without a Mac
 cargo xtask windows                    compiles AgentCoord for Windows and tests it under Wine
 cargo xtask docs [--check]             writes the generated pages and sources, or checks that they are current
@@ -78,15 +83,14 @@ fn run(arguments: &[String]) -> Result<()> {
     };
     let rest: Vec<&str> = rest.iter().map(String::as_str).collect();
     match (name.as_str(), rest.as_slice()) {
-        ("ci", flags) if flags.iter().all(|flag| matches!(*flag, "--setup" | "--real-agents")) => {
-            ci::run(flags.contains(&"--setup"), flags.contains(&"--real-agents"))
-        }
+        ("test", [] | ["--setup"]) => ci::test(),
+        ("test", ["--setup", rest @ ..] | rest) => test::with_arguments(rest),
+        ("check", []) => ci::check(),
+        ("ci", rest) => ci::run(rest),
         ("agents", []) => agents::run(Which::Fast),
         ("agents", ["--all"]) => agents::run(Which::All),
         ("browser", rest) => browser::run(rest),
-        ("setup", []) => setup::run(),
-        ("test", ["--setup", rest @ ..]) => setup::run().and_then(|()| test::run(rest)),
-        ("test", rest) => test::run(rest),
+        ("setup", []) => setup::for_tests().and_then(|()| browser::prepare()),
         ("tidy", []) => tidy::run(),
         ("lua", []) => lua::run(),
         ("macos", []) => macos::run(),

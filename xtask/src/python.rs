@@ -1,4 +1,4 @@
-//! `python`: builds the wheel, and tests it in a new virtual environment. Also generates the client for ordinary code
+//! `python`: lints, type-checks and tests the Python package in a new virtual environment. Also generates the client for ordinary code
 //! from the client for asyncio.
 
 use std::path::PathBuf;
@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use crate::{command, report};
+use crate::{command, report, setup};
 
 /// The client for asyncio.
 const SOURCE: &str = "python/agentcoord/aio.py";
@@ -28,23 +28,35 @@ const DIFFERENCES: [(&str, &str); 10] = [
     ),
 ];
 
-const TOOLS: [&str; 5] = ["maturin", "mcp", "mypy", "pyright", "pytest"];
+const TOOLS: [&str; 6] = ["maturin", "mcp", "mypy", "pyright", "pytest", "ruff"];
 
 /// A suite of tests.
 pub(crate) struct Suite {
     /// What it needs besides the tools.
     packages: &'static [&'static str],
-    /// Where its code is. Without folders, `pyproject.toml` tells it.
-    folders: &'static [&'static str],
+    /// The directories to type-check. If there are none, `pyproject.toml` names them.
+    sources: &'static [&'static str],
+    /// The directories with the tests. If there are none, `pyproject.toml` names them.
+    tests: &'static [&'static str],
+}
+
+/// How AgentCoord gets into the virtual environment.
+#[derive(Clone, Copy)]
+pub(crate) enum Install {
+    /// Builds and installs the wheel, as users do. That compiles most dependencies again, with other features.
+    Wheel,
+    /// Copies the package, using the same build as the Rust tests.
+    Workspace,
 }
 
 /// The tests of the package.
-pub(crate) const PACKAGE: Suite = Suite { packages: &[], folders: &[] };
+pub(crate) const PACKAGE: Suite = Suite { packages: &[], sources: &[], tests: &[] };
 
 /// The tests of the examples with agent frameworks, which are large.
 pub(crate) const FRAMEWORKS: Suite = Suite {
     packages: &["claude-agent-sdk", "langchain-openai", "langgraph", "openai-agents"],
-    folders: &["examples/frameworks", "python/tests/frameworks"],
+    sources: &["examples/frameworks"],
+    tests: &["python/tests/frameworks"],
 };
 
 /// Returns the client for ordinary code.
@@ -71,7 +83,7 @@ impl Suite {
     /// Runs the tests in a virtual environment; `arguments` go to pytest.
     pub(crate) fn run(&self, arguments: &[&str]) -> Result<()> {
         self.prepare()?;
-        self.test(arguments)
+        self.test(Install::Wheel, arguments)
     }
 
     /// Makes the virtual environment, with all that the tests need except for AgentCoord.
@@ -79,26 +91,37 @@ impl Suite {
     /// # Errors
     /// Says what is missing. It says nothing about AgentCoord.
     pub(crate) fn prepare(&self) -> Result<()> {
+        setup::for_tests()?;
         // Large packages join the tools that are there.
         let is_new = self.packages.is_empty();
         environment().install(is_new, &[&TOOLS, self.packages].concat())
     }
 
-    /// Builds the wheel, installs it, and tests it.
-    pub(crate) fn test(&self, arguments: &[&str]) -> Result<()> {
-        report::stage("wheel");
-        install()?;
-        report::stage("types");
+    /// Lints the Python files, installs the package, checks its types and runs its tests.
+    pub(crate) fn test(&self, install: Install, arguments: &[&str]) -> Result<()> {
         let environment = environment();
-        command::run(environment.program("mypy").args(self.folders))?;
+
+        report::stage("ruff");
+        command::run(environment.program("ruff").arg("check"))?;
+
+        report::stage("install");
+        match install {
+            // On other systems, the native module needs linker flags that only maturin passes.
+            Install::Workspace if cfg!(target_os = "linux") => install_from_workspace()?,
+            Install::Workspace | Install::Wheel => install_wheel()?,
+        }
+
+        report::stage("types");
+        command::run(environment.program("mypy").args(self.sources))?;
         let python = environment.0.join("bin/python");
-        command::run(environment.program("pyright").arg("--pythonpath").arg(python).args(self.folders))?;
+        command::run(environment.program("pyright").arg("--pythonpath").arg(python).args(self.sources))?;
+
         report::stage("pytest");
-        command::run(environment.program("pytest").arg("--quiet").args(self.folders).args(arguments))
+        command::run(environment.program("pytest").arg("--quiet").args(self.tests).args(arguments))
     }
 }
 
-fn install() -> Result<()> {
+fn install_wheel() -> Result<()> {
     let wheels = command::root().join("target/python/wheels");
     if wheels.exists() {
         // The wheel is found as the only file of the folder.
@@ -110,6 +133,21 @@ fn install() -> Result<()> {
     command::run(environment.program("pip").args(build).arg(&wheels).envs(quick))?;
     let wheel = std::fs::read_dir(&wheels)?.next().context("pip has built no wheel")??.path();
     command::run(environment.program("pip").args(["install", "--quiet", "--force-reinstall"]).arg(wheel))
+}
+
+fn install_from_workspace() -> Result<()> {
+    // The examples bring in the dev-dependencies, so that everything has the same features as in the tests.
+    command::run(&mut command::cargo(&["build", "--workspace", "--profile", "test", "--lib", "--bins", "--examples"]))?;
+    let built = command::target_dir()?.join("debug");
+
+    let environment = environment();
+    let find_packages = ["-c", "import sysconfig; print(sysconfig.get_path('platlib'))"];
+    let packages = PathBuf::from(command::output(environment.program("python").args(find_packages))?.trim());
+
+    command::run(command::here("cp").args(["-r", "python/agentcoord"]).arg(&packages))?;
+    std::fs::copy(built.join("lib_native.so"), packages.join("agentcoord/_native.abi3.so"))?;
+    std::fs::copy(built.join("agentcoord"), environment.0.join("bin/agentcoord"))?;
+    Ok(())
 }
 
 fn environment() -> Environment {

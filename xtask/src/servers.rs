@@ -50,8 +50,19 @@ pub(crate) fn run(directory: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Installs the system's Redis, and unpacks the other servers unless [`VARIABLE`] already names some.
+pub(crate) fn prepare() -> Result<()> {
+    setup::for_tests()?;
+    list().map(drop)
+}
+
+/// Returns the value of [`VARIABLE`] for testing on all servers.
+pub(crate) fn list() -> Result<String> {
+    std::env::var(VARIABLE).or_else(|_| unpack(&command::root().join("target/servers")))
+}
+
 /// Unpacks the servers unless they exist, and returns the value for [`VARIABLE`]: the system's own server first.
-pub(crate) fn unpack(directory: &Path) -> Result<String> {
+fn unpack(directory: &Path) -> Result<String> {
     fs::create_dir_all(directory)?;
     let directory = directory.canonicalize()?;
     let servers: Vec<PathBuf> = PROGRAMS

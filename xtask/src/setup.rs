@@ -1,38 +1,43 @@
-//! `setup`: installs what the tests need and a new machine may lack. Only system packages and rustup components.
+//! Installs the system packages and rustup components that a stage needs, if they're missing.
 
 use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 
 use crate::{command, report};
 
-/// The program that the Redis tests start, one private server for each test binary.
+/// The program that the Redis tests start, as a private server for each test.
 pub(crate) const SERVER: &str = "redis-server";
 
 /// The oldest major version that has all commands of the scripts.
 const OLDEST: u32 = 7;
 
-/// The program that drives the browser of `cargo xtask browser`.
-pub(crate) const BROWSER: &str = "chromedriver";
+/// Other programs that the tests run. Nearly every development machine has them, so they're never installed.
+const TOOLS: [&str; 3] = ["git", "openssl", "ssh-keygen"];
 
 /// A package manager: its program, the arguments that refresh its lists and install packages, and the packages.
 pub(crate) struct Manager {
     program: &'static str,
     refresh: &'static [&'static str],
     install: &'static [&'static str],
-    server: &'static str,
-    browser: &'static [&'static str],
+    server: &'static [&'static str],
+    pub(crate) lua: &'static [&'static str],
+    pub(crate) browser: &'static [&'static str],
     /// Wine, and the C compiler for Windows.
     pub(crate) windows: &'static [&'static str],
     as_root: bool,
 }
+
+/// Selects the packages to install from a package manager's entry.
+type Packages = fn(&Manager) -> &'static [&'static str];
 
 const MANAGERS: [Manager; 5] = [
     Manager {
         program: "apt-get",
         refresh: &["update", "-qq"],
         install: &["install", "-y", "-qq", "--no-install-recommends"],
-        server: SERVER,
+        server: &[SERVER],
+        lua: &["lua5.1"],
         browser: &["chromium", "chromium-driver"],
         windows: &["gcc-mingw-w64-x86-64", "wine", "wine64"],
         as_root: true,
@@ -41,7 +46,8 @@ const MANAGERS: [Manager; 5] = [
         program: "dnf",
         refresh: &[],
         install: &["install", "-y"],
-        server: "/usr/bin/redis-server",
+        server: &["/usr/bin/redis-server"],
+        lua: &["compat-lua"],
         browser: &["chromium", "chromedriver"],
         windows: &["mingw64-gcc", "wine-core"],
         as_root: true,
@@ -50,7 +56,8 @@ const MANAGERS: [Manager; 5] = [
         program: "apk",
         refresh: &[],
         install: &["add", "--no-cache"],
-        server: "redis",
+        server: &["redis"],
+        lua: &["lua5.1"],
         browser: &["chromium", "chromium-chromedriver"],
         windows: &["mingw-w64-gcc", "wine"],
         as_root: true,
@@ -59,7 +66,8 @@ const MANAGERS: [Manager; 5] = [
         program: "pacman",
         refresh: &[],
         install: &["-Sy", "--noconfirm"],
-        server: "redis",
+        server: &["redis"],
+        lua: &["lua51"],
         browser: &["chromium"],
         windows: &["mingw-w64-gcc", "wine"],
         as_root: true,
@@ -68,34 +76,46 @@ const MANAGERS: [Manager; 5] = [
         program: "brew",
         refresh: &[],
         install: &["install"],
-        server: "redis",
+        server: &["redis"],
+        lua: &[],
         browser: &["--cask", "chromium", "chromedriver"],
         windows: &["mingw-w64", "--cask", "wine-stable"],
         as_root: false,
     },
 ];
 
-pub(crate) fn run() -> Result<()> {
-    report::stage("setup");
-    if !command::installed(SERVER) {
-        install(SERVER, |manager| vec![manager.server])?;
+/// Installs `redis-server`, and checks for the other programs that the Rust tests need.
+pub(crate) fn for_tests() -> Result<()> {
+    let missing: Vec<&str> = TOOLS.into_iter().filter(|tool| !command::installed(tool)).collect();
+    if !missing.is_empty() {
+        bail!("the tests need programs that aren't on the PATH; install them and try again: {}", missing.join(", "));
     }
-    // The packages of a system can be older than the tests need.
-    require_redis()?;
-    if !command::installed(BROWSER)
-        && let Err(error) = install(BROWSER, |manager| manager.browser.to_vec())
-    {
-        report::note(&format!("the web page is not tested in a browser: {error:#}"));
+
+    program(SERVER, |manager| manager.server)?;
+    // A distribution's package can be older than the tests need.
+    require_redis()
+}
+
+/// Installs the packages that provide a program, unless it's on the `PATH`.
+pub(crate) fn program(name: &str, packages: Packages) -> Result<()> {
+    if command::installed(name) { Ok(()) } else { install(name, packages) }
+}
+
+/// Adds the rustup component that provides a program, unless the program already works.
+pub(crate) fn rust_component(component: &str, program: &str) -> Result<()> {
+    // rustup puts a proxy on the `PATH` even for components that aren't installed.
+    if command::output(Command::new(program).arg("--version")).is_ok() {
+        return Ok(());
     }
-    for (program, component) in [("rustfmt", "rustfmt"), ("cargo-clippy", "clippy")] {
-        if !command::installed(program) && command::installed("rustup") {
-            command::run(Command::new("rustup").args(["component", "add", component]))?;
-        }
-        if !command::installed(program) {
-            bail!("{component} is missing: install the Rust component of this name");
-        }
-    }
-    Ok(())
+    command::run(Command::new("rustup").args(["component", "add", component]))
+        .with_context(|| format!("install the Rust component {component} and try again"))
+}
+
+/// Adds Rust's standard library for another platform, to cross-compile from Linux.
+pub(crate) fn rust_target(target: &str) -> Result<()> {
+    ensure!(cfg!(target_os = "linux"), "compiling for {target} is only set up for Linux hosts");
+    command::run(command::here("rustup").args(["target", "add", target]))
+        .with_context(|| format!("Rust's standard library for {target} can't be installed"))
 }
 
 /// Fails, with advice, when there is no server that the tests can use.
@@ -111,12 +131,15 @@ pub(crate) fn require_redis() -> Result<()> {
 }
 
 /// Installs the packages for something.
-pub(crate) fn install(name: &str, packages: impl Fn(&Manager) -> Vec<&'static str>) -> Result<()> {
+pub(crate) fn install(name: &str, packages: Packages) -> Result<()> {
     let by_hand = format!("install {name} by hand and try again");
     let Some(manager) = MANAGERS.iter().find(|m| command::installed(m.program)) else {
         bail!("no known package manager here; {by_hand}");
     };
-    let root = !manager.as_root || command::output(Command::new("id").arg("-u"))?.trim() == "0";
+    if packages(manager).is_empty() {
+        bail!("{} has no package for it; {by_hand}", manager.program);
+    }
+    let root = !manager.as_root || command::is_root()?;
     if !root && !command::installed("sudo") {
         bail!("{} needs root and there is no sudo; {by_hand}", manager.program);
     }
@@ -131,7 +154,7 @@ pub(crate) fn install(name: &str, packages: impl Fn(&Manager) -> Vec<&'static st
         // A broken third-party source must not prevent an installation from the other sources.
         report::note(&format!("{error:#}"));
     }
-    manage(&[manager.install, &packages(manager)].concat()).context(by_hand)
+    manage(&[manager.install, packages(manager)].concat()).context(by_hand)
 }
 
 /// Returns the major version from `Redis server v=7.0.15 sha=...`. Valkey uses the same format.

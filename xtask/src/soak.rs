@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, bail};
 
-use crate::{command, report, setup};
+use crate::{command, report, setup, test};
 
 /// A test that can run longer than in the usual test run.
 struct Soak {
@@ -87,6 +87,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
         report::stage(&format!("{test} {}", words.join(" ")));
         let mut cargo = command::cargo(&["test", "--quiet", "--package", package, "--test", "it", "--"]);
         cargo.args([test, "--exact", "--nocapture"]);
+        cargo.envs([test::FULL_SIZE]);
         cargo.envs(settings.iter().map(|(_, variable, value)| (variable, value.to_string())));
         command::run(&mut cargo)?;
     }

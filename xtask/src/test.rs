@@ -1,20 +1,83 @@
-//! `test`: runs the tests of the workspace, after a check that redis-server is installed.
+//! Runs the Rust tests.
+//!
+//! Every command here selects the whole workspace. Cargo unifies features across the selected packages, so selecting
+//! fewer would rebuild most dependencies.
+
+use std::process::Command;
 
 use anyhow::Result;
 
 use crate::{command, servers, setup};
 
-pub(crate) fn run(arguments: &[&str]) -> Result<()> {
-    run_with(arguments, None)
+/// Runs the models and randomized tests at full size; see `size.rs` in the testkit.
+pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
+
+/// Matches the tests of the models. At full size, [`models`] runs these and [`on_all_servers`] runs all the others.
+const MODELS: &str = "_model::";
+
+pub(crate) fn build() -> Result<()> {
+    command::run(&mut command::cargo(&["test", "--workspace", "--no-run"]))
 }
 
-/// Runs the tests; `more_servers` names further server programs for the Redis tests.
-pub(crate) fn run_with(arguments: &[&str], more_servers: Option<&str>) -> Result<()> {
-    setup::require_redis()?;
-    let mut test = command::cargo(&["test", "--workspace"]);
-    test.args(arguments);
-    if let Some(list) = more_servers {
-        test.env(servers::VARIABLE, list);
+/// Runs all unit and integration tests, at the quick size unless the environment selects another.
+pub(crate) fn quick() -> Result<()> {
+    command::run(&mut runner(&[]))
+}
+
+pub(crate) fn doctests() -> Result<()> {
+    command::run(&mut command::cargo(&["test", "--workspace", "--doc"]))
+}
+
+/// Checks the models exhaustively.
+pub(crate) fn models() -> Result<()> {
+    command::run(runner(&[MODELS]).envs([FULL_SIZE]))
+}
+
+/// Runs everything but the models at full size, on every supported Redis and Valkey version.
+pub(crate) fn on_all_servers() -> Result<()> {
+    command::run(runner(&["--skip", MODELS]).envs([FULL_SIZE]).env(servers::VARIABLE, servers::list()?))
+}
+
+/// Runs the tests that need root or user namespaces.
+pub(crate) fn privileged() -> Result<()> {
+    with_arguments(&["--test", "privileged"])
+}
+
+/// Runs `cargo test` with the caller's arguments.
+pub(crate) fn with_arguments(arguments: &[&str]) -> Result<()> {
+    setup::for_tests()?;
+    command::run(command::cargo(&["test", "--workspace"]).args(arguments))
+}
+
+/// Returns the command that runs the tests matching libtest-style `filters`.
+///
+/// nextest runs tests from all binaries at once. Plain `cargo test` is a little slower, because it finishes one binary
+/// before it starts the next.
+fn runner(filters: &[&str]) -> Command {
+    let threads = format!("--test-threads={}", parallel_tests());
+    let mut runner = if command::installed("cargo-nextest") {
+        command::cargo(&["nextest", "run", "--workspace", "--no-fail-fast", &threads, "--"])
+    } else {
+        command::cargo(&["test", "--workspace", "--tests", "--no-fail-fast", "--", "--quiet", &threads])
+    };
+    runner.args(filters);
+    runner
+}
+
+/// Returns how many tests run at once. Many of them wait for a lease or a timeout, so it's more than one per core.
+fn parallel_tests() -> usize {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    (4 * cores).min(cores + 16)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_testkit_reads_the_variable_that_selects_the_full_size() {
+        let source = std::fs::read_to_string(command::root().join("crates/agentcoord-testkit/src/size.rs"));
+        let source = source.expect("the testkit's size module");
+        assert!(source.contains(&format!("{:?}", FULL_SIZE.0)) && source.contains(&format!("Ok({:?})", FULL_SIZE.1)));
     }
-    command::run(&mut test)
 }

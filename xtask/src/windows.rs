@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 use crate::command::{self, here};
-use crate::{report, setup};
+use crate::{lint, report, setup};
 
 const TARGET: &str = "x86_64-pc-windows-gnu";
 
@@ -24,16 +24,26 @@ __declspec(dllexport) BOOL WINAPI ProcessPrng(PBYTE data, SIZE_T size) { return 
 
 pub(crate) fn run() -> Result<()> {
     prepare()?;
+    check()?;
     test()
 }
 
 /// Installs Wine, the C compiler, and Rust's standard library for Windows where they are missing.
 pub(crate) fn prepare() -> Result<()> {
     if !command::installed("wine") || !command::installed(COMPILER) {
-        setup::install("Wine and the compiler mingw-w64", |manager| manager.windows.to_vec())?;
+        setup::install("Wine and the compiler mingw-w64", |manager| manager.windows)?;
     }
-    command::run(here("rustup").args(["target", "add", TARGET]))
-        .context("Rust's standard library for Windows cannot be installed")
+    add_target()
+}
+
+pub(crate) fn add_target() -> Result<()> {
+    setup::rust_target(TARGET)
+}
+
+/// Compiles the libraries and programs for Windows, without linking them.
+pub(crate) fn check() -> Result<()> {
+    // xtask itself only runs on Unix.
+    lint::clippy_for(TARGET, &["--exclude", "xtask"])
 }
 
 /// Runs the tests of the file engine, with its races and kills, and those of the program.
@@ -43,9 +53,6 @@ pub(crate) fn test() -> Result<()> {
     fs::write(folder.join("random.c"), RANDOM)?;
     let library = ["-shared", "-o", "bcryptprimitives.dll", "random.c", "-ladvapi32"];
     command::run(here(COMPILER).args(library).current_dir(&folder))?;
-    // All other code is the same on Linux, where clippy checks it.
-    let lints = ["clippy", "--package", "agentcoord-system", "--target", TARGET, "--", "-D", "warnings"];
-    command::run(&mut command::cargo(&lints))?;
     let engine = ["test", "--target", TARGET, "--package", "agentcoord-system", "--package", "agentcoord-fs"];
     let mut program = vec!["test", "--target", TARGET, "--package", "agentcoord-cli", "--test", "everywhere"];
     let tools = std::env::var(TOOLS).unwrap_or_default();

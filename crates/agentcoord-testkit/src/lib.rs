@@ -30,3 +30,4 @@ pub mod random;
 #[cfg(unix)]
 pub mod redis_server;
 pub mod released;
+pub mod size;

@@ -1,7 +1,26 @@
 //! The list of all conformance cases, and how one runs. The build script makes the list from the files in `cases/`.
 
+use std::pin::Pin;
+
 use crate::actor::Scene;
 use crate::harness::{Harness, block_on};
+
+/// A conformance case. Its future is boxed, so that it's compiled here rather than in the tests of every backend.
+pub type Case = fn(Scene) -> Pin<Box<dyn Future<Output = ()>>>;
+
+/// Declares a module with a [`Case`] for each case of a noun.
+macro_rules! boxed_cases {
+    ($noun:ident, $($case:ident,)+) => {
+        #[doc(hidden)]
+        pub mod $noun {
+            $(
+                pub fn $case(scene: crate::actor::Scene) -> std::pin::Pin<Box<dyn Future<Output = ()>>> {
+                    Box::pin(crate::cases::$noun::$case(scene))
+                }
+            )+
+        }
+    };
+}
 
 include!(concat!(env!("OUT_DIR"), "/conformance.rs"));
 
@@ -16,7 +35,7 @@ macro_rules! cases_of {
             $(
                 #[test]
                 fn $case() {
-                    $crate::list::run_case::<$harness, _>($crate::cases::$noun::$case);
+                    $crate::list::run_case::<$harness>($crate::list::$noun::$case);
                 }
             )+
         }
@@ -24,7 +43,7 @@ macro_rules! cases_of {
 }
 
 /// Runs one case on every variant of a harness.
-pub fn run_case<H: Harness, F: Future<Output = ()>>(case: fn(Scene) -> F) {
+pub fn run_case<H: Harness>(case: Case) {
     block_on(async {
         for variant in H::variants() {
             case(Scene::new(H::start(&variant).await)).await;

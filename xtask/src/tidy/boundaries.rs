@@ -11,9 +11,10 @@ const LIBRARIES: [&str; 4] =
 /// The only file with the key strings of Redis.
 const KEYS: &str = "crates/agentcoord-redis/src/keys.rs";
 
-/// The modules that write to the terminal, and a build script, which writes to cargo.
-const PRINTERS: [&str; 4] = [
+/// The modules that write to the terminal, and the build scripts, which write to cargo.
+const PRINTERS: [&str; 5] = [
     "crates/agentcoord-cli/build.rs",
+    "crates/agentcoord-testkit/build.rs",
     "crates/agentcoord-cli/src/output.rs",
     "crates/agentcoord-cli/src/output/",
     "xtask/src/report.rs",

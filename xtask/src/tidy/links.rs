@@ -102,7 +102,7 @@ mod tests {
     fn continuous_integration_runs_the_command_of_the_readme() {
         let tree = Tree::read().expect("the repository");
         let text = |path: &str| tree.files().find(|f| f.path == path).expect(path).text.as_str();
-        let command = text(".ci/run").lines().last().expect("a command");
+        let command = text(".ci/run").lines().find(|line| line.starts_with("cargo")).expect("a command");
         assert!(text("README.md").contains(&format!("```sh\n{command}\n```")), "README.md lacks `{command}`");
     }
 }

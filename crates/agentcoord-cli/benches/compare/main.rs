@@ -39,7 +39,7 @@ struct Options {
     /// Short rounds and small stores, to see whether every row works
     #[arg(long)]
     quick: bool,
-    /// Also measure the rows that install other queues with npm, or build everything anew
+    /// Also measure the rows that install other queues with npm
     #[arg(long)]
     all: bool,
     /// Another `agentcoord` for the other side of the rows `flow`, such as an older build; its absolute path
@@ -303,11 +303,6 @@ async fn measure(bench: &mut Bench) {
     bench.row("outage-hangs", pause, failover::hangs).await;
     let idle = row("CPU time of an idle agent, Redis", "of the idle server", Time, 1.0, "it sends heartbeats");
     bench.row("idle", idle, failover::idle).await;
-    if bench.options.all {
-        let first =
-            row("`cargo demo`, nothing built", "two minutes", Time, 1.0, "it compiles SQLite and two clients of Redis");
-        bench.row("first-command", first, programs::first_command).await;
-    }
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -333,7 +328,7 @@ async fn run(options: Options) -> Outcome<()> {
     let Bench { table, failed, .. } = bench;
     println!("{}", table.all());
     if write_docs {
-        std::fs::write(page::PATH, table.page())?;
+        page::write(&table)?;
     }
     if failed { Err("not every row could be measured".into()) } else { Ok(()) }
 }

@@ -6,7 +6,10 @@ use tabled::settings::Style;
 use crate::place::median;
 use crate::{Rounds, programs};
 
-pub(crate) const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/performance.md");
+const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/performance.md");
+
+/// The heading of the section that isn't generated. It runs to the end of the page.
+const BUILD_TIMES: &str = "\n## Build and test times\n";
 
 const INTRODUCTION: &str = "\
 # Performance
@@ -16,6 +19,13 @@ agents replay changes of this repository: in one checkout on a clock that only t
 ";
 
 const HEAD: [&str; 6] = ["AgentCoord", "", "Peer", "", "Ratio", "Goal"];
+
+/// Replaces the benchmark results on the page, and keeps the build times.
+pub(crate) fn write(table: &Table) -> std::io::Result<()> {
+    let old = std::fs::read_to_string(PATH)?;
+    let build_times = old.find(BUILD_TIMES).map_or("", |start| &old[start..]);
+    std::fs::write(PATH, table.page() + build_times)
+}
 
 /// A row: the names of both sides, and the goal for their ratio.
 pub(crate) struct Row<'a> {
@@ -101,14 +111,14 @@ impl Table {
     }
 
     /// Returns the page: the rows that users ask for or that miss their goals, and the conditions of the measurement.
-    pub(crate) fn page(&self) -> String {
+    fn page(&self) -> String {
         let cpus = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
         let names: Vec<&str> = cpus.lines().filter_map(|line| Some(line.strip_prefix("model name")?.trim())).collect();
         let (shown, others): (Vec<_>, Vec<_>) = self.0.iter().partition(|(_, is_shown)| *is_shown);
         let lines = [HEAD, ["---"; 6]].map(|cells| cells.join(" | ")).into_iter();
         let lines: Vec<String> = lines.chain(shown.iter().map(|(cells, _)| cells.join(" | "))).collect();
         format!(
-            "{INTRODUCTION}\n| {} |\n\n`cargo xtask bench --all --write-docs` writes this page, and prints {} more rows that met \
+            "{INTRODUCTION}\n| {} |\n\n`cargo xtask bench --all --write-docs` writes this table, and prints {} more rows that met \
              their goals. Single commands\nare those of the published program. Measured on {}: {} cores{}, {}, append-only file \
              on.\n",
             lines.join(" |\n| "),

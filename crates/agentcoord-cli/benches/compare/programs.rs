@@ -12,9 +12,6 @@ use crate::{Outcome, Rounds};
 /// Starts of each program in a round.
 const STARTS: usize = 40;
 
-/// The seconds that the first command of a new user may take.
-const FIRST_TRY: f64 = 120.0;
-
 /// Returns a call of the command line in a workspace.
 pub(crate) fn agentcoord(place: &Place, workspace: &str, engine: &[&str], words: &[&str]) -> Outcome<Command> {
     let dir = place.workspace(workspace)?;
@@ -131,13 +128,6 @@ fn as_someone(program: impl AsRef<OsStr>, dir: &Path) -> Command {
     }
     command.current_dir(dir);
     command
-}
-
-/// Measures the first command of the README, which builds everything.
-pub(crate) async fn first_command(place: &Place) -> Outcome<Rounds> {
-    let mut cargo = program("cargo", &["demo"]);
-    cargo.env("CARGO_TARGET_DIR", place.workspace("target")?);
-    Ok(vec![[timed(async { run(cargo) }).await?.as_secs_f64(), FIRST_TRY]])
 }
 
 /// Returns the name and version of the server, for the reader.

@@ -199,3 +199,16 @@ fn workspace_on_files_moves_to_the_redis_of_all_hosts_on_request() {
     two.data(&["store", "join", "--yes"]);
     assert_eq!(two.data(&["tasks"])["items"][0]["title"], json!("Before"));
 }
+
+#[test]
+fn name_in_the_url_is_the_only_one() {
+    let (place, server) = (Repository::new(), RedisServer::start());
+    // `127.1` makes the server look like one on another host.
+    let url = format!("redis://127.1:{}/0?namespace=shop", server.port());
+    let terminal = place.bare().agent("ann").variable("AGENTCOORD_REDIS_URL", &url);
+    terminal.data(&["locks", "acquire", "src/a.rs"]);
+    let said = terminal.clone().variable("AGENTCOORD_NAMESPACE", "other").run(&["locks"]);
+    assert!(said.exit == 2 && said.stderr.contains("`shop`, which the Redis URL names"), "{}", said.stderr);
+    let bare = terminal.variable("AGENTCOORD_REDIS_URL", "").agent("ben");
+    assert_eq!(bare.run(&["locks", "acquire", "src/a.rs"]).exit, 4, "a shell without the URL finds the workspace");
+}

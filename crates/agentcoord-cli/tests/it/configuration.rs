@@ -100,3 +100,20 @@ fn first_command_outside_of_a_repository_names_its_workspace() {
     assert!(said.stderr.contains(&format!("{} is a separate workspace", place.display())), "{}", said.stderr);
     assert_eq!(terminal.run(&["tasks"]).stderr, "");
 }
+
+#[test]
+fn directory_that_only_looks_like_a_repository_is_none() {
+    let place = Repository::new();
+    let shared = place.root().with_file_name("tmp");
+    std::fs::create_dir_all(shared.join(".git/agentcoord")).unwrap();
+    std::fs::create_dir(shared.join("mine")).unwrap();
+    configure(&shared, "redis_url = 'redis://10.66.6.6'\n");
+    let terminal = place.terminal().directory(shared.join("mine"));
+    terminal.data(&["tasks", "add", "secret"]);
+    assert_eq!(std::fs::read_dir(shared.join(".git/agentcoord")).unwrap().count(), 0);
+    let settings = terminal.run(&["config", "show", "--origin"]).stdout;
+    assert!(!settings.contains("10.66.6.6"), "configuration above a directory without a repository: {settings}");
+    std::fs::remove_dir_all(shared.join(".git")).unwrap();
+    std::fs::write(shared.join(".git"), "gitdir: nowhere\n").unwrap();
+    assert_eq!(terminal.data(&["tasks"])["items"][0]["title"], "secret");
+}

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 
-use crate::hooks::{PLACE, hook, recorded};
-use crate::terminal::{Repository, Said, Terminal};
+use crate::hooks::{PLACE, recorded};
+use crate::terminal::{Repository, Said, Terminal, hook};
 
 /// A conversation of a coding agent in a checkout.
 #[derive(Clone)]

@@ -5,8 +5,7 @@ use std::path::Path;
 
 use serde_json::json;
 
-use crate::hooks::hook;
-use crate::terminal::{Repository, Said, Terminal};
+use crate::terminal::{Repository, Said, Terminal, hook};
 
 /// Returns a repository in which Claude Code and Codex are in use, and a terminal that finds `agentcoord` on its path.
 fn repository() -> (Repository, Terminal) {
@@ -162,20 +161,6 @@ fn main_worktree_counts_unless_the_repository_is_bare() {
     assert_eq!(linked.data(&["status"])["unprotected"], json!([]));
     std::fs::write(repository.root().join(".git/index"), "").unwrap();
     assert_eq!(linked.data(&["status"])["unprotected"][0]["part"], "worktrees");
-}
-
-/// Fills the disk with the state directory. Only the processes of this script see that disk.
-const FULL: &str = "mkdir .git/agentcoord && mount -t tmpfs -o size=8m,mode=700 tmpfs .git/agentcoord && \
-     agentcoord tasks add x && ! cat /dev/zero >.git/agentcoord/fill && agentcoord status && agentcoord doctor";
-
-#[test]
-fn full_disk_is_named() {
-    let (repository, terminal) = repository();
-    assert_eq!(terminal.run(&["init", "--yes"]).exit, 0);
-    std::fs::remove_dir_all(repository.root().join(".git/agentcoord")).unwrap_or_default();
-    let said = terminal.program("unshare").args(["--mount", "--map-root-user", "sh", "-c", FULL]).output().unwrap();
-    let text = String::from_utf8(said.stdout).unwrap() + &String::from_utf8(said.stderr).unwrap();
-    assert!(text.contains("guard   off for locks") && text.contains("locks        the disk is full"), "{text}");
 }
 
 #[test]

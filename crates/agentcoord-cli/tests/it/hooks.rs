@@ -3,29 +3,17 @@
 //! `compat/events` has these events, byte for byte, or as the documentation of a program shows them. Only their directory
 //! and the id of the session are replaced.
 
-use std::io::Write;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 
 use agentcoord_testkit::released;
 use serde_json::{Value, json};
 
 use crate::conversation::{Conversation, refused, told};
-use crate::terminal::{Repository, Said, Terminal, configure};
+use crate::terminal::{Repository, Said, configure, hook};
 
 /// Where the programs ran when the events were recorded.
 pub(crate) const PLACE: &str = "/w/shop";
-
-/// Calls a hook with a text on stdin.
-pub(crate) fn hook(terminal: &Terminal, words: &[&str], text: &[u8]) -> Said {
-    let mut child = terminal.command(words).stdin(Stdio::piped()).spawn().unwrap();
-    // A hook that does not know its program reads nothing.
-    drop(child.stdin.take().unwrap().write_all(text));
-    let output = child.wait_with_output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    Said { stdout: text(output.stdout), stderr: text(output.stderr), exit: output.status.code().unwrap() }
-}
 
 /// Returns a recorded event.
 pub(crate) fn recorded(name: &str) -> Value {

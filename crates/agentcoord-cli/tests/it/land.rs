@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use agentcoord_testkit::random::Random;
+use agentcoord_testkit::size;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::{Value, json};
 
@@ -359,7 +360,11 @@ fn killed_landings_lose_nothing_and_main_is_never_red() {
             })
             .collect();
         let mut random = Random::new(7);
-        while working.iter().any(|agent| !agent.is_finished()) {
+        // The number of kills is limited, or a machine that lands more slowly than it kills would never finish.
+        for _ in 0..size::pick(30, 300) {
+            if working.iter().all(|agent| agent.is_finished()) {
+                break;
+            }
             kill_one(&yard, &mut random);
             // A landing can be killed at any moment of it.
             std::thread::sleep(std::time::Duration::from_millis(100 + random.below(200) as u64));

@@ -8,9 +8,9 @@ use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 
-use crate::hooks::{PLACE, hook, recorded};
+use crate::hooks::{PLACE, recorded};
 use crate::signatures::Project;
-use crate::terminal::{Repository, Running, Said, Terminal, configure};
+use crate::terminal::{Repository, Running, Said, Terminal, configure, hook};
 
 const SWITCH: &str = "AGENTCOORD_HOOKS_PERMISSION_PROMPTS";
 const EDIT: &str = "claude-PermissionRequest-Edit";

@@ -8,8 +8,8 @@ use std::process::Stdio;
 use serde_json::{Value, json};
 
 use crate::conversation::{Conversation, refused, told};
-use crate::hooks::{PLACE, change, hook};
-use crate::terminal::{Repository, Terminal, named_pipe};
+use crate::hooks::{PLACE, change};
+use crate::terminal::{Repository, Terminal, hook, named_pipe};
 
 /// A repository of git with two worktrees, one of them inside of the first.
 pub(crate) struct Scene {

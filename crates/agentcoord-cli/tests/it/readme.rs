@@ -207,7 +207,7 @@ fn python_block_is_the_quick_start_example() {
 #[test]
 fn shell_blocks_are_known() {
     // The demo has its own tests, the second command installs this package, and `.ci/run` runs the third one.
-    let known = ["cargo demo", "cargo install --path crates/agentcoord-cli", "cargo xtask ci --setup"];
+    let known = ["cargo demo", "cargo install --path crates/agentcoord-cli", "cargo xtask test"];
     assert_eq!(blocks("README.md", "sh"), known);
     // `cargo xtask tidy` checks the compose file.
     assert_eq!(blocks(REDIS, "sh"), ["docker compose up -d --wait"]);

@@ -91,6 +91,16 @@ pub(crate) fn configure(root: &Path, text: &str) {
     std::fs::write(root.join(".agentcoord/config.toml"), text).unwrap();
 }
 
+/// Calls a hook with a text on stdin.
+pub(crate) fn hook(terminal: &Terminal, words: &[&str], text: &[u8]) -> Said {
+    let mut child = terminal.command(words).stdin(Stdio::piped()).spawn().unwrap();
+    // A hook that does not know its program reads nothing.
+    drop(child.stdin.take().unwrap().write_all(text));
+    let output = child.wait_with_output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    Said { stdout: text(output.stdout), stderr: text(output.stderr), exit: output.status.code().unwrap() }
+}
+
 impl Terminal {
     pub(crate) fn flag(mut self, flag: &str) -> Self {
         self.flags.push(flag.to_owned());

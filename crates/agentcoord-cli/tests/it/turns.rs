@@ -6,8 +6,7 @@ use std::process::Stdio;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::hooks::hook;
-use crate::terminal::{Repository, Running, Terminal};
+use crate::terminal::{Repository, Running, Terminal, hook};
 
 /// The names of slots that a person has, and what a command prints below `locks run`.
 const CONFIGURATION: &str = "[machine]\nbuild = 1\nport = 2\n";

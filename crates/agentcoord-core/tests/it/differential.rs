@@ -7,12 +7,12 @@ use agentcoord_core::ids::Epoch;
 use agentcoord_core::memory::MemoryEngine;
 use agentcoord_core::script;
 use agentcoord_testkit::clock::ManualClock;
-use agentcoord_testkit::{differential, harness};
+use agentcoord_testkit::{differential, harness, size};
 
 #[test]
 fn derived_rows_are_what_the_records_imply() {
     let mut outcomes: BTreeMap<&str, usize> = BTreeMap::new();
-    for seed in 1..=4 {
+    for seed in 1..=size::pick(1, 4) {
         let clock = Arc::new(ManualClock::default());
         let engine = Arc::new(MemoryEngine::new(Epoch(1), clock.clone(), Box::new(|_| {})));
         let run = differential::run(engine, clock, async || {}, seed, 5_000);

@@ -10,7 +10,7 @@ use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, found,
 use agentcoord_testkit::clock::ManualClock;
 use agentcoord_testkit::harness::{Harness, block_on};
 use agentcoord_testkit::redis_server::RedisServer;
-use agentcoord_testkit::{conformance, differential, lock_model};
+use agentcoord_testkit::{conformance, differential, lock_model, size};
 use async_trait::async_trait;
 
 /// Long deadlines, because these tests are not about time and the machine may be busy.
@@ -78,7 +78,7 @@ conformance!(RedisHarness);
 
 #[test]
 fn the_scripts_answer_as_the_lock_model_does() {
-    block_on(lock_model::replay::run::<RedisHarness>(40));
+    block_on(lock_model::replay::run::<RedisHarness>(size::pick(5, 40)));
 }
 
 #[test]

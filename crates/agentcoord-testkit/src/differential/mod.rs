@@ -22,6 +22,7 @@ use agentcoord_core::memory::MemoryEngine;
 use agentcoord_core::time::Clock;
 
 use crate::clock::ManualClock;
+use crate::size;
 use compare::Comparison;
 use operations::{Asked, Generator, Next};
 
@@ -38,8 +39,8 @@ pub const SEED: &str = "AGENTCOORD_DIFFERENTIAL_SEED";
 /// The maximum number of operations in a sequence. A complete comparison takes longer the more records there are.
 pub const SEQUENCE: usize = 20_000;
 
-/// Returns the sequences for the test of an engine, as seed and number of operations: one of [`SEQUENCE`] operations
-/// from `seed`, or what [`OPERATIONS`] and [`SEED`] define.
+/// Returns the sequences for the test of an engine, as seed and number of operations: one from `seed`, whose length
+/// depends on the [`size`] of the tests, or what [`OPERATIONS`] and [`SEED`] define.
 ///
 /// # Panics
 /// When either of them is not a number.
@@ -49,7 +50,8 @@ pub fn sequences(seed: u64) -> Vec<(u64, usize)> {
         let text = std::env::var(name).ok()?;
         Some(text.parse::<u64>().unwrap_or_else(|_| panic!("{name} is no number: {text}")))
     };
-    let operations = named(OPERATIONS).map_or(SEQUENCE, |n| usize::try_from(n).unwrap_or(usize::MAX));
+    let operations =
+        named(OPERATIONS).map_or(size::pick(1_500, SEQUENCE), |n| usize::try_from(n).unwrap_or(usize::MAX));
     let first = named(SEED).unwrap_or(seed);
     let starts = (0..operations).step_by(SEQUENCE);
     (first..).zip(starts).map(|(seed, start)| (seed, SEQUENCE.min(operations - start))).collect()

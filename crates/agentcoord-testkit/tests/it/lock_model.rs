@@ -5,11 +5,15 @@ use std::time::Instant;
 
 use agentcoord_core::lock::LockMode;
 use agentcoord_testkit::lock_model::{Guard, PLAIN, Scenario, Wish, take};
+use agentcoord_testkit::size;
 use stateright::{Checker, Model, UniformChooser};
 
 /// Set by `cargo xtask soak`: the number of states to check, and the seed of random choices.
 const STATES: &str = "AGENTCOORD_SOAK_STATES";
 const SEED: &str = "AGENTCOORD_SOAK_SEED";
+
+/// How many states a search visits at the quick size. Each state runs the real lock rules.
+const QUICK_STATES: usize = 500;
 
 fn report(name: &str, checker: &impl Checker<Scenario>, began: Instant) {
     let (states, depth) = (checker.unique_state_count(), checker.max_depth());
@@ -19,10 +23,26 @@ fn report(name: &str, checker: &impl Checker<Scenario>, began: Instant) {
     assert!(broken.is_none(), "{name}: not true: {:?}", broken.map(|(broken, path)| (broken, path.into_actions())));
 }
 
-/// Checks every order of steps.
+/// Checks every order of steps. At the quick size, checks a sample instead.
 fn holds(name: &str, scenario: Scenario) {
+    if !size::is_full() {
+        return holds_so_far(name, &scenario, QUICK_STATES, 1);
+    }
+
     let began = Instant::now();
     report(name, &scenario.checker().threads(2).spawn_bfs().join(), began);
+}
+
+/// Checks a limited number of states near the start, and as many on random paths that lead far from it.
+fn holds_so_far(name: &str, scenario: &Scenario, states: usize, seed: u64) {
+    // With one thread, the seed determines which states are checked.
+    let checker = || scenario.clone().checker().threads(size::pick(1, 2)).target_state_count(states);
+
+    let began = Instant::now();
+    report(&format!("{name}, near"), &checker().spawn_bfs().join(), began);
+
+    let began = Instant::now();
+    report(&format!("{name}, far"), &checker().spawn_simulation(seed, UniformChooser).join(), began);
 }
 
 #[test]
@@ -76,11 +96,8 @@ fn requests_for_several_paths() {
 fn a_family_as_far_as_there_is_time() {
     let setting = |name, usual| std::env::var(name).map_or(usual, |text| text.parse().expect("a number"));
     let scenario = Scenario { owners: &[None, Some(0), Some(0), None], held: 3, asked: 2, ends: 1, ..PLAIN };
-    let checker = || scenario.clone().checker().threads(2).target_state_count(setting(STATES, 20_000));
-    let began = Instant::now();
-    report("near", &checker().spawn_bfs().join(), began);
-    let began = Instant::now();
-    report("far", &checker().spawn_simulation(setting(SEED, 1) as u64, UniformChooser).join(), began);
+    let states = setting(STATES, size::pick(QUICK_STATES, 20_000));
+    holds_so_far("a family", &scenario, states, setting(SEED, 1) as u64);
 }
 
 /// Checks that a property fails without a guard.

@@ -30,7 +30,6 @@ mod owners;
 mod people;
 mod place;
 mod races;
-mod released;
 mod sessions;
 mod signatures;
 mod tampering;

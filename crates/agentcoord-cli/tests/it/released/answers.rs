@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use agentcoord_testkit::released;
 use serde_json::Value;
 
-use crate::hooks::hook;
-use crate::terminal::{Repository, Terminal};
+use crate::terminal::{Repository, Terminal, hook};
 
 /// The shapes of the answers of commands.
 #[derive(Default)]

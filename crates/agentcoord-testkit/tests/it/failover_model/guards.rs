@@ -3,18 +3,21 @@
 use std::io::Write;
 use std::time::Instant;
 
+use agentcoord_testkit::size;
 use stateright::{Checker, Expectation, HasDiscoveries, Model};
 
 use super::properties::{
     NO_GAP, NONE_STUCK, NOTHING_FOREIGN, NOTHING_LOST, ONCE, ONE_HOLDER, REFUSED_STAYS_REFUSED, VOID_STAYS_VOID,
 };
 use super::world::Verb::{Acquire, Claim, Complete, Create, Read, Release, Void};
-use super::{Faults, Guard, Loss, NONE, PLAIN, Scenario};
+use super::{Faults, Guard, Loss, NONE, PLAIN, QUICK_STATES, Scenario};
 
 /// Checks that the scenario holds with all guards, and that this property fails without this one.
 fn is_noticed(guard: Guard, broken: &'static str, scenario: Scenario) {
     let began = Instant::now();
-    let whole = scenario.clone().checker().spawn_bfs().join();
+    let all_guards = scenario.clone().checker();
+    let all_guards = if size::is_full() { all_guards } else { all_guards.target_state_count(QUICK_STATES) };
+    let whole = all_guards.spawn_bfs().join();
     for property in scenario.properties().iter().filter(|p| p.expectation == Expectation::Always) {
         whole.assert_no_discovery(property.name);
     }

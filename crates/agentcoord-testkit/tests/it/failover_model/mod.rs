@@ -24,6 +24,9 @@ use stateright::{Model, Property};
 use self::state::{At, Faults, Ghost, HOSTS, Meta, Process, Redis, State};
 use self::world::{Others, Verb, World};
 
+/// How many states a search visits at the quick size.
+const QUICK_STATES: usize = 10_000;
+
 /// A safeguard of the protocol. Each can be removed, to check that the properties detect its absence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Guard {

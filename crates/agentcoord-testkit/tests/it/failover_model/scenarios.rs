@@ -1,12 +1,13 @@
-//! Scenarios that are checked completely every day, and others that are checked as far as time allows.
+//! Scenarios that are checked exhaustively at full size, and larger ones that are only ever sampled.
 
 use std::io::Write;
 use std::time::Instant;
 
+use agentcoord_testkit::size;
 use stateright::{Checker, Expectation, Model, UniformChooser};
 
 use super::world::Verb::{Acquire, Claim, Complete, Create, Read, Release, Void};
-use super::{Faults, Loss, NONE, PLAIN, Scenario};
+use super::{Faults, Loss, NONE, PLAIN, QUICK_STATES, Scenario};
 
 fn report(name: &str, checker: &impl Checker<Scenario>, began: Instant) {
     let (states, depth) = (checker.unique_state_count(), checker.max_depth());
@@ -22,8 +23,12 @@ fn nothing_is_broken(scenario: &Scenario, checker: &impl Checker<Scenario>) {
     }
 }
 
-/// Checks every order of events, and prints the number of states.
+/// Checks every order of events, and prints the number of states. At the quick size, checks a sample instead.
 fn holds(name: &str, scenario: Scenario) {
+    if !size::is_full() {
+        return holds_so_far(name, &scenario, QUICK_STATES, 1);
+    }
+
     let began = Instant::now();
     let checker = scenario.clone().checker().spawn_bfs().join();
     report(name, &checker, began);
@@ -34,7 +39,8 @@ fn holds(name: &str, scenario: Scenario) {
 /// Checks a limited number of states: from the start, which finds near faults, and on random paths to the end, which
 /// find distant ones.
 fn holds_so_far(name: &str, scenario: &Scenario, states: usize, seed: u64) {
-    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    // With one thread, the seed determines which states are checked.
+    let threads = size::pick(1, std::thread::available_parallelism().map_or(1, usize::from));
     let checker = || scenario.clone().checker().threads(threads).target_state_count(states);
     let began = Instant::now();
     let near = checker().spawn_bfs().join();
@@ -141,7 +147,7 @@ fn a_cold_replica_does_not_take_over() {
 /// Checks that a larger scenario holds, as far as the number of states from `cargo xtask soak model` allows.
 #[test]
 fn more_of_everything_holds_as_far_as_one_likes() {
-    let states = setting("AGENTCOORD_SOAK_STATES", 100_000);
+    let states = setting("AGENTCOORD_SOAK_STATES", size::pick(QUICK_STATES, 100_000));
     let seed = u64::try_from(setting("AGENTCOORD_SOAK_SEED", 1)).expect("a number");
     let all = Faults { kills: 1, lost_answers: 1, delays: 1, crashes: 1, cuts: 1, foundings: 0, fetches: 1 };
     let losses = &[Loss::Nothing, Loss::Tail, Loss::Everything, Loss::OldDump, Loss::Flushed];

@@ -16,6 +16,7 @@ use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::random::Random;
 
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::size;
 
 use super::chaos::{self, Chaos, Outages, Running};
 use super::{Crowd, PROCESSES, SEED, Worker, histories, row, setting};
@@ -60,7 +61,7 @@ fn race_through_outages(test: &'static str, backend: BackendChoice) {
         return worker.work(work);
     }
     let processes = u32::try_from(setting(PROCESSES, 4)).unwrap();
-    for (at, (seed, cycles)) in chaos::episodes(12).enumerate() {
+    for (at, (seed, cycles)) in chaos::episodes(size::pick(8, 12)).enumerate() {
         let server = RedisServer::start();
         let mut place = Place::on(&server.url());
         place.backend = backend;

@@ -19,6 +19,7 @@ use agentcoord_testkit::history::tasks::{Call, Outcome, Report, check};
 use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::size;
 
 use super::chaos::{self, Chaos, Running};
 use super::{Crowd, PROCESSES, SEED, Worker, histories, row, setting};
@@ -63,7 +64,7 @@ fn race_through_outages(test: &'static str, backend: BackendChoice) {
         return worker.work(work);
     }
     let processes = u32::try_from(setting(PROCESSES, 4)).unwrap();
-    for (at, (seed, cycles)) in chaos::episodes(8).enumerate() {
+    for (at, (seed, cycles)) in chaos::episodes(size::pick(3, 8)).enumerate() {
         let server = RedisServer::start();
         let mut place = Place::on(&server.url());
         place.backend = backend;
@@ -88,7 +89,7 @@ fn race(test: &'static str, place: fn() -> Place) {
     if let Some(worker) = Worker::of_environment() {
         return worker.work(work);
     }
-    let (number, seed) = (usize::try_from(setting(TASKS, 2_000)).unwrap(), setting(SEED, 1));
+    let (number, seed) = (usize::try_from(setting(TASKS, size::pick(400, 2_000))).unwrap(), setting(SEED, 1));
     let processes = u32::try_from(setting(PROCESSES, 8)).unwrap();
     let place = place();
     let crowd = Crowd::new(test, &place, seed, Duration::from_secs(100_000));

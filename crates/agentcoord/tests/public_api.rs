@@ -1,9 +1,9 @@
 //! No public item of the crate disappears. A better name keeps the old one, with `#[deprecated]`.
+#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use agentcoord_testkit::released;
 
@@ -13,20 +13,11 @@ const KINDS: [&str; 8] = ["struct", "enum", "trait", "type", "fn", "constant", "
 const PARTS: [&str; 7] =
     ["method.", "tymethod.", "structfield.", "variant.", "associatedconstant.", "associatedtype.", "impl-"];
 
-/// The crates that define types which the library shows.
-const BELOW: [&str; 4] = ["agentcoord_core", "agentcoord_fs", "agentcoord_redis", "agentcoord_system"];
-
-/// Generates the documentation of all crates, which must have no warnings.
+/// Returns the directory with the generated documentation.
 fn documentation() -> PathBuf {
-    // The binary is in target/debug/deps.
+    // This binary is in target/debug/deps.
     let folder = std::env::current_exe().unwrap().ancestors().nth(3).unwrap().join("doc");
-    // Rustdoc links only to crates that have a folder. Cargo deletes each folder while it documents that crate, in any
-    // order, so only one job may run.
-    BELOW.iter().for_each(|name| fs::create_dir_all(folder.join(name)).unwrap());
-    let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["doc", "--workspace", "--no-deps", "--quiet", "--jobs=1"]).env("RUSTDOCFLAGS", "-D warnings");
-    assert!(cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status().unwrap().success());
-    folder
+    folder.canonicalize().expect("the documentation hasn't been generated; run `cargo xtask ci api`")
 }
 
 /// Returns the values of an attribute in a page.
@@ -48,7 +39,7 @@ fn target(page: &Path, link: &str) -> Option<PathBuf> {
 /// The public items are those of the crate, and the types that they take or return, which other crates may define.
 #[test]
 fn public_items_stay() {
-    let folder = documentation().canonicalize().unwrap();
+    let folder = documentation();
     let index = folder.join("agentcoord/all.html");
     let mut open = Vec::from_iter(
         attributes(&fs::read_to_string(&index).unwrap(), "href").into_iter().filter_map(|link| target(&index, link)),

@@ -1,6 +1,7 @@
 //! A full disk: writes fail at once with the cause, and reads go on, so that agents still see which files are held.
 
 use std::fs::read_dir;
+use std::path::Path;
 
 use crate::terminal::Repository;
 
@@ -77,4 +78,24 @@ fn agent_edits_on_a_full_disk_what_it_has_locked_and_others_do_not() {
     let refused: Vec<bool> = answers.iter().map(|answer| answer.contains("\"deny\"")).collect();
     assert_eq!(refused, [false, false, false, true, true], "{said}");
     assert!(answers[3].contains("a.rs is locked by ann, and AgentCoord's store can record nothing"), "{said}");
+}
+
+/// Fills the disk with the state directory. Only the processes of this script see that disk.
+const DOCTOR: &str = "mkdir .git/agentcoord && mount -t tmpfs -o size=8m,mode=700 tmpfs .git/agentcoord && \
+     agentcoord tasks add x && ! cat /dev/zero >.git/agentcoord/fill && agentcoord status && agentcoord doctor";
+
+#[test]
+fn doctor_names_a_full_disk() {
+    let repository = Repository::new();
+    for folder in [".claude", ".codex"] {
+        std::fs::create_dir(repository.root().join(folder)).unwrap();
+    }
+    let programs = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap();
+    let terminal = repository.bare().variable("PATH", &format!("{}:/usr/bin:/bin", programs.display()));
+
+    assert_eq!(terminal.run(&["init", "--yes"]).exit, 0);
+    std::fs::remove_dir_all(repository.root().join(".git/agentcoord")).unwrap_or_default();
+    let said = terminal.program("unshare").args(["--mount", "--map-root-user", "sh", "-c", DOCTOR]).output().unwrap();
+    let text = String::from_utf8(said.stdout).unwrap() + &String::from_utf8(said.stderr).unwrap();
+    assert!(text.contains("guard   off for locks") && text.contains("locks        the disk is full"), "{text}");
 }

@@ -6,8 +6,7 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::hooks::hook;
-use crate::terminal::{Repository, Terminal, configure};
+use crate::terminal::{Repository, Terminal, hook};
 
 /// The uid of another user.
 const OTHER: u32 = 65_534;
@@ -104,23 +103,6 @@ fn agent_reads_at_its_start_that_a_repository_of_another_user_is_not_protected()
     let said = say("SessionStart");
     assert!(said.contains("does not protect your edits") && said.contains("safe.directory"), "{said}");
     assert_eq!(say("PreToolUse"), "", "it is told once");
-}
-
-#[test]
-fn directory_that_only_looks_like_a_repository_is_none() {
-    let place = Repository::new();
-    let shared = place.root().with_file_name("tmp");
-    std::fs::create_dir_all(shared.join(".git/agentcoord")).unwrap();
-    std::fs::create_dir(shared.join("mine")).unwrap();
-    configure(&shared, "redis_url = 'redis://10.66.6.6'\n");
-    let terminal = place.terminal().directory(shared.join("mine"));
-    terminal.data(&["tasks", "add", "secret"]);
-    assert_eq!(std::fs::read_dir(shared.join(".git/agentcoord")).unwrap().count(), 0);
-    let settings = terminal.run(&["config", "show", "--origin"]).stdout;
-    assert!(!settings.contains("10.66.6.6"), "configuration above a directory without a repository: {settings}");
-    std::fs::remove_dir_all(shared.join(".git")).unwrap();
-    std::fs::write(shared.join(".git"), "gitdir: nowhere\n").unwrap();
-    assert_eq!(terminal.data(&["tasks"])["items"][0]["title"], "secret");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::terminal::{Repository, Terminal};
+use crate::terminal::Repository;
 
 /// Makes a directory read-only for the command that follows.
 const READ_ONLY: &str = r#"mount --bind "$0" "$0" && mount -o remount,bind,ro "$0" && cd "$PWD" && exec "$@""#;
@@ -75,15 +75,4 @@ fn read_only_root_without_redis_is_an_error_that_names_the_way_out() {
     let (exit, error) = Container::new(None).run("ann", &["locks"]);
     let message = error["error"]["message"].as_str().unwrap();
     assert!(exit == 2 && message.contains("AGENTCOORD_REDIS_URL"), "{exit} {message}");
-}
-
-#[test]
-fn name_in_the_url_is_the_only_one() {
-    let (place, server) = (Repository::new(), RedisServer::start());
-    let terminal: Terminal = place.bare().agent("ann").variable("AGENTCOORD_REDIS_URL", &far(&server));
-    terminal.data(&["locks", "acquire", "src/a.rs"]);
-    let said = terminal.clone().variable("AGENTCOORD_NAMESPACE", "other").run(&["locks"]);
-    assert!(said.exit == 2 && said.stderr.contains("`shop`, which the Redis URL names"), "{}", said.stderr);
-    let bare = terminal.variable("AGENTCOORD_REDIS_URL", "").agent("ben");
-    assert_eq!(bare.run(&["locks", "acquire", "src/a.rs"]).exit, 4, "a shell without the URL finds the workspace");
 }

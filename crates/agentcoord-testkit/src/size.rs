@@ -1,0 +1,22 @@
+//! How thorough the models and the randomized tests are. They're small and seeded by default, so that the test suite
+//! finishes in minutes; `cargo xtask ci --all` runs them at full size.
+
+use std::env::VarError;
+
+/// The environment variable that selects the size: `quick`, which is the default, or `full`.
+pub const VARIABLE: &str = "AGENTCOORD_TEST_SIZE";
+
+/// Returns whether the tests run at full size.
+#[must_use]
+pub fn is_full() -> bool {
+    match std::env::var(VARIABLE).as_deref() {
+        Ok("full") => true,
+        Ok("quick" | "") | Err(VarError::NotPresent) => false,
+        other => panic!("{VARIABLE} must be `quick` or `full`, but is {other:?}"),
+    }
+}
+
+/// Returns the value for the selected size.
+pub fn pick<T>(quick: T, full: T) -> T {
+    if is_full() { full } else { quick }
+}

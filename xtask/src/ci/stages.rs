@@ -1,0 +1,74 @@
+//! The table of all stages. CONTRIBUTING.md describes what each one checks.
+
+use anyhow::Result;
+
+use crate::agents::{self, Which};
+use crate::python::{FRAMEWORKS, Install, PACKAGE};
+use crate::{api, browser, code_size, dist, docs, lint, lua, macos, servers, setup, test, tidy, windows};
+
+/// How thorough a run is. Each tier builds on the ones before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Tier {
+    /// What anyone who clones the project can run, given `redis-server`.
+    Test,
+    /// What every change has to pass.
+    Check,
+    /// What is slow, downloads a lot or needs root.
+    Full,
+}
+
+impl Tier {
+    /// Returns the command that runs this tier.
+    pub(super) fn command(self) -> &'static str {
+        match self {
+            Self::Test => "cargo xtask test",
+            Self::Check => "cargo xtask check",
+            Self::Full => "cargo xtask ci --all",
+        }
+    }
+}
+
+pub(super) struct Stage {
+    pub(super) name: &'static str,
+    pub(super) tier: Tier,
+    /// Installs third-party tools. An error here says something about the machine, never about AgentCoord.
+    pub(super) prepare: fn() -> Result<()>,
+    pub(super) run: fn() -> Result<()>,
+}
+
+impl Stage {
+    const fn new(tier: Tier, name: &'static str, run: fn() -> Result<()>) -> Self {
+        Self { name, tier, prepare: || Ok(()), run }
+    }
+
+    const fn after(self, prepare: fn() -> Result<()>) -> Self {
+        Self { prepare, ..self }
+    }
+}
+
+pub(super) static STAGES: &[Stage] = &[
+    Stage::new(Tier::Test, "setup", setup::for_tests),
+    Stage::new(Tier::Test, "build", test::build),
+    Stage::new(Tier::Test, "tests", test::quick),
+    Stage::new(Tier::Test, "doctests", test::doctests),
+    Stage::new(Tier::Check, "fmt", lint::format),
+    Stage::new(Tier::Check, "tidy", tidy::run),
+    Stage::new(Tier::Check, "lua", lua::check).after(lua::prepare),
+    Stage::new(Tier::Check, "docs", docs::check),
+    Stage::new(Tier::Check, "clippy", lint::clippy),
+    Stage::new(Tier::Check, "api", api::check),
+    Stage::new(Tier::Check, "code-size", code_size::check),
+    Stage::new(Tier::Check, "browser", || browser::test(&[])).after(browser::prepare),
+    Stage::new(Tier::Check, "python", || PACKAGE.test(Install::Workspace, &[])).after(|| PACKAGE.prepare()),
+    Stage::new(Tier::Check, "macos-check", macos::check).after(macos::prepare),
+    Stage::new(Tier::Check, "windows-check", windows::check).after(windows::add_target),
+    Stage::new(Tier::Full, "models", test::models),
+    Stage::new(Tier::Full, "servers", test::on_all_servers).after(servers::prepare),
+    Stage::new(Tier::Full, "privileged", test::privileged),
+    Stage::new(Tier::Full, "portable", macos::test),
+    Stage::new(Tier::Full, "wine", windows::test).after(windows::prepare),
+    Stage::new(Tier::Full, "wheel", || PACKAGE.test(Install::Wheel, &[])).after(|| PACKAGE.prepare()),
+    Stage::new(Tier::Full, "frameworks", || FRAMEWORKS.test(Install::Wheel, &[])).after(|| FRAMEWORKS.prepare()),
+    Stage::new(Tier::Full, "agents", agents::meet).after(|| agents::prepare(Which::Fast)),
+    Stage::new(Tier::Full, "packages", dist::check).after(dist::prepare),
+];
