@@ -98,6 +98,18 @@ impl<'de> Reader<'de> {
         }
     }
 
+    /// Reads a 128-bit integer, which `rmp_serde` writes as 16 big-endian bytes.
+    pub(super) fn read_i128(&mut self, expected: &dyn Expected) -> Result<i128, DecodeError> {
+        match self.read_token()? {
+            Token::Unsigned(value) => Ok(value.into()),
+            Token::Signed(value) => Ok(value.into()),
+            token @ Token::Bytes(bytes) => {
+                bytes.try_into().map(i128::from_be_bytes).map_err(|_| token.mismatch(expected))
+            }
+            token => Err(token.mismatch(expected)),
+        }
+    }
+
     /// Consumes the next value if it's nil, and returns whether it was.
     pub(super) fn skip_nil(&mut self) -> bool {
         self.skip_marker(Marker::Null)
@@ -135,7 +147,7 @@ impl<'de> Reader<'de> {
     pub(super) fn leave(&mut self, unread: u32) -> Result<(), DecodeError> {
         self.depth -= 1;
         if unread > 0 {
-            return Err(DecodeError::new(format_args!("an array or a map has {unread} more entries than expected")));
+            return Err(DecodeError::new(format_args!("an array or a map has too many entries ({unread} left over)")));
         }
         Ok(())
     }

@@ -22,11 +22,12 @@ enum Shape {
     Struct { nested: Vec<Shape>, note: Option<String> },
 }
 
-/// A value with every part of serde's data model that a request, a record or a user's own verb can have.
+/// A value with every part of serde's data model.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Sample {
     unsigned: (u8, u16, u32, Wrapper),
     signed: (i8, i16, i32, i64),
+    wide: (i128, u128),
     floats: (f32, f64),
     letter: char,
     text: String,
@@ -66,6 +67,7 @@ fn sample(random: &mut Random) -> Sample {
     Sample {
         unsigned: (a as u8, b as u16, c as u32, Wrapper(d)),
         signed: (a as i8, b as i16, c as i32, (d as i64).wrapping_neg()),
+        wide: (-i128::from(a) << 60, u128::from(b) << 64),
         floats: (a as f32 / 3.0, b as f64 / 3.0),
         letter: one_of(random, ['a', 'ß', '🦀']),
         text: "x".repeat(length(random)),
@@ -171,5 +173,5 @@ fn errors_name_what_was_found_and_what_was_expected() {
     assert_eq!(error.to_string(), "invalid type: string \"ten\", expected u64");
 
     let error = decode_prefix::<(u8,)>(b"\x92\x01\x02").expect_err("too long");
-    assert_eq!(error.to_string(), "an array or a map has 1 more entries than expected");
+    assert_eq!(error.to_string(), "an array or a map has too many entries (1 left over)");
 }

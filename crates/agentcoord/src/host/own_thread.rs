@@ -1,4 +1,4 @@
-//! Runs work on a thread of its own, where the caller's executor can't hold it up.
+//! Runs a backend decision on a separate thread, where the caller's executor can't hold it up.
 
 use agentcoord_core::{Error, Result, boxed};
 use futures_util::future::LocalBoxFuture;
