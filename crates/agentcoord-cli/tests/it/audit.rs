@@ -206,16 +206,15 @@ fn export_can_be_verified_by_others() {
     let run = |export: &str| {
         std::fs::write(repository.root().join("log.jsonl"), export).unwrap();
         let mut python = Command::new("python3");
-        python.current_dir(repository.root()).args(["-c", &program, "log.jsonl"]).output()
+        python
+            .current_dir(repository.root())
+            .args(["-c", &program, "log.jsonl"])
+            .output()
+            .expect("this test needs python3")
     };
-    match run(&said.stdout) {
-        Ok(output) => {
-            assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("4 {head}\n"));
-            let changed = run(&said.stdout.replace("entry 2", "entry 0")).unwrap();
-            assert!(!changed.status.success() && String::from_utf8_lossy(&changed.stderr).contains("entry 2"));
-        }
-        Err(error) => assert_eq!(error.kind(), std::io::ErrorKind::NotFound, "only a missing python3 is no failure"),
-    }
+    assert_eq!(String::from_utf8(run(&said.stdout).stdout).unwrap(), format!("4 {head}\n"));
+    let changed = run(&said.stdout.replace("entry 2", "entry 0"));
+    assert!(!changed.status.success() && String::from_utf8_lossy(&changed.stderr).contains("entry 2"));
 }
 
 fn sha256(bytes: &[u8]) -> String {

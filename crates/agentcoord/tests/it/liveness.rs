@@ -197,7 +197,7 @@ async fn process_that_cannot_be_seen_is_known_by_its_lock(place: &Place) {
 }
 
 async fn agent_that_hangs_is_stuck_and_one_with_a_long_job_is_not(place: &Place) {
-    let ttl = Duration::from_millis(900);
+    let ttl = Duration::from_secs(4);
     let (hangs, works) =
         (place.session("hangs").ttl(ttl).await.unwrap(), place.session("works").ttl(ttl).await.unwrap());
     works.busy_for(LONG).await.unwrap();

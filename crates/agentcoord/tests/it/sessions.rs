@@ -168,10 +168,11 @@ async fn revoked_lock_is_lost_and_passes_on(place: &Place) {
 fn blocked_executor_does_not_lose_the_session() {
     let place = Place::files();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let agent = runtime.block_on(place.session("agent").ttl(Duration::from_millis(600)).into_future()).unwrap();
+    let ttl = Duration::from_secs(4);
+    let agent = runtime.block_on(place.session("agent").ttl(ttl).into_future()).unwrap();
     let held = runtime.block_on(agent.lock_file("a").into_future()).unwrap();
     // The agent's executor is blocked for three times the session's time to live.
-    std::thread::sleep(Duration::from_millis(1_800));
+    std::thread::sleep(3 * ttl);
     runtime.block_on(async {
         let store = agent.store().await.unwrap();
         assert!(store.verify(&held.paths()[0], held.token()).await.unwrap().current);

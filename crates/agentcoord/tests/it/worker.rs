@@ -256,23 +256,25 @@ async fn dropped_worker_puts_back_what_runs(place: &Place) {
 
 async fn lost_claim_drops_the_handler_and_writes_nothing(place: &Place) {
     let agent = place.session("worker").await.unwrap();
-    let keys = create(&agent, &["hangs once"]).await;
+    let keys = create(&agent, &["hangs"]).await;
     let (guard, dropped) = Dropped::new();
     let guard = std::sync::Mutex::new(Some(guard));
     let worker = agent.worker([]).lease(Duration::from_millis(100)).limit(2).run(move |_| {
         let guard = guard.lock().unwrap().take();
         async move {
-            if let Some(guard) = guard {
-                std::future::pending::<()>().await;
-                drop(guard);
-            }
+            std::future::pending::<()>().await;
+            drop(guard);
             Ok(())
         }
     });
-    assert_eq!(worker.await.unwrap(), Worked { completed: 1, lost: 1, ..Worked::default() });
+    assert_eq!(worker.await.unwrap(), Worked { lost: 2, ..Worked::default() });
     dropped.await.expect("the handler is dropped");
+
+    // This worker has no lease, so it completes the task however slow the machine is.
+    let worked = agent.worker([]).limit(1).run(|_| async { Ok(()) }).await.unwrap();
+    assert_eq!(worked, Worked { completed: 1, ..Worked::default() });
     let task = show(&agent, &keys[0]).await.task;
-    assert_eq!((task.status, task.crashes), (TaskStatus::Completed, 1));
+    assert_eq!((task.status, task.crashes), (TaskStatus::Completed, 2));
 }
 
 async fn end_that_comes_with_a_claim_that_is_too_complex_counts(place: &Place) {
