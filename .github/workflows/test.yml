@@ -33,6 +33,8 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 20
+      # The sandbox of the `agents` stage only sees the system directories.
+      - run: cp "$(command -v node)" /usr/bin/node
       - run: git config --global --add safe.directory '*'
       - run: apt-get update && apt-get install -y --no-install-recommends iproute2 python3-venv
       - run: cargo xtask ci setup ${{ matrix.stage }}

@@ -51,7 +51,7 @@ impl Plan {
             ["--real-agents"] => {
                 let mut plan = Self::for_tiers(Tier::Test, Tier::Check);
                 plan.stages.extend([find_stage("agents")?, find_stage("frameworks")?]);
-                Ok(plan)
+                Ok(Self { may_skip: false, ..plan })
             }
             _ => {
                 let stages = arguments.into_iter().map(find_stage).collect::<Result<_>>()?;
@@ -142,7 +142,9 @@ mod tests {
         let (result, summary) = run_under(plan(&[]), &UNAVAILABLE);
         assert!(result.is_ok() && summary.contains("NOT RUN: no such tool"), "{summary}");
 
-        for strict in [plan(&["--all"]), plan(&["browser"]), Plan::for_tiers(Tier::Test, Tier::Test)] {
+        for strict in
+            [plan(&["--all"]), plan(&["--real-agents"]), plan(&["browser"]), Plan::for_tiers(Tier::Test, Tier::Test)]
+        {
             let (result, summary) = run_under(strict, &UNAVAILABLE);
             assert!(result.is_err() && summary.contains("FAILED"), "{summary}");
         }

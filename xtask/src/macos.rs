@@ -27,5 +27,6 @@ pub(crate) fn prepare() -> Result<()> {
 
 /// Compiles the workspace and its tests for macOS, without linking them.
 pub(crate) fn check() -> Result<()> {
-    lint::clippy_for(TARGET, &["--all-targets"])
+    lint::clippy_for(TARGET, &["--all-targets"])?;
+    lint::clippy_for(TARGET, &["--test", "*"])
 }

@@ -40,6 +40,7 @@ cargo xtask check                      formatting, clippy, docs, the public API,
 cargo xtask ci                         `test`, then `check`: what every change has to pass
 cargo xtask ci --all                   adds the full-size models, other Redis versions, tests that need root, Wine, the
                                        packages, agent frameworks and real coding agents
+cargo xtask ci --real-agents           adds only agent frameworks and real coding agents
 cargo xtask ci STAGE...                runs only these stages
 cargo xtask agents [--all]             drives Claude Code and Codex offline; npm installs them below target/ (0.7 GB);
                                        --all adds Gemini CLI, Copilot CLI and opencode (1.4 GB)

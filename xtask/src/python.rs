@@ -1,5 +1,5 @@
-//! `python`: lints, type-checks and tests the Python package in a new virtual environment. Also generates the client for ordinary code
-//! from the client for asyncio.
+//! `python`: lints, type-checks and tests the Python package in a new virtual environment. Also generates the
+//! blocking client from the asyncio one.
 
 use std::path::PathBuf;
 use std::process::Command;

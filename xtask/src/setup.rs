@@ -13,7 +13,7 @@ pub(crate) const SERVER: &str = "redis-server";
 const OLDEST: u32 = 7;
 
 /// Other programs that the tests run. Nearly every development machine has them, so they're never installed.
-const TOOLS: [&str; 3] = ["git", "openssl", "ssh-keygen"];
+const TOOLS: [&str; 5] = ["bash", "git", "openssl", "python3", "ssh-keygen"];
 
 /// A package manager: its program, the arguments that refresh its lists and install packages, and the packages.
 pub(crate) struct Manager {
@@ -92,6 +92,7 @@ pub(crate) fn for_tests() -> Result<()> {
     }
 
     program(SERVER, |manager| manager.server)?;
+    ensure!(command::installed("redis-cli"), "the tests need redis-cli, which normally comes with {SERVER}");
     // A distribution's package can be older than the tests need.
     require_redis()
 }

@@ -41,6 +41,7 @@ impl Stage {
         Self { name, tier, prepare: || Ok(()), run }
     }
 
+    /// Sets the step that installs the stage's tools.
     const fn after(self, prepare: fn() -> Result<()>) -> Self {
         Self { prepare, ..self }
     }
