@@ -5,7 +5,8 @@
 
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::{command, servers, setup};
 
@@ -15,13 +16,16 @@ pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
 /// Matches the tests of the models. At full size, [`models`] runs these and [`on_all_servers`] runs all the others.
 const MODELS: &str = "_model::";
 
+/// The most that every version of macOS grants.
+const OPEN_FILES: u64 = 10_240;
+
 pub(crate) fn build() -> Result<()> {
     command::run(&mut command::cargo(&["test", "--workspace", "--no-run"]))
 }
 
 /// Runs all unit and integration tests, at the quick size unless the environment selects another.
 pub(crate) fn quick() -> Result<()> {
-    command::run(&mut runner(&[]))
+    command::run(&mut runner(&[])?)
 }
 
 pub(crate) fn doctests() -> Result<()> {
@@ -30,12 +34,12 @@ pub(crate) fn doctests() -> Result<()> {
 
 /// Checks the models exhaustively.
 pub(crate) fn models() -> Result<()> {
-    command::run(runner(&[MODELS]).envs([FULL_SIZE]))
+    command::run(runner(&[MODELS])?.envs([FULL_SIZE]))
 }
 
 /// Runs everything but the models at full size, on every supported Redis and Valkey version.
 pub(crate) fn on_all_servers() -> Result<()> {
-    command::run(runner(&["--skip", MODELS]).envs([FULL_SIZE]).env(servers::VARIABLE, servers::list()?))
+    command::run(runner(&["--skip", MODELS])?.envs([FULL_SIZE]).env(servers::VARIABLE, servers::list()?))
 }
 
 /// Runs the tests that need root or user namespaces.
@@ -46,6 +50,7 @@ pub(crate) fn privileged() -> Result<()> {
 /// Runs `cargo test` with the caller's arguments.
 pub(crate) fn with_arguments(arguments: &[&str]) -> Result<()> {
     setup::for_tests()?;
+    raise_open_file_limit()?;
     command::run(command::cargo(&["test", "--workspace"]).args(arguments))
 }
 
@@ -53,7 +58,9 @@ pub(crate) fn with_arguments(arguments: &[&str]) -> Result<()> {
 ///
 /// nextest runs tests from all binaries at once. Plain `cargo test` is a little slower, because it finishes one binary
 /// before it starts the next.
-fn runner(filters: &[&str]) -> Command {
+fn runner(filters: &[&str]) -> Result<Command> {
+    raise_open_file_limit()?;
+
     let threads = format!("--test-threads={}", parallel_tests());
     let mut runner = if command::installed("cargo-nextest") {
         command::cargo(&["nextest", "run", "--workspace", "--no-fail-fast", &threads, "--"])
@@ -61,7 +68,20 @@ fn runner(filters: &[&str]) -> Command {
         command::cargo(&["test", "--workspace", "--tests", "--no-fail-fast", "--", "--quiet", &threads])
     };
     runner.args(filters);
-    runner
+    Ok(runner)
+}
+
+/// Lets this process and its children open [`OPEN_FILES`] files, or as many as the hard limit allows.
+///
+/// Under `cargo test`, the tests of a binary share one process, and together they exceed the usual default of 1,024.
+fn raise_open_file_limit() -> Result<()> {
+    let limit = getrlimit(Resource::Nofile);
+    let wanted = limit.maximum.map_or(OPEN_FILES, |maximum| maximum.min(OPEN_FILES));
+    if limit.current.is_some_and(|current| current < wanted) {
+        setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit })
+            .context("can't raise the limit on open files")?;
+    }
+    Ok(())
 }
 
 /// Returns how many tests run at once. Many of them wait for a lease or a timeout, so it's more than one per core.
