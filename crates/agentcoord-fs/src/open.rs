@@ -168,16 +168,4 @@ mod tests {
         assert_eq!(read_named(&file, 5).expect("it fits"), b"12345");
         assert!(read_named(&file, 4).is_err());
     }
-
-    #[cfg(unix)]
-    #[test]
-    fn devices_and_pipes_are_refused_and_do_not_block() {
-        let dir = tempfile::tempdir().expect("a directory");
-        assert!(read_named(Path::new("/dev/zero"), 5).is_err());
-        let pipe = dir.path().join("pipe");
-        let made = std::process::Command::new("mkfifo").arg(&pipe).status();
-        assert!(made.expect("mkfifo").success());
-        assert!(read_named(&pipe, 5).is_err(), "a named file");
-        assert!(super::file(&pipe).is_err(), "nor does a state directory's");
-    }
 }

@@ -10,6 +10,8 @@ mod processes;
 #[cfg(unix)]
 mod removal;
 mod replica;
+#[cfg(unix)]
+mod special_files;
 mod stage;
 mod state_dir;
 mod wakes;
