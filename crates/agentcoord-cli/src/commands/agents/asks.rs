@@ -15,6 +15,9 @@ pub(crate) const WAITS: &str = "waits for its turn: ";
 /// The begin of the status of an agent that waits for an answer.
 pub(crate) const ASKS: &str = "asks you: ";
 
+/// The action type of the approval that stands for a permission prompt.
+pub(crate) const PERMISSION_ACTION: &str = "permission";
+
 /// What an agent waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Asks {

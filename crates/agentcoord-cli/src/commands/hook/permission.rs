@@ -17,14 +17,13 @@ use super::event::{Event, Request};
 use super::memory::{Memory, Prompt};
 use super::patch;
 use crate::clock::duration;
+use crate::commands::agents::asks::PERMISSION_ACTION;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::text::line;
 use crate::process::Ending;
 use crate::programs::Reply;
 
-/// The type of these approvals.
-const ACTION: &str = "permission";
 /// Most characters of a prompt in the status of an agent.
 const SHORT: usize = 100;
 /// Most characters of a description. The approval has the whole action beside it.
@@ -124,7 +123,7 @@ fn describe(context: &Context, event: &Event, Request { tool, input }: &Request)
         text.truncate(end);
         text.push_str("… (cut)");
     }
-    let mut body = RequestApproval::new(ACTION, text);
+    let mut body = RequestApproval::new(PERMISSION_ACTION, text);
     if let Value::Object(fields) = &mut input {
         body.diff = take_diff(fields);
         // The same command does something else in another directory, so a yes covers the directory too.

@@ -63,6 +63,18 @@ impl Kind {
         }
     }
 
+    /// Returns a description that can stand in for [`Need::what`] where that may quote a prompt or a command, which can
+    /// contain secrets.
+    pub(crate) fn summary(self) -> Option<&'static str> {
+        match self {
+            Self::Prompt => Some("is waiting for your answer in its terminal"),
+            Self::Turn => Some("has finished its turn and still has work"),
+            Self::Silent => Some("has stopped sending heartbeats"),
+            Self::Stuck => Some("is making no progress"),
+            Self::Approval | Self::Question | Self::Failed | Self::Blocked => None,
+        }
+    }
+
     pub(crate) fn shown_by(self) -> &'static str {
         match self {
             Self::Approval => "approvals show",

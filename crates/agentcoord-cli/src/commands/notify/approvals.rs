@@ -6,6 +6,7 @@ use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::store::Backend;
 
 use super::message::{Message, repository};
+use crate::commands::agents::asks::PERMISSION_ACTION;
 use crate::commands::inbox::{Kind, Need};
 use crate::commands::panes;
 use crate::context::Context;
@@ -48,6 +49,11 @@ impl Buttons {
         let detail = context.store().await?.approvals().show(&IdPrefix::parse("id", &need.id)?).await?;
         let approval = &detail.approval;
         let (mut text, mut hidden) = (approval.description.clone(), Vec::new());
+        // The description of a permission prompt quotes the command.
+        if approval.action_type == PERMISSION_ACTION && !self.details {
+            text = "A coding agent is asking for permission to use a tool.".to_owned();
+            hidden.push("a command");
+        }
         for (part, name) in [(&detail.payload, "details"), (&detail.diff, "a diff")] {
             match part {
                 Some(part) if self.details => text += &format!("\n\n{part}"),

@@ -38,7 +38,7 @@ const LOOK: Duration = Duration::from_secs(60);
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Messages travel through a server of ntfy, whose app needs no account. They contain the action and its \
-     description, and with --details its payload and diff. Each button works once, and only for the action that the \
+     description, and with --details its payload and diff, and the commands and prompts of coding agents. Each button works once, and only for the action that the \
      message shows in full."
 )]
 pub(crate) struct Args {
@@ -51,7 +51,7 @@ pub(crate) struct Args {
     /// Send messages without buttons to this webhook instead, such as one of Slack or Discord
     #[arg(long, value_name = "URL", value_parser = address::parse, conflicts_with_all = ["server", "only", "new_topics"])]
     webhook: Option<String>,
-    /// Send payloads and diffs too. Without them, an approval that has any cannot be approved on the phone
+    /// Also send payloads, diffs, commands and prompts. Without them, an approval that has any can't be approved on the phone
     #[arg(long)]
     details: bool,
     /// Offer approval only for this type of action; repeat for several [default: all types]
@@ -89,7 +89,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     for context in std::iter::once(context).chain(&others) {
         context.staying().await?;
         let buttons = Buttons::new(args.only.clone(), args.details);
-        all.push(Repository { context, feed: Feed::open(context).await?, buttons, told: HashSet::new() });
+        let feed = Feed::open(context).await?;
+        all.push(Repository { context, feed, buttons, details: args.details, told: HashSet::new() });
     }
     let attending = std::iter::once(context).chain(&others).map(|context| Box::pin(context.attend()));
     let mut attending = select_all(attending);
@@ -134,6 +135,7 @@ struct Repository<'a> {
     context: &'a Context,
     feed: Feed<'a>,
     buttons: Buttons,
+    details: bool,
     told: HashSet<(String, Kind)>,
 }
 
@@ -160,7 +162,8 @@ impl Repository<'_> {
                     let instead = format!("see it all: agentcoord {} {}", kind.shown_by(), need.id);
                     let title = format!("{}: {}{}", need.subject, kind.word(), repository(context));
                     let place = need.place.map(|place| format!("\n{place}")).unwrap_or_default();
-                    Message::notice(&title, &(need.what + &place), instead)
+                    let what = kind.summary().filter(|_| !self.details).map_or(need.what, str::to_owned);
+                    Message::notice(&title, &(what + &place), instead)
                 }
             });
             self.told.insert(known);

@@ -7,9 +7,10 @@ use std::os::unix::fs::PermissionsExt;
 use agentcoord_testkit::PATIENCE;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use self::ntfy::{Ntfy, on_a_phone};
+use crate::conversation::Conversation;
 use crate::terminal::{Repository, Running, Terminal};
 
 fn labels(message: &Value) -> Vec<&str> {
@@ -48,6 +49,32 @@ fn question_rings_the_phone_with_the_name_of_the_repository() {
     let _notify = terminal.start(&["notify", "--server", &ntfy.url()]);
     terminal.agent("ann").data(&["board", "post", "Which key?", "The old one or the new one?", "--to", "@human"]);
     assert_eq!(ntfy.message("The old one or the new one?")["title"], "ann: question (repo)");
+}
+
+#[test]
+fn commands_and_prompts_are_sent_only_with_details() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let prompt = json!({"hook_event_name": "UserPromptSubmit", "cwd": repository.root(), "prompt": "Use SECRET-1"});
+    let idle = Conversation::new(&repository, "claude-code", "idle");
+    idle.answer(prompt);
+    idle.edit("a.rs");
+    idle.fire("Stop");
+    Conversation::new(&repository, "claude-code", "asking").shell("PermissionRequest", "curl -u SECRET-2");
+    terminal.agent("ann").run(&["approvals", "request", "permission", "Bash: curl -u SECRET-3"]);
+
+    let brief = Ntfy::start("127.0.0.1:0");
+    let _brief = terminal.start(&["notify", "--server", &brief.url()]);
+    for summary in ["has finished its turn", "is waiting for your answer", "is asking for permission"] {
+        let message = brief.message(summary);
+        assert!(!message.to_string().contains("SECRET") && !message.to_string().contains("\"Approve\""), "{message}");
+    }
+
+    let detailed = Ntfy::start("127.0.0.1:0");
+    let _detailed = terminal.start(&["notify", "--server", &detailed.url(), "--details"]);
+    for secret in ["SECRET-1", "SECRET-2", "SECRET-3"] {
+        detailed.message(secret);
+    }
 }
 
 #[test]
