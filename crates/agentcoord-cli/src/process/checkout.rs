@@ -65,8 +65,8 @@ impl Checkout {
     /// When it cannot be written.
     pub(crate) fn leave(&self, name: &str, text: &str) -> Result<PathBuf, CliError> {
         let note = self.git_dir.join(name);
-        let written =
-            std::fs::create_dir_all(note.parent().unwrap_or(&note)).and_then(|()| std::fs::write(&note, text));
+        let written = agentcoord_system::files::create_private_directories(note.parent().unwrap_or(&note))
+            .and_then(|()| std::fs::write(&note, text));
         written.map_err(|cause| CliError::internal(&format!("{} cannot be written", note.display()), cause))?;
         Ok(note)
     }

@@ -153,7 +153,7 @@ fn make(checkout: &Checkout, all: &Path, home: &Path) -> std::io::Result<SecondW
     let git_dir = all.join(root.file_name().unwrap_or_default());
     // Git stores refs as files or as tables.
     for dir in ["refs", "info", "reftable"] {
-        std::fs::create_dir_all(git_dir.join(dir))?;
+        files::create_private_directories(&git_dir.join(dir))?;
     }
     std::fs::write(git_dir.join("reftable/tables.list"), "")?;
     std::fs::write(git_dir.join("HEAD"), "ref: refs/heads/.invalid\n")?;

@@ -184,6 +184,7 @@ fn conflict_is_a_rebase_that_the_agent_resolves() {
     for (file, text) in [("a.rs", "ann\nben\n"), ("src/a.rs", "ben\n"), ("new.rs", "ben\n")] {
         yard.write(&format!("../ben/{file}"), text);
     }
+    yard.scene.git("../ben", &["add", "new.rs"]);
     assert_said(&ben.run(&LAND), 0, &["landed ben on main: 2 commits"]);
     assert_eq!(
         ["a.rs", "b.rs", "src/a.rs", "new.rs"].map(|file| yard.read(file)),

@@ -6,7 +6,6 @@ use crate::error::CliError;
 use crate::process::checkout::Checkout;
 use crate::process::git::{Git, names};
 use crate::process::replay::both;
-use crate::process::switch::unlock_here;
 
 /// This file exists while a rebase or merge is under way that a landing has begun.
 const NOTE: &str = "agentcoord/conflict";
@@ -40,9 +39,10 @@ pub(super) fn is_open(checkout: &Checkout) -> bool {
     if !note.exists() {
         return false;
     }
-    // The command may have been killed.
-    unlock_here(checkout);
-    let is_open = checkout.under_way().is_some();
+    let onto = std::fs::read_to_string(&note).unwrap_or_default();
+    let names_onto =
+        |file: &&str| std::fs::read_to_string(checkout.git_dir.join(file)).is_ok_and(|id| id.trim() == onto);
+    let is_open = ["rebase-merge/onto", "MERGE_HEAD"].iter().any(names_onto);
     if !is_open {
         drop(std::fs::remove_file(note));
     }
@@ -97,8 +97,7 @@ fn resolve(checkout: &Checkout, mut is_new: bool) -> Result<Stop, CliError> {
         if !files.is_empty() {
             return Ok(Stop { files, kept });
         }
-        // The agent may have changed more files than those in conflict.
-        git.run_as_user(&["add", "--all"])?;
+        git.run_as_user(&["add", "--update"])?;
         let words: &[&str] = match what {
             "merge" => &["commit", "--no-edit"],
             // The target has all changes of this commit.
@@ -127,15 +126,22 @@ fn unresolved(checkout: &Checkout, mut kept: Option<&mut Vec<String>>) -> Result
         {
             std::fs::write(checkout.root.join(&path), text)
                 .map_err(|cause| CliError::internal(&format!("{path} cannot be written"), cause))?;
+            git.on_files(&["add"], std::slice::from_ref(&path))?;
             kept.push(path.clone());
+            continue;
         }
         let text = std::fs::read(checkout.root.join(&path)).unwrap_or_default();
         let has_markers = text
             .split(|byte| *byte == b'\n')
-            .any(|line| [b"<<<<<<< ".as_slice(), b">>>>>>> "].iter().any(|marker| line.starts_with(marker)));
+            .any(|line| [b"<<<<<<<".as_slice(), b">>>>>>>"].iter().any(|marker| line.starts_with(marker)));
         // Git leaves no markers in a file that one side has deleted, so its text does not say whether it is resolved.
         let is_deleted = sides != 2;
-        if !has_markers && !is_deleted {
+        // Git writes no markers into binary files and links either, so the agent must have changed the file.
+        let differs_from_ours = || {
+            git.on_files(&["diff-files", "--ours", "-p"], std::slice::from_ref(&path))
+                .is_ok_and(|diff| diff.windows(6).any(|word| word == b"\nindex"))
+        };
+        if kept.is_none() && !has_markers && !is_deleted && differs_from_ours() {
             git.on_files(&["add"], std::slice::from_ref(&path))?;
             continue;
         }

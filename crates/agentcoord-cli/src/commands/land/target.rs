@@ -114,6 +114,14 @@ impl Target {
         let Some((_, to)) = branches.last() else { return Ok(()) };
         let names: Vec<&str> = branches.iter().map(|(name, _)| *name).collect();
         let why = format!("land: {}", names.join(", "));
+        let local = checkout.git.line(&["rev-parse", &head(&self.branch)])?;
+        if !contains(&checkout.git, to, &local) {
+            return Ok(());
+        }
+        if let Some((what, _)) = self.checkout(checkout).and_then(|here| here.under_way()) {
+            let why = format!("a {what} is in progress on {}; nothing has landed", self.branch);
+            return Err(CliError::new(Exit::Refused, "REFUSED", why));
+        }
         // The remote comes first: it can refuse, and then nothing has changed here.
         let merged = match &self.remote {
             Some(remote) if self.by_requests => self.merge(checkout, remote, branches, notes)?,
@@ -122,7 +130,7 @@ impl Target {
         };
         let to = merged.as_str();
         // The local branch may be behind.
-        let from = if self.remote.is_some() { &checkout.git.line(&["rev-parse", &head(&self.branch)])? } else { from };
+        let from = if self.remote.is_some() { &local } else { from };
         if let Some(here) = self.checkout(checkout) {
             match switch(&here, from, to, &why)? {
                 Switched::Done | Switched::Moved => return Ok(()),

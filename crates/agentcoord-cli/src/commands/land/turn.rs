@@ -206,13 +206,15 @@ impl Turn<'_> {
         second.give_back();
         let is_late = began.elapsed().is_ok_and(|passed| passed >= self.limit);
         let why = match exit {
-            Exit::Code(0) => {
+            _ if State::change(self.checkout, |known| known.waiting(&state.entry.branch).is_none()) => {
+                return Ok(Checked::Ended);
+            }
+            Exit::Code(0) if !is_late => {
                 check::note_pass(self.checkout, &state.tree, self.check);
                 return Ok(Checked::Passed);
             }
             // Before the signals: a late check is ended by one of them.
             _ if is_late => format!("did not end within {}", duration::short(duration::millis(self.limit))),
-            Exit::Signal(signal) if ENDS.contains(&signal) => return Ok(Checked::Ended),
             Exit::Signal(signal) => format!("ended by signal {signal}"),
             exit => format!("exit code {}", exit.code()),
         };
@@ -239,9 +241,6 @@ impl Turn<'_> {
 
 /// The output of the check that runs. Its processes share a lock on it, so a later landing knows whether any is left.
 const LOG: &str = "check.log";
-
-/// The signals that ask a process to end.
-const ENDS: [u8; 3] = [1, 2, 15];
 
 /// Replays the commits of a branch onto a commit that contains the target's. Returns none for a conflict.
 ///
