@@ -30,6 +30,7 @@ mod owners;
 mod people;
 mod place;
 mod races;
+mod semaphore;
 mod sessions;
 mod signatures;
 mod tampering;

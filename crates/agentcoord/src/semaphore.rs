@@ -1,0 +1,228 @@
+//! A semaphore that is shared by every process and host of a workspace.
+//!
+//! Permit `N` of the semaphore `NAME` is an ordinary lock on `@NAME/N`, so crash recovery, revocation and failover work
+//! as they do for any lock. A lock on `@NAME` itself is the gate: only its holder looks for a permit, which serves
+//! requests in the order they were made.
+
+use std::future::IntoFuture;
+use std::ops::Deref;
+use std::time::Duration;
+
+use agentcoord_core::ids::Id;
+use agentcoord_core::lock::{Lock, LockPath};
+use agentcoord_core::store::Backend;
+use agentcoord_core::{Error, Noun, Result};
+use futures_util::future::select_all;
+use tokio::time::Instant;
+
+use crate::lock::{FileLock, LockBuilder};
+use crate::session::{CoordinationClient, Pending};
+
+const MAX_PERMITS: usize = 64;
+
+impl CoordinationClient {
+    /// Returns the semaphore called `name`, which lets up to `permits` holders (1 to 64) work at once.
+    ///
+    /// There's nothing to create or delete. If callers disagree about the number of permits, the largest applies.
+    ///
+    /// ```no_run
+    /// # async fn example(coord: agentcoord::CoordinationClient) -> agentcoord::Result<()> {
+    /// let permit = coord.semaphore("ollama", 4).acquire().await?;
+    /// // At most four callers get here at the same time.
+    /// permit.release().await
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn semaphore(&self, name: impl Into<String>, permits: usize) -> Semaphore {
+        Semaphore { client: self.clone(), name: name.into(), permits }
+    }
+}
+
+/// Limits how many holders use something at once. See [`CoordinationClient::semaphore`].
+#[derive(Clone, Debug)]
+pub struct Semaphore {
+    client: CoordinationClient,
+    name: String,
+    permits: usize,
+}
+
+impl Semaphore {
+    /// Describes a request for a permit. Awaiting it waits in line until one is free.
+    ///
+    /// Deadlocks over permits aren't detected, so avoid waiting for anything else while you hold one.
+    pub fn acquire(&self) -> PermitBuilder {
+        PermitBuilder { semaphore: self.clone(), intent: None, preferred: None, wait: Duration::MAX }
+    }
+
+    /// Lists the permits that are in use, each with its slot number and its lock.
+    ///
+    /// # Errors
+    /// `Unavailable` when the backend can't be reached.
+    pub async fn holders(&self) -> Result<Vec<(usize, Lock)>> {
+        let prefix = format!("@{}/", self.name);
+        let mut holders = Vec::new();
+
+        for (path, state) in self.client.store().await?.locks().list().await? {
+            if let Some(slot) = path.as_str().strip_prefix(&prefix).and_then(|slot| slot.parse::<usize>().ok()) {
+                holders.extend(state.holders.into_iter().map(|lock| (slot, lock)));
+            }
+        }
+        Ok(holders)
+    }
+
+    fn validate(&self) -> Result<()> {
+        if !(1..=MAX_PERMITS).contains(&self.permits) {
+            return Err(Error::invalid("permits", self.permits.to_string(), format!("1 to {MAX_PERMITS}")));
+        }
+        if self.name.ends_with('/') || LockPath::parse(&format!("@{}", self.name)).is_err() {
+            return Err(Error::invalid("name", &self.name, "a name such as `ollama` or `tenant/42`"));
+        }
+        Ok(())
+    }
+}
+
+/// A request for a permit. Await it.
+///
+/// It fails with `Held` if no permit became free in time. Dropping the future leaves the line.
+#[derive(Clone, Debug)]
+#[must_use = "a permit is acquired when the request is awaited"]
+pub struct PermitBuilder {
+    semaphore: Semaphore,
+    intent: Option<String>,
+    preferred: Option<usize>,
+    wait: Duration,
+}
+
+impl PermitBuilder {
+    /// Sets the purpose, which is shown to those who wait.
+    pub fn intent(mut self, intent: impl Into<String>) -> Self {
+        self.intent = Some(intent.into());
+        self
+    }
+
+    /// Asks for this [slot number](Permit::slot) if it's free.
+    pub fn prefer(mut self, slot: usize) -> Self {
+        self.preferred = Some(slot);
+        self
+    }
+
+    /// Limits the wait. With zero, the request only takes a permit that's free now. Default: no limit.
+    pub fn wait(mut self, wait: Duration) -> Self {
+        self.wait = wait;
+        self
+    }
+
+    async fn acquire(self) -> Result<Permit> {
+        self.semaphore.validate()?;
+
+        // Each request gets its own lane. In a shared one, a holder that asks for a second permit would be refused as
+        // a deadlock, even though another permit might become free.
+        let lane = format!("permit-{}", Id::random());
+        let deadline = Instant::now().checked_add(self.wait);
+
+        if !self.wait.is_zero()
+            && let Some(permit) = self.wait_in_line(&lane, deadline).await?
+        {
+            return Ok(permit);
+        }
+
+        // This can't jump the line: a permit that someone is waiting for is handed over as it's released.
+        let id = format!("@{}", self.semaphore.name);
+        self.take_free_permit(&lane).await?.ok_or(Error::Held { noun: Noun::Lock, id, holder: None })
+    }
+
+    async fn wait_in_line(&self, lane: &str, deadline: Option<Instant>) -> Result<Option<Permit>> {
+        let time_left = || deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
+
+        let gate = self.request(format!("@{}", self.semaphore.name), lane).wait(time_left());
+        let Some(_gate) = unless_held(gate.await)? else { return Ok(None) };
+
+        loop {
+            if let Some(permit) = self.take_free_permit(lane).await? {
+                return Ok(Some(permit));
+            }
+            if time_left().is_zero() {
+                return Ok(None);
+            }
+
+            // Dropping the other requests withdraws them, and releases any permit they were granted in the meantime.
+            let requests = (1..=self.semaphore.permits).map(|slot| self.request_slot(slot, lane).wait(time_left()));
+            let (first, index, _) = select_all(requests.map(IntoFuture::into_future)).await;
+            if let Some(lock) = unless_held(first)? {
+                return Ok(Some(Permit { lock, slot: index + 1 }));
+            }
+        }
+    }
+
+    async fn take_free_permit(&self, lane: &str) -> Result<Option<Permit>> {
+        let mut slots: Vec<usize> = (1..=self.semaphore.permits).collect();
+        slots.sort_by_key(|slot| Some(*slot) != self.preferred);
+
+        for slot in slots {
+            if let Some(lock) = unless_held(self.request_slot(slot, lane).await)? {
+                return Ok(Some(Permit { lock, slot }));
+            }
+        }
+        Ok(None)
+    }
+
+    fn request_slot(&self, slot: usize, lane: &str) -> LockBuilder {
+        self.request(format!("@{}/{slot}", self.semaphore.name), lane)
+    }
+
+    fn request(&self, path: String, lane: &str) -> LockBuilder {
+        let request = self.semaphore.client.lock_file(path).lane(lane);
+        match &self.intent {
+            Some(intent) => request.intent(intent),
+            None => request,
+        }
+    }
+}
+
+fn unless_held(outcome: Result<FileLock>) -> Result<Option<FileLock>> {
+    match outcome {
+        Err(Error::Held { .. }) => Ok(None),
+        outcome => outcome.map(Some),
+    }
+}
+
+impl IntoFuture for PermitBuilder {
+    type Output = Result<Permit>;
+    type IntoFuture = Pending<'static, Permit>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.acquire())
+    }
+}
+
+/// A held permit. It's a [`FileLock`], so dropping it releases it in the background.
+#[derive(Debug)]
+#[must_use = "a permit is released when it is dropped"]
+pub struct Permit {
+    lock: FileLock,
+    slot: usize,
+}
+
+impl Permit {
+    /// Returns a number from 1 up that no other holder has, which is handy for choosing a port or a database.
+    #[must_use]
+    pub fn slot(&self) -> usize {
+        self.slot
+    }
+
+    /// Releases the permit and waits until that's done.
+    ///
+    /// # Errors
+    /// As [`FileLock::release`].
+    pub async fn release(self) -> Result<()> {
+        self.lock.release().await
+    }
+}
+
+impl Deref for Permit {
+    type Target = FileLock;
+
+    fn deref(&self) -> &FileLock {
+        &self.lock
+    }
+}
