@@ -13,7 +13,7 @@
 //! | 8 | a check failed (`hung --check`, `audit verify`, `tasks work`), or a stored record is unreadable |
 //! | 9 | lost: the lock, claim or session has ended or has another owner |
 //! | 10 | the outcome is unknown: the request may or may not have been executed |
-//! | 11 | the approval expired or was cancelled |
+//! | 11 | the approval expired, or it or a landing was cancelled |
 //! | 12 | conflict: a landing waits until the agent has resolved it |
 //! | 126, 127 | `run`, `tasks work`: the command cannot be executed, or was not found |
 //! | 128 + n | ended by signal n (130 interrupt, 143 terminate); for `run`, the signal that ended its command |

@@ -33,9 +33,15 @@ const LIMITS: &str = "
 /// Time in which a command must begin to keep its slot.
 -cli/src/commands/turns/watched.rs BEGINS; // ms
 /// Most branches that one check lands.
--cli/src/commands/land/turn.rs MOST;
+-land/src/batch/stack.rs MAX_BATCH;
+/// Longest wait of a check for a build slot, after which it runs without one.
+-land/src/check/slots.rs MAX_WAIT; // ms
+/// Longest wait of a landing for the lock on the merge queue.
+-land/src/landing.rs MAX_QUEUE_WAIT; // ms
+/// Most rounds of checks for one landing, while its target keeps moving.
+-land/src/batch/head.rs MAX_ROUNDS;
 /// Time after which `land` answers in the shell of a coding agent.
--cli/src/commands/land/mod.rs SHELL; // ms
+-cli/src/commands/land/mod.rs AGENT_WAIT; // ms
 
 // Commands
 /// Time from the signal to the kill, for a command of `run` or `locks run`.

@@ -5,8 +5,14 @@ use anyhow::Result;
 use super::tree::{File, Tree, uses};
 
 /// Crates that take all values as arguments and read no environment.
-const LIBRARIES: [&str; 4] =
-    ["crates/agentcoord-core/", "crates/agentcoord-redis/", "crates/agentcoord-fs/", "crates/agentcoord/"];
+const LIBRARIES: [&str; 6] = [
+    "crates/agentcoord-core/",
+    "crates/agentcoord-redis/",
+    "crates/agentcoord-fs/",
+    "crates/agentcoord/",
+    "crates/agentcoord-git/",
+    "crates/agentcoord-land/",
+];
 
 /// The only file with the key strings of Redis.
 const KEYS: &str = "crates/agentcoord-redis/src/keys.rs";
@@ -37,7 +43,17 @@ pub(super) fn key_strings(tree: &Tree) -> Result<Vec<String>> {
 
 /// Finds libraries that read the environment, the home directory or a terminal.
 pub(super) fn environment(tree: &Tree) -> Result<Vec<String>> {
-    let words = ["std::env", "env::var", "env::current_dir", "home_dir", "is_terminal", "IsTerminal", "io::stdin"];
+    let words = [
+        "use std::env",
+        "env::args",
+        "env::temp_dir",
+        "env::var",
+        "env::current_dir",
+        "home_dir",
+        "is_terminal",
+        "IsTerminal",
+        "io::stdin",
+    ];
     Ok(libraries(tree).flat_map(|f| uses(f, &words)).collect())
 }
 

@@ -9,13 +9,15 @@ use super::tree::Tree;
 use crate::command;
 
 /// Each crate, and the crates of the workspace that it may depend on. Its tests may also use the testkit.
-const EDGES: [(&str, &[&str]); 10] = [
+const EDGES: [(&str, &[&str]); 12] = [
     ("agentcoord-system", &[]),
     ("agentcoord-core", &[]),
     ("agentcoord-redis", &["agentcoord-core"]),
     ("agentcoord-fs", &["agentcoord-core", "agentcoord-system"]),
     ("agentcoord", &["agentcoord-core", "agentcoord-redis", "agentcoord-fs", "agentcoord-system"]),
-    ("agentcoord-cli", &["agentcoord", "agentcoord-mcp", "agentcoord-system"]),
+    ("agentcoord-git", &["agentcoord-system"]),
+    ("agentcoord-land", &["agentcoord", "agentcoord-git", "agentcoord-system"]),
+    ("agentcoord-cli", &["agentcoord", "agentcoord-git", "agentcoord-land", "agentcoord-mcp", "agentcoord-system"]),
     ("agentcoord-mcp", &[]),
     ("agentcoord-python", &["agentcoord"]),
     ("agentcoord-testkit", &["agentcoord-core", "agentcoord-system"]),

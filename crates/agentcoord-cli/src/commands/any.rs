@@ -1,4 +1,4 @@
-//! Locks those of several files that are free, or waits for the first one: `locks acquire --any`, and slots of the machine.
+//! Locks those of several files that are free, or waits for the first one, for `locks acquire --any`.
 
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict};
 use agentcoord::core::op::Actor;

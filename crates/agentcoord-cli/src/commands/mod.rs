@@ -10,6 +10,7 @@ mod approvals;
 mod approve;
 mod audit;
 mod board;
+mod checks;
 mod commit;
 mod completions;
 mod config;

@@ -193,7 +193,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let serving = &connection.opened().await?.serving;
     context.tell_of_risks(connection).await?;
     let count = |n: i64| u64::try_from(n).unwrap_or(0);
-    let landing = landings(context, &agents).await?;
+    let landing = landings(context, &agents);
     let stuck_after = context.settings().span(STUCK_AFTER);
     Ok(View {
         landing,

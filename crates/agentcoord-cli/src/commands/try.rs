@@ -1,7 +1,7 @@
 //! `try`: runs the project's check on an agent's own changes, while others are in the middle of theirs.
 
 use super::commit::Own;
-use super::commit::check::{self, Checked};
+use super::commit::check::{Checked, check_tree};
 use crate::caller::identity::Unknown;
 use crate::caller::owner;
 use crate::context::Context;
@@ -12,7 +12,7 @@ use crate::output::Fact;
 /// What to check.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The check is the setting `check`. It runs in a second worktree, on the last commit and your changes alone. \
+    after_help = "The check is the setting `check`. It runs in a scratch worktree, on the last commit and your changes alone. \
                   `agentcoord commit --try` commits exactly what has passed."
 )]
 pub(crate) struct Args {
@@ -26,10 +26,11 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let owner = owner::maybe(context, Unknown::Register).await?;
     let Own { checkout, files, .. } = Own::find(context, owner.as_ref(), &args.paths).await?;
-    let exit = match check::tree(context, &checkout, &files).await? {
+    let exit = match check_tree(context, &checkout, || checkout.tree_with(&files)).await? {
         Checked::Passed(_) => Exit::Done,
         Checked::Failed(exit) => exit,
     };
+    let files: Vec<String> = files.iter().map(ToString::to_string).collect();
     let passed = exit == Exit::Done;
     let line = format!("{}, with your changes alone: {}", if passed { "passed" } else { "failed" }, files.join(", "));
     Ok(Fact::of_lines(vec![line], [("passed", passed.into()), ("files", files.into())]).with_exit(exit))

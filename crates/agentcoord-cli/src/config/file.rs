@@ -79,6 +79,10 @@ impl File {
 
     fn read(path: PathBuf) -> Result<Self, CliError> {
         let bytes = agentcoord::read_named("configuration", &path)?;
+        Self::parse(path, bytes)
+    }
+
+    pub(super) fn parse(path: PathBuf, bytes: Vec<u8>) -> Result<Self, CliError> {
         let mut file = Self { path, values: toml::Table::new() };
         let text = String::from_utf8(bytes).map_err(|_| file.bad("it must be text in UTF-8"))?;
         file.values = flat(toml::from_str(&text).map_err(|e| file.bad(e.message()))?);
@@ -91,7 +95,7 @@ impl File {
             }
             let (fits, kind) = match keys::find(key).map(|key| key.kind) {
                 Some(Kind::Number(_)) => (value.is_integer() || value.is_str(), "a whole number".to_owned()),
-                Some(list @ Kind::Commands) => (words(value).is_some(), list.allowed()),
+                Some(list @ (Kind::Commands | Kind::Patterns)) => (words(value).is_some(), list.allowed()),
                 Some(_) => (value.is_str(), "a string".to_owned()),
                 None => (
                     value.as_integer().is_some_and(|n| (0..=MOST_SLOTS).contains(&n)),
@@ -128,6 +132,11 @@ impl File {
             list @ toml::Value::Array(_) => words(list).map(|words| words.join(", ")),
             other => other.as_integer().map(|number| number.to_string()),
         }
+    }
+
+    /// Returns a shell command, unless it's blank. A template may leave `check = ""`, which would always pass.
+    pub(super) fn command(&self, key: &str) -> Option<String> {
+        self.value(key).filter(|command| !command.trim().is_empty())
     }
 
     /// Returns the numbers of slots that the file sets, by name.

@@ -36,13 +36,15 @@ pub(crate) enum Kind {
     Trailer,
     /// A list of commands.
     Commands,
+    /// A list of file patterns.
+    Patterns,
 }
 
 impl Kind {
     /// Returns whether a text is such a value.
     pub(super) fn fits(self, text: &str) -> bool {
         match self {
-            Self::Text(_) | Self::Commands => true,
+            Self::Text(_) | Self::Commands | Self::Patterns => true,
             Self::Word(words) => words.contains(&text),
             Self::Span(_, [least, most]) => {
                 duration::parse(text).is_ok_and(|span| (least..=most).contains(&duration::millis(span)))
@@ -65,6 +67,7 @@ impl Kind {
             Self::Number(_) => "a whole number below 2^53".to_owned(),
             Self::Trailer => "letters, digits and dashes, such as Agent".to_owned(),
             Self::Commands => "a list of commands, such as [\"./check.sh\"]".to_owned(),
+            Self::Patterns => "a list of patterns, such as [\"data\"]".to_owned(),
         }
     }
 
@@ -74,7 +77,7 @@ impl Kind {
             Self::Word(words) => Some(words[0].to_owned()),
             Self::Span(default, _) => Some(duration::short(default)),
             Self::Number(default) => Some(default.to_string()),
-            Self::Text(_) | Self::Trailer | Self::Commands => None,
+            Self::Text(_) | Self::Trailer | Self::Commands | Self::Patterns => None,
         }
     }
 }
@@ -94,7 +97,7 @@ impl Key {
     /// Returns the variable that sets it. A list has none: a variable would need quotes within quotes.
     pub(crate) fn variable(&self) -> Option<String> {
         let name = || format!("AGENTCOORD_{}", self.name.to_uppercase().replace('.', "_"));
-        (!matches!(self.kind, Kind::Commands)).then(name)
+        (!matches!(self.kind, Kind::Commands | Kind::Patterns)).then(name)
     }
 }
 
@@ -111,7 +114,16 @@ pub(crate) const LAND_TIMEOUT: &str = "land.timeout";
 pub(super) const RETAINED: &str = "retained";
 pub(super) const RETENTION: &str = "retention";
 pub(super) const RETURN_AFTER: &str = "return_after";
+pub(crate) const SCRATCH_CACHE: &str = "scratch.cache";
+pub(crate) const SCRATCH_COPY: &str = "scratch.copy";
+pub(crate) const SCRATCH_LFS: &str = "scratch.lfs";
+pub(crate) const SCRATCH_LINK: &str = "scratch.link";
+pub(crate) const SCRATCH_SKIP: &str = "scratch.skip";
+pub(crate) const SETUP: &str = "setup";
 pub(crate) const STUCK_AFTER: &str = "stuck_after";
+
+/// The settings that hold shell commands. They don't affect where state goes, so each is approved separately.
+pub(super) const COMMANDS: [&str; 2] = [CHECK, SETUP];
 
 /// The settings of slots are `machine.build` and any other name. They belong to a person's machine.
 pub(crate) const SLOTS: &str = "machine.";
@@ -127,7 +139,7 @@ const WORK: [u64; 2] = [20, 24 * HOUR];
 
 /// All settings, in the order of their names.
 pub(crate) const KEYS: &[Key] = {
-    use Kind::{Commands, Number, Span, Text, Trailer, Word};
+    use Kind::{Commands, Number, Patterns, Span, Text, Trailer, Word};
     use Right::{Asked, Free, Never, Own};
     const fn key(name: &'static str, right: Right, kind: Kind, purpose: &'static str) -> Key {
         Key { name, right, kind, purpose }
@@ -151,7 +163,7 @@ pub(crate) const KEYS: &[Key] = {
         key(HOOKS_PROMPTS, Asked, Span(0, [0, HOUR]), "how long people can answer a permission prompt; 0 is off"),
         key(LAND_ONTO, Free, Text("a branch"), "the branch on which the others land; without it, the main branch"),
         key(LAND_REMOTE, Own, Text("a remote"), "where a landing pushes that branch"),
-        key(LAND_TIMEOUT, Free, Span(HOUR / 2, WORK), "how long the check of a landing may take"),
+        key(LAND_TIMEOUT, Free, Span(HOUR / 2, WORK), "how long a check, its setup, a fetch or a push may take"),
         key("namespace", Asked, Text("a name"), "the workspace that several clones share"),
         key("output", Free, Word(&["table", "json", "jsonl", "id"]), "the form of answers"),
         key("redis_url", Asked, Text("a URL"), "the Redis server"),
@@ -164,6 +176,12 @@ pub(crate) const KEYS: &[Key] = {
             "how long Redis must be healthy before it serves again",
         ),
         key("revoked_approvers", Asked, Text("a file"), "keys whose signatures do not count"),
+        key(SCRATCH_CACHE, Free, Patterns, "more build caches to keep in the scratch worktree between checks"),
+        key(SCRATCH_COPY, Free, Patterns, "ignored files to copy into the scratch worktree"),
+        key(SCRATCH_LFS, Free, Word(&["pointers", "content"]), "what a landing's check gets for Git LFS files"),
+        key(SCRATCH_LINK, Free, Patterns, "ignored files to link into the scratch worktree"),
+        key(SCRATCH_SKIP, Free, Patterns, "ignored files and submodules to leave out of the scratch worktree"),
+        key(SETUP, Asked, Text("a command"), "installs the dependencies before the check"),
         key("signing_key", Own, Text("a file"), "the key that signs your votes"),
         key("state_dir", Asked, Text("a directory"), "where the workspace is stored; else in the git directory"),
         key(

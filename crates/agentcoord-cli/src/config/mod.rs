@@ -8,6 +8,7 @@ mod file;
 pub(crate) mod flags;
 pub(crate) mod keys;
 pub(crate) mod private;
+pub(crate) mod recipe;
 mod setting;
 pub(crate) mod trust;
 pub(crate) mod under_lock;
@@ -35,7 +36,9 @@ pub(crate) use self::keys::{
     CHECK, COMMIT_TRAILER, HOOKS_MODE, HOOKS_ON_ERROR, LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT, LONGEST_PROMPT,
     STUCK_AFTER,
 };
-use self::keys::{DETECTION, HOOKS_HEAVY, HOOKS_PROMPTS, KEYS, Key, Kind, RETAINED, RETENTION, RETURN_AFTER, Right};
+use self::keys::{
+    COMMANDS, DETECTION, HOOKS_HEAVY, HOOKS_PROMPTS, KEYS, Key, Kind, RETAINED, RETENTION, RETURN_AFTER, Right,
+};
 pub(crate) use self::setting::{Origin, Setting};
 use self::trust::Request;
 use self::under_lock::UnderLock;
@@ -67,6 +70,8 @@ pub(crate) struct Settings {
     pub(crate) slots: BTreeMap<String, usize>,
     /// Commands that take a turn on this machine, besides those that hooks know.
     pub(crate) heavy: Vec<String>,
+    /// The lists of file patterns from both files, by key.
+    pub(crate) patterns: BTreeMap<&'static str, Vec<String>>,
     /// Every value with its origin, by key.
     pub(crate) all: Vec<Setting>,
     /// The values of the repository's file that need a person's approval.
@@ -139,6 +144,11 @@ impl Settings {
             under_lock: global.under_lock.clone(),
             slots: files.user.iter().flat_map(File::slots).collect(),
             heavy: both().flat_map(|file| file.list(HOOKS_HEAVY)).collect(),
+            patterns: KEYS
+                .iter()
+                .filter(|key| matches!(key.kind, Kind::Patterns))
+                .map(|key| (key.name, both().flat_map(|file| file.list(key.name)).collect()))
+                .collect(),
             all,
             request: files.request,
             unknown_keys,
@@ -229,13 +239,9 @@ impl Settings {
         }
     }
 
-    /// Returns the command that checks a state of the repository; none: not set.
-    ///
-    /// # Errors
-    /// `NOT_TRUSTED` while no person has approved it.
-    pub(crate) fn check(&self) -> Result<Option<&str>, CliError> {
-        self.approved(|key| key == CHECK)?;
-        Ok(self.value(CHECK))
+    /// Returns a list of file patterns.
+    pub(crate) fn list(&self, key: &str) -> Vec<String> {
+        self.patterns.get(key).cloned().unwrap_or_default()
     }
 
     /// Fails when one of some values is set that no person has approved.
@@ -251,9 +257,9 @@ impl Settings {
     ///
     /// # Errors
     /// `NOT_TRUSTED` while a value is set that no person has approved: without the value, the command might use another
-    /// store. A check decides about no store, so it stops only the commands that run it.
+    /// store. An unapproved check or setup only stops the commands that run it.
     pub(crate) fn connection(&self) -> Result<Config, CliError> {
-        self.approved(|key| key != CHECK)?;
+        self.approved(|key| !COMMANDS.contains(&key))?;
         let mut config = Config::new(&self.root, &self.state_dir);
         config.namespace = self.value("namespace").map(ToOwned::to_owned);
         config.redis_url = self.value("redis_url").map(ToOwned::to_owned);
@@ -285,11 +291,16 @@ fn sourced(key: &'static Key, global: &Global, files: &Files) -> Setting {
         "color" => variable("NO_COLOR").map(|_| ("never".to_owned(), "NO_COLOR")),
         _ => None,
     };
+    let is_command = COMMANDS.contains(&key.name);
     let own = key.variable().and_then(|name| Some((variable(&name)?, name)));
+    let own = own.filter(|(value, _)| !is_command || !value.trim().is_empty());
     if let Some((value, name)) = own.or_else(|| common.map(|(value, name)| (value, name.to_owned()))) {
         return Setting::new(key.name, Some(value), Origin::Environment(name));
     }
-    let value = |file: &Option<File>| file.as_ref().and_then(|file| Some((file.value(key.name)?, file.path.clone())));
+    let value = |file: &Option<File>| {
+        let file = file.as_ref()?;
+        Some((if is_command { file.command(key.name) } else { file.value(key.name) }?, file.path.clone()))
+    };
     if let Some((value, path)) = value(&files.project) {
         let counts = key.right == Right::Free || files.request.as_ref().is_none_or(|request| request.covers(key.name));
         return Setting { counts, ..Setting::new(key.name, Some(value), Origin::Project(path)) };

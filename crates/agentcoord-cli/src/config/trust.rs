@@ -9,7 +9,7 @@ use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use super::file::{self, File};
-use super::keys::CHECK;
+use super::keys::{CHECK, COMMANDS, SETUP};
 use super::private;
 use crate::environment::variable;
 use crate::error::CliError;
@@ -37,11 +37,14 @@ pub(crate) struct Request {
     pub(crate) digest: String,
     /// The file with the approvals for this repository, a digest a line; none without a home directory.
     kept: Option<PathBuf>,
-    /// The digest without the check: a repository can add or change one, and its store stays approved.
-    of_others: String,
+    /// The digests of parts of the values, which stay approved when the rest changes: everything except the setup
+    /// command, the setup command alone, and everything except both commands.
+    partial_digests: [String; 3],
     /// Whether a person has approved exactly these values and files.
     pub(crate) is_trusted: bool,
-    /// Whether a person has approved all values except for the check.
+    is_check_trusted: bool,
+    is_setup_trusted: bool,
+    /// Whether a person has approved all values except for the two commands.
     are_others_trusted: bool,
 }
 
@@ -58,7 +61,11 @@ impl Request {
             let texts = values.flat_map(|(key, value)| [key.as_bytes(), value.as_bytes()]);
             digest(texts.chain(named.iter().flatten().map(|(_, _, bytes)| bytes.as_slice())))
         };
-        let (digest, of_others) = (digest_of(&|_| true), digest_of(&|key| key != CHECK));
+        let setup = project.value(SETUP).unwrap_or_default();
+        let of_setup = digest([SETUP.as_bytes(), setup.as_bytes()].into_iter());
+        let partial_digests = [digest_of(&|key| key != SETUP), of_setup, digest_of(&|key| !COMMANDS.contains(&key))];
+        let digest = digest_of(&|_| true);
+
         let kept = kept(&project.path, workspace);
         let digests = kept.as_ref().and_then(|path| agentcoord::read_named("trust", path).ok()).unwrap_or_default();
         let is_agreed = |digest: &String| {
@@ -66,14 +73,32 @@ impl Request {
             named.is_ok() && (is_kept || variable(VARIABLE).as_ref() == Some(digest))
         };
         let is_trusted = is_agreed(&digest);
-        let are_others_trusted = is_trusted || is_agreed(&of_others) || values.iter().all(|(key, _)| *key == CHECK);
-        let file = project.path.clone();
-        Some(Self { file, values, named, digest, kept, of_others, is_trusted, are_others_trusted })
+        let [is_check_trusted, is_setup_trusted, are_others_trusted] =
+            partial_digests.each_ref().map(|digest| is_trusted || is_agreed(digest));
+        let has_only_commands = values.iter().all(|(key, _)| COMMANDS.contains(key));
+        let are_others_trusted = are_others_trusted || is_check_trusted || has_only_commands;
+
+        Some(Self {
+            file: project.path.clone(),
+            values,
+            named,
+            digest,
+            kept,
+            partial_digests,
+            is_trusted,
+            is_check_trusted,
+            is_setup_trusted,
+            are_others_trusted,
+        })
     }
 
     /// Returns whether a person has approved the value of a key.
     pub(super) fn covers(&self, key: &str) -> bool {
-        if key == CHECK { self.is_trusted } else { self.are_others_trusted }
+        match key {
+            CHECK => self.is_check_trusted,
+            SETUP => self.is_setup_trusted,
+            _ => self.are_others_trusted,
+        }
     }
 
     /// Returns the key list that a value names, as it was when the digest was made.
@@ -89,7 +114,7 @@ impl Request {
     pub(crate) fn agree(&self) -> Result<(), CliError> {
         let failed = |cause: &dyn std::fmt::Display| CliError::internal("the approval cannot be stored", cause);
         let path = self.kept.as_ref().ok_or_else(|| failed(&"neither HOME nor XDG_STATE_HOME is set"))?;
-        private::append(path, &format!("{}\n{}", self.digest, self.of_others)).map_err(|e| failed(&e))
+        private::append(path, &format!("{}\n{}", self.digest, self.partial_digests.join("\n"))).map_err(|e| failed(&e))
     }
 
     /// Returns the error for every command that would use the values. It tells an agent to ask a person.
@@ -114,17 +139,23 @@ impl Request {
     }
 }
 
-/// Stores the approval of a check that `init` has just written, if a person has let it do so and has seen the check. Returns
-/// whether the check counts: it does not while the file has other values that no person has approved.
+/// Approves the commands that `init` has just written, if a person has seen them and let it do so. Returns whether the
+/// file is approved now, which it isn't while it has other values that nobody has approved.
 ///
 /// # Errors
 /// When the file cannot be read, or the approval not be written.
-pub(crate) fn agree_to_check(check: &str, by_person: bool, workspace: &Workspace) -> Result<bool, CliError> {
+pub(crate) fn agree_to_commands(
+    shown: &[(&str, String)],
+    by_person: bool,
+    workspace: &Workspace,
+) -> Result<bool, CliError> {
     let file = File::of_project(&workspace.root, &workspace.root)?;
     let Some(request) = file.and_then(|file| Request::of(&file, workspace)) else { return Ok(false) };
-    // Another program may have changed the file meanwhile.
-    let is_written = request.values.iter().any(|(key, value)| *key == CHECK && value == check);
-    if request.is_trusted || !is_written || !request.are_others_trusted || !by_person {
+
+    // Another program may have changed the file in the meantime.
+    let was_shown = |key: &str, value: &String| shown.iter().any(|(name, command)| *name == key && command == value);
+    let is_all_seen = request.values.iter().all(|(key, value)| request.covers(key) || was_shown(key, value));
+    if request.is_trusted || !is_all_seen || !by_person {
         return Ok(request.is_trusted);
     }
     request.agree().map(|()| true)

@@ -1,14 +1,7 @@
 //! The command that `run`, `locks run` and `tasks work` start: its environment, its signals, its exit code.
 
-pub(crate) mod checkout;
 mod ending;
-pub(crate) mod git;
-pub(crate) mod lines;
-pub(crate) mod merge;
-pub(crate) mod replay;
 pub(crate) mod search;
-pub(crate) mod second;
-pub(crate) mod switch;
 
 use std::io::ErrorKind;
 use std::process::ExitStatus;
@@ -152,24 +145,6 @@ pub(crate) async fn supervise_telling(
         }
         Err(error) => cannot_start(&command, &error),
     }
-}
-
-/// Runs a command as [`supervise`], in a process group of its own, which is killed when the command has ended.
-pub(crate) async fn supervise_apart(
-    mut command: Command,
-    signals: &mut Signals,
-    stop: impl Future<Output = ()>,
-    began: impl FnOnce(u32),
-) -> Exit {
-    let child = match spawn_apart(&mut command) {
-        Ok(child) => child,
-        Err(error) => return cannot_start(&command, &error),
-    };
-    let group = child.id().unwrap_or_default();
-    began(group);
-    let exit = wait(child, signals, stop).await;
-    signals::send_to_group(group, Signal::KILL);
-    exit
 }
 
 pub(crate) fn spawn_apart(command: &mut Command) -> std::io::Result<Child> {

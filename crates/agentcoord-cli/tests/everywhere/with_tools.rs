@@ -35,7 +35,7 @@ fn agent_checks_and_commits_only_its_own_files() {
     assert!(String::from_utf8_lossy(&all.stderr).contains("src/a.rs (bob)"), "{all:?}");
     let tried = repository.run("bob", &["try"]);
     assert!(!tried.status.success() && format!("{tried:?}").contains("a.rs:is bad"), "{tried:?}");
-    // An editor replaces the file that the second worktree links to.
+    // An editor replaces the file that the scratch worktree has a copy of.
     for (text, passes) in [("other", false), ("good", true)] {
         std::fs::remove_file(repository.root.join(".env")).unwrap();
         repository.write(".env", text);

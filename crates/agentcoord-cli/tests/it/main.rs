@@ -27,6 +27,7 @@ mod identity;
 mod importing;
 mod issues;
 mod land;
+mod land_histories;
 mod liveness;
 mod lives;
 mod lost_database;

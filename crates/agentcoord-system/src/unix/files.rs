@@ -151,3 +151,13 @@ pub fn changed(meta: &Metadata) -> u64 {
 pub fn create_private_directories(path: &Path) -> Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
+
+/// Creates a symbolic link that holds exactly `target`, which may be relative.
+pub fn copy_link(target: &Path, link: &Path) -> Result<()> {
+    symlink(target, link)
+}
+
+/// Sets when a file was last modified, even if it's read-only.
+pub fn set_modified(path: &Path, time: std::time::SystemTime) -> Result<()> {
+    File::open(path)?.set_modified(time)
+}

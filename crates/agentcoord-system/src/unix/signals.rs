@@ -1,7 +1,7 @@
 //! Signals to processes, and those that this process gets.
 
 use std::io::Result;
-use std::process::{Command, ExitStatus};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::task::Poll;
 
 use rustix::process::{Pid, kill_current_process_group, kill_process, kill_process_group, setsid};
@@ -91,4 +91,36 @@ pub fn leave_terminal() {
 #[must_use]
 pub fn that_ended(status: ExitStatus) -> Option<i32> {
     std::os::unix::process::ExitStatusExt::signal(&status)
+}
+
+/// Kills a process group when it's dropped, and also if this process is killed first.
+#[derive(Debug)]
+pub struct GroupGuard {
+    group: u32,
+    watchdog: Option<Child>,
+}
+
+impl GroupGuard {
+    /// Guards the group of a command that was started with [`apart`].
+    #[must_use]
+    pub fn new(group: u32) -> Self {
+        // The watchdog reads from a pipe that only this process holds, so the read ends when this process does.
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", r#"read -r line; kill -9 "-$0""#, &group.to_string()]).current_dir("/");
+        apart(&mut shell).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+
+        // Without a watchdog, the group is still killed on drop.
+        Self { group, watchdog: shell.spawn().ok() }
+    }
+}
+
+impl Drop for GroupGuard {
+    fn drop(&mut self) {
+        send_to_group(self.group, Signal::KILL);
+        if let Some(watchdog) = &mut self.watchdog {
+            // These fail only if it has already exited.
+            drop(watchdog.kill());
+            drop(watchdog.wait());
+        }
+    }
 }

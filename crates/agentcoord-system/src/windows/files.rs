@@ -241,3 +241,19 @@ pub fn changed(meta: &Metadata) -> u64 {
     let since = meta.modified().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or_default()
 }
+
+/// Creates a link to `target`, which may be relative to the link. Without the developer mode, it works as [`link`] does.
+pub fn copy_link(target: &Path, new: &Path) -> Result<()> {
+    let original = new.parent().unwrap_or(new).join(target);
+    if original.is_file() {
+        return link(&original, new);
+    }
+    // A junction may point to a directory that doesn't exist yet.
+    junction::create(std::path::absolute(original)?, new)
+}
+
+/// Sets when a file was last modified, even if it's read-only.
+pub fn set_modified(path: &Path, time: std::time::SystemTime) -> Result<()> {
+    const FILE_WRITE_ATTRIBUTES: u32 = 0x100;
+    OpenOptions::new().access_mode(FILE_WRITE_ATTRIBUTES).open(path)?.set_modified(time)
+}

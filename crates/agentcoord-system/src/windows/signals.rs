@@ -158,3 +158,22 @@ pub fn that_ended(status: ExitStatus) -> Option<i32> {
     }
     (code.cast_unsigned() & 0xFFFF_0000 == ENDED).then_some(code & 0xFFFF)
 }
+
+/// Kills a process group when it's dropped. Unlike on Unix, the group keeps running if this process is killed.
+#[derive(Debug)]
+pub struct GroupGuard(u32);
+
+impl GroupGuard {
+    /// Guards the group of a command that was just started with [`apart`].
+    #[must_use]
+    pub fn new(group: u32) -> Self {
+        hold_group(group);
+        Self(group)
+    }
+}
+
+impl Drop for GroupGuard {
+    fn drop(&mut self) {
+        send_to_group(self.0, Signal::KILL);
+    }
+}

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use agentcoord::audit::{Anchor, MARK};
 use agentcoord::core::audit::verify::Witness;
+use agentcoord_git::Git;
 
 use crate::error::CliError;
-use crate::process::git::Git;
 
 /// The ref of the notes.
 pub(super) const NOTES: &str = "refs/notes/agentcoord-audit";
@@ -36,11 +36,11 @@ pub(super) fn append(file: &Path, line: &str) -> Result<String, CliError> {
 /// `GIT` where there is no repository or no commit.
 pub(super) fn note(root: &Path, line: &str) -> Result<String, CliError> {
     let git = Git::at(root);
-    let commit = git.line(&["rev-parse", "--verify", "HEAD"])?;
+    let commit = git.resolve("HEAD")?;
     let notes = format!("--ref={NOTES}");
     // A note is a commit, and needs an author even if git has none configured.
-    let author = ["-c", "user.name=agentcoord", "-c", "user.email=agentcoord@localhost"];
-    git.run_as_user(&[&author[..], &["notes", &notes, "append", "-m", line, "HEAD"]].concat())?;
+    let author = ["user.name=agentcoord", "user.email=agentcoord@localhost"];
+    git.with_config(&author).command(["notes", &notes, "append", "-m", line, "HEAD"]).run()?;
     Ok(format!("{NOTES} on {commit}"))
 }
 
@@ -65,7 +65,7 @@ pub(super) fn of_file(file: &Path, namespace: &str) -> Result<Vec<Witness>, CliE
 /// `INVALID` for a line that begins like an anchor and is none.
 pub(super) fn of_notes(root: &Path, namespace: &str) -> Result<Vec<Witness>, CliError> {
     // git fails without the ref, a matching line, a repository or git itself: there are no anchors then.
-    let found = Git::at(root).run_as_user(&["grep", "-h", &format!("^{MARK} "), NOTES]);
+    let found = Git::at(root).command(["grep", "-h", &format!("^{MARK} "), NOTES]).run();
     of_text(&String::from_utf8_lossy(&found.unwrap_or_default()), namespace, "the git notes")
 }
 

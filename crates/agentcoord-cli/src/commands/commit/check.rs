@@ -1,134 +1,160 @@
-//! The project's check, such as its tests, on the state that a commit would have.
+//! Runs the project's check on the tree that a commit would have.
 //!
-//! In a shared checkout, the unfinished work of others makes tests fail. So the check runs in a second worktree, which has HEAD
-//! and the files of one agent. The command is a setting that a person has agreed to: a command in the arguments would evade the
-//! permission rules of coding agents.
+//! In a shared checkout, other agents' unfinished work makes tests fail. So the check runs in a scratch worktree that
+//! has only HEAD and one agent's files.
 
-use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anstream::adapter::strip_str;
+use agentcoord_git::{Checkout, Interrupt, TreeId};
+use agentcoord_land::{
+    CheckOutput, CheckRunner, Contents, Failure, PreparedWorktree, Purpose, Recipe, Slot, Step, Verdict,
+};
 
-use crate::commands::init;
-use crate::commands::locks::run;
-use crate::commands::turns;
-use crate::config::state_home;
+use super::branch::commit_branch;
+use crate::commands::checks::{last_lines, require_recipe, scratch_settings, shell};
+use crate::commands::locks::run::{self, Held};
+use crate::commands::turns::{self, MachineSlots};
+use crate::config::LAND_TIMEOUT;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::memo;
-use crate::output;
-use crate::process::checkout::Checkout;
-use crate::process::second::{SecondWorktree, Use};
+use crate::process::Signals;
+use crate::{memo, output};
 
-/// The lock on the worktree of the check. Agents of one checkout take turns: tests that run together disturb each other.
+/// The agents of one checkout check one at a time, because tests that run together disturb each other.
 const LOCK: &str = "@check";
+const MAX_PASSES: usize = 100;
 
-/// How much of a failed check's output is shown.
-const MOST_LINES: usize = 20;
-const MOST_BYTES: usize = 4_000;
-
-/// Trees that are remembered as good.
-const KEPT: usize = 100;
-
-/// The result of a check.
 pub(crate) enum Checked {
-    /// This tree has passed.
-    Passed(String),
-    /// The exit code of the check, which has said why.
+    Passed(TreeId),
+    /// The check's exit code. Its output has been shown.
     Failed(Exit),
 }
 
-/// Returns the directory for the second worktrees of checkouts.
-pub(crate) fn worktrees() -> PathBuf {
-    state_home().unwrap_or_else(std::env::temp_dir).join("agentcoord/worktrees")
-}
-
-/// Returns the command that checks a state of this repository.
+/// Checks a tree, unless it has already passed. `find_tree` is asked again after the wait, since files can change.
 ///
 /// # Errors
-/// `NOT_FOUND` when none is configured; `NOT_TRUSTED` when no person has approved it.
-pub(crate) fn configured<'a>(context: &'a Context, checkout: &Checkout) -> Result<&'a str, CliError> {
-    if let Some(check) = context.settings().check()? {
-        return Ok(check);
+/// As [`require_recipe`], and if the scratch worktree can't be prepared.
+pub(crate) async fn check_tree(
+    context: &Context,
+    checkout: &Checkout,
+    find_tree: impl Fn() -> agentcoord_git::Result<TreeId>,
+) -> Result<Checked, CliError> {
+    let recipe = require_recipe(context.settings(), checkout, None)?;
+    commit_branch(checkout)?;
+    let tree = find_tree()?;
+    if has_passed(checkout, &tree, &recipe) {
+        return Ok(Checked::Passed(tree));
     }
-    let error = CliError::new(Exit::NotFound, "NOT_FOUND", "this repository has no `check` in its settings");
-    let (error, example) = match init::check::find(&checkout.root) {
-        Some(found) => (error.next(format!("set it to `{found}`, which was found here"), "agentcoord init"), found),
-        None => (error, "make test"),
+
+    // The slot comes before the lock, because an agent that's already in a slot may be waiting for the lock.
+    let mut signals = Signals::of_ending()?;
+    let machine = MachineSlots::open(context.settings(), turns::enclosing_tokens(context.settings())).await;
+    let intent = format!("the check of {}", context.agent().unwrap_or("a commit"));
+    let slot = match &machine {
+        None => Slot::default(),
+        Some(machine) => tokio::select! {
+            slot = machine.slots.acquire(&intent, Vec::new) => slot,
+            exit = signals.next() => return Err(CliError::new(exit, "INTERRUPTED", "interrupted")),
+        },
     };
-    Err(error
-        .next("write it into .agentcoord/config.toml, such as", format!("check = \"{example}\""))
-        .next("a person agrees to it once", "agentcoord trust"))
+
+    let request = run::Args::of(LOCK, "check").because("runs the check".to_owned());
+    let checked = run::holding(context, request, async |held| {
+        let tree = find_tree()?;
+        if has_passed(checkout, &tree, &recipe) {
+            return Ok(Checked::Passed(tree));
+        }
+        run_check(context, held, checkout, tree, &recipe, &slot).await
+    });
+    let checked = checked.await;
+
+    slot.release().await;
+    if let Some(machine) = machine {
+        machine.close().await;
+    }
+    checked
 }
 
-/// Returns the last lines of a check's output, without colours. A test suite can print megabytes, and a coding agent pays for what
-/// it reads.
-pub(crate) fn last_lines(output: &Path) -> Vec<String> {
-    let text = std::fs::read(output).unwrap_or_default();
-    let text = &text[text.len().saturating_sub(MOST_BYTES)..];
-    let text = strip_str(&String::from_utf8_lossy(text)).to_string();
-    let lines: Vec<&str> = text.trim_end().lines().collect();
-    lines[lines.len().saturating_sub(MOST_LINES)..].iter().map(|line| (*line).to_owned()).collect()
+async fn run_check(
+    context: &Context,
+    held: &mut Held<'_>,
+    checkout: &Checkout,
+    tree: TreeId,
+    recipe: &Recipe,
+    slot: &Slot,
+) -> Result<Checked, CliError> {
+    let settings = context.settings();
+    let time_limit = settings.span(LAND_TIMEOUT);
+    let contents = Contents { head: &commit_branch(checkout)?, tree: &tree, setup: recipe.setup.as_deref() };
+    let interrupt = Interrupt::after(time_limit);
+    let mut worktree =
+        PreparedWorktree::new(checkout, &Purpose::Try, contents, &scratch_settings(settings), &interrupt)?;
+
+    let log = checkout.private_dir("")?.join("check.log");
+    let is_shown = output::is_watched();
+    let output = if is_shown { CheckOutput::Terminal } else { CheckOutput::Log(&log) };
+    let variables = held.variables().into_iter().chain([slot.variable()]).collect();
+    let runner = CheckRunner { shell: &shell(), time_limit, output, variables };
+
+    let mut interruption = Exit::Failed;
+    let verdict = runner.run(&mut worktree, recipe, async { interruption = held.interrupted().await }).await?;
+    let Verdict::Failed(step, failure) = verdict else {
+        if verdict == Verdict::Stopped {
+            // The worktree isn't released, because the check's processes may still be writing there.
+            return Ok(Checked::Failed(interruption));
+        }
+        for note in worktree.notes() {
+            context.note(&note);
+        }
+        worktree.release();
+        record_pass(checkout, &tree, recipe);
+        return Ok(Checked::Passed(tree));
+    };
+
+    if !is_shown {
+        output::complain(&format!("{}\nall output: {}\n", last_lines(&log).join("\n"), log.display()));
+    }
+    if step == Step::Setup {
+        context.note(&format!("the setup command failed ({failure}), so the check didn't run"));
+    }
+    for note in worktree.notes().iter().chain(&worktree.describe_skipped()) {
+        context.note(note);
+    }
+
+    let byte = |number: i32| u8::try_from(number).unwrap_or(1);
+    Ok(Checked::Failed(match failure {
+        Failure::ExitCode(code) => {
+            worktree.release();
+            Exit::Code(byte(code))
+        }
+        Failure::Signal(signal) => Exit::Signal(byte(signal)),
+        Failure::TimedOut(_) => {
+            context.note(&format!("the check {failure}, which is the setting `{LAND_TIMEOUT}`"));
+            Exit::CheckFailed
+        }
+    }))
 }
 
-pub(crate) fn has_passed(checkout: &Checkout, tree: &str, check: &str) -> bool {
-    memo::change(&notes_of(checkout), |good: &mut Vec<String>| good.contains(&entry(tree, check)))
+/// The passes of `try` are only a cache, and `land` never reads them.
+fn has_passed(checkout: &Checkout, tree: &TreeId, recipe: &Recipe) -> bool {
+    memo::read::<Vec<String>>(&passes_file(checkout)).contains(&pass_key(tree, recipe))
 }
 
-pub(crate) fn note_pass(checkout: &Checkout, tree: &str, check: &str) {
-    memo::change(&notes_of(checkout), |good: &mut Vec<String>| {
-        good.push(entry(tree, check));
-        good.drain(..good.len().saturating_sub(KEPT));
+fn record_pass(checkout: &Checkout, tree: &TreeId, recipe: &Recipe) {
+    memo::change(&passes_file(checkout), |passes: &mut Vec<String>| {
+        passes.push(pass_key(tree, recipe));
+        passes.drain(..passes.len().saturating_sub(MAX_PASSES));
     });
 }
 
-fn notes_of(checkout: &Checkout) -> PathBuf {
+fn passes_file(checkout: &Checkout) -> PathBuf {
     checkout.common_dir.join("agentcoord/passed")
 }
 
-fn entry(tree: &str, check: &str) -> String {
-    format!("{tree} {check}")
-}
-
-/// Runs the check on HEAD with these files. A tree that has passed is not checked again.
-///
-/// # Errors
-/// As [`configured`], and when the second worktree cannot be written.
-pub(crate) async fn tree(context: &Context, checkout: &Checkout, files: &[String]) -> Result<Checked, CliError> {
-    let check = configured(context, checkout)?;
-    run::holding(context, run::Args::of(LOCK, "check").because("runs the check".to_owned()), async |held| {
-        // Under the lock: the files can change while other checks run.
-        let (branch, tree) = (checkout.branch()?, checkout.tree_with(files)?);
-        if has_passed(checkout, &tree, check) {
-            return Ok(Checked::Passed(tree));
-        }
-        let second = SecondWorktree::take(checkout, &worktrees(), Use::Check, &branch, &tree)?;
-        let mut command = second.git.program("sh");
-        command.args(["-c", check]);
-        let output = checkout.git_dir.join("agentcoord/check.log");
-        let is_shown = output::is_watched();
-        if !is_shown {
-            let fail = |cause| CliError::internal(&format!("{} cannot be written", output.display()), cause);
-            let file = File::create(&output).map_err(fail)?;
-            command.stdout(file.try_clone().map_err(fail)?).stderr(file);
-        }
-        // After the lock, so that a check that waits for another one of this checkout takes no slot of the machine.
-        let slot = turns::take(context.settings(), &format!("the check of {}", held.name())).await;
-        let exit = held.supervise(command).await;
-        drop(slot);
-        if !is_shown && exit != Exit::Code(0) {
-            output::complain(&format!("{}\nall output: {}\n", last_lines(&output).join("\n"), output.display()));
-        }
-        // After a signal, processes of the check may still write.
-        if let Exit::Code(_) = exit {
-            second.give_back();
-        }
-        if exit != Exit::Code(0) {
-            return Ok(Checked::Failed(exit));
-        }
-        note_pass(checkout, &tree, check);
-        Ok(Checked::Passed(tree))
-    })
-    .await
+fn pass_key(tree: &TreeId, Recipe { check, setup }: &Recipe) -> String {
+    match setup {
+        Some(setup) => format!("{tree} {check}\0{setup}"),
+        None => format!("{tree} {check}"),
+    }
 }

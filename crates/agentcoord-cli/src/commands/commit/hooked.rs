@@ -1,188 +1,224 @@
-//! Commits where git runs hooks.
+//! Commits in a repository that has git hooks.
 //!
-//! A hook can hide, restore and rewrite every file of the checkout in which it runs. So git makes the commit in a second
-//! worktree, which has HEAD and the files of this commit. What hooks change in these files is applied to the checkout.
+//! A hook can hide, restore and rewrite any file in the checkout where it runs. So git makes the commit in a scratch
+//! worktree that has only HEAD and this commit's files. What the hooks change in them is then applied to the checkout.
 
-use super::check::worktrees;
+use agentcoord_git::{Checkout, CommitId, Git, GitCommand, Interrupt, RepoPath, TreeId};
+use agentcoord_land::{Contents, PreparedWorktree, Purpose};
+use agentcoord_system::programs;
+
+use crate::commands::checks::scratch_settings;
 use crate::commands::init::git_hook;
 use crate::commands::locks::run::Held;
 use crate::commands::run::workspace;
+use crate::config::LAND_TIMEOUT;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::process::checkout::Checkout;
-use crate::process::git::Git;
-use crate::process::second::{SecondWorktree, Use};
+use crate::process::search::search_path;
+
+/// How often to start over because someone else committed while the scratch worktree was being prepared.
+const MAX_ATTEMPTS: usize = 10;
+/// Git's exit code when it couldn't commit for a reason of its own.
+const FATAL: u8 = 128;
+
+/// The same cleanup as `git commit -m` does by default, whatever `commit.cleanup` says.
+pub(super) const GIT_COMMIT: [&str; 4] = ["commit", "--quiet", "--cleanup=whitespace", "--message"];
 
 /// What git has done.
 pub(super) enum Outcome {
-    /// A commit, and its files. Hooks can add some.
-    Committed { id: String, files: Vec<String> },
-    /// Nothing. Git has said why.
+    /// The commit and its files, which include any that hooks added.
+    Committed { id: CommitId, files: Vec<RepoPath> },
+    /// Nothing, and git has said why.
     Failed(Exit),
 }
 
-/// The exit code of git when it has not made the commit for a reason of its own.
-const FATAL: u8 = 128;
-
-/// Returns whether a commit must not run in the checkout. The first commit of a repository can: hooks find no committed
-/// file that they could restore. AgentCoord's own hook only looks.
-pub(super) fn is_needed(checkout: &Checkout) -> bool {
-    checkout.has_hooks(|text| !git_hook::is_ours(text))
-        && checkout.git.run_as_user(&["rev-parse", "--verify", "--quiet", "HEAD"]).is_ok()
+/// Returns whether a commit has to run in a scratch worktree. AgentCoord's own hook only looks, and in a repository's
+/// first commit there's nothing for a hook to restore.
+pub(super) fn is_needed(checkout: &Checkout) -> Result<bool, CliError> {
+    Ok(checkout.has_commit_hooks(|text| !git_hook::is_ours(text))? && checkout.git.find_commit("HEAD")?.is_some())
 }
 
 /// Commits the files on the branch.
 ///
 /// # Errors
-/// When the second worktree cannot be written; `REFUSED` when another commit was made on the branch meanwhile.
+/// If the scratch worktree can't be prepared; `REFUSED` if someone else committed to the branch in the meantime.
 pub(super) async fn commit(
     context: &Context,
     held: &mut Held<'_>,
     checkout: &Checkout,
     branch: &str,
     message: &str,
-    files: &[String],
+    files: &[RepoPath],
 ) -> Result<Outcome, CliError> {
     let git = &checkout.git;
-    let (before, second) = loop {
-        let (before, second) = prepare(checkout, branch, files)?;
-        if git.line(&["rev-parse", branch])? == before.commit {
-            break (before, second);
-        }
-        // Others have committed since. The worktree lacks that, and a commit of it would undo theirs.
-        second.give_back();
-    };
-    // The files are staged first. Otherwise the index would undo the commit from the moment at which the branch moves.
-    if let Err(error) = checkout.stage(files) {
-        second.give_back();
-        return Err(error);
+    let (before, worktree) = prepare(context, checkout, branch, files)?;
+
+    // Unless the files are staged first, the index would undo the commit as soon as the branch moves.
+    if let Err(error) = git.stage(files) {
+        worktree.release();
+        return Err(error.into());
     }
-    // The worktree may have the log of an earlier commit.
-    let earlier = last(&second.git);
-    let mut command = second.git.program("git");
-    // `last` finds the commit in the log of HEAD, which the user can have switched off.
-    command.args(["-c", "core.logAllRefUpdates=true"]);
-    if !checkout.hooks.starts_with(&checkout.common_dir) {
-        // Git would look below the second worktree, which lacks hooks that are not committed.
-        command.arg("-c").arg(format!("core.hooksPath={}", checkout.hooks.display()));
+
+    let earlier_entries = worktree.git().reflog("HEAD")?.len();
+    let mut command = worktree.command(programs::startable("git", &search_path()));
+    // We find the commit in HEAD's reflog, which the user may have turned off.
+    command.args(["-c", "core.logAllRefUpdates=true", "-c", "gc.auto=0"]).env_remove("GIT_REFLOG_ACTION");
+    if !checkout.hooks_dir.starts_with(&checkout.common_dir) {
+        // Git would look in the scratch worktree, which doesn't have hooks that aren't committed.
+        command.arg("-c").arg(format!("core.hooksPath={}", checkout.hooks_dir.display()));
     }
-    command.args(["commit", "--quiet", "--message", message]).envs(workspace(context, held.namespace()));
-    let exit = held.supervise(command).await;
-    let made = last(&second.git).filter(|_| exit == Exit::Code(0)).filter(|made| earlier.as_ref() != Some(made));
-    let outcome = match made {
-        Some(id) => committed(context, git, &before, branch, id),
-        None if exit == Exit::Code(FATAL) && git.line(&["rev-parse", branch])? != before.commit => Err(late()),
-        None => Ok(Outcome::Failed(exit)),
+    command.args(GIT_COMMIT).arg(message).envs(workspace(context, held.namespace()));
+    let exit = held.supervise(command.into()).await;
+
+    let made = if exit == Exit::Code(0) { commits_since(worktree.git(), earlier_entries)? } else { Vec::new() };
+    let outcome = match (made.first(), made.last()) {
+        (Some(first), Some(last)) => verify(context, git, &before, branch, first, last),
+        _ if exit == Exit::Code(FATAL) && git.resolve(branch)? != before.commit => Err(lost_race()),
+        _ => Ok(Outcome::Failed(exit)),
     };
-    let files = if let Ok(Outcome::Committed { files, .. }) = &outcome { files.as_slice() } else { &[] };
-    // After a signal, processes of the hooks may still write.
-    let after = if let Exit::Code(_) = exit { left(&second.git) } else { Ok(before.tree.clone()) };
-    match after.and_then(|after| before.settle(git, &after, branch, files)) {
-        Ok(kept) if kept.is_empty() => {}
-        Ok(kept) => {
-            let kept = kept.join(", ");
-            let text = format!("git's hooks changed {kept}, but not in this checkout, where it was edited meanwhile");
-            context.note(&text);
+
+    // After a signal, the hooks' processes may still be writing there.
+    let has_exited = matches!(exit, Exit::Code(_));
+    let committed = if let Ok(Outcome::Committed { files, .. }) = &outcome { files.as_slice() } else { &[] };
+    let after = if has_exited { snapshot(worktree.git()) } else { Ok(before.tree.clone()) };
+    match after.and_then(|after| before.apply_hook_changes(git, &after, branch, committed)) {
+        Ok(skipped) if skipped.is_empty() => {}
+        Ok(skipped) => {
+            let skipped = skipped.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            context.note(&format!(
+                "git's hooks changed {skipped}, but not in this checkout, where it has been edited since"
+            ));
         }
         Err(error) => {
-            context.note(&format!("this checkout may lack changes of git's hooks: {}", error.message));
+            context.note(&format!("this checkout may be missing changes from git's hooks: {error}"));
         }
     }
-    if let Exit::Code(_) = exit {
-        second.give_back();
+
+    if has_exited {
+        worktree.release();
     }
     outcome
 }
 
-/// Returns the last commit that was made in a worktree. Others may have moved the branch since.
-fn last(git: &Git) -> Option<String> {
-    git.line(&["log", "--walk-reflogs", "-1", "--format=%H", "HEAD", "--"]).ok().filter(|id| !id.is_empty())
+/// Records the state of the checkout, and puts the commit's tree into a scratch worktree.
+fn prepare(
+    context: &Context,
+    checkout: &Checkout,
+    branch: &str,
+    files: &[RepoPath],
+) -> Result<(Before, PreparedWorktree), CliError> {
+    let git = &checkout.git;
+    let settings = scratch_settings(context.settings());
+    let interrupt = Interrupt::after(context.settings().span(LAND_TIMEOUT));
+
+    for _ in 0..MAX_ATTEMPTS {
+        let commit = git.resolve(branch)?;
+        let before =
+            Before { commit, index: git.write_tree()?, tree: checkout.tree_with(files)?, files: files.to_owned() };
+        let contents = Contents { head: branch, tree: &before.tree, setup: None };
+        let worktree = PreparedWorktree::new(checkout, &Purpose::Hooks, contents, &settings, &interrupt)?;
+
+        if git.resolve(branch)? == before.commit {
+            return Ok((before, worktree));
+        }
+        // The worktree lacks the new commit's changes, so committing it would undo them.
+        worktree.release();
+    }
+    Err(lost_race())
 }
 
-/// Returns a new commit with its files, and notes it in the log of the checkout's HEAD.
-fn committed(context: &Context, git: &Git, before: &Before, branch: &str, id: String) -> Result<Outcome, CliError> {
-    let parent = git.line(&["rev-parse", &format!("{id}^")])?;
+/// Lists the commits that were made in a worktree, oldest first. A post-commit hook may have added to ours or amended it.
+fn commits_since(git: &Git, earlier_entries: usize) -> Result<Vec<CommitId>, CliError> {
+    let new_entries = git.reflog("HEAD")?.into_iter().rev().skip(earlier_entries);
+    Ok(new_entries.filter(|(_, reason)| reason.starts_with("commit")).map(|(commit, _)| commit).collect())
+}
+
+/// Makes sure that our commit didn't undo someone else's, and adds it to the checkout's reflog.
+fn verify(
+    context: &Context,
+    git: &Git,
+    before: &Before,
+    branch: &str,
+    first: &CommitId,
+    last: &CommitId,
+) -> Result<Outcome, CliError> {
+    let parent = git.resolve(&format!("{first}^"))?;
     if parent != before.commit {
-        // Git moves the branch only from the commit that it has read at its start. That was newer than the worktree.
-        git.run_as_user(&["update-ref", "-m", "commit: undone", branch, &parent, &id])?;
-        return Err(late());
+        // Git commits on top of whatever the branch was when it started, which was newer than our worktree.
+        git.compare_and_swap(branch, last, &parent, "commit: undone")?;
+        return Err(lost_race());
     }
-    if git.line(&["symbolic-ref", "HEAD"]).is_ok_and(|head| head == branch) {
-        let subject = git.line(&["log", "-1", "--format=commit: %s", &id])?;
-        // This fails when others have committed since. Then the log has their commit.
-        drop(git.run_as_user(&["update-ref", "-m", &subject, "HEAD", &id, &id]));
+
+    if git.symbolic_ref("HEAD")?.as_deref() == Some(branch) {
+        let message = git.messages([last])?;
+        let reason = format!("commit: {}", message.lines().next().unwrap_or_default());
+        // This fails if someone has committed since, and then the reflog has their commit.
+        drop(git.compare_and_swap("HEAD", last, last, &reason));
     } else {
         context.note(&format!("this checkout has left {branch} while git's hooks ran; your commit is there"));
     }
-    Ok(Outcome::Committed { files: git.differing(&["diff-tree", "-r", &parent, &id], &[])?, id })
+
+    let id = if git.is_ancestor(first, last)? { first } else { last };
+    Ok(Outcome::Committed { id: id.clone(), files: git.changed_paths(&parent, last)? })
 }
 
-fn late() -> CliError {
-    let why = "another commit was made on this branch meanwhile; nothing was committed; call again";
+fn lost_race() -> CliError {
+    let why = "another commit was made on this branch in the meantime; nothing was committed, so try again";
     CliError::new(Exit::Refused, "REFUSED", why).retryable()
 }
 
-/// Notes the state of the checkout, and shows the commit in the second worktree.
-fn prepare(checkout: &Checkout, branch: &str, files: &[String]) -> Result<(Before, SecondWorktree), CliError> {
-    let before = Before {
-        commit: checkout.git.line(&["rev-parse", branch])?,
-        index: checkout.git.line(&["write-tree"])?,
-        tree: checkout.tree_with(files)?,
-        files: files.to_owned(),
-    };
-    let second = SecondWorktree::take(checkout, &worktrees(), Use::Hooks, branch, &before.tree)?;
-    Ok((before, second))
-}
-
-/// Stores the files that hooks have left, and returns the id of their tree.
-fn left(second: &Git) -> Result<String, CliError> {
-    second.run_as_user(&["add", "--update"])?;
-    second.line(&["write-tree"])
+/// Stores the files as the hooks have left them.
+fn snapshot(git: &Git) -> agentcoord_git::Result<TreeId> {
+    git.command(["add", "--update"]).run()?;
+    git.write_tree()
 }
 
 /// The state before git's hooks run.
 struct Before {
-    /// The commit of the branch.
-    commit: String,
-    /// The index, as a tree.
-    index: String,
-    /// What is committed, as a tree.
-    tree: String,
-    /// The files of the agent.
-    files: Vec<String>,
+    /// Where the branch is.
+    commit: CommitId,
+    index: TreeId,
+    /// What's being committed.
+    tree: TreeId,
+    /// The agent's files.
+    files: Vec<RepoPath>,
 }
 
 impl Before {
-    /// Brings the index and the files of the checkout to the state after the commit, or after hooks have refused it.
-    /// `after` is the tree that hooks have left. Returns the files that hooks have changed, and that have changed in the
-    /// checkout too. They stay as they are.
-    fn settle(&self, git: &Git, after: &str, branch: &str, committed: &[String]) -> Result<Vec<String>, CliError> {
+    /// Brings the checkout's index and files up to date after the commit, or after hooks have refused it. `after` is the
+    /// tree that the hooks have left. Returns the files that were skipped because they've also changed in the checkout.
+    fn apply_hook_changes(
+        &self,
+        git: &Git,
+        after: &TreeId,
+        branch: &str,
+        committed: &[RepoPath],
+    ) -> agentcoord_git::Result<Vec<RepoPath>> {
         let added = committed.iter().filter(|file| !self.files.contains(file));
-        let files: Vec<String> = self.files.iter().chain(added).cloned().collect();
-        let staged = git.differing(&["diff-index", "--cached", &self.tree], &files)?;
-        // A file that hooks have set back to the last commit keeps the edits of the agent.
-        let edited = git.differing(&["diff-tree", "-r", &self.commit, after], &files)?;
-        let mut kept = git.differing(&["diff-tree", "-r", &self.tree, after], &files)?;
-        kept.retain(|file| edited.contains(file));
-        if !kept.is_empty() {
-            let patch = tempfile::NamedTempFile::new()
-                .map_err(|cause| CliError::internal("a temporary file cannot be written", cause))?;
-            let patch = patch.path().to_string_lossy();
-            let output = format!("--output={patch}");
-            let write = ["diff-tree", "-p", "--binary", "--full-index", "--no-renames", &output, &self.tree, after];
-            // Otherwise a file that was only written again counts as changed. This fails when some file has changed.
-            drop(git.run_as_user(&["update-index", "-q", "--refresh"]));
-            kept.retain(|file| {
-                staged.contains(file)
-                    || git.on_files(&write, std::slice::from_ref(file)).is_err()
-                    || git.run_as_user(&["apply", "--index", "--whitespace=nowarn", &patch]).is_err()
-            });
+        let files: Vec<RepoPath> = self.files.iter().chain(added).cloned().collect();
+        let differing = |diff: GitCommand| diff.args(["--name-only", "--no-renames", "-z"]).paths(&files).list_paths();
+
+        let staged = differing(git.command(["diff-index", "--cached", self.tree.as_str()]))?;
+        // If hooks reset a file to the last commit, it keeps the agent's edits.
+        let edited = differing(git.command(["diff-tree", "-r", self.commit.as_str(), after.as_str()]))?;
+        let mut changed = differing(git.command(["diff-tree", "-r", self.tree.as_str(), after.as_str()]))?;
+        changed.retain(|file| edited.contains(file));
+
+        if !changed.is_empty() {
+            git.refresh_index()?;
         }
+        let apply = |file: &RepoPath| {
+            let diff = git.command(["diff-tree", "-p", "--binary", "--full-index", "--no-renames"]);
+            let patch = diff.args([&self.tree, after]).paths([file]).run()?;
+            git.command(["apply", "--index", "--whitespace=nowarn", "--no-ignore-whitespace"]).stdin(patch).run()
+        };
+        changed.retain(|file| staged.contains(file) || apply(file).is_err());
+
         // What others have staged stays.
-        let own = files.into_iter().filter(|file| self.files.contains(file) || !staged.contains(file));
-        let is_same = git.line(&["rev-parse", branch])? == self.commit;
-        git.on_files(&["reset", "--quiet", if is_same { &self.index } else { "HEAD" }], &own.collect::<Vec<_>>())?;
-        Ok(kept)
+        let own = files.iter().filter(|file| self.files.contains(file) || !staged.contains(file));
+        let source = if git.resolve(branch)? == self.commit { self.index.as_str() } else { "HEAD" };
+        git.command(["reset", "--quiet", source]).paths(own).run()?;
+        Ok(changed)
     }
 }

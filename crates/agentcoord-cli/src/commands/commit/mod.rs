@@ -2,6 +2,7 @@
 //!
 //! With `--check` it is git's pre-commit hook, for commits that are made without it.
 
+mod branch;
 pub(crate) mod check;
 mod guard;
 mod hooked;
@@ -15,12 +16,15 @@ use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::CompleteTask;
 use agentcoord::{Error, Noun};
+use agentcoord_git::{Checkout, CommitId, Git, RepoPath, TreeId};
+use agentcoord_system::programs;
 use serde::Serialize;
 use serde_json::json;
 
-use self::check::Checked;
+use self::branch::commit_branch;
+use self::check::{Checked, check_tree};
 use self::guard::refuse_held;
-use self::hooked::Outcome;
+use self::hooked::{GIT_COMMIT, Outcome};
 use self::place::Place;
 use super::locks::run::{self, Held};
 use super::tasks::held::Held as Claim;
@@ -33,8 +37,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Page, Render, Taken};
-use crate::process::checkout::Checkout;
-use crate::process::git::{Git, names, pathspecs};
+use crate::process::search;
 
 /// The lock on git's index. Each worktree has its own.
 const INDEX: &str = "@git/index";
@@ -42,7 +45,7 @@ const INDEX: &str = "@git/index";
 /// What to commit.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Other agents can edit and stage their files meanwhile: git's hooks run in a second worktree. Locks on the \
+    after_help = "Other agents can edit and stage their files meanwhile: git's hooks run in a scratch worktree. Locks on the \
                   committed files are released."
 )]
 pub(crate) struct Args {
@@ -127,7 +130,7 @@ impl Render for View {
 pub(crate) struct Own {
     pub(crate) checkout: Checkout,
     place: Place,
-    pub(crate) files: Vec<String>,
+    pub(crate) files: Vec<RepoPath>,
 }
 
 impl Own {
@@ -136,7 +139,7 @@ impl Own {
     /// # Errors
     /// `NOT_FOUND` when there are none.
     pub(crate) async fn find(context: &Context, owner: Option<&LockOwner>, paths: &[String]) -> Result<Self, CliError> {
-        let checkout = Checkout::around(&context.settings().cwd)?;
+        let checkout = Checkout::discover(&context.settings().cwd)?;
         let place = Place::of(&context.settings().root, &checkout.root);
         let wanted = if paths.is_empty() {
             held(context, owner).await?.iter().filter_map(|path| place.file(path)).collect()
@@ -145,7 +148,7 @@ impl Own {
         };
         let files = if wanted.is_empty() { Vec::new() } else { changed(&checkout.git, &wanted)? };
         if files.is_empty() {
-            let hidden = checkout.hidden(&wanted);
+            let hidden = checkout.hidden_paths(&wanted)?.iter().map(ToString::to_string).collect::<Vec<_>>();
             let what = match (hidden.as_slice(), paths.is_empty()) {
                 ([], true) => "no file that you have locked has changed".to_owned(),
                 ([], false) => "these files have not changed".to_owned(),
@@ -170,11 +173,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     };
     let settings = context.settings();
     let Some(mut message) = args.message else {
-        let git = Git::at(&settings.cwd);
-        let root = git.run_inside_hook(&["rev-parse", "--show-toplevel"])?;
-        let place = Place::of(&settings.root, Path::new(String::from_utf8_lossy(&root).trim_end()));
-        let staged = git.run_inside_hook(&["diff", "--cached", "--name-only", "--no-renames", "-z"])?;
-        refuse_held(context, owner.as_ref(), &place.paths(&names(&staged))).await?;
+        let git = Git::inside_hook(&settings.cwd);
+        let place = Place::of(&settings.root, Path::new(&git.command(["rev-parse", "--show-toplevel"]).text()?));
+        let staged =
+            git.command(["diff", "--cached", "--name-only", "--no-renames", "--no-relative", "-z"]).list_paths()?;
+        refuse_held(context, owner.as_ref(), &place.paths(&staged)).await?;
         return Ok(View::default());
     };
     let Own { checkout, place, files } = Own::find(context, owner.as_ref(), &args.paths).await?;
@@ -187,36 +190,50 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     if let Some((trailer, owner)) = settings.value(COMMIT_TRAILER).zip(owner.as_ref()) {
         message = message::with_trailer(&message, trailer, &owner.name);
     }
-    // Without the lock on git's index: the check can take long, and others commit meanwhile.
-    let checked = if args.tries { Some(check::tree(context, &checkout, &files).await?) } else { None };
-    if let Some(Checked::Failed(exit)) = checked {
-        return Ok(View { exit: Some(exit), ..View::default() });
-    }
-    let committed = run::holding(context, run::Args::of(INDEX, "git"), async |held| {
-        let branch = checkout.branch()?;
-        // The files can have changed since the check.
-        if let Some(Checked::Passed(tree)) = &checked
+
+    // This doesn't hold the lock on git's index, because the check can take long and others commit in the meantime.
+    let checked =
+        if args.tries { Some(check_tree(context, &checkout, || checkout.tree_with(&files)).await?) } else { None };
+    let passed = match checked {
+        Some(Checked::Failed(exit)) => return Ok(View { exit: Some(exit), ..View::default() }),
+        Some(Checked::Passed(tree)) => Some(tree),
+        None => None,
+    };
+
+    let committing = run::holding(context, run::Args::of(INDEX, "git"), async |held| {
+        let branch = commit_branch(&checkout)?;
+        if let Some(tree) = &passed
             && checkout.tree_with(&files)? != *tree
         {
             let why =
-                "your files, or the branch, have changed since the check began; nothing was committed; call again";
+                "your files or the branch have changed since the check began; nothing was committed, so try again";
             return Err(CliError::new(Exit::Refused, "REFUSED", why).retryable());
         }
-        let outcome = if hooked::is_needed(&checkout) {
+
+        let outcome = if hooked::is_needed(&checkout)? {
             hooked::commit(context, held, &checkout, &branch, &message, &files).await?
         } else {
             plain(held, &checkout, &message, &files).await?
         };
-        let (id, files) = match outcome {
-            Outcome::Committed { id, files } => (id, files),
-            Outcome::Failed(exit) => return Ok(View { exit: Some(exit), ..View::default() }),
-        };
-        let commit = Some(checkout.git.line(&["rev-parse", "--short", &id])?);
-        let branch = branch.strip_prefix("refs/heads/").map(str::to_owned);
-        Ok(View { commit, branch, files: place.paths(&files), ..View::default() })
+        Ok((branch, outcome))
     });
-    let committed = committed.await?;
-    let Some(owner) = owner.filter(|_| committed.commit.is_some()) else { return Ok(committed) };
+    let (branch, id, files) = match committing.await? {
+        (branch, Outcome::Committed { id, files }) => (branch, id, files),
+        (_, Outcome::Failed(exit)) => return Ok(View { exit: Some(exit), ..View::default() }),
+    };
+    if let Some(tree) = &passed
+        && let Some(exit) = recheck(context, &checkout, &branch, &id, tree).await?
+    {
+        return Ok(View { exit: Some(exit), ..View::default() });
+    }
+
+    let committed = View {
+        commit: Some(checkout.git.abbreviate(&id)?),
+        branch: branch.strip_prefix("refs/heads/").map(str::to_owned),
+        files: place.paths(&files),
+        ..View::default()
+    };
+    let Some(owner) = owner else { return Ok(committed) };
     let released = if args.keep { Vec::new() } else { release(context, &owner, &committed.files, args.done).await? };
     // Locks of hooks end by themselves.
     let taken = locks_here(context, &owner).await?.into_iter().filter(|lock| lock.checkout.is_none());
@@ -231,19 +248,78 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     Ok(View { done, next, ..view })
 }
 
+/// Checks a commit again if git's hooks have changed it since it passed, and undoes it if it fails now. Returns the exit
+/// code in that case.
+async fn recheck(
+    context: &Context,
+    checkout: &Checkout,
+    branch: &str,
+    commit: &CommitId,
+    passed: &TreeId,
+) -> Result<Option<Exit>, CliError> {
+    let git = &checkout.git;
+    let tree = git.tree_of(commit)?;
+    if tree == *passed {
+        return Ok(None);
+    }
+    let Checked::Failed(exit) = check_tree(context, checkout, || Ok(tree.clone())).await? else { return Ok(None) };
+
+    let parent = git.resolve(&format!("{commit}^"))?;
+    if git.compare_and_swap(branch, commit, &parent, "commit: undone").is_err() {
+        let message = format!(
+            "git's hooks changed commit {}, and it now fails the check; it has newer commits on top",
+            commit.short()
+        );
+        return Err(CliError::new(Exit::CheckFailed, "FAILED", message));
+    }
+
+    git.command(["reset", "--quiet", "HEAD"]).paths(&git.changed_paths(&parent, commit)?).run()?;
+    context.note(
+        "git's hooks changed the commit, and it then failed the check, so it was undone; your files have their changes",
+    );
+    Ok(Some(exit))
+}
+
 /// Commits files in the checkout itself.
-async fn plain(held: &mut Held<'_>, checkout: &Checkout, message: &str, files: &[String]) -> Result<Outcome, CliError> {
-    checkout.add_new(files)?;
-    let mut command = checkout.git.program("git");
-    // Named files are committed alone, whatever others have staged.
-    command.args(["commit", "--quiet", "--message", message, "--"]).args(pathspecs(files));
-    Ok(match held.supervise(command).await {
+async fn plain(
+    held: &mut Held<'_>,
+    checkout: &Checkout,
+    message: &str,
+    files: &[RepoPath],
+) -> Result<Outcome, CliError> {
+    let git = &checkout.git;
+
+    // Each `git add` rewrites the whole index, which takes a second with a million files, so only new files are added.
+    let new = git.command(["ls-files", "--others", "-z"]).paths(files).list_paths()?;
+    if !new.is_empty() {
+        git.command(["add"]).paths(&new).run()?;
+    }
+
+    // Files that are named are committed alone, whatever others have staged.
+    let mut command = git.program(programs::startable("git", &search::search_path()));
+    command.args(GIT_COMMIT).args([message, "--"]).args(files.iter().map(RepoPath::pathspec));
+    Ok(match held.supervise(command.into()).await {
         Exit::Code(0) => {
-            let files = checkout.git.differing(&["diff-tree", "--root", "--no-commit-id", "-r", "HEAD"], &[])?;
-            Outcome::Committed { id: checkout.git.line(&["rev-parse", "HEAD"])?, files }
+            let id = git.resolve("HEAD")?;
+            Outcome::Committed { files: git.paths_touched_by([&id])?, id }
         }
         exit => Outcome::Failed(exit),
     })
+}
+
+/// Releases the caller's locks on some files of a checkout. `find_files` is only asked if the caller has any locks.
+pub(crate) async fn release_files(
+    context: &Context,
+    checkout: &Checkout,
+    find_files: impl FnOnce() -> Result<Vec<RepoPath>, CliError>,
+) -> Result<(), CliError> {
+    let Some(owner) = owner::maybe(context, Unknown::Register).await? else { return Ok(()) };
+    if held(context, Some(&owner)).await?.is_empty() {
+        return Ok(());
+    }
+
+    let files = Place::of(&context.settings().root, &checkout.root).paths(&find_files()?);
+    release(context, &owner, &files, false).await.map(drop)
 }
 
 /// Returns the files and directories that an agent has locked itself.
@@ -264,13 +340,8 @@ async fn locks_here(context: &Context, owner: &LockOwner) -> Result<Vec<Lock>, C
 }
 
 /// Returns the changed and new files below some paths.
-fn changed(git: &Git, paths: &[String]) -> Result<Vec<String>, CliError> {
-    // Otherwise git locks the index for a moment, and the commit of another agent fails.
-    let quietly = "--no-optional-locks";
-    let words = [quietly, "status", "--porcelain", "--no-renames", "--untracked-files=all", "-z"];
-    // Two letters with the state, and a blank.
-    let lines = names(&git.on_files(&words, paths)?).into_iter();
-    Ok(lines.filter_map(|line| line.get(3..).map(str::to_owned)).collect())
+fn changed(git: &Git, paths: &[RepoPath]) -> Result<Vec<RepoPath>, CliError> {
+    Ok(git.status(&["--untracked-files=all"], paths)?.into_iter().map(|entry| entry.path).collect())
 }
 
 /// Releases the locks of an agent on exactly these files, or on all.

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use agentcoord::core::lock::LockPath;
+use agentcoord_git::RepoPath;
 
 use crate::error::CliError;
 
@@ -20,13 +21,13 @@ impl Place {
     }
 
     /// Returns a locked path as git names it; none outside of the checkout.
-    pub(super) fn file(&self, path: &LockPath) -> Option<String> {
+    pub(super) fn file(&self, path: &LockPath) -> Option<RepoPath> {
         let path = path.as_str();
         let is_around = path.ends_with('/') && self.below.starts_with(path);
-        if is_around { Some(String::new()) } else { path.strip_prefix(&self.below).map(str::to_owned) }
+        if is_around { Some(RepoPath::default()) } else { path.strip_prefix(&self.below).map(RepoPath::new) }
     }
 
-    pub(super) fn paths(&self, files: &[String]) -> Vec<String> {
+    pub(super) fn paths(&self, files: &[RepoPath]) -> Vec<String> {
         files.iter().map(|file| format!("{}{file}", self.below)).collect()
     }
 
@@ -34,7 +35,7 @@ impl Place {
     ///
     /// # Errors
     /// `INVALID` outside of the checkout.
-    pub(super) fn named(&self, path: &LockPath) -> Result<String, CliError> {
+    pub(super) fn named(&self, path: &LockPath) -> Result<RepoPath, CliError> {
         let below = &self.below;
         let why = || format!("path is `{path}`, which is not in the submodule {below}; commit it in its own directory");
         self.file(path).ok_or_else(|| CliError::invalid(why()))

@@ -57,6 +57,7 @@ the folder of your own file. A key that a version does not know has no effect, a
 | `AGENTCOORD_OWNER` | `run`, `locks run` and `tasks work`: the [owner](semantics/locks.md#owners) of locks that it takes there |
 | `AGENTCOORD_SESSION` | `run` and `tasks work`: the session for which it acts there |
 | `AGENTCOORD_TASK`, `AGENTCOORD_TASK_ID` | [`tasks work`](cli.md#agentcoord-tasks-work): the task as JSON, and its id |
+| `AGENTCOORD_SLOT_TOKENS` | `locks run @machine/NAME` and checks: lets the commands inside use the same slot |
 | `AGENTCOORD_SLOT` | `locks run @machine/NAME`: the number of the [slot](turns.md), for ports and databases |
 ";
 

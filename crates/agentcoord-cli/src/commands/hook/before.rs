@@ -11,6 +11,7 @@ use agentcoord::core::limits::PATHS;
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, Lock, LockPath, ReleaseLock};
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Store};
+use agentcoord_git::trial_merge;
 
 use super::change::Change;
 use super::files::changed_at;
@@ -23,7 +24,6 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Stamp;
 use crate::output::text::{foreign, shell as quoted};
-use crate::process::merge;
 use crate::programs::Reply;
 
 /// A command may run so long before its agent counts as stuck. The event after it ends this time.
@@ -225,7 +225,7 @@ impl Scene<'_> {
         let store = self.context.store().await?;
         let (own, mut texts) = (self.agent.path(&store).await?, Vec::new());
         // Git is asked only when another checkout has the file.
-        let can_merge = LazyCell::new(|| merge::is_possible(root));
+        let can_merge = LazyCell::new(|| trial_merge::is_possible(root));
         for path in paths {
             let around = store.locks().around(path).await?;
             let holders = around.into_iter().flat_map(|(_, state)| state.holders);

@@ -4,13 +4,12 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use agentcoord_git::{Checkout, Git, Operation};
 use serde::{Deserialize, Serialize};
 
 use super::scene::Scene;
 use crate::caller::conversation::Conversation;
 use crate::memo;
-use crate::process::checkout::Checkout;
-use crate::process::git::Git;
 
 /// Commits that are looked at.
 const MOST: &str = "--max-count=20";
@@ -47,7 +46,7 @@ impl Scene<'_> {
         let known = self.git_state(|known| known.clone());
         let rewritten = area.rewrites.iter().find_map(|(directory, command, stays)| {
             // These commits are dropped, or written again with other ids.
-            let dropped = Git::at(directory).line(&["rev-list", MOST, &format!("{stays}..HEAD")]).ok()?;
+            let dropped = Git::at(directory).command(["rev-list", MOST, &format!("{stays}..HEAD")]).text().ok()?;
             let is_dropped = |commit: &str| dropped.lines().any(|line| line == commit);
             let (commit, maker) = known.commits.iter().find(|(commit, maker)| is_dropped(commit) && !maker.is(&own))?;
             let short = &commit[..10];
@@ -143,13 +142,13 @@ fn stash(directory: &Path) -> Vec<(String, u64)> {
 
 /// Returns the commits that a command of git lists, with the seconds at which they were made.
 fn commits(directory: &Path, words: &[&str]) -> Vec<(String, u64)> {
-    let list = Git::at(directory).run_as_user(words).unwrap_or_default();
+    let list = Git::at(directory).command(words.iter().copied()).run().unwrap_or_default();
     let entry = |line: &str| line.split_once(' ').and_then(|(commit, at)| Some((commit.to_owned(), at.parse().ok()?)));
     String::from_utf8_lossy(&list).lines().filter_map(entry).collect()
 }
 
 /// Returns the root of a checkout and the operation that is under way in it; none when there is none.
-fn operation(directory: &Path) -> Option<(PathBuf, &'static str)> {
-    let checkout = Checkout::around(directory).ok()?;
-    checkout.under_way().map(|(what, _)| (checkout.root, what))
+fn operation(directory: &Path) -> Option<(PathBuf, Operation)> {
+    let checkout = Checkout::discover(directory).ok()?;
+    checkout.operation_in_progress().map(|operation| (checkout.root, operation))
 }

@@ -13,6 +13,7 @@ use agentcoord::core::lock::{Lock, LockPath, PathState};
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
 use agentcoord::notes;
+use agentcoord_git::{RepoPath, trial_merge};
 use agentcoord_system::signals::{apart, in_background};
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +26,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::memo;
 use crate::output::text::foreign;
-use crate::process::{merge, runtime};
+use crate::process::runtime;
 
 /// The word with which a hook starts the trial of a pair, in the place of a program's name.
 pub(super) const TRIAL: &str = "--merge";
@@ -115,13 +116,13 @@ pub(super) fn attempt(note: &Path) -> Result<(), CliError> {
     let met: Vec<_> =
         held.iter().filter(|(path, _)| files.contains(path.as_str())).flat_map(|held| met(held, &ids)).collect();
     // The locks can have ended since the pair was noted.
-    let mut files: Vec<String> = met.iter().map(|(path, _)| path.to_string()).collect();
+    let mut files: Vec<RepoPath> = met.iter().map(|(path, _)| RepoPath::new(path.as_str())).collect();
     files.dedup();
     if files.is_empty() {
         return Ok(());
     }
-    for conflict in merge::conflicts([&roots[0], &roots[1]], &files)? {
-        for (path, locks) in met.iter().filter(|(path, _)| path.as_str() == conflict.file) {
+    for conflict in trial_merge::find_conflicts([&roots[0], &roots[1]], &files)? {
+        for (path, locks) in met.iter().filter(|(path, _)| path.as_str().as_bytes() == conflict.path.as_bytes()) {
             for (side, other) in [(0, locks[1]), (1, locks[0])] {
                 let text = sentence(path, &conflict.lines[side], other, &agents);
                 let key = format!("conflict {path} {}", other.name);

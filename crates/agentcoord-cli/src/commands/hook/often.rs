@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::path::Path;
 
-use crate::process::git::Git;
+use agentcoord_git::Git;
 
 /// Commits that are looked at.
 const COMMITS: &str = "--max-count=200";
@@ -17,8 +17,8 @@ const NAMES: usize = 60;
 /// Returns these files, the most frequent first; none where git does not work.
 pub(super) fn changed(root: &Path) -> Vec<String> {
     // Git quotes names with letters such as `ä` otherwise.
-    let words = ["-c", "core.quotePath=false", "log", COMMITS, "--no-merges", "--name-only", "--format=%x00"];
-    let log = Git::at(root).run_as_user(&words).unwrap_or_default();
+    let words = ["log", COMMITS, "--no-merges", "--name-only", "--format=%x00"];
+    let log = Git::at(root).with_config(&["core.quotePath=false"]).command(words).run().unwrap_or_default();
     let log = String::from_utf8_lossy(&log);
     let commits = log.matches('\0').count();
     let mut changes: HashMap<&str, usize> = HashMap::new();

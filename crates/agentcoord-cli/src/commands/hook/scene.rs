@@ -10,6 +10,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::sha256;
 use agentcoord::{Error, Noun, Workspace};
+use agentcoord_git::checkout_roots;
 
 use super::agents::Agent;
 use super::event::Event;
@@ -18,7 +19,6 @@ use super::places::Area;
 use crate::config::HOOKS_MODE;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::process::checkout::roots;
 use crate::programs::Reply;
 
 /// Characters of a prompt that others see.
@@ -55,7 +55,7 @@ impl Scene<'_> {
     pub(super) fn checkouts(&self) -> Result<BTreeMap<Id, PathBuf>, CliError> {
         let settings = self.context.settings();
         let git_dir = Workspace::discover(&settings.root, None).ok().and_then(|workspace| workspace.git_dir);
-        let all = git_dir.map(|git_dir| roots(&git_dir)).unwrap_or_default();
+        let all = git_dir.map(|git_dir| checkout_roots(&git_dir)).unwrap_or_default();
         let all = all.into_iter().chain([settings.root.clone()]).chain(self.area.checkouts.keys().cloned());
         all.map(|root| Ok((self.checkout(&root)?, root))).collect()
     }

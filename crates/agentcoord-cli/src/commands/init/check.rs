@@ -4,10 +4,11 @@
 use std::path::Path;
 
 use super::toml;
+use crate::config::keys::SETUP;
 use crate::config::{CHECK, REPOSITORY_FILE};
 
 /// All checks that can be found. [`written`] knows by them whether a person has changed the line.
-const CHECKS: [&str; 8] = [
+const CHECKS: [&str; 10] = [
     "make check",
     "make test",
     "npm test",
@@ -16,10 +17,14 @@ const CHECKS: [&str; 8] = [
     "bun run test",
     "cargo test",
     "python3 -m pytest",
+    "uv run pytest",
+    "poetry run pytest",
 ];
 
 /// What explains the line in the settings.
 const ABOUT: &str = "# `agentcoord try` runs this on the changes of one agent alone.\n";
+
+const ABOUT_SETUP: &str = "# Installs the dependencies in the scratch worktree, before the check runs there.\n";
 
 /// The names under which `make` looks for its file, in its order.
 const MAKEFILES: [&str; 3] = ["GNUmakefile", "makefile", "Makefile"];
@@ -52,7 +57,12 @@ pub(in crate::commands) fn find(root: &Path) -> Option<&'static str> {
         Some(manager.map_or("npm test", |(_, check)| check))
     };
     let by_cargo = || root.join("Cargo.toml").exists().then_some("cargo test");
-    let by_pytest = || PYTEST.iter().any(|name| read(root, name).contains("pytest")).then_some("python3 -m pytest");
+    let by_pytest = || {
+        let runners = [("uv.lock", "uv run pytest"), ("poetry.lock", "poetry run pytest")];
+        let runner = runners.into_iter().find(|(lockfile, _)| root.join(lockfile).exists());
+        let uses_pytest = PYTEST.iter().any(|name| read(root, name).contains("pytest"));
+        uses_pytest.then_some(runner.map_or("python3 -m pytest", |(_, check)| check))
+    };
     by_make().or_else(by_package).or_else(by_cargo).or_else(by_pytest)
 }
 
@@ -70,30 +80,32 @@ fn read(root: &Path, name: &str) -> String {
     String::from_utf8(bytes).unwrap_or_default()
 }
 
-/// Returns the check that `init` has written into the settings, if the line is unchanged.
-pub(super) fn written(root: &Path) -> Option<&'static str> {
+/// Returns the commands that `init` has written into the settings, if their lines are unchanged.
+pub(super) fn written(root: &Path) -> Vec<(&'static str, String)> {
     let settings = read(root, REPOSITORY_FILE);
-    CHECKS.into_iter().find(|check| settings.contains(&lines(check)))
+    let checks = CHECKS.into_iter().map(|check| (CHECK, check.to_owned()));
+    let setup = agentcoord_land::suggest_setup(root).map(|setup| (SETUP, setup));
+    checks.chain(setup).filter(|(key, command)| settings.contains(&lines(key, command))).collect()
 }
 
-fn lines(check: &str) -> String {
-    format!("{ABOUT}{CHECK} = \"{check}\"\n")
+fn lines(key: &str, command: &str) -> String {
+    format!("{}{key} = \"{command}\"\n", if key == SETUP { ABOUT_SETUP } else { ABOUT })
 }
 
-/// Returns the settings with the check, unless they have one. The line comes first, because a key below a section would
-/// belong to it.
+/// Returns the settings with a command added, unless they already have that key. The line comes first, because a key
+/// below a section would belong to it.
 ///
 /// # Errors
 /// What is wrong with the file.
-pub(super) fn add(text: Option<&str>, check: &str) -> Result<String, String> {
+pub(super) fn add(text: Option<&str>, key: &str, command: &str) -> Result<String, String> {
     let text = text.unwrap_or_default();
-    let has_one = toml::parse(text)?.contains_key(CHECK);
-    Ok(if has_one { text.to_owned() } else { lines(check) + text })
+    let has_one = toml::parse(text)?.contains_key(key);
+    Ok(if has_one { text.to_owned() } else { lines(key, command) + text })
 }
 
-/// Returns the settings without the check; none when nothing is left of the file.
-pub(super) fn remove(text: &str, check: &str) -> Option<String> {
-    Some(text.replacen(&lines(check), "", 1)).filter(|left| !left.is_empty())
+/// Returns the settings without a command; none when nothing is left of the file.
+pub(super) fn remove(text: &str, key: &str, command: &str) -> Option<String> {
+    Some(text.replacen(&lines(key, command), "", 1)).filter(|left| !left.is_empty())
 }
 
 #[cfg(test)]
@@ -116,6 +128,7 @@ mod tests {
             (&[("package.json", r#"{"scripts": {"test": "echo \"Error: no test specified\" && exit 1"}}"#)], None),
             (&[("package.json", "{"), ("Cargo.toml", ""), ("tox.ini", "[pytest]")], Some("cargo test")),
             (&[("pyproject.toml", "[tool.pytest.ini_options]")], Some("python3 -m pytest")),
+            (&[("pyproject.toml", "pytest"), ("uv.lock", "")], Some("uv run pytest")),
             (&[("pyproject.toml", "[project]")], None),
         ] {
             let root = tempfile::tempdir().expect("a directory");
@@ -130,11 +143,11 @@ mod tests {
     #[test]
     fn settings_are_the_same_after_the_check_was_added_and_removed() {
         for text in ["output = \"json\" # mine\n", "# first\n\n[hooks]\nmode = \"warn\"", "\r\noutput = \"json\"\r\n"] {
-            let added = add(Some(text), "make test").expect("good settings");
+            let added = add(Some(text), CHECK, "make test").expect("good settings");
             assert_eq!(toml::parse(&added).expect("good settings")[CHECK].as_str(), Some("make test"));
-            assert_eq!(add(Some(&added), "cargo test").as_ref(), Ok(&added), "a check that is there stays");
-            assert_eq!(remove(&added, "make test").as_deref(), Some(text));
+            assert_eq!(add(Some(&added), CHECK, "cargo test").as_ref(), Ok(&added), "a check that is there stays");
+            assert_eq!(remove(&added, CHECK, "make test").as_deref(), Some(text));
         }
-        assert_eq!(remove(&add(None, "make test").expect("a new file"), "make test"), None);
+        assert_eq!(remove(&add(None, CHECK, "make test").expect("a new file"), CHECK, "make test"), None);
     }
 }

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use agentcoord::Workspace;
+use agentcoord_git::Git;
 use agentcoord_system::files::is_executable;
 
 use crate::output::text::shell;
-use crate::process::git::Git;
 use crate::programs::finding;
 
 /// The command of the hook.
@@ -54,7 +54,7 @@ pub(super) struct GitHook {
 impl GitHook {
     /// Returns the hook that git runs before a commit, as `core.hooksPath` says; none where git does not work.
     pub(super) fn of(workspace: &Workspace) -> Option<Self> {
-        let dir = Git::at(&workspace.root).run_as_user(&["rev-parse", "--git-path", "hooks"]).ok()?;
+        let dir = Git::at(&workspace.root).command(["rev-parse", "--git-path", "hooks"]).run().ok()?;
         let dir = workspace.root.join(Path::new(String::from_utf8(dir).ok()?.trim_end()));
         // Husky creates this directory anew, and calls the user's script beside it.
         let scripts = if dir.ends_with(".husky/_") { dir.parent()? } else { &dir };

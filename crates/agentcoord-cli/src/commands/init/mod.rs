@@ -17,6 +17,7 @@ use serde::Serialize;
 
 use self::plan::{Change, Missing, Plan, Step};
 use self::unprotected::Unprotected;
+use crate::config::keys::SETUP;
 use crate::config::{CHECK, Origin, Settings, trust};
 use crate::context::{Context, input};
 use crate::environment::variable;
@@ -164,14 +165,15 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         let message = format!("no coding agent was found here; name it with --host: {}", Program::names());
         return Err(CliError::new(Exit::NotFound, "NOT_FOUND", message));
     }
-    let check = match args.remove {
-        true => check::written(&workspace.root),
-        false => check::find(&workspace.root).filter(|_| args.proposes && !has_own_check(settings)),
+    let commands = match (args.remove, args.proposes) {
+        (true, _) => check::written(&workspace.root),
+        (false, true) => propose_commands(settings, &workspace.root),
+        (false, false) => Vec::new(),
     };
     let mut plan = Plan::new(workspace.clone(), args.remove);
     hosts.into_iter().for_each(|host| plan.program(host));
     plan.git();
-    check.into_iter().for_each(|check| plan.check(check));
+    commands.iter().for_each(|(key, command)| plan.command(key, command));
     if args.remove {
         plan.files.retain(Step::is_changed);
     }
@@ -180,10 +182,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             ask(context, &plan.files)?;
         }
         plan.write();
-        if let Some((check, step)) = check.filter(|_| !args.remove).zip(plan.settings()) {
+        if let Some(step) = plan.settings().filter(|_| !args.remove && !commands.is_empty()) {
             // Without an answer, `agentcoord trust` says why it cannot be stored.
             // The person has seen the command in the plan. An agent cannot agree for a person.
-            let is_agreed = trust::agree_to_check(check, !settings.is_agent(), &workspace).unwrap_or(false);
+            let is_agreed = trust::agree_to_commands(&commands, !settings.is_agent(), &workspace).unwrap_or(false);
             step.next.extend((!is_agreed).then(|| "a person approves the check once: agentcoord trust".to_owned()));
         }
     }
@@ -197,10 +199,18 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     Ok(View { written, files, missing, unprotected, hint: (hint && can_ask).then_some(PROMPTS) })
 }
 
-/// Returns whether a person has set a check for themselves, which one of the repository would replace.
-fn has_own_check(settings: &Settings) -> bool {
+/// Proposes a check and a setup command, except where the person has set their own, which the repository's would replace.
+fn propose_commands(settings: &Settings, root: &Path) -> Vec<(&'static str, String)> {
     let is_own = |origin: &Origin| matches!(origin, Origin::Environment(_) | Origin::User(_));
-    settings.all.iter().any(|setting| setting.key == CHECK && is_own(&setting.origin))
+    let has_own = |key: &str| settings.all.iter().any(|setting| setting.key == key && is_own(&setting.origin));
+
+    let check = check::find(root).map(str::to_owned);
+    let has_check =
+        check.is_some() || settings.all.iter().any(|setting| setting.key == CHECK && setting.value.is_some());
+    let setup = agentcoord_land::suggest_setup(root).filter(|_| has_check);
+
+    let found = [(SETUP, setup), (CHECK, check)].into_iter();
+    found.filter(|(key, _)| !has_own(key)).filter_map(|(key, command)| Some((key, command?))).collect()
 }
 
 /// Returns the programs that are in use here; to remove hooks, all.

@@ -153,9 +153,10 @@ impl Plan {
         }
     }
 
-    pub(super) fn check(&mut self, check: &str) {
-        let remove = |text: &str| Ok(check::remove(text, check));
-        self.change(REPOSITORY_FILE, "agentcoord try", check, |text| check::add(text, check), remove);
+    /// Plans the setting `check` or `setup`.
+    pub(super) fn command(&mut self, key: &str, command: &str) {
+        let remove = |text: &str| Ok(check::remove(text, key, command));
+        self.change(REPOSITORY_FILE, "agentcoord try", command, |text| check::add(text, key, command), remove);
     }
 
     /// Changes the planned text of a file, because of which a program runs a command. Returns none when there is nothing to

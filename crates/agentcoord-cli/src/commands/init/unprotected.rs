@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use agentcoord::Workspace;
+use agentcoord_git::checkout_roots;
 use agentcoord_system::files::free_space;
 use serde::Serialize;
 use serde_json::Value;
@@ -11,7 +12,6 @@ use serde_json::Value;
 use super::git_hook::GitHook;
 use super::path;
 use crate::config::{Settings, place};
-use crate::process::checkout::roots;
 use crate::programs::{Hooks, PROGRAMS, Program, Switch};
 
 /// A part of the protection that is off.
@@ -109,7 +109,7 @@ fn setting(file: &Path, pointer: &str) -> Option<bool> {
 
 /// Finds other worktrees of the repository that lack hooks which this one has.
 fn worktrees(workspace: &Workspace, programs: &[&Program]) -> Option<Unprotected> {
-    let all = roots(workspace.git_dir.as_ref()?).into_iter();
+    let all = checkout_roots(workspace.git_dir.as_ref()?).into_iter();
     // A new worktree has only what is committed.
     let lacks = |root: &PathBuf| *root != workspace.root && !programs.iter().all(|program| has_hooks(root, program));
     let lacking: Vec<String> = all.filter(lacks).map(|root| root.display().to_string()).collect();

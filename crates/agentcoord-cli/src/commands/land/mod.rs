@@ -1,56 +1,54 @@
-//! `land`: brings finished branches onto main, one after another. Main never points to a state that has not passed the check.
+//! `land`: the command line of the merge queue in `agentcoord-land`.
 //!
-//! A process of its own lands the branch ([`worker`]). This command starts it, follows it, and says what has become of it. No file
-//! of a checkout changes while the branch waits and is checked.
+//! A separate process lands each branch ([`worker`]), because coding agents kill commands that take long. This command
+//! queues the branch, starts that process, waits for it, and shows the outcome.
 
-mod conflict;
 mod follow;
-mod pull_request;
+mod project;
 pub(crate) mod queue;
-mod ready;
-mod state;
-mod target;
-mod turn;
+mod submit;
 mod view;
 pub(crate) mod worker;
 
 use std::time::Duration;
 
-use agentcoord::notes;
+use agentcoord_git::Checkout;
+use agentcoord_land::{Entry, LandError, Options, Outcome, Queue};
+use tokio::time::Instant;
 
-use self::follow::{follow, start};
-use self::ready::Ready;
-use self::state::{State, outcome_of};
-use self::target::Target;
+use self::follow::follow;
+use self::submit::{Submitted, submit};
 pub(crate) use self::view::View;
-use self::view::{Place, Told};
-use self::worker::Outcome;
-use super::commit::check;
 use super::tasks::{next, show};
 use crate::caller::identity::{Unknown, caller};
 use crate::clock::duration;
+use crate::config::LAND_ONTO;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::process::checkout::Checkout;
+use crate::exit::Exit;
 
-/// Time until the answer in a coding agent's shell, unless the caller says otherwise. Such shells end long commands.
-const SHELL: Duration = Duration::from_secs(50);
+/// The default wait in a coding agent's shell.
+const AGENT_WAIT: Duration = Duration::from_secs(50);
+/// A worker stops at once, unless it has to find out what became of a push.
+const CANCEL_WAIT: Duration = Duration::from_secs(90);
+/// One `land` queues its branch again if the outcome it finds is out of date, but not endlessly.
+const MAX_SUBMISSIONS: usize = 5;
 
 /// What to land, and how long to wait for it.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Run it in the worktree of the branch, and again after a conflict or a failed check. The check is the setting \
-                  `check`. It runs on exactly the state that the main branch gets. Exit codes: 0 landed, 5 refused, 6 still under \
-                  way, 8 the check failed, 12 conflict."
+    after_help = "Run it in the branch's worktree, and again after a conflict or a failed check. The setting `check` runs \
+                  on exactly the tree that the main branch will get. Exit codes: 0 landed, 5 refused, 6 still in the \
+                  queue, 8 the check failed, 11 cancelled, 12 conflict."
 )]
 pub(crate) struct Args {
     /// As one commit
     #[arg(long)]
     squash: bool,
-    /// Through a pull request, with the program `gh`, where the server refuses a push to the main branch
+    /// Through a pull request, using `gh`, if the server doesn't allow pushes to the main branch
     #[arg(long)]
     pr: bool,
-    /// Answer after this time; the landing goes on [default: 50s in an agent's shell, else no limit]
+    /// Return after this long, while the landing continues [default: 50s in an agent's shell, else no limit]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
     /// Also complete this task [default: the only one that you have claimed]
@@ -59,7 +57,7 @@ pub(crate) struct Args {
     /// Then claim the next task, and show it
     #[arg(long)]
     next: bool,
-    /// End the landing of this worktree's branch
+    /// Take this worktree's branch out of the queue
     #[arg(long, conflicts_with_all = ["squash", "pr", "wait", "task", "next"])]
     cancel: bool,
 }
@@ -67,60 +65,119 @@ pub(crate) struct Args {
 /// Lands the branch of this worktree.
 ///
 /// # Errors
-/// `REFUSED` when there is no finished branch here; `NOT_FOUND` without a check.
+/// `REFUSED` if there's no finished branch here; `NOT_FOUND` without a check; the worker's error.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let checkout = Checkout::around(&context.settings().cwd)?;
-    let target = Target::find(context, &checkout, args.pr)?;
+    let checkout = Checkout::discover(&context.settings().cwd)?;
+    let queue = Queue::open(&checkout, context.settings().value(LAND_ONTO))?;
     if args.cancel {
-        return follow::cancel(context, &checkout, &target).await;
+        return cancel(context, &checkout, &queue).await;
     }
-    let mut words: Vec<&str> = args.task.iter().flat_map(|task| ["--task", task]).collect();
-    words.extend(args.pr.then_some("--pr"));
-    // A landing that runs, or has ended unread, is followed instead. So an agent can repeat the same command.
-    if !notes::is_open(&outcome_of(&checkout)) && !follow::is_unread(&checkout) {
-        // Without a check, the answer must come before the process starts.
-        check::configured(context, &checkout)?;
-        let entry = match ready::prepare(&checkout, &target, args.squash)? {
-            Ready::Entry(entry) => entry,
-            Ready::Told(branch, told) => return Ok(View::of(&branch, &target, told)),
+
+    let wait = args.wait.or(context.settings().is_agent().then_some(AGENT_WAIT));
+    let deadline = wait.and_then(|wait| Instant::now().checked_add(wait));
+    let options = Options { is_squashed: args.squash, uses_pull_request: args.pr, task: args.task };
+
+    let mut view = land(context, &checkout, &queue, options, deadline).await?;
+    report_other_branches(context, &checkout, &queue, view.branch())?;
+    if args.next && view.has_landed() {
+        view.set_next(next::after(context, &caller(context, Unknown::Register).await?).await?);
+    }
+    Ok(view)
+}
+
+async fn land(
+    context: &Context,
+    checkout: &Checkout,
+    queue: &Queue,
+    options: Options,
+    deadline: Option<Instant>,
+) -> Result<View, CliError> {
+    let mut earlier_success = None;
+
+    for _ in 0..MAX_SUBMISSIONS {
+        let entry = match submit(context, checkout, queue, options.clone()).await? {
+            Submitted::Queued(entry) => entry,
+            Submitted::NothingToLand(view) => return Ok(earlier_success.unwrap_or(view)),
+            Submitted::Conflict(view) => return Ok(view),
         };
-        start(context, &checkout, entry, &words).await?;
+
+        // Commits that are made while we wait weren't part of this request.
+        let requested = checkout.git.find_commit("HEAD")?;
+        let was_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
+
+        let Some((entry, outcome)) = follow(context, queue, &entry, deadline).await? else {
+            return Ok(View::waiting(&entry, queue.position(&entry)?));
+        };
+        queue.mark_reported(&entry.id)?;
+
+        let is_for_older_commit = was_here && requested.as_ref() != Some(&entry.tip);
+        let is_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
+        match &outcome {
+            Outcome::Landed { commit, .. } if is_here && is_for_older_commit && requested.as_ref() != Some(commit) => {
+                context.note(&format!("{} landed up to {}; it has changed since", entry.branch, entry.tip.short()));
+                earlier_success = Some(describe(context, checkout, entry, outcome).await?);
+            }
+            Outcome::CheckFailed(_) | Outcome::NothingToLand if is_here && is_for_older_commit => {}
+            Outcome::Conflict(_) | Outcome::Rewritten if is_here => {}
+            _ => return describe(context, checkout, entry, outcome).await,
+        }
     }
-    let wait = args.wait.or_else(|| context.settings().is_agent().then_some(SHELL));
-    let branch = State::change(&checkout, |state| state.here(&checkout).map(|entry| entry.branch.clone()));
-    let branch = branch.or_else(|| checkout.git.line(&["symbolic-ref", "--short", "HEAD"]).ok()).unwrap_or_default();
-    let told = match follow(context, &checkout, &target, &branch, wait).await? {
-        None => Told::UnderWay(queue::place(context, &checkout, &target, &branch).await?),
-        Some(Outcome::Landed { commit, commits, seconds, task, kept, notes }) => {
-            for note in &notes {
-                context.note(note);
-            }
-            let done = match task {
-                Some(key) => Some(show::brief(context, &key).await?),
-                None => None,
-            };
-            let next = if args.next {
-                let caller = caller(context, Unknown::Register).await?;
-                Some(next::after(context, &caller).await?)
-            } else {
-                None
-            };
-            Told::Landed { commit, commits, seconds, kept, done, next }
-        }
-        Some(Outcome::Nothing) => Told::Nothing,
-        Some(Outcome::Conflict) => match ready::prepare(&checkout, &target, args.squash)? {
-            Ready::Told(_, told) => told,
-            // The target has moved again, and the conflict is gone.
-            Ready::Entry(entry) => {
-                start(context, &checkout, entry, &words).await?;
-                Told::UnderWay(Place::default())
-            }
-        },
-        Some(Outcome::Failed { why, log, onto }) => Told::failed(why, log, &onto),
-        Some(Outcome::Cancelled) => Told::Cancelled,
-        Some(Outcome::Error { exit, message }) => {
-            return Err(CliError::new(crate::exit::Exit::Code(exit), "LANDING", message));
-        }
+    Err(LandError::TargetKeepsMoving("the target".to_owned()).into())
+}
+
+async fn describe(context: &Context, checkout: &Checkout, entry: Entry, outcome: Outcome) -> Result<View, CliError> {
+    let failure_notes = if let Outcome::CheckFailed(failure) = &outcome { failure.notes.as_slice() } else { &[] };
+    for note in entry.notes.iter().chain(failure_notes) {
+        context.note(note);
+    }
+
+    let done = match &entry.completed_task {
+        // The task may have been pruned since, which mustn't hide that the branch has landed.
+        Some(task) => show::brief(context, task).await.ok(),
+        None => None,
     };
-    Ok(View::of(&branch, &target, told))
+    View::finished(checkout, entry, outcome, done)
+}
+
+/// Mentions what has become of the other branches that were queued from this worktree.
+fn report_other_branches(context: &Context, checkout: &Checkout, queue: &Queue, shown: &str) -> Result<(), CliError> {
+    for entry in queue.entries()?.iter().filter(|entry| entry.root == checkout.root && entry.branch != shown) {
+        let Some(outcome) = entry.unreported_outcome() else { continue };
+        context.note(&view::summarize(entry, outcome));
+        for note in &entry.notes {
+            context.note(note);
+        }
+        queue.mark_reported(&entry.id)?;
+    }
+    Ok(())
+}
+
+/// Cancels the current branch's landing, or else the latest one from this worktree.
+async fn cancel(context: &Context, checkout: &Checkout, queue: &Queue) -> Result<View, CliError> {
+    let lock = Queue::lock_worktree(checkout)?;
+    let branch = checkout.git.current_branch()?;
+
+    let is_current = |entry: &Entry| Some(&entry.branch) == branch.as_ref();
+    let mut pending = queue.entries()?;
+    pending.retain(|entry| entry.outcome.is_none() && (is_current(entry) || entry.root == checkout.root));
+    let Some(entry) = pending.into_iter().max_by_key(is_current) else {
+        return Err(CliError::new(Exit::NotFound, "NOT_FOUND", "no branch of this worktree is in the merge queue"));
+    };
+
+    queue.request_cancel(&entry.branch)?;
+    if !queue.has_worker(&entry.branch) {
+        // Its worker was killed, perhaps after the branch had landed. A new one finds out.
+        submit::start_worker(context, checkout, queue, &entry).await?;
+    }
+    drop(lock);
+
+    let Some((entry, outcome)) = follow(context, queue, &entry, Some(Instant::now() + CANCEL_WAIT)).await? else {
+        return Ok(View::waiting(&entry, queue.position(&entry)?));
+    };
+    queue.mark_reported(&entry.id)?;
+
+    match outcome {
+        Outcome::Landed { .. } => describe(context, checkout, entry, outcome).await,
+        _ => Ok(View::cancelled_on_request(&entry)),
+    }
 }

@@ -1,162 +1,368 @@
-//! What `land` says. Coding agents read it, so each answer ends with the next step.
+//! What `land` prints. Coding agents read it, so every result that isn't final ends with the next step.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use agentcoord_git::Checkout;
+use agentcoord_land::{AutoMerge, CheckRun, ConflictKind, Conflicts, Entry, Options, Outcome, Position};
 use serde::Serialize;
 
-use super::conflict::{Conflict, Stop};
-use super::target::Target;
 use crate::clock::duration;
-use crate::commands::commit::check;
+use crate::commands::checks::last_lines;
 use crate::commands::tasks::view::{MaybeTask, OneTask, went_on};
+use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::text::{block, count, line};
+use crate::output::text::{block, count, line, shell};
 use crate::output::{Page, Render, Taken};
 
-/// The answer.
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     branch: String,
     onto: String,
     #[serde(flatten)]
-    told: Told,
+    status: Status,
+    /// The names of the files in `auto_merged`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    kept: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    auto_merged: Vec<MergedFile>,
+    notes: Vec<String>,
 }
 
-/// What has become of the branch.
-#[expect(clippy::large_enum_variant, reason = "there is one for each call")]
+#[expect(clippy::large_enum_variant, reason = "there's only one for each command")]
 #[derive(Debug, Serialize)]
 #[serde(tag = "state", rename_all = "snake_case")]
-pub(super) enum Told {
+enum Status {
     Landed {
         commit: String,
         commits: u64,
         seconds: u64,
-        /// The files in which lines of both sides were kept.
-        #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-        kept: BTreeSet<String>,
+        check: Option<CheckRun>,
         /// The task that was completed.
         #[serde(skip_serializing_if = "Option::is_none")]
         done: Option<OneTask>,
         #[serde(skip_serializing_if = "Option::is_none")]
         next: Option<MaybeTask>,
     },
-    /// Main has all changes.
     Nothing,
-    UnderWay(Place),
-    Conflict(Stop),
+    UnderWay {
+        ahead: Vec<String>,
+        /// The last branch in the check that's running, and its seconds so far.
+        running: Option<(String, u64)>,
+        #[serde(skip)]
+        position: Position,
+    },
+    Conflict {
+        files: Vec<ConflictedFile>,
+        #[serde(skip)]
+        stage: ConflictStage,
+    },
     CheckFailed {
         why: String,
-        /// The commit of main on which the branch was checked.
+        check: CheckRun,
+        /// The target's commit that the branch was checked on top of.
         onto_commit: String,
         output: PathBuf,
         #[serde(skip)]
         tail: Vec<String>,
+        #[serde(skip)]
+        retry: String,
     },
-    Cancelled,
+    Cancelled {
+        #[serde(skip)]
+        was_requested_here: bool,
+    },
 }
 
-impl Told {
-    pub(super) fn failed(why: String, output: PathBuf, onto: &str) -> Self {
-        let onto_commit = onto.get(..8).unwrap_or(onto).to_owned();
-        Self::CheckFailed { why, onto_commit, tail: check::last_lines(&output), output }
-    }
+#[derive(Clone, Copy, Debug)]
+enum ConflictStage {
+    Rebase,
+    Merge,
+    /// The branch isn't checked out here, so nothing has been started.
+    NotStarted,
 }
 
-/// The place of a branch in the queue.
-#[derive(Debug, Default, Serialize)]
-pub(super) struct Place {
-    /// The branches that land before it.
-    pub(super) ahead: Vec<String>,
-    /// The last branch in the state that is checked, and since how many seconds.
-    pub(super) running: Option<(String, u64)>,
+#[derive(Debug, Serialize)]
+struct ConflictedFile {
+    path: String,
+    /// The last commit on the target that changed it.
+    change: String,
+    is_deleted: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kind: Option<ConflictKind>,
 }
 
-impl Place {
-    pub(super) fn line(&self, target: &str) -> String {
-        let check = |(_, since): &(String, u64)| format!("; the check runs since {}", duration::short(since * 1_000));
-        let place = match self.ahead.as_slice() {
-            [] => format!("first in the queue for {target}"),
-            ahead => format!("place {} in the queue for {target}, behind {}", ahead.len() + 1, ahead.join(", ")),
-        };
-        place + &self.running.as_ref().map(check).unwrap_or_default()
-    }
+#[derive(Debug, Serialize)]
+struct MergedFile {
+    path: String,
+    lines: Vec<String>,
+    omitted_lines: usize,
 }
 
 impl View {
-    pub(super) fn of(branch: &str, target: &Target, told: Told) -> Self {
-        Self { branch: branch.to_owned(), onto: target.branch.clone(), told }
+    pub(super) fn nothing(branch: String, onto: String) -> Self {
+        Self::new(branch, onto, Status::Nothing, Vec::new())
+    }
+
+    pub(super) fn conflict(branch: String, onto: String, conflicts: Conflicts) -> Self {
+        let describe = |file: agentcoord_land::ConflictedFile| ConflictedFile {
+            path: file.path.to_string(),
+            change: file.last_change,
+            is_deleted: file.kind == ConflictKind::Deleted,
+            kind: Some(file.kind),
+        };
+        let stage = if conflicts.is_merge { ConflictStage::Merge } else { ConflictStage::Rebase };
+        let status = Status::Conflict { files: conflicts.files.into_iter().map(describe).collect(), stage };
+        Self::new(branch, onto, status, conflicts.auto_merged)
+    }
+
+    pub(super) fn waiting(entry: &Entry, position: Position) -> Self {
+        let running =
+            position.checking.as_ref().and_then(|(all, elapsed)| Some((all.last()?.clone(), elapsed.as_secs())));
+        let status = Status::UnderWay { ahead: position.ahead.clone(), running, position };
+        Self::new(entry.branch.clone(), entry.target.branch.clone(), status, Vec::new())
+    }
+
+    pub(super) fn cancelled_on_request(entry: &Entry) -> Self {
+        let status = Status::Cancelled { was_requested_here: true };
+        Self::new(entry.branch.clone(), entry.target.branch.clone(), status, Vec::new())
+    }
+
+    /// # Errors
+    /// The worker's error, if that's the outcome.
+    pub(super) fn finished(
+        checkout: &Checkout,
+        entry: Entry,
+        outcome: Outcome,
+        done: Option<OneTask>,
+    ) -> Result<Self, CliError> {
+        let mut notes = entry.notes;
+        let status = match outcome {
+            Outcome::Landed { commit, seconds } => {
+                let commit = checkout.git.abbreviate(&commit)?;
+                Status::Landed { commit, commits: entry.commits as u64, seconds, check: entry.check, done, next: None }
+            }
+            Outcome::NothingToLand => Status::Nothing,
+            Outcome::Cancelled => Status::Cancelled { was_requested_here: false },
+            Outcome::Conflict(paths) => {
+                let describe = |path| ConflictedFile { path, change: String::new(), is_deleted: false, kind: None };
+                let files = paths.iter().map(ToString::to_string).map(describe).collect();
+                Status::Conflict { files, stage: ConflictStage::NotStarted }
+            }
+            Outcome::CheckFailed(failure) => {
+                notes.extend(failure.notes);
+                Status::CheckFailed {
+                    why: failure.why,
+                    check: CheckRun { command: failure.command, seconds: failure.seconds, is_cached: false },
+                    onto_commit: failure.onto.short().to_owned(),
+                    tail: last_lines(&failure.log),
+                    output: failure.log,
+                    retry: retry_command(&entry.options),
+                }
+            }
+            Outcome::Rewritten => {
+                let message = format!("{} was amended or rebased while it waited; nothing has landed", entry.branch);
+                let retry = format!("git switch {} && agentcoord land", shell(&entry.branch));
+                return Err(CliError::new(Exit::Refused, "REFUSED", message).next("to land the new version", retry));
+            }
+            Outcome::Error(error) => {
+                let failure = CliError::new(Exit::Code(error.exit), "LANDING", error.message);
+                return Err(error
+                    .next
+                    .into_iter()
+                    .fold(failure, |failure, (purpose, command)| failure.next(purpose, command)));
+            }
+        };
+        Ok(Self { notes, ..Self::new(entry.branch, entry.target.branch, status, entry.auto_merged) })
+    }
+
+    pub(super) fn branch(&self) -> &str {
+        &self.branch
+    }
+
+    pub(super) fn has_landed(&self) -> bool {
+        matches!(self.status, Status::Landed { .. })
+    }
+
+    pub(super) fn set_next(&mut self, task: MaybeTask) {
+        if let Status::Landed { next, .. } = &mut self.status {
+            *next = Some(task);
+        }
+    }
+
+    fn new(branch: String, onto: String, status: Status, auto_merged: Vec<AutoMerge>) -> Self {
+        let describe = |file: AutoMerge| MergedFile {
+            path: file.path.to_string(),
+            lines: file.lines,
+            omitted_lines: file.omitted_lines,
+        };
+        let mut auto_merged: Vec<MergedFile> = auto_merged.into_iter().map(describe).collect();
+        auto_merged.sort_by(|one, other| one.path.cmp(&other.path));
+
+        let kept = auto_merged.iter().map(|file| file.path.clone()).collect();
+        Self { branch, onto, status, kept, auto_merged, notes: Vec::new() }
+    }
+
+    fn show_auto_merged(&self, page: &mut Page) {
+        for MergedFile { path, lines, omitted_lines } in &self.auto_merged {
+            page.line(format!("  Auto-merged {}, keeping both additions:", line(path)));
+            for text in lines {
+                page.line(format!("    {}", block(text)));
+            }
+            if *omitted_lines > 0 {
+                page.line(format!("    ... and {}", count(*omitted_lines as u64, "more line")));
+            }
+        }
+    }
+
+    fn show_conflict(&self, files: &[ConflictedFile], stage: ConflictStage, page: &mut Page) {
+        let Self { branch, onto, .. } = self;
+        page.line(format!("conflict: {onto} has changed the same files. Nothing has landed."));
+
+        let width = files.iter().map(|file| file.path.chars().count()).max().unwrap_or_default();
+        for ConflictedFile { path, change, .. } in files {
+            page.line(format!("  {:width$}   {}", line(path), line(change)).trim_end());
+        }
+
+        let (own_side, sides, abort) = match stage {
+            ConflictStage::Rebase => {
+                ("--theirs", format!("HEAD is {onto}, and the other side is yours"), "git rebase --abort")
+            }
+            ConflictStage::Merge => {
+                ("--ours", format!("HEAD is yours, and the other side is {onto}"), "git merge --abort")
+            }
+            ConflictStage::NotStarted => {
+                return page.line(format!("To resolve it: git switch {} && agentcoord land", shell(branch)));
+            }
+        };
+        for ConflictedFile { path, kind, .. } in files {
+            let (name, quoted) = (line(path), shell(path));
+            match kind {
+                Some(ConflictKind::Deleted) => {
+                    page.line(format!(
+                        "{name} is deleted on one side: decide with `git add {quoted}` or `git rm {quoted}`."
+                    ));
+                }
+                Some(ConflictKind::WholeFile) => page.line(format!(
+                    "{name} has no conflict markers. Write the version you want (yours: `git checkout {own_side} -- \
+                     {quoted}`), then `git add {quoted}`."
+                )),
+                Some(ConflictKind::Submodule) => page.line(format!(
+                    "{name} is a submodule. Check out a commit there that has both changes, then `git add {quoted}`."
+                )),
+                Some(ConflictKind::Markers) | None => {}
+            }
+        }
+
+        self.show_auto_merged(page);
+        if files.iter().any(|file| file.kind == Some(ConflictKind::Markers)) {
+            page.line(format!("Edit the files so that both changes work, and remove the markers (<<<<<<<). {sides}."));
+        }
+        page.line("Then run `agentcoord land` again. If you change or add any other file, `git add` it first.");
+        page.line(format!("To give up: {abort}"));
     }
 }
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let Self { branch, onto, told } = self;
-        match told {
-            Told::Landed { commit, commits, seconds, kept, done, next } => {
-                let (commits, took) = (count(*commits, "commit"), duration::short(seconds * 1_000));
-                page.line(format!("landed {branch} on {onto}: {commits}, now {commit}, after {took}"));
-                if !kept.is_empty() {
-                    let files = kept.iter().map(|file| line(file)).collect::<Vec<_>>().join(", ");
-                    page.line(format!("  lines of both sides were kept in {files}; look at them: git show {commit}"));
+        let Self { branch, onto, .. } = self;
+        match &self.status {
+            Status::Landed { commit, commits, seconds, check, done, next } => {
+                let commits = count(*commits, "commit");
+                page.line(format!("landed {branch} on {onto}: {commits}, now {commit}, after {}", in_words(*seconds)));
+                match check {
+                    Some(CheckRun { command, is_cached: true, .. }) => {
+                        page.line(format!("  `{}` had already passed on this tree", line(command)));
+                    }
+                    Some(run) => page.line(format!("  `{}` passed in {}", line(&run.command), in_words(run.seconds))),
+                    None => {}
                 }
+                self.show_auto_merged(page);
                 went_on(done.as_ref(), next.as_ref(), page);
             }
-            Told::Nothing => page.line(format!("nothing to land: {onto} has every change of {branch}")),
-            Told::UnderWay(place) => {
-                page.line(format!("still under way: {}", place.line(onto)));
-                page.line("To go on waiting: agentcoord land");
+            Status::Nothing => {
+                page.line(format!("nothing to land: every change on {branch} has already reached {onto}"))
             }
-            Told::Conflict(Stop { files, kept }) => {
-                page.line(format!("conflict: {onto} has changed the same lines. Nothing has landed."));
-                let width = files.iter().map(|file| file.path.chars().count()).max().unwrap_or_default();
-                for Conflict { path, change, .. } in files {
-                    page.line(format!("  {:width$}   {}", line(path), line(change)).trim_end());
-                }
-                for Conflict { path, .. } in files.iter().filter(|file| file.is_deleted) {
-                    page.line(format!(
-                        "{0} is deleted on one side: decide with `git add {0}` or `git rm {0}`.",
-                        line(path)
-                    ));
-                }
-                if !kept.is_empty() {
-                    let kept = kept.iter().map(|file| line(file)).collect::<Vec<_>>().join(", ");
-                    page.line(format!("Lines of both sides were kept in {kept}; look at them."));
-                }
-                page.line(format!(
-                    "Edit these files so that both changes work, and remove the markers (<<<<<<<). HEAD is {onto}, the other side \
-                     is yours. Then run `agentcoord land` again: it adds the files, goes on and checks the result."
-                ));
-                page.line("To give up: git rebase --abort");
+            Status::UnderWay { position, .. } => {
+                page.line(format!("still under way: {}", describe_position(position, onto)));
+                page.line("To keep waiting: agentcoord land");
             }
-            Told::CheckFailed { why, onto_commit, output, tail } => {
+            Status::Conflict { files, stage } => self.show_conflict(files, *stage, page),
+            Status::CheckFailed { why, check, onto_commit, output, tail, retry } => {
                 page.line(format!(
                     "check failed ({why}) with {branch} on top of {onto} {onto_commit}. Nothing has landed."
                 ));
+                if !check.command.is_empty() {
+                    page.line(format!("  `{}` ran for {}", line(&check.command), in_words(check.seconds)));
+                }
                 for text in tail {
                     page.line(format!("  | {}", block(text)));
                 }
+                self.show_auto_merged(page);
                 page.line(format!("All output: {}", output.display()));
-                page.line("Fix it, commit, and run `agentcoord land` again.");
+                page.line(format!("Fix it, commit, and run `{retry}` again."));
             }
-            Told::Cancelled => page.line(format!("cancelled: {branch} has not landed, and is as it was")),
+            Status::Cancelled { .. } => page.line(format!("cancelled: {branch} has not landed, and is unchanged")),
         }
     }
 
     fn ids(&self) -> Vec<String> {
-        if let Told::Landed { commit, .. } = &self.told { vec![commit.clone()] } else { Vec::new() }
+        if let Status::Landed { commit, .. } = &self.status { vec![commit.clone()] } else { Vec::new() }
     }
 
     fn exit(&self) -> Exit {
-        match &self.told {
-            Told::Landed { .. } | Told::Nothing | Told::Cancelled => Exit::Done,
-            Told::UnderWay(_) => Exit::Nothing,
-            Told::Conflict(_) => Exit::Conflict,
-            Told::CheckFailed { .. } => Exit::CheckFailed,
+        match &self.status {
+            Status::Landed { .. } | Status::Nothing | Status::Cancelled { was_requested_here: true } => Exit::Done,
+            Status::Cancelled { was_requested_here: false } => Exit::Expired,
+            Status::UnderWay { .. } => Exit::Nothing,
+            Status::Conflict { .. } => Exit::Conflict,
+            Status::CheckFailed { .. } => Exit::CheckFailed,
         }
     }
 
     fn taken(&self) -> Option<Taken> {
-        if let Told::Landed { next: Some(next), .. } = &self.told { next.taken() } else { None }
+        if let Status::Landed { next: Some(next), .. } = &self.status { next.taken() } else { None }
     }
+}
+
+pub(super) fn describe_position(position: &Position, onto: &str) -> String {
+    let place = match position.ahead.as_slice() {
+        [] => format!("first in the merge queue for {onto}."),
+        ahead => format!("number {} in the merge queue for {onto}, behind {}.", ahead.len() + 1, ahead.join(", ")),
+    };
+    match &position.checking {
+        Some((branches, elapsed)) => {
+            format!("{place} Checking {} ({}).", branches.join(", "), in_words(elapsed.as_secs()))
+        }
+        None => place,
+    }
+}
+
+/// Describes an outcome in one sentence, for a branch that the command wasn't about.
+pub(super) fn summarize(entry: &Entry, outcome: &Outcome) -> String {
+    let Entry { branch, target, .. } = entry;
+    let why = match outcome {
+        Outcome::Landed { commit, .. } => {
+            return format!("{branch} has landed on {} as {}", target.branch, commit.short());
+        }
+        Outcome::NothingToLand => return format!("{branch} had nothing left to land"),
+        Outcome::Conflict(_) => "it has conflicts".to_owned(),
+        Outcome::CheckFailed(failure) => format!("its check failed (see {})", failure.log.display()),
+        Outcome::Rewritten => "it was rewritten while it waited".to_owned(),
+        Outcome::Cancelled => "it was cancelled".to_owned(),
+        Outcome::Error(error) => error.message.clone(),
+    };
+    format!(
+        "{branch} didn't land by itself: {why}. To try again, switch to it and run `{}`",
+        retry_command(&entry.options)
+    )
+}
+
+fn retry_command(options: &Options) -> String {
+    let squash = if options.is_squashed { " --squash" } else { "" };
+    let pull_request = if options.uses_pull_request { " --pr" } else { "" };
+    format!("agentcoord land{squash}{pull_request}")
+}
+
+fn in_words(seconds: u64) -> String {
+    duration::short(seconds * 1_000)
 }

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, LockMode, LockPath, ReleaseLock};
 use agentcoord::core::store::Backend;
+use agentcoord_git::{Git, RepoPath, split_nul};
 use serde::Serialize;
 
 use super::alike;
@@ -15,7 +16,6 @@ use crate::commands::any;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, Stamp, Taken, Tone, ago};
-use crate::process::git::{Git, names};
 
 /// What to lock, and how long to wait for it.
 #[derive(Debug, clap::Args)]
@@ -182,7 +182,8 @@ async fn ask(
 
 /// Returns the commits that changed files during a wait, each with these files.
 fn commits(context: &Context, paths: &[LockPath], waited: Duration) -> Vec<String> {
-    let files: Vec<String> = paths.iter().map(ToString::to_string).filter(|path| !path.starts_with('@')).collect();
+    let files: Vec<RepoPath> =
+        paths.iter().map(LockPath::as_str).filter(|path| !path.starts_with('@')).map(RepoPath::new).collect();
     // Git counts whole seconds, so after a short wait it would name commits from before it.
     if waited < Duration::from_secs(1) || files.is_empty() {
         return Vec::new();
@@ -190,10 +191,10 @@ fn commits(context: &Context, paths: &[LockPath], waited: Duration) -> Vec<Strin
     let since = format!("--since={} seconds ago", waited.as_secs() + 1);
     let words = ["log", "--format=%x00%h %s", "--name-only", "--max-count=10", &since];
     // Without git, or without a commit, there is nothing to tell.
-    let log = Git::at(&context.settings().root).on_files(&words, &files).unwrap_or_default();
+    let log = Git::at(&context.settings().root).command(words).paths(&files).run().unwrap_or_default();
     let describe = |commit: String| {
         let mut lines = commit.lines().filter(|line| !line.is_empty());
         format!("{} ({})", lines.next().unwrap_or_default(), lines.collect::<Vec<_>>().join(", "))
     };
-    names(&log).into_iter().map(describe).collect()
+    split_nul(&log).map(|commit| describe(String::from_utf8_lossy(commit).into_owned())).collect()
 }

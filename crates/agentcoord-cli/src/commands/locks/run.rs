@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{AcquireLock, Grant, LockMode, ReleaseLock};
 use agentcoord::core::op::Actor;
 use agentcoord::core::owner::Owner;
@@ -122,47 +123,42 @@ pub(crate) struct Held<'a> {
 }
 
 impl Held<'_> {
-    pub(crate) fn name(&self) -> &str {
-        self.client.name()
-    }
-
     pub(crate) fn namespace(&self) -> &str {
         self.client.connection().namespace()
     }
 
     /// Runs a command, which gets the lock in its environment. Returns the exit code that a shell would return.
     pub(crate) async fn supervise(&mut self, mut command: Command) -> Exit {
-        self.hand_over(&mut command);
+        command.envs(self.variables());
         let loss = loss(self.client, &self.grant, self.on_loss, &mut self.told);
         process::supervise(command, &mut self.signals, loss).await
     }
 
-    /// Runs a command as [`Held::supervise`], for at most some time, and in a process group of its own, of which no process
-    /// survives. `began` gets the id of the group.
-    pub(crate) async fn supervise_apart(
-        &mut self,
-        mut command: Command,
-        most: Duration,
-        began: impl FnOnce(u32),
-    ) -> Exit {
-        self.hand_over(&mut command);
-        let loss = loss(self.client, &self.grant, self.on_loss, &mut self.told);
-        let stop = async {
-            tokio::select! {
-                () = loss => {}
-                () = tokio::time::sleep(most) => {}
-            }
-        };
-        process::supervise_apart(command, &mut self.signals, stop, began).await
+    /// Waits for a signal that asks us to stop, and returns its exit code. It warns if the lock is lost in the meantime.
+    pub(crate) async fn interrupted(&mut self) -> Exit {
+        tokio::select! {
+            exit = self.signals.next() => exit,
+            () = loss(self.client, &self.grant, self.on_loss, &mut self.told) => Exit::Stale,
+        }
     }
 
-    fn hand_over(&self, command: &mut Command) {
-        command.env(LOCK, format!("{}/{}", self.namespace(), self.grant.number));
-        let token = self.grant.token.to_string();
-        // The last two are older names, which scripts of earlier releases read.
-        command.env(FENCING_TOKEN, &token).env(FENCE, &token).env(FENCE_NAMESPACE, self.namespace());
-        command.env(OWNER, Owner::from(self.client.session_id().clone()).to_string());
+    pub(crate) fn variables(&self) -> Vec<(String, String)> {
+        lock_variables(self.client, self.grant.number, self.grant.token)
     }
+}
+
+/// Returns the variables that tell a command which lock it runs under.
+pub(crate) fn lock_variables(client: &CoordinationClient, number: Token, token: Token) -> Vec<(String, String)> {
+    let namespace = client.connection().namespace();
+    let variables = [
+        (LOCK, format!("{namespace}/{number}")),
+        (OWNER, Owner::from(client.session_id().clone()).to_string()),
+        (FENCING_TOKEN, token.to_string()),
+        // These two are older names, which scripts for earlier releases read.
+        (FENCE, token.to_string()),
+        (FENCE_NAMESPACE, namespace.to_owned()),
+    ];
+    variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 async fn hold<T>(

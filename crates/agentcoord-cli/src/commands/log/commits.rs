@@ -1,13 +1,13 @@
 //! The commits that changed some files.
 
 use agentcoord::core::lock::LockPath;
+use agentcoord_git::{Git, RepoPath};
 
 use super::entry::Entry;
 use crate::config::COMMIT_TRAILER;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Stamp;
-use crate::process::git::Git;
 
 /// The trailer that names the agent of a commit, unless the settings name another one.
 const TRAILER: &str = "Agent";
@@ -19,7 +19,7 @@ const TRAILER: &str = "Agent";
 pub(super) fn read(context: &Context, paths: &[LockPath], since: Stamp, limit: usize) -> Result<Vec<Entry>, CliError> {
     let settings = context.settings();
     let git = Git::at(&settings.root);
-    if git.line(&["rev-parse", "--verify", "--quiet", "HEAD"]).is_err() {
+    if !matches!(git.find_commit("HEAD"), Ok(Some(_))) {
         return Ok(Vec::new());
     }
     let trailer = settings.value(COMMIT_TRAILER).unwrap_or(TRAILER);
@@ -28,12 +28,13 @@ pub(super) fn read(context: &Context, paths: &[LockPath], since: Stamp, limit: u
     let after = format!("--since={}Z", since.rfc3339().get(..19).unwrap_or_default());
     let most = format!("--max-count={limit}");
     // Names that git knows as files: what begins with `@` is none.
-    let files: Vec<String> = paths.iter().map(ToString::to_string).filter(|path| !path.starts_with('@')).collect();
+    let files: Vec<RepoPath> =
+        paths.iter().map(LockPath::as_str).filter(|path| !path.starts_with('@')).map(RepoPath::new).collect();
     // Without any path, git would list all commits.
     if files.is_empty() {
         return Ok(Vec::new());
     }
-    let lines = git.on_files(&["log", &most, &after, &form], &files)?;
+    let lines = git.command(["log", &most, &after, &form]).paths(&files).run()?;
     let entry = |line: &str| {
         let [commit, at, author, agent, subject] = line.split('\u{1f}').collect::<Vec<_>>()[..] else { return None };
         let by = if agent.is_empty() { author.to_owned() } else { format!("agent:{agent}") };

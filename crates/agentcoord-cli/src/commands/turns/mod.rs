@@ -1,19 +1,24 @@
 //! Turns: what all repositories of this user share on this machine, such as its cores, has a number of slots. A command that
 //! needs one waits for its turn.
 //!
-//! A slot is an ordinary lock in a workspace of the machine, so fairness and the end of dead processes are those of all locks.
-//! A [`keeper`], which is a process of its own, holds it for as long as the command runs.
+//! The slots of a name are a semaphore in a workspace that belongs to the machine. A check holds its own permit. For any
+//! other command, a [`keeper`] process holds it for as long as the command runs.
 
+mod enclosing;
 mod keeper;
+mod kept;
 mod last;
 mod machine;
 mod run;
-mod slots;
+mod session;
 mod standing;
 mod watched;
 
-pub(crate) use self::keeper::{Answer, Args as KeeperArgs, Keeper, end, run as keep, take};
+pub(crate) use self::enclosing::enclosing_tokens;
+pub(crate) use self::keeper::{Answer, Args as KeeperArgs, Keeper, run as keep};
+pub(crate) use self::kept::end;
 pub(crate) use self::machine::{BUILD, LONGEST, context, named, number};
 pub(crate) use self::run::run;
+pub(crate) use self::session::MachineSlots;
 pub(crate) use self::standing::{Standing, listed, of as standing};
 pub(crate) use self::watched::Watched;

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use agentcoord::process::of;
+use agentcoord_land::SLOT_TOKENS;
 
-use super::keeper::{Answer, Keeper, around};
+use super::enclosing::{enclosing_slot, enclosing_tokens};
+use super::keeper::{Answer, Keeper};
 use super::machine::number;
 use super::standing::{self, listed};
 use super::watched::Watched;
@@ -35,7 +37,7 @@ pub(crate) async fn run(
     let mut signals = Signals::of_forwarding()?;
     let mut command = process::command(words);
     command.current_dir(&settings.cwd);
-    let known = if number(settings, name) == 0 { Some(0) } else { around(settings, name) };
+    let known = if number(settings, name) == 0 { Some(0) } else { enclosing_slot(settings, name).await };
     if let Some(slot) = known {
         if slot > 0 {
             command.env(SLOT, slot.to_string());
@@ -69,14 +71,15 @@ pub(crate) async fn run(
             return Ok(process::supervise(command, &mut signals, std::future::pending()).await);
         }
     };
-    let slot = match answer {
-        Answer::Slot { slot, .. } => slot,
+    let (slot, token) = match answer {
+        Answer::Slot { slot, token, .. } => (slot, token),
         Answer::Busy { running, .. } => {
             let message = format!("no slot of {SLOTS}{name} was free in time: {}", listed(&running));
             return Err(CliError::new(Exit::Code(conflict_exit_code), "LOCK_HELD", message).retryable());
         }
     };
-    command.env(SLOT, slot.to_string());
+    let tokens: Vec<String> = enclosing_tokens(settings).iter().chain(&token).map(ToString::to_string).collect();
+    command.env(SLOT, slot.to_string()).env(SLOT_TOKENS, tokens.join(","));
     let began = |pid| {
         // Without the keeper, the command has no slot, and runs all the same.
         if let Some(process) = of(pid) {

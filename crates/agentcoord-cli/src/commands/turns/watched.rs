@@ -107,11 +107,11 @@ fn is_in(command: &[String], words: &str) -> bool {
 }
 
 impl Watched {
-    /// Returns whether this process runs below the command, which then has a slot already.
+    /// Returns whether this process is the command or runs below it, which then has a slot already.
     pub(super) fn is_above(&self) -> bool {
         let mut above = process::ancestors();
         match self {
-            Self::Process(process) => above.any(|(pid, _)| pid == process.pid),
+            Self::Process(process) => process.pid == std::process::id() || above.any(|(pid, _)| pid == process.pid),
             Self::Below { program, words } => {
                 let below: Vec<_> = above.take_while(|(pid, _)| pid != program).collect();
                 below.iter().any(|(_, command)| is_in(command, words))

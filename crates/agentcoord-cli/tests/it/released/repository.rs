@@ -188,6 +188,7 @@ fn a_waiting_branch_is_still_queued_and_lands_only_its_new_commit() {
     // Only the stored entry knows that the branch's first two commits are on main already, squashed into one.
     assert_eq!(shop.git(&["log", "--format=%s", &format!("{}..main", old_main.trim())]), "Round the total\n");
     assert_eq!(shop.git(&["show", "main:src/total.rs"]), "fn total() { round(sum()) }\n");
+    assert!(shop.has_run_check(), "the release stored a pass for this tree, which `land` must not trust");
 }
 
 #[test]

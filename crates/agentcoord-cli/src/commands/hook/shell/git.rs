@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use agentcoord_git::Git;
+
 use super::call::{Argument, Call, Writes, input};
 use super::words::Command;
 use crate::commands::hook::patch;
-use crate::process::git::{Git, names};
 
 /// Options of git itself that have a value of their own.
 const WITH_VALUE: [&str; 5] = ["-c", "--git-dir", "--work-tree", "--namespace", "--exec-path"];
@@ -141,23 +142,25 @@ fn verb(call: &Call<'_>) -> Option<(PathBuf, String, Vec<Argument>)> {
 
 /// Returns the files of a repository that a pathspec matches, whether they are there or not.
 fn tracked(dir: &Path, spec: &str) -> Vec<String> {
-    names(&Git::at(dir).run_as_user(&["ls-files", "-z", "--", spec]).unwrap_or_default())
+    let files = Git::at(dir).command(["ls-files", "-z", "--", spec]).list_paths().unwrap_or_default();
+    files.iter().map(ToString::to_string).collect()
 }
 
 fn stashed(dir: &Path, number: usize) -> Vec<PathBuf> {
     let git = Git::at(dir);
     let entry = format!("stash@{{{number}}}");
     let words = ["stash", "show", "--include-untracked", "--name-only", "-z", &entry];
-    let root = git.line(&["rev-parse", "--show-toplevel"]).map(PathBuf::from).unwrap_or_else(|_| dir.to_owned());
-    let files = git.run_as_user(&words).map(|output| names(&output)).unwrap_or_default();
-    files.iter().map(|file| root.join(file)).collect()
+    let root =
+        git.command(["rev-parse", "--show-toplevel"]).text().map(PathBuf::from).unwrap_or_else(|_| dir.to_owned());
+    let files = git.command(words).list_paths().unwrap_or_default();
+    files.iter().map(|file| file.under(&root)).collect()
 }
 
 /// Returns whether a command hides all changes while it runs, by its option or the user's settings.
 fn stashes(call: &Call<'_>, verb: &str, dir: &Path) -> bool {
     let is_rebase = verb == "rebase" || call.has_one(&["-r", "--rebase"]);
     let setting = if is_rebase { "rebase.autoStash" } else { "merge.autoStash" };
-    let is_set = || Git::at(dir).run_as_user(&["config", "--type=bool", setting]).is_ok_and(|value| value == b"true\n");
+    let is_set = || Git::at(dir).is_enabled(setting).unwrap_or(false);
     !call.has("--no-autostash") && (call.has("--autostash") || is_set())
 }
 

@@ -1,0 +1,163 @@
+//! Decides which landing a `land` command is about, and starts its worker if it's a new one.
+
+use std::io::Read;
+use std::process::{Command, Stdio};
+
+use agentcoord::core::store::Backend;
+use agentcoord_git::{Checkout, Interrupt, branch_ref};
+use agentcoord_land::{Entry, LandError, Options, Outcome, Prepared, Queue, Request, prepare};
+use agentcoord_system::signals::in_background;
+
+use super::project::{batch_key, read_committed_settings};
+use super::view::View;
+use crate::caller::identity::{Caller, Unknown, maybe};
+use crate::commands::checks::require_recipe;
+use crate::commands::run::workspace;
+use crate::commands::turns;
+use crate::config::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
+use crate::context::Context;
+use crate::error::CliError;
+
+pub(super) enum Submitted {
+    /// This entry is in the queue, or has an outcome to show.
+    Queued(Box<Entry>),
+    NothingToLand(View),
+    Conflict(View),
+}
+
+/// Queues the current branch, unless it's already there. So an agent can simply repeat the command.
+///
+/// If there's nothing to queue, the command is about an earlier branch from this worktree, if one is still pending.
+pub(super) async fn submit(
+    context: &Context,
+    checkout: &Checkout,
+    queue: &Queue,
+    options: Options,
+) -> Result<Submitted, CliError> {
+    let _lock = Queue::lock_worktree(checkout)?;
+    let settings = context.settings();
+    let git = &checkout.git;
+    let branch = git.current_branch()?;
+
+    let mut earlier = None;
+    for entry in queue.entries()? {
+        let is_current = Some(&entry.branch) == branch.as_ref();
+        if (is_current || entry.root == checkout.root) && is_pending(checkout, queue, &entry)? {
+            if is_current {
+                return Ok(Submitted::Queued(Box::new(entry)));
+            }
+            earlier = Some(Box::new(entry));
+        }
+    }
+    let head = git.find_commit("HEAD")?;
+    if let Some(entry) = earlier.take_if(|entry| Some(&entry.tip) == head.as_ref()) {
+        return Ok(Submitted::Queued(entry));
+    }
+
+    // Don't make the agent resolve conflicts only to learn that there's no check.
+    let request = Request { options, onto: settings.value(LAND_ONTO), remote: settings.value(LAND_REMOTE) };
+    let onto = request.target(git)?.branch;
+    require_recipe(settings, checkout, read_committed_settings(settings, checkout, &branch_ref(&onto))?.as_ref())?;
+
+    let interrupt = Interrupt::after(settings.span(LAND_TIMEOUT));
+    let entry = match (prepare(checkout, queue, request, &interrupt), earlier) {
+        (Ok(Prepared::NothingToLand(_)) | Err(LandError::DetachedHead | LandError::OnTarget(_)), Some(earlier)) => {
+            return Ok(Submitted::Queued(earlier));
+        }
+        (Err(error @ LandError::Uncommitted(_)), Some(earlier)) => {
+            context
+                .note(&format!("this is about {}; the current branch wasn't queued, because {error}", earlier.branch));
+            return Ok(Submitted::Queued(earlier));
+        }
+        (Err(error), _) => return Err(error.into()),
+        (Ok(Prepared::NothingToLand(branch)), None) => {
+            return Ok(Submitted::NothingToLand(View::nothing(branch, onto)));
+        }
+        (Ok(Prepared::Conflict(branch, conflicts)), _) => {
+            return Ok(Submitted::Conflict(View::conflict(branch, onto, conflicts)));
+        }
+        (Ok(Prepared::Interrupted(entry)), _) => entry,
+        (Ok(Prepared::Ready(entry, tree)), _) => {
+            let committed = read_committed_settings(settings, checkout, tree.as_str())?;
+            require_recipe(settings, checkout, committed.as_ref())?;
+            for key in
+                committed.iter().flat_map(|committed| committed.unapproved()).filter(|key| !settings.is_overridden(key))
+            {
+                context.note(&format!(
+                    "the `{key}` in the tree that lands isn't approved, so the working copy's settings apply; a person can \
+                     approve it with `agentcoord trust`"
+                ));
+            }
+            complete_entry(context, queue, entry).await?
+        }
+    };
+
+    queue.submit(&entry)?;
+    start_worker(context, checkout, queue, &entry).await?;
+    Ok(Submitted::Queued(entry))
+}
+
+/// Returns whether an entry is on its way, or has an outcome that the agent should still see.
+fn is_pending(checkout: &Checkout, queue: &Queue, entry: &Entry) -> Result<bool, CliError> {
+    if queue.has_worker(&entry.branch) {
+        return Ok(true);
+    }
+
+    // The worker may have finished since the entry was read.
+    Ok(match queue.find(&entry.branch)?.as_ref().and_then(Entry::unreported_outcome) {
+        Some(Outcome::Landed { commit, .. }) => entry.target.contains(&checkout.git, commit)?,
+        Some(Outcome::Cancelled) | None => false,
+        Some(_) => true,
+    })
+}
+
+/// Adds what the library doesn't know: who is landing, with which settings, and for which task.
+async fn complete_entry(context: &Context, queue: &Queue, mut entry: Box<Entry>) -> Result<Box<Entry>, CliError> {
+    entry.batch_key = batch_key(context.settings());
+    entry.slot_tokens = turns::enclosing_tokens(context.settings());
+
+    if let Some(caller) = maybe(context, Unknown::Register).await? {
+        if entry.options.task.is_none() {
+            entry.options.task = find_only_task(context, queue, &caller).await?;
+        }
+        entry.agent = Some(caller.name);
+    }
+    Ok(entry)
+}
+
+/// Finds the one task that the agent has claimed, apart from those of its other queued branches. This is decided now,
+/// because the agent may claim another while it waits.
+async fn find_only_task(context: &Context, queue: &Queue, caller: &Caller) -> Result<Option<String>, CliError> {
+    let queued = queue.entries()?.into_iter().filter(|entry| queue.is_active(entry));
+    let taken: Vec<String> = queued.filter_map(|entry| entry.options.task).collect();
+
+    let mut tasks = context.store().await?.tasks().of_session(&caller.session).await?;
+    tasks.retain(|task| !taken.iter().any(|prefix| task.key.starts_with(prefix)));
+    Ok(if let [task] = tasks.as_slice() { Some(task.key.clone()) } else { None })
+}
+
+/// Starts an entry's worker. When this returns, the worker either holds its lock or has exited.
+pub(super) async fn start_worker(
+    context: &Context,
+    checkout: &Checkout,
+    queue: &Queue,
+    entry: &Entry,
+) -> Result<(), CliError> {
+    let variables = workspace(context, context.connection().await?.namespace());
+    // Its log is always kept, so that a later `land -v` can show it.
+    let verbosity = format!("-{}", "v".repeat(context.settings().verbose.max(1).into()));
+
+    let start = || -> std::io::Result<()> {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.args([&verbosity, "land-worker", "--", &entry.branch]).current_dir(&checkout.root);
+        command.envs(variables).envs(entry.agent.as_ref().map(|agent| ("AGENTCOORD_AGENT", agent)));
+
+        // It must not lead a process group, or it couldn't leave the terminal's session.
+        let log = std::fs::File::create(queue.worker_log(&entry.branch))?;
+        let worker = in_background(&mut command).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn()?;
+
+        // It writes one line once it has the lock.
+        worker.stdout.map_or(Ok(0), |mut stdout| stdout.read(&mut [0])).map(drop)
+    };
+    start().map_err(|cause| CliError::internal("could not start the landing's worker", cause))
+}

@@ -1,0 +1,82 @@
+//! The exit codes and next steps for errors from git and from the merge queue.
+
+use agentcoord_git::GitError;
+use agentcoord_land::LandError;
+
+use super::CliError;
+use crate::exit::Exit;
+
+impl From<GitError> for CliError {
+    fn from(error: GitError) -> Self {
+        let failure = Self::new(Exit::Failed, "GIT", error.to_string());
+        match error {
+            GitError::Locked(file) => {
+                let quoted = file.display().to_string().replace('\'', r"'\''");
+                failure.retryable().next("if no git is running, remove it", format!("rm '{quoted}'"))
+            }
+            GitError::TimedOut { .. } => failure.retryable(),
+            GitError::Io { .. } => Self { code: "FAILED", ..failure },
+            _ => failure,
+        }
+    }
+}
+
+impl From<LandError> for CliError {
+    fn from(error: LandError) -> Self {
+        let message = error.to_string();
+        let refused = Self::new(Exit::Refused, "REFUSED", format!("{message}; nothing has landed"));
+        let failed = Self::new(Exit::Failed, "FAILED", &message);
+        let not_found = Self::new(Exit::NotFound, "NOT_FOUND", &message);
+
+        match error {
+            LandError::Git(error) => error.into(),
+            LandError::Coordination(error) => error.into(),
+            LandError::Io { .. } | LandError::NotQueued(_) => failed,
+            LandError::DamagedState { path, .. } => failed
+                .next("your branches are safe; to start over, move it away", format!("mv {0} {0}.bad", path.display())),
+            LandError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
+            LandError::NoCheck => not_found.next("to set one", "agentcoord init"),
+            LandError::NoTarget(_) => not_found.next("name it in .agentcoord/config.toml", "[land] onto = \"develop\""),
+
+            LandError::OperationInProgress(operation) => {
+                refused.next("to see it", "git status").next("to finish it", operation.finish_command())
+            }
+            LandError::DetachedHead => refused.next("to put these commits on a branch", "git switch --create NAME"),
+            LandError::OnTarget(_) => {
+                refused.next("to work on a branch in its own worktree", "git worktree add -b NAME ../NAME")
+            }
+            LandError::Uncommitted(_) => refused
+                .next("commit them", "agentcoord commit -m MESSAGE PATH...")
+                .next("or have git ignore them", ".gitignore"),
+            LandError::Unstaged(_) => refused
+                .next("stage those that belong to the resolution", "git add PATH...")
+                .next("undo or remove the rest, then continue", "agentcoord land"),
+            LandError::IgnoredFilesInTheWay(_) => refused.next("move them away, then try again", "agentcoord land"),
+
+            LandError::TargetBusy { .. } => {
+                refused.retryable().next("once its owner has finished it", "agentcoord land")
+            }
+            LandError::TargetKeepsMoving(_) | LandError::OlderLandingRunning => {
+                refused.retryable().next("to try again", "agentcoord land")
+            }
+            LandError::QueueStalled(_) => refused.retryable().next("to see who holds it", "agentcoord locks"),
+            LandError::Diverged { branch, remote } | LandError::RemovedFromRemote { branch, remote, .. } => {
+                refused.next("to see what's only here", format!("git log {remote}/{branch}..{branch}"))
+            }
+            LandError::RemoteBranchChanged { branch, remote } => {
+                refused.next("to get those commits", format!("git pull --no-rebase {remote} {branch}"))
+            }
+            LandError::PullRequestNotMerged(number) => {
+                Self::new(Exit::Refused, "REFUSED", message).next("to see its state", format!("gh pr view {number}"))
+            }
+            LandError::NeedsSetup { suggestion, .. } => Self::new(Exit::Refused, "REFUSED", message)
+                .next("add a line like this to .agentcoord/config.toml", format!("setup = \"{suggestion}\""))
+                .next("have a person approve it", "agentcoord trust"),
+
+            LandError::UnrelatedHistory
+            | LandError::PushRejected { .. }
+            | LandError::PullRequest(_)
+            | LandError::UnpublishedSubmodule { .. } => refused,
+        }
+    }
+}

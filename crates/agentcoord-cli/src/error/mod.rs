@@ -1,0 +1,154 @@
+//! Errors as people and programs see them: the message, the next steps, and the exit code.
+//!
+//! Commands add the next steps, because these depend on what was asked for.
+
+mod landing;
+
+use std::error::Error as _;
+
+use agentcoord::{Error, Noun};
+use serde_json::{Value, json};
+
+use crate::exit::Exit;
+
+#[derive(Clone, Debug)]
+pub(crate) struct CliError {
+    /// The error code for programs, `UPPER_SNAKE`.
+    pub(crate) code: &'static str,
+    /// What failed and why, in a sentence.
+    pub(crate) message: String,
+    /// True when the same call may succeed later.
+    pub(crate) retryable: bool,
+    /// Facts for programs.
+    pub(crate) details: Value,
+    /// More lines for people; programs find the same facts in the details.
+    pub(crate) notes: Box<[String]>,
+    pub(crate) next: Vec<Next>,
+    pub(crate) exit: Exit,
+}
+
+/// A next step: its purpose, and the exact command.
+#[derive(Clone, Debug)]
+pub(crate) struct Next {
+    /// The purpose, in two or three words.
+    pub(crate) purpose: String,
+    pub(crate) command: String,
+}
+
+impl Next {
+    pub(crate) fn new(purpose: impl Into<String>, command: impl Into<String>) -> Self {
+        Self { purpose: purpose.into(), command: command.into() }
+    }
+}
+
+impl CliError {
+    /// Creates an error with its own code.
+    pub(crate) fn new(exit: Exit, code: &'static str, message: impl Into<String>) -> Self {
+        Self {
+            code,
+            message: message.into(),
+            retryable: false,
+            details: json!({}),
+            notes: Box::default(),
+            next: Vec::new(),
+            exit,
+        }
+    }
+
+    /// Creates an error for invalid input.
+    pub(crate) fn invalid(message: impl Into<String>) -> Self {
+        Self::new(Exit::Invalid, "INVALID", message)
+    }
+
+    /// Creates an error for a fault of the machine or of AgentCoord.
+    pub(crate) fn internal(what: &str, cause: impl std::fmt::Display) -> Self {
+        Self::new(Exit::Failed, "FAILED", format!("{what}: {cause}"))
+    }
+
+    /// Creates an error for a command line that cannot be parsed.
+    pub(crate) fn usage(error: &clap::Error) -> Self {
+        let text = error.to_string();
+        let first = text.lines().next().unwrap_or_default();
+        Self::new(Exit::Invalid, "USAGE", first.strip_prefix("error: ").unwrap_or(first))
+    }
+
+    /// Adds facts for programs.
+    pub(crate) fn details(mut self, details: Value) -> Self {
+        self.details = details;
+        self
+    }
+
+    pub(crate) fn retryable(mut self) -> Self {
+        self.retryable = true;
+        self
+    }
+
+    /// Adds lines for people.
+    pub(crate) fn notes(mut self, lines: Vec<String>) -> Self {
+        self.notes = lines.into();
+        self
+    }
+
+    pub(crate) fn next(mut self, purpose: impl Into<String>, command: impl Into<String>) -> Self {
+        self.next.push(Next::new(purpose, command));
+        self
+    }
+}
+
+impl From<Error> for CliError {
+    fn from(error: Error) -> Self {
+        let (exit, code) = Exit::of(&error);
+        let mut message = error.to_string();
+        let mut source = error.source();
+        while let Some(cause) = source {
+            let text = cause.to_string();
+            // Some errors have the text of their cause in their own.
+            if !message.contains(&text) {
+                message = format!("{message}: {text}");
+            }
+            source = cause.source();
+        }
+        let retryable = exit == Exit::Unavailable || matches!(error, Error::Held { .. });
+        let failure = Self { retryable, details: details(&error), ..Self::new(exit, code, message) };
+        match listing(&error) {
+            Some(command) => failure.next("to list them", command),
+            None => failure,
+        }
+    }
+}
+
+/// Returns the facts of an error for programs.
+fn details(error: &Error) -> Value {
+    match error {
+        Error::NotFound { noun, id } => json!({"noun": noun, "id": id}),
+        Error::Invalid { field, given, allowed } => json!({"field": field, "given": given, "allowed": allowed}),
+        Error::Ambiguous { noun, prefix, candidates } => {
+            json!({"noun": noun, "prefix": prefix, "candidates": candidates})
+        }
+        Error::Held { noun, id, holder } => json!({"noun": noun, "id": id, "holder": holder}),
+        Error::WrongState { noun, id, actual, expected } => {
+            json!({"noun": noun, "id": id, "actual": actual, "expected": expected})
+        }
+        Error::Refused { policy, .. } => json!({"policy": policy}),
+        Error::Stale { noun, id, owner, current } => {
+            json!({"noun": noun, "id": id, "owner": owner, "current_token": current})
+        }
+        Error::OutcomeUnknown { request, .. } | Error::TooOld { request } => json!({"request": request}),
+        Error::Corrupt { key, .. } => json!({"record": key}),
+        _ => json!({}),
+    }
+}
+
+/// Returns the command that lists the things of which one was not found.
+fn listing(error: &Error) -> Option<&'static str> {
+    let Error::NotFound { noun, .. } = error else { return None };
+    Some(match noun {
+        Noun::Lock => "agentcoord locks",
+        Noun::Agent => "agentcoord agents",
+        Noun::Task => "agentcoord tasks",
+        Noun::Thread => "agentcoord board",
+        Noun::Approval => "agentcoord approvals",
+        Noun::Audit => "agentcoord audit",
+        Noun::Session => return None,
+    })
+}

@@ -1,0 +1,248 @@
+//! A git repository that tests drive with shell scripts, and a gate that pauses a check.
+
+use std::fs::File;
+use std::io::{BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+
+use agentcoord_testkit::PATIENCE;
+use serde_json::Value;
+
+use crate::terminal::{Repository, Running, Said, Terminal, named_pipe};
+
+/// Shell functions that every script can use. `$TOP` is the directory that holds `repo` and the other checkouts.
+const PRELUDE: &str = r#"
+set -e
+# save MESSAGE: commit everything.
+save() { git add --all; git commit --quiet --message "$1"; }
+# put FILE LINE...: write a file, creating its directory.
+put() { file=$1; shift; mkdir -p "$(dirname "$file")"; printf '%s\n' "$@" > "$file"; }
+# change FILE LINE...: write a file and commit it, with its name as the message.
+change() { put "$@"; save "$1"; }
+# program FILE LINE: write an executable script.
+program() { put "$1" '#!/bin/sh' "$2"; chmod +x "$1"; }
+# hook NAME LINE: install a git hook.
+hook() { program "$TOP/repo/.git/hooks/$1" "$2"; }
+# branch NAME [START]: create a branch with a worktree in $TOP/NAME.
+branch() { git worktree add --quiet -b "$1" "$TOP/$1" "${2:-main}"; }
+# settings LINE...: write the user's own settings file.
+settings() { put "$HOME/.config/agentcoord/config.toml" "$@"; }
+# add_origin: publish the repository as $TOP/server.
+add_origin() { git clone --quiet --bare . "$TOP/server"; git remote add origin "$TOP/server"; git fetch --quiet; }
+# add_submodule LINE: create $TOP/lib with that line in lib.sh, and commit it as the submodule `lib`.
+add_submodule() {
+    git init --quiet "$TOP/lib"
+    (cd "$TOP/lib"; change lib.sh "$1")
+    git submodule --quiet add "$TOP/lib" lib
+    save lib
+}
+# sign_commits [PASSPHRASE]: sign all commits from now on, with a new SSH key.
+sign_commits() {
+    ssh-keygen -q -t ed25519 -N "$1" -f "$TOP/key"
+    git config gpg.format ssh
+    git config user.signingKey "$TOP/key"
+    git config commit.gpgSign true
+}
+land() { agentcoord land --wait "$PATIENCE" "$@"; }
+"#;
+
+const GIT_CONFIG: &str = "[user]\nname = t\nemail = t@example.invalid\n[init]\ndefaultBranch = main\n\
+                          [protocol \"file\"]\nallow = always\n[maintenance]\nauto = false\n";
+
+/// A repository with main checked out in `repo`. Its first commit, `start`, has the file `f`.
+pub(super) struct Project {
+    repository: Repository,
+    terminal: Terminal,
+}
+
+impl Project {
+    /// Creates a project whose check always passes, and runs `script` in `repo`.
+    pub(super) fn new(script: &str) -> Self {
+        Self::without_check(script).with_check("true")
+    }
+
+    /// Like `new`, but leaves the check to the settings files.
+    pub(super) fn without_check(script: &str) -> Self {
+        let repository = Repository::new();
+        let root = repository.root();
+        let top = root.parent().unwrap();
+        std::fs::write(top.join("home/.gitconfig"), GIT_CONFIG).unwrap();
+
+        let bin = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap();
+        let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
+        let terminal = repository
+            .terminal()
+            .variable("PATH", &path)
+            .variable("GIT_CONFIG_NOSYSTEM", "1")
+            .variable("TOP", top.to_str().unwrap())
+            .variable("PATIENCE", &format!("{}s", PATIENCE.as_secs()));
+
+        let project = Self { repository, terminal };
+        project.sh("repo", &format!("git init --quiet; put f old; save start\n{script}"));
+        project
+    }
+
+    pub(super) fn with_check(self, check: &str) -> Self {
+        self.with_variable("AGENTCOORD_CHECK", check)
+    }
+
+    pub(super) fn with_variable(mut self, name: &str, value: &str) -> Self {
+        self.terminal = self.terminal.variable(name, value);
+        self
+    }
+
+    /// Resolves a path relative to `$TOP`.
+    pub(super) fn path(&self, path: &str) -> PathBuf {
+        self.repository.root().parent().unwrap().join(path)
+    }
+
+    /// Returns a person's terminal in `dir`.
+    pub(super) fn person(&self, dir: &str) -> Terminal {
+        self.terminal.clone().directory(self.path(dir))
+    }
+
+    /// Returns the terminal of the agent that works in `dir` and is named after it.
+    pub(super) fn agent(&self, dir: &str) -> Terminal {
+        self.person(dir).agent(dir.rsplit('/').next().unwrap())
+    }
+
+    /// Starts a script as the agent in `dir`.
+    pub(super) fn start(&self, dir: &str, script: &str) -> Running {
+        self.agent(dir).program("sh").arg("-c").arg(format!("{PRELUDE}{script}")).spawn().unwrap().into()
+    }
+
+    /// Runs a script and asserts its exit code.
+    #[track_caller]
+    pub(super) fn expect(&self, dir: &str, exit: i32, script: &str) -> Output {
+        expect_exit(self.start(dir, script), exit)
+    }
+
+    /// Runs a script that must succeed, and returns its output without the final newline.
+    #[track_caller]
+    pub(super) fn sh(&self, dir: &str, script: &str) -> String {
+        self.expect(dir, 0, script).0.stdout.trim_end_matches('\n').to_owned()
+    }
+
+    /// Runs `land` and asserts its exit code.
+    #[track_caller]
+    pub(super) fn land(&self, dir: &str, exit: i32) -> Output {
+        self.expect(dir, exit, "land")
+    }
+
+    /// Approves the settings in `dir`, as a person.
+    #[track_caller]
+    pub(super) fn trust(&self, dir: &str) {
+        let said = self.person(dir).typing("y", &["trust"]);
+        assert_eq!(said.exit, 0, "{}", said.stderr);
+    }
+
+    /// Returns a file as it is on main.
+    #[track_caller]
+    pub(super) fn show(&self, file: &str) -> String {
+        self.sh("repo", &format!("git cat-file blob main:{file}"))
+    }
+
+    /// Returns the subjects of main's commits, oldest first and separated by commas.
+    pub(super) fn log(&self) -> String {
+        self.sh("repo", "git log --no-show-signature --first-parent --reverse --format=%s main").replace('\n', ", ")
+    }
+
+    /// Returns the files on main, separated by spaces.
+    pub(super) fn files(&self) -> String {
+        self.sh("repo", "git ls-tree -r --name-only main").replace('\n', " ")
+    }
+
+    /// Counts the lines of a file in `$TOP`, to which a command appends each time it runs.
+    pub(super) fn count_lines(&self, file: &str) -> usize {
+        std::fs::read_to_string(self.path(file)).unwrap_or_default().lines().count()
+    }
+}
+
+/// Waits for a script and asserts its exit code.
+#[track_caller]
+pub(super) fn expect_exit(script: Running, exit: i32) -> Output {
+    let output = Output(script.finish());
+    assert_eq!(output.0.exit, exit, "{}", output.text());
+    output
+}
+
+/// What a script printed.
+pub(super) struct Output(Said);
+
+impl Output {
+    pub(super) fn text(&self) -> String {
+        format!("{}{}", self.0.stdout, self.0.stderr)
+    }
+
+    #[track_caller]
+    pub(super) fn assert_mentions(&self, names: &[&str]) {
+        let text = self.text();
+        for name in names {
+            assert!(text.contains(name), "`{name}` is missing from:\n{text}");
+        }
+    }
+
+    /// Parses the output of a command that ran with `--json`.
+    #[track_caller]
+    pub(super) fn data(&self) -> Value {
+        serde_json::from_str::<Value>(&self.0.stdout).unwrap()["data"].take()
+    }
+
+    /// Returns the files of a conflict that `land --json` reported, sorted.
+    #[track_caller]
+    pub(super) fn conflicts(&self) -> Vec<String> {
+        let data = self.data();
+        assert_eq!(data["state"], "conflict");
+
+        let files = data["files"].as_array().unwrap();
+        let mut paths: Vec<_> = files.iter().map(|file| file["path"].as_str().unwrap().to_owned()).collect();
+        paths.sort();
+        paths
+    }
+}
+
+/// Pauses the first process that runs `sh $TOP/gate`, until the gate is opened or dropped. Later ones pass through.
+pub(super) struct Gate {
+    release: File,
+    arrivals: Receiver<()>,
+}
+
+impl Gate {
+    /// The command that waits at the gate.
+    pub(super) const WAIT: &str = r#"sh "$TOP/gate""#;
+
+    pub(super) fn new(project: &Project) -> Self {
+        let script = r#"mkdir "$0.used" 2> /dev/null || exit 0
+            exec 8< "$0.release" 9> "$0.arrived"; echo >&9; read line <&8"#;
+        std::fs::write(project.path("gate"), script).unwrap();
+
+        let release = project.path("gate.release");
+        let arrived = project.path("gate.arrived");
+        named_pipe(&release);
+        named_pipe(&arrived);
+
+        // The channel disconnects when the waiting process exits, because that closes the pipe.
+        let (sender, arrivals) = mpsc::channel();
+        std::thread::spawn(move || {
+            BufReader::new(File::open(arrived).unwrap()).lines().map_while(Result::ok).try_for_each(|_| sender.send(()))
+        });
+
+        // Opening a pipe for both reading and writing doesn't block.
+        Self { release: File::options().read(true).write(true).open(release).unwrap(), arrivals }
+    }
+
+    #[track_caller]
+    pub(super) fn wait_for_arrival(&self) {
+        self.arrivals.recv_timeout(PATIENCE).expect("nothing reached the gate");
+    }
+
+    /// Waits until the process that arrived is gone.
+    #[track_caller]
+    pub(super) fn wait_for_exit(&self) {
+        assert_eq!(self.arrivals.recv_timeout(PATIENCE), Err(RecvTimeoutError::Disconnected), "it's still running");
+    }
+
+    pub(super) fn open(&self) {
+        (&self.release).write_all(b"\n").unwrap();
+    }
+}

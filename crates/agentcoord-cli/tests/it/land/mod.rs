@@ -1,0 +1,15 @@
+//! Tests of `land`, and of the scratch worktree that it shares with `try` and `commit`.
+
+mod auto_merge;
+mod commits;
+mod conflicts;
+mod dependencies;
+mod fixture;
+mod git_settings;
+mod history;
+mod main_branch;
+mod queue;
+mod scratch_worktree;
+mod setup;
+mod slots;
+mod waits;

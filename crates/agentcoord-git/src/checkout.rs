@@ -1,0 +1,178 @@
+//! Checkouts: the main worktree of a repository, its linked worktrees, and submodules.
+
+use std::path::{Path, PathBuf};
+
+use agentcoord_system::files::{self, is_executable, path_of, real};
+use tempfile::TempDir;
+
+use crate::command::{Git, split_nul};
+use crate::error::{GitError, Result};
+use crate::id::TreeId;
+use crate::operation::Operation;
+use crate::path::RepoPath;
+use crate::refs::branch_ref;
+
+const COMMIT_HOOKS: [&str; 4] = ["pre-commit", "prepare-commit-msg", "commit-msg", "post-commit"];
+
+/// Lists the roots of a repository's checkouts, the main one first, without starting git.
+pub fn checkout_roots(common_dir: &Path) -> Vec<PathBuf> {
+    // A bare repository has no index, and no files beside it.
+    let has_main = common_dir.ends_with(".git") && common_dir.join("index").exists();
+    let main = common_dir.parent().filter(|_| has_main).map(Path::to_owned);
+
+    // Most repositories have no linked worktrees, and one that was deleted has no root.
+    let linked = std::fs::read_dir(common_dir.join("worktrees")).into_iter().flatten().flatten().filter_map(|entry| {
+        let dot_git = std::fs::read(entry.path().join("gitdir")).ok()?;
+        real(entry.path().join(path_of(dot_git.trim_ascii_end())).parent()?).ok()
+    });
+    main.into_iter().chain(linked).collect()
+}
+
+/// One copy of a repository's files.
+#[derive(Clone, Debug)]
+pub struct Checkout {
+    /// Runs git in the root.
+    pub git: Git,
+    /// The root, canonical.
+    pub root: PathBuf,
+    /// The git directory that only this checkout uses.
+    pub git_dir: PathBuf,
+    /// The git directory that all worktrees share.
+    pub common_dir: PathBuf,
+    /// The directory that git runs hooks from.
+    pub hooks_dir: PathBuf,
+}
+
+/// An entry of `git worktree list`.
+#[derive(Clone, Debug)]
+pub struct Worktree {
+    /// Its root, which may no longer exist.
+    pub root: PathBuf,
+    /// The full name of the branch it has checked out.
+    pub head_ref: Option<String>,
+}
+
+impl Checkout {
+    /// Finds the checkout that contains a directory.
+    pub fn discover(dir: &Path) -> Result<Self> {
+        let query = ["rev-parse", "--path-format=absolute", "--show-toplevel", "--git-dir", "--git-common-dir"];
+        let output = Git::at(dir).command(query).args(["--git-path", "hooks"]).run()?;
+
+        let paths: Vec<PathBuf> = output.trim_ascii_end().split(|byte| *byte == b'\n').map(path_of).collect();
+        let [root, git_dir, common_dir, hooks_dir] = paths.try_into().map_err(|_| GitError::unexpected(&output))?;
+        let root = real(&root).map_err(GitError::io("find", &root))?;
+        Ok(Self { git: Git::at(&root), root, git_dir, common_dir, hooks_dir })
+    }
+
+    /// Opens the checkout whose root is exactly `root`. Returns `None` if it's been deleted.
+    pub fn open(root: &Path) -> Option<Self> {
+        // Without this check, a deleted worktree inside another would be mistaken for the outer one.
+        if !root.join(".git").exists() {
+            return None;
+        }
+        Self::discover(root).ok().filter(|checkout| real(root).is_ok_and(|root| root == checkout.root))
+    }
+
+    /// Lists the repository's worktrees.
+    pub fn worktrees(&self) -> Result<Vec<Worktree>> {
+        let mut worktrees: Vec<Worktree> = Vec::new();
+
+        for line in split_nul(&self.git.command(["worktree", "list", "--porcelain", "-z"]).run()?) {
+            if let Some(root) = line.strip_prefix(b"worktree ") {
+                worktrees.push(Worktree { root: path_of(root), head_ref: None });
+            } else if let (Some(name), Some(worktree)) = (line.strip_prefix(b"branch "), worktrees.last_mut()) {
+                worktree.head_ref = Some(String::from_utf8_lossy(name).into_owned());
+            }
+        }
+        Ok(worktrees)
+    }
+
+    /// Lists the checkouts that have a branch checked out. Unless someone forced it, there's at most one.
+    pub fn checkouts_of(&self, branch: &str) -> Result<Vec<Self>> {
+        let name = Some(branch_ref(branch));
+        let worktrees = self.worktrees()?.into_iter().filter(|worktree| worktree.head_ref == name);
+
+        // For a submodule or a separate git directory, git lists the git directory in place of the main worktree.
+        let open = |worktree: Worktree| match Self::open(&worktree.root) {
+            None if worktree.root.join("HEAD").exists() => Self::discover(&worktree.root).ok(),
+            checkout => checkout,
+        };
+        Ok(worktrees.filter_map(open).collect())
+    }
+
+    /// Finds the worktree in which a rebase is about to move a branch. HEAD is detached there in the meantime.
+    pub fn find_rebase_of(&self, branch: &str) -> Option<PathBuf> {
+        let name = branch_ref(branch);
+        let is_rebasing = |git_dir: &PathBuf| {
+            let files = ["rebase-merge/head-name", "rebase-apply/head-name", "rebase-merge/update-refs"];
+            // These files exist only during a rebase.
+            let mut contents = files.iter().filter_map(|file| std::fs::read(git_dir.join(file)).ok());
+            contents.any(|text| text.split(|byte| *byte == b'\n').any(|line| line == name.as_bytes()))
+        };
+
+        let linked = std::fs::read_dir(self.common_dir.join("worktrees")).into_iter().flatten().flatten();
+        let git_dir = linked.map(|entry| entry.path()).chain([self.common_dir.clone()]).find(is_rebasing)?;
+
+        let dot_git = std::fs::read(git_dir.join("gitdir")).map(|path| git_dir.join(path_of(path.trim_ascii_end())));
+        dot_git.unwrap_or(git_dir).parent().map(Path::to_owned)
+    }
+
+    /// Returns the operation that's open here, such as a rebase that has stopped.
+    pub fn operation_in_progress(&self) -> Option<Operation> {
+        let uses_reftable = self.common_dir.join("reftable").exists();
+        let exists = |marker: &str| {
+            // With reftable, the markers of a cherry-pick and a revert aren't files.
+            let is_ref = uses_reftable && ["CHERRY_PICK_HEAD", "REVERT_HEAD"].contains(&marker);
+            self.git_dir.join(marker).exists() || is_ref && matches!(self.git.find_commit(marker), Ok(Some(_)))
+        };
+        Operation::MARKERS.iter().find(|(marker, _)| exists(marker)).map(|(_, operation)| *operation)
+    }
+
+    /// Returns whether a commit here would run a hook, counting only hook files whose text `counts` accepts.
+    pub fn has_commit_hooks(&self, counts: impl Fn(&str) -> bool) -> Result<bool> {
+        let runs = |name: &&str| {
+            let file = self.hooks_dir.join(name);
+            let is_executable = file.metadata().is_ok_and(|found| is_executable(&found));
+            is_executable && std::fs::read_to_string(&file).map_or(true, |text| counts(&text))
+        };
+        if COMMIT_HOOKS.iter().any(runs) {
+            return Ok(true);
+        }
+
+        // Hooks can also be defined in the configuration.
+        Ok(self.git.command(["config", "--get-regexp", r"^hook\."]).run_optional()?.is_some())
+    }
+
+    /// Lists the files among `paths` whose changes git won't see, because they're ignored or marked as unchanged.
+    pub fn hidden_paths(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
+        if paths.is_empty() {
+            return Ok(Vec::new());
+        }
+        let ignored = self.git.command(["ls-files", "--others", "--ignored", "--exclude-standard", "-z"]);
+        Ok([ignored.paths(paths).list_paths()?, self.git.overlooked_paths(paths)?].concat())
+    }
+
+    /// Stores the tree that a commit of only these files would have, without touching the checkout's index.
+    pub fn tree_with(&self, paths: &[RepoPath]) -> Result<TreeId> {
+        let dir = self.temp_dir()?;
+        let git = self.git.with_index(&dir.path().join("index"));
+
+        git.command(["read-tree", "--no-recurse-submodules", "HEAD"]).run()?;
+        git.stage(paths)?;
+        git.write_tree()
+    }
+
+    /// Creates a temporary directory inside the git directory, which is writable wherever git itself works.
+    pub fn temp_dir(&self) -> Result<TempDir> {
+        let parent = self.private_dir("tmp")?;
+        tempfile::tempdir_in(&parent).map_err(GitError::io("create a directory in", &parent))
+    }
+
+    /// Returns a directory for AgentCoord's own files in this checkout's git directory, creating it if necessary.
+    pub fn private_dir(&self, name: &str) -> Result<PathBuf> {
+        let dir = self.git_dir.join("agentcoord").join(name);
+        // Whatever the umask is: AgentCoord refuses state directories that others can write to.
+        files::create_private_directories(&dir).map_err(GitError::io("create", &dir))?;
+        Ok(dir)
+    }
+}

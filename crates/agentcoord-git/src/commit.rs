@@ -1,0 +1,179 @@
+//! Reads, writes and lists commits.
+
+use std::ffi::OsString;
+
+use agentcoord_system::files::path_of;
+
+use crate::command::{Git, Interrupt};
+use crate::error::{GitError, Result};
+use crate::id::{CommitId, TreeId};
+use crate::path::RepoPath;
+
+/// The content of a commit. Names and messages are bytes, because they needn't be UTF-8.
+#[derive(Clone, Debug)]
+pub struct Commit {
+    /// Its files.
+    pub tree: TreeId,
+    /// Its parents, in order.
+    pub parents: Vec<CommitId>,
+    /// Its message, in the commit's own encoding.
+    pub message: Vec<u8>,
+    /// Whether it had a signature when it was read. Writing a commit drops the signature.
+    pub is_signed: bool,
+    /// `Name <email> seconds zone`.
+    author: Vec<u8>,
+    committer: Vec<u8>,
+    encoding: Option<Vec<u8>>,
+}
+
+impl Commit {
+    /// Creates a commit without an author or a date, for use as an input to a merge.
+    pub fn synthetic(tree: TreeId, parents: Vec<CommitId>, message: &str) -> Self {
+        let nobody = b"agentcoord <agentcoord> 0 +0000".to_vec();
+        let message = format!("{message}\n").into_bytes();
+        Self { tree, parents, message, is_signed: false, author: nobody.clone(), committer: nobody, encoding: None }
+    }
+
+    /// Replaces the message with UTF-8 text.
+    pub fn set_message(&mut self, message: &str) {
+        self.message = format!("{}\n", message.trim_end()).into_bytes();
+        self.encoding = None;
+    }
+
+    /// Returns the committer's email address.
+    pub fn committer_email(&self) -> &[u8] {
+        split_identity(&self.committer)[1]
+    }
+
+    fn parse(object: &[u8]) -> Result<Self> {
+        let end = object.windows(2).position(|pair| pair == b"\n\n").unwrap_or(object.len());
+        let values = |name: &'static [u8]| {
+            object[..end].split(|byte| *byte == b'\n').filter_map(move |line| line.strip_prefix(name))
+        };
+        let required = |name| values(name).next().ok_or_else(|| GitError::unexpected(object));
+
+        Ok(Self {
+            tree: TreeId::parse(required(b"tree ")?)?,
+            parents: values(b"parent ").map(CommitId::parse).collect::<Result<_>>()?,
+            message: object.get(end + 2..).unwrap_or_default().to_vec(),
+            is_signed: values(b"gpgsig").next().is_some(),
+            author: required(b"author ")?.to_vec(),
+            committer: required(b"committer ")?.to_vec(),
+            encoding: values(b"encoding ").next().map(<[u8]>::to_vec),
+        })
+    }
+
+    fn to_object(&self) -> Vec<u8> {
+        let mut headers: Vec<(&str, &[u8])> = vec![("tree", self.tree.as_str().as_bytes())];
+        headers.extend(self.parents.iter().map(|parent| ("parent", parent.as_str().as_bytes())));
+        headers.extend([("author", &self.author[..]), ("committer", &self.committer[..])]);
+        headers.extend(self.encoding.as_deref().map(|encoding| ("encoding", encoding)));
+
+        let mut object: Vec<u8> =
+            headers.into_iter().flat_map(|(name, value)| [name.as_bytes(), b" ", value, b"\n"].concat()).collect();
+        object.push(b'\n');
+        object.extend(&self.message);
+        object
+    }
+}
+
+/// Splits `Name <email> seconds zone` into the name, the email address and the date.
+fn split_identity(identity: &[u8]) -> [&[u8]; 3] {
+    let mut parts = identity.splitn(3, |byte| b"<>".contains(byte)).map(<[u8]>::trim_ascii);
+    [(); 3].map(|()| parts.next().unwrap_or_default())
+}
+
+/// A commit's place in the history.
+#[derive(Clone, Debug)]
+pub struct Revision {
+    /// The commit.
+    pub id: CommitId,
+    /// Its parents, in order.
+    pub parents: Vec<CommitId>,
+}
+
+impl Git {
+    /// Reads a commit.
+    pub fn read_commit(&self, id: &CommitId) -> Result<Commit> {
+        Commit::parse(&self.command(["cat-file", "commit"]).arg(id).run()?)
+    }
+
+    /// Stores a commit as it is. The same content always gives the same id.
+    pub fn write_commit(&self, commit: &Commit) -> Result<CommitId> {
+        let write = self.command(["hash-object", "-t", "commit", "-w", "--stdin"]);
+        CommitId::parse(write.stdin(commit.to_object()).run()?)
+    }
+
+    /// Stores a commit with the user's signature, keeping its author, committer and dates.
+    pub fn write_signed_commit(&self, commit: &Commit, interrupt: &Interrupt) -> Result<CommitId> {
+        let os_string = |bytes: &[u8]| -> OsString { path_of(bytes).into() };
+        let encoding = String::from_utf8_lossy(commit.encoding.as_deref().unwrap_or(b"UTF-8"));
+        let mut git = self.with_config(&[&format!("i18n.commitEncoding={encoding}")]);
+
+        for (identity, variables) in [
+            (&commit.author, ["GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_AUTHOR_DATE"]),
+            (&commit.committer, ["GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL", "GIT_COMMITTER_DATE"]),
+        ] {
+            let [name, email, date] = split_identity(identity);
+            git = git.with_env(variables[0], os_string(name)).with_env(variables[1], os_string(email));
+            git = git.with_env(variables[2], os_string(&[b"@", date].concat()));
+        }
+
+        let parents = commit.parents.iter().flat_map(|parent| ["-p", parent.as_str()]);
+        let sign = git.command(["commit-tree", "-S", commit.tree.as_str()]).args(parents);
+        CommitId::parse(sign.stdin(commit.message.clone()).until(interrupt).run()?)
+    }
+
+    /// Returns the email address that the user commits with.
+    pub fn committer_email(&self) -> Result<Vec<u8>> {
+        Ok(split_identity(&self.command(["var", "GIT_COMMITTER_IDENT"]).run()?)[1].to_vec())
+    }
+
+    /// Lists the history of `tip` without that of the `excluded` commits, parents first.
+    pub fn rev_list<'a>(
+        &self,
+        tip: &CommitId,
+        excluded: impl IntoIterator<Item = &'a CommitId>,
+    ) -> Result<Vec<Revision>> {
+        let range: String = excluded.into_iter().map(|commit| format!("^{commit}\n")).collect();
+        let list = self.command(["rev-list", "--reverse", "--topo-order", "--parents", tip.as_str(), "--stdin"]);
+
+        let revision = |line: &str| {
+            let mut ids = line.split(' ').map(CommitId::parse).collect::<Result<Vec<_>>>()?;
+            Ok(Revision { id: ids.remove(0), parents: ids })
+        };
+        list.stdin(range).text()?.lines().map(revision).collect()
+    }
+
+    /// Returns the messages of some commits as UTF-8, in the given order.
+    pub fn messages<'a>(&self, commits: impl IntoIterator<Item = &'a CommitId>) -> Result<String> {
+        let ids: String = commits.into_iter().map(|commit| format!("{commit}\n")).collect();
+        let options = ["rev-list", "--no-walk=unsorted", "--no-commit-header", "--encoding=UTF-8", "--format=%B"];
+        self.command(options).arg("--stdin").stdin(ids).text()
+    }
+
+    /// Describes the last commit in the history of `tip` that changed a path, as `id subject (author)`.
+    pub fn describe_last_change(&self, tip: &CommitId, path: &RepoPath) -> Result<String> {
+        let options = ["rev-list", "-1", "--no-commit-header", "--encoding=UTF-8", "--format=%h %s (%an)"];
+        self.command(options).arg(tip).paths([path]).text()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rewriting_a_commit_drops_only_its_signature() {
+        let start =
+            format!("tree {0}\nparent {0}\nauthor A <a@b> 1 +0100\ncommitter C <c@d> 2 +0000\n", "a".repeat(40));
+        let rest = b"encoding ISO-8859-1\n\n#42 caf\xe9\n\nparent in the message\n";
+        let signed = [start.as_bytes(), b"gpgsig BEGIN\n parent x\n \n END\n", rest].concat();
+
+        let commit = Commit::parse(&signed).expect("a valid commit");
+
+        assert!(commit.is_signed);
+        assert_eq!(commit.committer_email(), b"c@d");
+        assert_eq!(commit.to_object(), [start.as_bytes(), rest].concat());
+    }
+}

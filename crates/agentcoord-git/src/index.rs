@@ -1,0 +1,132 @@
+//! The index, and how the files of a checkout differ from it.
+
+use crate::command::{Git, split_nul};
+use crate::error::{GitError, Result};
+use crate::id::{ObjectId, TreeId};
+use crate::path::RepoPath;
+use crate::tree::{Mode, TreeEntry, split_record};
+
+/// A conflicted file, with its three index stages. A side that deleted the file, or never had it, is `None`.
+#[derive(Clone, Debug)]
+pub struct UnmergedFile {
+    /// Where it is.
+    pub path: RepoPath,
+    /// The version that both sides started from.
+    pub base: Option<TreeEntry>,
+    /// The version in HEAD.
+    pub ours: Option<TreeEntry>,
+    /// The version being merged or picked.
+    pub theirs: Option<TreeEntry>,
+}
+
+/// Groups records of the form `mode id stage<TAB>path` by file.
+pub(crate) fn parse_stages<'a>(records: impl Iterator<Item = &'a [u8]>) -> Result<Vec<UnmergedFile>> {
+    let mut files: Vec<UnmergedFile> = Vec::new();
+
+    for record in records {
+        let ([mode, id, stage], path) = split_record(record)?;
+        let entry = Some(TreeEntry { path: path.clone(), mode: Mode::parse(mode)?, id: ObjectId::parse(id)? });
+
+        let known = files.pop_if(|file| file.path == path);
+        let mut file = known.unwrap_or(UnmergedFile { path, base: None, ours: None, theirs: None });
+        match stage {
+            b"1" => file.base = entry,
+            b"2" => file.ours = entry,
+            b"3" => file.theirs = entry,
+            _ => return Err(GitError::unexpected(record)),
+        }
+        files.push(file);
+    }
+    Ok(files)
+}
+
+/// A line of `git status`.
+#[derive(Clone, Debug)]
+pub struct StatusEntry {
+    /// The file or directory.
+    pub path: RepoPath,
+    code: [u8; 2],
+}
+
+impl StatusEntry {
+    /// Returns whether git ignores it.
+    pub fn is_ignored(&self) -> bool {
+        self.code == *b"!!"
+    }
+
+    /// Returns whether it's untracked, or differs from what's staged.
+    pub fn is_unstaged(&self) -> bool {
+        self.code[1] != b' ' && !self.is_ignored()
+    }
+}
+
+impl Git {
+    /// Lists the conflicted files.
+    pub fn unmerged_files(&self) -> Result<Vec<UnmergedFile>> {
+        parse_stages(split_nul(&self.command(["ls-files", "--unmerged", "-z"]).run()?))
+    }
+
+    /// Lists what isn't committed among `paths`, or in the whole checkout if there are none.
+    ///
+    /// `options` are passed to `git status`, and override the defaults here.
+    pub fn status(&self, options: &[&str], paths: &[RepoPath]) -> Result<Vec<StatusEntry>> {
+        // Otherwise git would lock the index to refresh it, and another agent's commit could fail.
+        let git = self.with_env("GIT_OPTIONAL_LOCKS", "0");
+        let status = git.command(["status", "--porcelain=v1", "-z", "--no-renames", "--untracked-files=normal"]);
+        let output = status.args(options).paths(paths).run()?;
+
+        let entry = |record: &[u8]| match record {
+            [staged, unstaged, b' ', path @ ..] => {
+                Ok(StatusEntry { path: RepoPath::new(path), code: [*staged, *unstaged] })
+            }
+            _ => Err(GitError::unexpected(record)),
+        };
+        split_nul(&output).map(entry).collect()
+    }
+
+    /// Lists the ignored files and directories. A directory that's ignored as a whole is one entry.
+    pub fn ignored_paths(&self) -> Result<Vec<RepoPath>> {
+        let status = self.status(&["--ignored=matching", "--ignore-submodules=all"], &[])?;
+        Ok(status.into_iter().filter(StatusEntry::is_ignored).map(|entry| entry.path).collect())
+    }
+
+    /// Lists the files among `paths` whose changes git is told to overlook, with skip-worktree or assume-unchanged.
+    pub fn overlooked_paths(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
+        let listing = self.command(["ls-files", "-v", "-z"]).paths(paths).run()?;
+        let overlooked = |record: &[u8]| match record {
+            [b'S' | b'a'..=b'z', b' ', path @ ..] => Some(RepoPath::new(path)),
+            _ => None,
+        };
+        Ok(split_nul(&listing).filter_map(overlooked).collect())
+    }
+
+    /// Stages exactly these files and directories, including their deletion.
+    pub fn stage(&self, paths: &[RepoPath]) -> Result<()> {
+        if paths.is_empty() {
+            return Ok(());
+        }
+
+        // Git refuses paths it can't find. Those that `git rm` removed are already staged.
+        let found = self.command(["ls-files", "--cached", "--others", "-z"]).paths(paths).list_paths()?;
+        if found.is_empty() { Ok(()) } else { self.command(["add", "--all"]).paths(&found).run().map(drop) }
+    }
+
+    /// Puts entries into the index, replacing any conflict at their paths.
+    pub fn set_index_entries(&self, entries: &[TreeEntry]) -> Result<()> {
+        let record = |entry: &TreeEntry| {
+            [format!("{} {}\t", entry.mode.octal(), entry.id).as_bytes(), entry.path.as_bytes(), b"\0"].concat()
+        };
+        let records: Vec<u8> = entries.iter().flat_map(record).collect();
+        self.command(["update-index", "-z", "--index-info"]).stdin(records).run().map(drop)
+    }
+
+    /// Updates the index's record of file times, so that a file that was only touched doesn't count as changed.
+    pub fn refresh_index(&self) -> Result<()> {
+        self.command(["update-index", "-q", "--unmerged", "--refresh"]).run_optional().map(drop)
+    }
+
+    /// Stores the index as a tree.
+    pub fn write_tree(&self) -> Result<TreeId> {
+        TreeId::parse(self.command(["write-tree"]).run()?)
+    }
+}

@@ -1,0 +1,36 @@
+//! Runs git as a subprocess, with typed results.
+//!
+//! This crate is internal to AgentCoord, and its API may change in any release.
+//!
+//! It calls the user's own git, so that filters, LFS, signing and credentials behave as they do in the user's shell. To
+//! keep the user's settings from changing a result, it sticks to plumbing commands, explicit options and NUL-separated
+//! output, and treats paths as bytes. It needs git 2.38 or newer, and it never deletes git's lock files.
+//!
+//! Start with [`Checkout::discover`]. Every call blocks.
+
+mod checkout;
+mod command;
+mod commit;
+mod error;
+mod id;
+mod index;
+mod merge;
+mod operation;
+mod path;
+mod refs;
+mod scratch;
+mod tree;
+pub mod trial_merge;
+
+pub use checkout::{Checkout, Worktree, checkout_roots};
+pub use command::{Git, GitCommand, Interrupt, split_nul};
+pub use commit::{Commit, Revision};
+pub use error::{GitError, Result};
+pub use id::{CommitId, ObjectId, TreeId};
+pub use index::{StatusEntry, UnmergedFile};
+pub use merge::{Attributes, MERGE_SETTINGS, MergedTree};
+pub use operation::Operation;
+pub use path::{RepoPath, raw_path};
+pub use refs::branch_ref;
+pub use scratch::ScratchWorktree;
+pub use tree::{Mode, TreeEntry};

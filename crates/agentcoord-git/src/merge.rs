@@ -1,0 +1,119 @@
+//! Merges that touch no checkout.
+
+use std::ffi::OsStr;
+
+use agentcoord_system::files::path_of;
+use tempfile::TempDir;
+
+use crate::checkout::Checkout;
+use crate::command::{Git, split_nul};
+use crate::commit::Commit;
+use crate::error::{GitError, Result};
+use crate::id::{CommitId, TreeId};
+use crate::index::{UnmergedFile, parse_stages};
+use crate::path::RepoPath;
+use crate::tree::TreeEntry;
+
+/// Git's defaults for every setting that can change the result of a merge.
+pub const MERGE_SETTINGS: [&str; 7] = [
+    "merge.default=text",
+    "merge.directoryRenames=conflict",
+    "merge.renameLimit=7000",
+    "merge.renames=true",
+    "merge.renormalize=false",
+    "diff.algorithm=histogram",
+    "rerere.enabled=false",
+];
+
+/// The result of a merge.
+#[derive(Debug)]
+pub struct MergedTree {
+    /// The merged files. Those in conflict have markers, or only one side's content.
+    pub tree: TreeId,
+    /// The files in conflict.
+    pub conflicts: Vec<UnmergedFile>,
+    /// Whether there's a conflict that isn't about a file's lines, such as over a rename. It may name no file.
+    pub has_structural_conflict: bool,
+}
+
+/// The `.gitattributes` files of one commit.
+///
+/// Git reads attributes from the working directory, which may have another branch checked out, and `--attr-source`
+/// needs git 2.40. So this is a temporary working directory that holds nothing else.
+#[derive(Debug)]
+pub struct Attributes {
+    git: Git,
+    dir: TempDir,
+}
+
+impl Attributes {
+    /// Extracts the attributes of a tree or commit.
+    pub fn load(checkout: &Checkout, tree: impl AsRef<OsStr>) -> Result<Self> {
+        let dir = checkout.temp_dir()?;
+        let root = dir.path().join("tree");
+        std::fs::create_dir(&root).map_err(GitError::io("create", &root))?;
+
+        let listing = checkout.git.command(["diff-tree", "-r", "-z", "--name-only"]).arg(checkout.git.empty_tree()?);
+        for path in listing.arg(&tree).args(["--", ":(top,glob)**/.gitattributes"]).list_paths()? {
+            // A tree can hold any name, and only a checkout would reject these.
+            if path.parents().any(|parent| parent.file_name() == "..") {
+                continue;
+            }
+            let content = checkout.git.read_file(&tree, &path)?.unwrap_or_default();
+            let file = path.under(&root);
+            let written = std::fs::create_dir_all(file.parent().unwrap_or(&root));
+            written.and_then(|()| std::fs::write(&file, content)).map_err(GitError::io("write", &file))?;
+        }
+
+        let git = Git::at(&root).with_env("GIT_DIR", &checkout.git_dir).with_env("GIT_WORK_TREE", &root);
+        let git = git.with_index(&dir.path().join("index")).with_config(&MERGE_SETTINGS);
+        Ok(Self { git: git.with_config(&["core.fsmonitor=false", "core.sparseCheckout=false"]), dir })
+    }
+
+    /// Returns a git that sees these attributes.
+    pub fn git(&self) -> &Git {
+        &self.git
+    }
+
+    /// Merges two commits, starting from their common ancestors.
+    pub fn merge(&self, ours: &CommitId, theirs: &CommitId) -> Result<MergedTree> {
+        let merge = self.git.command(["merge-tree", "--write-tree", "--messages", "-z"]).args([ours, theirs]);
+        let output = merge.run_accepting(|code| code <= 1)?;
+
+        // The tree comes first, then the conflicted files, an empty record, and the messages.
+        let mut records = output.stdout.split(|byte| *byte == 0);
+        let tree =
+            TreeId::parse(records.next().unwrap_or_default()).map_err(|_| GitError::unexpected(&output.stderr))?;
+        let conflicts = parse_stages(records.by_ref().take_while(|record| !record.is_empty()))?;
+
+        let is_structural = |record: &[u8]| {
+            // Each message has a stable type, such as `CONFLICT (contents)`, and then a sentence that has a colon.
+            record.starts_with(b"CONFLICT") && !record.contains(&b':') && record != b"CONFLICT (contents)"
+        };
+        let has_structural_conflict = !output.status.success() && (conflicts.is_empty() || records.any(is_structural));
+        Ok(MergedTree { tree, conflicts, has_structural_conflict })
+    }
+
+    /// Applies the difference between `base` and `theirs` to the tree `ours`, as a cherry-pick does.
+    pub fn merge_from(&self, base: &CommitId, ours: &TreeId, theirs: &CommitId) -> Result<MergedTree> {
+        // `merge-tree --merge-base` needs git 2.40. A child of the base that has our files leads git to the same base.
+        let stand_in = Commit::synthetic(ours.clone(), vec![base.clone()], "Stand-in for a merge");
+        self.merge(&self.git.write_commit(&stand_in)?, theirs)
+    }
+
+    /// Stores a copy of a tree with some files replaced.
+    pub fn replace_in_tree(&self, tree: &TreeId, entries: &[TreeEntry]) -> Result<TreeId> {
+        let git = self.git.with_index(&self.dir.path().join("edit"));
+        git.command(["read-tree", "--no-recurse-submodules"]).arg(tree).run()?;
+        git.set_index_entries(entries)?;
+        git.write_tree()
+    }
+}
+
+impl Git {
+    /// Returns the value of an attribute for a path: `set`, `unset`, `unspecified`, or the text it's set to.
+    pub fn attribute(&self, name: &str, path: &RepoPath) -> Result<String> {
+        let output = self.command(["check-attr", "-z", name, "--"]).arg(path_of(path.as_bytes())).run()?;
+        Ok(String::from_utf8_lossy(split_nul(&output).nth(2).unwrap_or_default()).into_owned())
+    }
+}

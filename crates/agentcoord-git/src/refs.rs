@@ -1,0 +1,92 @@
+//! Refs and ancestry.
+
+use crate::command::Git;
+use crate::error::{GitError, Result};
+use crate::id::{CommitId, TreeId};
+
+/// Returns the full name of a branch's ref.
+pub fn branch_ref(branch: &str) -> String {
+    format!("refs/heads/{branch}")
+}
+
+impl Git {
+    /// Resolves a revision to a commit, or to `None` if there's no such commit.
+    pub fn find_commit(&self, revision: &str) -> Result<Option<CommitId>> {
+        let found = self.command(["rev-parse", "--verify", "--quiet", &format!("{revision}^{{commit}}")]);
+        found.run_optional()?.map(CommitId::parse).transpose()
+    }
+
+    /// Resolves a revision that must exist.
+    pub fn resolve(&self, revision: &str) -> Result<CommitId> {
+        CommitId::parse(self.command(["rev-parse", "--verify", &format!("{revision}^{{commit}}")]).run()?)
+    }
+
+    /// Returns the tree of a commit.
+    pub fn tree_of(&self, commit: &CommitId) -> Result<TreeId> {
+        TreeId::parse(self.command(["rev-parse", "--verify", &format!("{commit}^{{tree}}")]).run()?)
+    }
+
+    /// Returns the shortest unambiguous form of an id, as git would print it.
+    pub fn abbreviate(&self, commit: &CommitId) -> Result<String> {
+        self.command(["rev-parse", "--short"]).arg(commit).text()
+    }
+
+    /// Returns the ref that a symbolic ref points to, or `None` if it isn't symbolic.
+    pub fn symbolic_ref(&self, name: &str) -> Result<Option<String>> {
+        let Some(target) = self.command(["symbolic-ref", "--quiet", name]).run_optional()? else { return Ok(None) };
+        let target = String::from_utf8(target).map_err(|error| GitError::unexpected(error.as_bytes()))?;
+        Ok(Some(target.trim_end_matches('\n').to_owned()))
+    }
+
+    /// Returns the name of the branch that's checked out, or `None` if HEAD is detached.
+    pub fn current_branch(&self) -> Result<Option<String>> {
+        Ok(self.symbolic_ref("HEAD")?.and_then(|name| name.strip_prefix("refs/heads/").map(str::to_owned)))
+    }
+
+    /// Returns whether `ancestor` is `descendant`, or in its history.
+    pub fn is_ancestor(&self, ancestor: &CommitId, descendant: &CommitId) -> Result<bool> {
+        if ancestor == descendant {
+            return Ok(true);
+        }
+        Ok(self.command(["merge-base", "--is-ancestor"]).args([ancestor, descendant]).run_optional()?.is_some())
+    }
+
+    /// Returns the newest commit that two histories share.
+    pub fn merge_base(&self, one: &CommitId, other: &CommitId) -> Result<Option<CommitId>> {
+        self.command(["merge-base"]).args([one, other]).run_optional()?.map(CommitId::parse).transpose()
+    }
+
+    /// Moves a ref to `new`, and fails unless it's at `expected`.
+    pub fn compare_and_swap(&self, name: &str, expected: &CommitId, new: &CommitId, reason: &str) -> Result<()> {
+        self.in_own_process_group().command(["update-ref", "-m", reason, name]).args([new, expected]).run().map(drop)
+    }
+
+    /// Sets or deletes several refs in one transaction.
+    pub fn update_refs<'a>(&self, changes: impl IntoIterator<Item = (String, Option<&'a CommitId>)>) -> Result<()> {
+        let line = |(name, commit)| match commit {
+            Some(commit) => format!("update {name} {commit}\n"),
+            None => format!("delete {name}\n"),
+        };
+        let script: String = changes.into_iter().map(line).collect();
+        if script.is_empty() {
+            return Ok(());
+        }
+        self.in_own_process_group().without_hooks().command(["update-ref", "--stdin"]).stdin(script).run().map(drop)
+    }
+
+    /// Lists the full names of the refs below a prefix.
+    pub fn list_refs(&self, prefix: &str) -> Result<Vec<String>> {
+        let names = self.command(["for-each-ref", "--format=%(refname)", prefix]).text()?;
+        Ok(names.lines().map(str::to_owned).collect())
+    }
+
+    /// Lists the values a ref has had, newest first, each with git's reason for the change.
+    pub fn reflog(&self, name: &str) -> Result<Vec<(CommitId, String)>> {
+        let log = self.command(["log", "--walk-reflogs", "--format=%H %gs", name, "--"]).text()?;
+        let entry = |line: &str| {
+            let (commit, reason) = line.split_once(' ').unwrap_or((line, ""));
+            Ok((CommitId::parse(commit)?, reason.to_owned()))
+        };
+        log.lines().map(entry).collect()
+    }
+}

@@ -1,0 +1,178 @@
+//! Scratch worktrees, where hooks and checks run while agents keep editing their own checkouts.
+//!
+//! A scratch worktree's git directory has the layout of a linked worktree (see gitrepository-layout(5)), but it isn't
+//! under `worktrees/`. Git therefore doesn't list it, and tools that show worktrees don't offer it to people.
+//!
+//! Writing every file of a large repository is slow, so worktrees are kept in pools and reused.
+
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use agentcoord_system::files::{self, path_of};
+use agentcoord_system::{locks, machine, signals};
+
+use crate::checkout::Checkout;
+use crate::command::Git;
+use crate::error::{GitError, Result};
+
+/// Exists while the worktree is in a known state and unused. Whoever deletes it has the worktree.
+const FREE_FILE: &str = "free";
+/// Locked while the worktree is in use. A worktree that's neither free nor locked was left by a killed process.
+const LOCK_FILE: &str = "in-use";
+/// Points to the worktree's files.
+const ROOT_POINTER: &str = "root";
+/// The extension of a worktree that's being deleted.
+const DELETED_EXTENSION: &str = "old";
+
+/// A scratch worktree that this process has to itself.
+///
+/// Unless it's [released](Self::release), the next user replaces it, because processes that were started there may
+/// still be writing to it.
+#[derive(Debug)]
+pub struct ScratchWorktree {
+    /// Runs git in it.
+    pub git: Git,
+    /// Where its files are.
+    pub root: PathBuf,
+    /// Its own git directory, which also lasts until the worktree is replaced.
+    pub git_dir: PathBuf,
+    _lock: File,
+}
+
+impl ScratchWorktree {
+    /// Takes a free worktree from the pool in the directory `pool`, or creates an empty one in the first of `homes`
+    /// that can be written to.
+    pub fn acquire(checkout: &Checkout, pool: &Path, homes: &[PathBuf]) -> Result<Self> {
+        files::create_private_directories(pool).map_err(GitError::io("create", pool))?;
+
+        // Otherwise a worktree that's still being created would look abandoned.
+        let pool_lock = File::create(pool.join(LOCK_FILE)).and_then(|file| locks::lock(&file).map(|()| file));
+        let _pool_lock = pool_lock.map_err(GitError::io("lock", pool))?;
+
+        let entries = std::fs::read_dir(pool).map_err(GitError::io("list", pool))?;
+        let mut git_dirs: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+        git_dirs.sort();
+        if let Some(worktree) = git_dirs.iter().find_map(|git_dir| Self::reuse(git_dir)) {
+            return Ok(worktree);
+        }
+
+        let mut failure = GitError::io("create a scratch worktree for", &checkout.root)(io::ErrorKind::NotFound.into());
+        for home in homes {
+            match Self::create(checkout, pool, home) {
+                Ok(worktree) => return Ok(worktree),
+                Err(error) => failure = GitError::io("create a scratch worktree in", home)(error),
+            }
+        }
+        Err(failure)
+    }
+
+    /// Returns the worktree to its pool. Call this once every process that was started there has exited.
+    pub fn release(self) {
+        // If this fails, the next user creates a new worktree.
+        drop(std::fs::write(self.git_dir.join(FREE_FILE), ""));
+    }
+
+    /// Deletes the worktree.
+    pub fn discard(self) {
+        delete_in_background(&[self.root]);
+    }
+
+    /// Deletes the unused worktrees of a pool that's no longer needed.
+    pub fn retire_pool(pool: &Path) {
+        for git_dir in std::fs::read_dir(pool).into_iter().flatten().flatten().map(|entry| entry.path()) {
+            if std::fs::remove_file(git_dir.join(FREE_FILE)).is_ok() {
+                // The files go when the next worktree is created. Whatever is left is harmless.
+                drop(std::fs::remove_dir_all(git_dir));
+            }
+        }
+    }
+
+    fn reuse(git_dir: &Path) -> Option<Self> {
+        let lock = File::create(git_dir.join(LOCK_FILE)).ok()?;
+        locks::try_lock(&lock).ok()?;
+
+        // In a copy of a repository, the pointer still leads to the original's worktree.
+        let is_ours = |root: &PathBuf| git_dir_of(root).is_some_and(|owner| owner == git_dir);
+        let root = files::read_pointer(&git_dir.join(ROOT_POINTER)).ok().filter(is_ours);
+
+        match root {
+            // A sandbox may not let us write to a worktree that was created outside it.
+            Some(root) if files::check_writable(&root).is_err() => None,
+            Some(root) if std::fs::remove_file(git_dir.join(FREE_FILE)).is_ok() => {
+                Some(Self { git: Git::at(&root), root, git_dir: git_dir.to_owned(), _lock: lock })
+            }
+            _ => {
+                // Without its git directory, a git that's still running there can't commit. If this fails, the next
+                // user tries again.
+                drop(lock);
+                drop(std::fs::remove_dir_all(git_dir));
+                None
+            }
+        }
+    }
+
+    fn create(checkout: &Checkout, pool: &Path, home: &Path) -> io::Result<Self> {
+        files::create_private_directories(home)?;
+        let home = files::real(home)?;
+        if ![0, machine::user()].contains(&files::owner(&home.metadata()?)) {
+            return Err(io::Error::other("it belongs to another user"));
+        }
+
+        let others = std::fs::read_dir(&home)?.flatten().map(|entry| entry.path());
+        delete_in_background(&others.filter(|root| is_abandoned(root)).collect::<Vec<_>>());
+
+        let mut builder = tempfile::Builder::new();
+        if let Some(private) = files::permissions(0o700) {
+            builder.permissions(private);
+        }
+        let root = builder.prefix("").tempdir_in(&home)?.keep();
+
+        // Git stores refs either as files or as tables.
+        let git_dir = pool.join(root.file_name().unwrap_or_default());
+        for dir in ["refs", "info", "reftable"] {
+            files::create_private_directories(&git_dir.join(dir))?;
+        }
+        let lock = File::create(git_dir.join(LOCK_FILE))?;
+        locks::lock(&lock)?;
+
+        let line = |prefix: &str, path: &Path| [prefix.as_bytes(), path.as_os_str().as_encoded_bytes(), b"\n"].concat();
+        std::fs::write(git_dir.join("reftable/tables.list"), "")?;
+        std::fs::write(git_dir.join("HEAD"), "ref: refs/heads/.invalid\n")?;
+        std::fs::write(git_dir.join("commondir"), line("", &checkout.common_dir))?;
+        std::fs::write(root.join(".git"), line("gitdir: ", &git_dir))?;
+        files::write_pointer(&root, &git_dir.join(ROOT_POINTER))?;
+
+        Ok(Self { git: Git::at(&root), root, git_dir, _lock: lock })
+    }
+}
+
+fn git_dir_of(root: &Path) -> Option<PathBuf> {
+    let link = std::fs::read(root.join(".git")).ok()?;
+    Some(path_of(link.strip_prefix(b"gitdir: ")?.trim_ascii_end()))
+}
+
+fn is_abandoned(root: &Path) -> bool {
+    git_dir_of(root).is_some_and(|git_dir| !git_dir.exists())
+        || root.extension().is_some_and(|extension| extension == DELETED_EXTENSION)
+}
+
+/// Deleting a worktree can take a minute. Renaming it first marks it for the next attempt, so errors don't matter.
+fn delete_in_background(roots: &[PathBuf]) {
+    if roots.is_empty() {
+        return;
+    }
+
+    let renamed: Vec<PathBuf> = roots.iter().map(|root| root.with_extension(DELETED_EXTENSION)).collect();
+    for (root, new_name) in roots.iter().zip(&renamed) {
+        drop(std::fs::rename(root, new_name));
+    }
+
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"rm -rf -- "$@" &"#, "sh"]).args(&renamed);
+    signals::in_background(signals::apart(&mut shell));
+    if shell.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status().is_err() {
+        renamed.iter().for_each(|root| drop(std::fs::remove_dir_all(root)));
+    }
+}

@@ -1,0 +1,160 @@
+//! Joins the elements of a list, map or import list that spans several lines.
+
+use std::collections::HashSet;
+
+use super::entries::{Addition, Side, parse_package_name};
+use super::language::Language;
+use super::names::{list_bound_names, name_go_import};
+use super::order::{self, ListStyle, Usual};
+use super::scan::{Scan, is_string, outer_tokens, skip_attributes, skip_brackets, unquote};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Container {
+    List,
+    /// A map, set, struct or enum. Its keys are unique.
+    Map,
+    Imports,
+    /// Go's `import (...)`, which has no commas.
+    GoImports,
+}
+
+pub(super) fn join<'a>(
+    language: Language,
+    sides: [Side<'_, 'a>; 2],
+    scans: &[Scan<'a>; 2],
+    usual: Usual<'_>,
+) -> Option<Vec<&'a str>> {
+    let opener = scans[0].lines[sides[0].start].opener?;
+    let container = match (language, &scans[0].tokens[..=opener]) {
+        (Language::Shell, _) => return None,
+        (Language::Go, [.., "import", "("]) => Container::GoImports,
+        (Language::Python, [.., "import", "("]) | (_, [.., "import" | "export" | "::", "{"]) => Container::Imports,
+        (_, [.., "{"]) => Container::Map,
+        (_, [.., "["]) => Container::List,
+        _ => return None,
+    };
+
+    let style = ListStyle {
+        is_item: |line| !line.trim_start().starts_with([')', ']', '}', '#', '/']),
+        merges_equal_items: matches!(container, Container::Imports | Container::GoImports),
+        is_prose: false,
+    };
+    let main = split(language, container, sides[0], &scans[0])?;
+    let branch = split(language, container, sides[1], &scans[1])?;
+    order::join([main, branch], style, usual)
+}
+
+fn split<'s, 'a>(
+    language: Language,
+    container: Container,
+    side: Side<'s, 'a>,
+    scan: &Scan<'a>,
+) -> Option<Addition<'s, 'a>> {
+    let opener = scan.lines[side.start].opener?;
+    let is_between_elements = |at: usize| {
+        let line = scan.lines[at];
+        let is_separated =
+            || container == Container::GoImports || line.token == opener + 1 || scan.tokens[line.token - 1] == ",";
+        line.opener == Some(opener) && !line.is_continued && is_separated()
+    };
+    let takes_doc_comment = side.lines[..side.start].last().is_some_and(|line| {
+        let text = line.trim();
+        text.starts_with("///") || (text.starts_with(['/', '*']) && text.ends_with("*/"))
+    });
+    if !is_between_elements(side.start) || !is_between_elements(side.end) || takes_doc_comment {
+        return None;
+    }
+
+    let mut addition = Addition::new(side);
+    let mut head = side.start;
+    for end in side.start + 1..=side.end {
+        let tokens = scan.tokens_in(head, end);
+        if tokens.is_empty() {
+            head = end;
+        } else if is_between_elements(end) {
+            let names = name_elements(language, container, tokens).into_iter().collect::<Option<Vec<_>>>()?;
+            addition.push_item(head, end, names.concat())?;
+            head = end;
+        }
+    }
+
+    let mut taken = HashSet::new();
+    if container != Container::List {
+        let close = scan.tokens.len() - skip_brackets(&scan.tokens[opener..]).len() - 1;
+        let above = &scan.tokens[opener + 1..scan.lines[side.start].token];
+        let below = scan.tokens.get(scan.lines[side.end].token..close)?;
+        taken.extend(
+            [above, below].iter().flat_map(|tokens| name_elements(language, container, tokens)).flatten().flatten(),
+        );
+    }
+    addition.finish(&taken)
+}
+
+/// Returns the names of each element, or `None` for one that can't be moved safely.
+fn name_elements(language: Language, container: Container, tokens: &[&str]) -> Vec<Option<Vec<String>>> {
+    if container == Container::GoImports {
+        return tokens
+            .split_inclusive(|token| is_string(token))
+            .map(|line| Some(vec![name_go_import(line)?]))
+            .collect();
+    }
+
+    let mut names = Vec::new();
+    let mut start = 0;
+    let mut open_generics = 0_usize;
+    for (at, token) in outer_tokens(tokens).chain([(tokens.len(), ",")]) {
+        match token {
+            "<" if at > 0 && tokens[at - 1].starts_with(char::is_uppercase) => open_generics += 1,
+            ">" => open_generics = open_generics.saturating_sub(1),
+            "," if open_generics == 0 || at == tokens.len() => {
+                if start < at {
+                    names.push(name_element(language, container, skip_attributes(language, &tokens[start..at])));
+                }
+                start = at + 1;
+            }
+            _ => {}
+        }
+    }
+    names
+}
+
+fn name_element(language: Language, container: Container, tokens: &[&str]) -> Option<Vec<String>> {
+    if container == Container::Imports {
+        return Some(list_bound_names(tokens));
+    }
+
+    // Spreads and match arms depend on their order, and a statement isn't an element at all.
+    let has_arms = matches!(language, Language::Rust | Language::CSharp);
+    if outer_tokens(tokens).any(|(_, token)| token == ";" || (token == "=>" && has_arms))
+        || matches!(tokens, [] | [".", ".", ..] | ["*", ..])
+        || matches!(tokens, ["case" | "var" | "let" | "const" | "return", next, ..] if *next != ":")
+    {
+        return None;
+    }
+
+    let separator = outer_tokens(tokens).find(|(_, token)| matches!(*token, ":" | "=" | "=>" | "(" | "{"));
+    let names = match separator {
+        // Two members of an enum shouldn't share a value either.
+        Some((at @ 1.., "="))
+            if matches!(tokens[at + 1..], [value] if value.parse::<i64>().is_ok()) && language != Language::Toml =>
+        {
+            vec![tokens[at - 1].to_owned(), tokens[at..].concat()]
+        }
+        Some((at @ 1.., token)) if container == Container::Map || !matches!(token, "(" | "{") => {
+            let is_computed = tokens[at - 1] == "]";
+            vec![if is_computed { tokens[..at].concat() } else { unquote(tokens[at - 1]).to_owned() }]
+        }
+        _ => vec![name_value(tokens)],
+    };
+    Some(names)
+}
+
+/// A value is known by its first string, as in `route("/login", login)`, or else by its whole text.
+fn name_value(tokens: &[&str]) -> String {
+    let is_key = |at: usize| tokens.get(at + 1) == Some(&":");
+    let Some(at) = (0..tokens.len()).find(|at| is_string(tokens[*at]) && !is_key(*at)) else { return tokens.concat() };
+
+    let text = unquote(tokens[at]);
+    let is_requirement = ["==", ">=", "<=", "~=", "!="].iter().any(|operator| text.contains(operator));
+    if is_requirement { parse_package_name(text) } else { text.to_owned() }
+}

@@ -1,0 +1,61 @@
+//! Decides by a file's name which rules apply to it.
+
+use super::language::Language;
+use super::outline::Markup;
+
+/// Parts of the names of files that a program writes. The program has to run again instead.
+const GENERATED: [&str; 10] =
+    [".lock.", "-lock.", "shrinkwrap.", ".generated.", "_generated.", ".gen.", ".min.", ".pb.", "_pb2.", ".designer."];
+/// Text files that usually have no extension.
+const PROSE_NAMES: [&str; 10] =
+    ["readme", "news", "changelog", "changes", "history", "todo", "notes", "thanks", "credits", "contributing"];
+/// Files that end in `.txt`, but that a program reads.
+const NOT_PROSE: [&str; 7] =
+    ["cmakelists", "cmakecache", "robots", "conanfile", "meson_options", "runtime", "compile_flags"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FileKind {
+    Prose(Markup),
+    /// Prose that may also list one person per line.
+    Authors,
+    Ignore,
+    Requirements,
+    Yaml,
+    Code(Language),
+}
+
+impl FileKind {
+    /// Returns `None` for files that are never auto-merged, which includes every unknown type.
+    pub(super) fn detect(path: &str) -> Option<Self> {
+        let path = path.to_lowercase();
+        let mut components = path.rsplit('/');
+        let name = components.next()?;
+        if GENERATED.iter().any(|part| name.contains(part)) {
+            return None;
+        }
+
+        let (stem, extension) = name.rsplit_once('.').unwrap_or((name, ""));
+        let lists_packages = stem.contains("requirements")
+            || stem.starts_with("constraints")
+            || components.next() == Some("requirements");
+        Some(match (stem, extension) {
+            ("authors" | "contributors", "" | "txt") => Self::Authors,
+            ("", "gitignore" | "dockerignore") => Self::Ignore,
+            ("makefile" | "gnumakefile", "") => Self::Code(Language::Make),
+            (_, "txt" | "in") if lists_packages => Self::Requirements,
+            (_, "txt") if !NOT_PROSE.contains(&stem) => Self::Prose(Markup::Plain),
+            (_, "") if PROSE_NAMES.contains(&stem) => Self::Prose(Markup::Plain),
+            (_, "md" | "markdown" | "mdx") => Self::Prose(Markup::Markdown),
+            (_, "rst") => Self::Prose(Markup::Rst),
+            (_, "adoc") => Self::Prose(Markup::AsciiDoc),
+            (_, "org") => Self::Prose(Markup::Org),
+            (_, "yaml" | "yml") => Self::Yaml,
+            _ => Self::Code(Language::from_extension(extension)?),
+        })
+    }
+}
+
+/// Returns whether a file is text for people to read, such as a changelog or a README.
+pub(crate) fn is_prose(path: &str) -> bool {
+    matches!(FileKind::detect(path), Some(FileKind::Prose(_) | FileKind::Authors))
+}

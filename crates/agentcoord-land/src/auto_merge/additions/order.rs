@@ -1,0 +1,213 @@
+//! Puts the entries of two additions in order, with the right blank lines between them.
+
+use std::collections::HashSet;
+
+use super::entries::{Addition, Entry, Side, is_blank, measure_indent};
+
+/// How many lines above and below a hunk are examined to learn the style of a list.
+const CONTEXT_LINES: usize = 40;
+/// Fewer neighbours than this could be in order by chance.
+const MIN_SORTED_NEIGHBOURS: usize = 3;
+
+/// Where a file takes new entries: above the previous one, or below it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Placement {
+    Top,
+    End,
+}
+
+/// Looks up where the file's latest entries went.
+pub(super) type Usual<'u> = &'u dyn Fn() -> Option<Placement>;
+
+/// How a format treats its items.
+#[derive(Clone, Copy)]
+pub(super) struct ListStyle {
+    /// Recognizes the first line of an existing item.
+    pub(super) is_item: fn(&str) -> bool,
+    /// Whether an item that both sides added is kept once. Otherwise it's a conflict.
+    pub(super) merges_equal_items: bool,
+    /// In prose, blank lines space out a list. Elsewhere they separate groups of items.
+    pub(super) is_prose: bool,
+}
+
+/// An entry, and the addition that it came from.
+type Placed<'p, 's, 'a> = (&'p Addition<'s, 'a>, &'p Entry<'a>);
+
+/// Joins the additions of main and the branch, unless they share a name. All items go above all blocks.
+pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual: Usual<'_>) -> Option<Vec<&'a str>> {
+    let [main, mut branch] = additions;
+    if style.merges_equal_items {
+        remove_equal_items(&main, &mut branch);
+    }
+    let names: HashSet<_> = main.names().collect();
+    if branch.names().any(|name| names.contains(name)) {
+        return None;
+    }
+
+    let neighbours = Neighbours::find(&main, style);
+    let mut placed = order_items(&main, &branch, &neighbours, style, usual);
+    let item_count = placed.len();
+
+    let is_contested = !main.blocks.is_empty() && !branch.blocks.is_empty();
+    let placement = if is_contested { usual() } else { None };
+    for addition in arrange(&main, &branch, placement.unwrap_or(Placement::End)) {
+        placed.extend(addition.blocks.iter().map(|block| (addition, block)));
+    }
+
+    let mut lines = placed.first()?.0.leading_blanks().to_vec();
+    for (index, &(addition, entry)) in placed.iter().enumerate() {
+        if let Some(&previous) = placed[..index].last() {
+            let gap = if std::ptr::eq(previous.0, addition) && is_next(previous.1, entry, addition.side) {
+                addition.added_blanks_above(entry.start).to_vec()
+            } else if index >= item_count {
+                choose_block_gap(previous, (addition, entry), style)
+            } else if style.is_prose {
+                if neighbours.is_spaced { make_blank_line(entry) } else { Vec::new() }
+            } else {
+                choose_item_gap(previous, (addition, entry))
+            };
+            lines.extend(gap);
+        }
+        lines.extend(&entry.lines);
+    }
+    lines.extend(placed.last()?.0.trailing_blanks());
+    Some(lines)
+}
+
+/// Removes the branch's items that main has added too.
+pub(super) fn remove_equal_items(main: &Addition<'_, '_>, branch: &mut Addition<'_, '_>) {
+    let known: HashSet<_> = main.items.iter().map(|item| item.lines.concat()).collect();
+    branch.items.retain(|item| !known.contains(&item.lines.concat()));
+}
+
+fn order_items<'p, 's, 'a>(
+    main: &'p Addition<'s, 'a>,
+    branch: &'p Addition<'s, 'a>,
+    neighbours: &Neighbours,
+    style: ListStyle,
+    usual: Usual<'_>,
+) -> Vec<Placed<'p, 's, 'a>> {
+    let list_items = |placement| {
+        let additions = arrange(main, branch, placement).into_iter();
+        additions.flat_map(|addition| addition.items.iter().map(move |item| (addition, item))).collect::<Vec<_>>()
+    };
+    if main.items.is_empty() || branch.items.is_empty() {
+        return list_items(Placement::End);
+    }
+
+    // A side that starts a group of its own must not come between the other side and its group.
+    let [main_pull, branch_pull] = [main, branch].map(|addition| {
+        let has_gap_below = addition.blocks.is_empty() && !addition.trailing_blanks().is_empty();
+        i8::from(!addition.leading_blanks().is_empty()) - i8::from(has_gap_below)
+    });
+    if main_pull != branch_pull && !style.is_prose {
+        return list_items(if main_pull < branch_pull { Placement::End } else { Placement::Top });
+    }
+
+    if neighbours.stay_sorted_with(main) && neighbours.stay_sorted_with(branch) {
+        let mut items = list_items(Placement::End);
+        items.sort_by_cached_key(|(addition, item)| make_sort_key(addition.side.lines[item.head]));
+        return items;
+    }
+    list_items(usual().unwrap_or(neighbours.placement))
+}
+
+fn arrange<T>(main: T, branch: T, placement: Placement) -> [T; 2] {
+    match placement {
+        Placement::Top => [branch, main],
+        Placement::End => [main, branch],
+    }
+}
+
+fn is_next(previous: &Entry<'_>, entry: &Entry<'_>, side: Side<'_, '_>) -> bool {
+    previous.end + side.blanks_above(entry.start).len() == entry.start
+}
+
+/// Keeps the blank lines that a block has on its own side, or that the other side left below its last entry.
+fn choose_block_gap<'a>(above: Placed<'_, '_, 'a>, below: Placed<'_, '_, 'a>, style: ListStyle) -> Vec<&'a str> {
+    let gap = pick_longer(find_trailing_gap(above), below.0.side.blanks_above(below.1.start));
+    if gap.is_empty() && style.is_prose { make_blank_line(below.1) } else { gap }
+}
+
+fn choose_item_gap<'a>(above: Placed<'_, '_, 'a>, below: Placed<'_, '_, 'a>) -> Vec<&'a str> {
+    let additions = [above.0, below.0];
+    let both_start_a_group = additions.iter().all(|addition| !addition.leading_blanks().is_empty())
+        || additions.iter().all(|addition| !addition.trailing_blanks().is_empty());
+    if both_start_a_group && below.1.lines.len() == 1 {
+        return Vec::new();
+    }
+    pick_longer(find_trailing_gap(above), below.0.added_blanks_above(below.1.start))
+}
+
+/// Returns the added blank lines below an entry, if it's the last one of its side.
+fn find_trailing_gap<'s, 'a>((addition, entry): Placed<'_, 's, 'a>) -> &'s [&'a str] {
+    let blanks = addition.trailing_blanks();
+    if entry.end + blanks.len() == addition.side.end { blanks } else { &[] }
+}
+
+fn pick_longer<'a>(one: &[&'a str], other: &[&'a str]) -> Vec<&'a str> {
+    if one.len() > other.len() { one.to_vec() } else { other.to_vec() }
+}
+
+fn make_blank_line(beside: &Entry<'_>) -> Vec<&'static str> {
+    vec![if beside.lines.iter().any(|line| line.ends_with("\r\n")) { "\r\n" } else { "\n" }]
+}
+
+fn make_sort_key(line: &str) -> String {
+    let letters = line.chars().filter(|letter| letter.is_alphanumeric() || "_/:. -".contains(*letter));
+    letters.collect::<String>().trim().to_lowercase()
+}
+
+/// What the existing items around a hunk say about their list.
+struct Neighbours {
+    /// The sort keys of the items above and below, up to the nearest blank line.
+    above: Vec<String>,
+    below: Vec<String>,
+    /// Whether most items have a blank line between them.
+    is_spaced: bool,
+    /// A list that both sides extended at its top has its newest entry first.
+    placement: Placement,
+}
+
+impl Neighbours {
+    fn find(addition: &Addition<'_, '_>, style: ListStyle) -> Self {
+        let Side { lines, start, end } = addition.side;
+        let indent = addition.items.first().map_or(0, |item| measure_indent(lines[item.head]));
+        let is_sibling =
+            |at: &usize| !is_blank(lines[*at]) && measure_indent(lines[*at]) == indent && (style.is_item)(lines[*at]);
+        let is_in_list = |at: &usize| {
+            let line = lines[*at];
+            is_sibling(at)
+                || is_blank(line)
+                || measure_indent(line) > indent
+                || line.trim().starts_with([')', ']', '}'])
+        };
+        let above: Vec<_> = (0..start).rev().take(CONTEXT_LINES).take_while(is_in_list).collect();
+        let below: Vec<_> = (end..lines.len()).take(CONTEXT_LINES).take_while(is_in_list).collect();
+
+        let own = addition.items.iter().map(|item| item.head);
+        let heads = above.iter().rev().copied().chain(own).chain(below.iter().copied()).filter(is_sibling);
+        let gaps: Vec<_> = heads.skip(1).map(|at| is_blank(lines[at - 1])).collect();
+        let is_at_top = !above.iter().any(is_sibling) && below.iter().any(is_sibling);
+
+        let list_keys = |nearest_first: &[usize]| -> Vec<String> {
+            let group = nearest_first.iter().copied().take_while(|at| !is_blank(lines[*at]));
+            group.filter(is_sibling).map(|at| make_sort_key(lines[at])).collect()
+        };
+        Self {
+            above: list_keys(&above).into_iter().rev().collect(),
+            below: list_keys(&below),
+            is_spaced: gaps.iter().filter(|has_gap| **has_gap).count() * 2 > gaps.len(),
+            placement: if is_at_top { Placement::Top } else { Placement::End },
+        }
+    }
+
+    fn stay_sorted_with(&self, addition: &Addition<'_, '_>) -> bool {
+        let added: Vec<_> = addition.items.iter().map(|item| make_sort_key(addition.side.lines[item.head])).collect();
+        let is_one_group = addition.items.iter().all(|item| addition.added_blanks_above(item.start).is_empty());
+
+        is_one_group
+            && self.above.len() + self.below.len() >= MIN_SORTED_NEIGHBOURS
+            && self.above.iter().chain(&added).chain(&self.below).is_sorted()
+    }
+}

@@ -1,0 +1,267 @@
+//! Joins list items and sections in Markdown and other text files.
+
+use std::collections::{HashMap, HashSet};
+
+use super::entries::{Addition, Entry, Side, is_blank, measure_indent, normalize};
+use super::order::{self, ListStyle, Usual};
+use super::outline::{self, Heading, Markup, Role};
+
+const STYLE: ListStyle = ListStyle { is_item: outline::is_item, merges_equal_items: true, is_prose: true };
+/// Shorter items, such as names, often differ in only a few letters.
+const MIN_COMPARED_CHARS: usize = 12;
+const MAX_COMPARED_CHARS: usize = 300;
+/// Two items are alike if less than this percentage of their text differs.
+const MIN_DIFFERENCE_PERCENT: usize = 15;
+/// Limits the product of the two sides' sizes. Lists that are too long to compare stay a conflict.
+const MAX_COMPARISON_STEPS: usize = 200_000_000;
+
+pub(super) fn join<'a>(markup: Markup, sides: [Side<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a str>> {
+    let roles = sides.map(|side| outline::assign_roles(markup, side.lines));
+    let texts = [0, 1].map(|index| Text { markup, side: sides[index], roles: &roles[index] });
+    if texts.iter().any(|text| text.is_cut_off() || text.adds_release()) {
+        return None;
+    }
+    join_texts(texts, usual)
+}
+
+fn join_texts<'a>(texts: [Text<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a str>> {
+    let headings = texts.map(|text| text.list_headings().next().map(|(_, heading)| (heading.level, heading.mark)));
+    if matches!(headings, [Some(one), Some(other)] if one != other) {
+        return None;
+    }
+
+    // If only one side continues the current section, it can do so with any kind of text.
+    let first_lines = texts.map(Text::find_continuation);
+    if let [Some(one), Some(other)] = first_lines
+        && describe_item(one) != describe_item(other)
+    {
+        return None;
+    }
+    let needs_items = first_lines.iter().all(Option::is_some);
+    let mut main = texts[0].split(needs_items)?;
+    let mut branch = texts[1].split(needs_items)?;
+
+    order::remove_equal_items(&main, &mut branch);
+    if may_repeat_an_item(&main.items, &branch.items) {
+        return None;
+    }
+    merge_common_sections(texts, &mut main, &mut branch, usual)?;
+    order::join([main, branch], STYLE, usual)
+}
+
+/// Where both sides added the same heading, moves what the branch put below it into main's section.
+fn merge_common_sections<'a>(
+    texts: [Text<'_, 'a>; 2],
+    main: &mut Addition<'_, 'a>,
+    branch: &mut Addition<'_, 'a>,
+    usual: Usual<'_>,
+) -> Option<()> {
+    let titles = main.blocks.iter().enumerate().map(|(index, section)| (texts[0].side.lines[section.head], index));
+    let mut titles: HashMap<_, _> = titles.collect();
+
+    for section in std::mem::take(&mut branch.blocks) {
+        let Some(index) = titles.remove(texts[1].side.lines[section.head]) else {
+            branch.blocks.push(section);
+            continue;
+        };
+
+        let target = &mut main.blocks[index];
+        if target.lines != section.lines {
+            let bodies = [texts[0].narrow_to_body(target)?, texts[1].narrow_to_body(&section)?];
+            target.lines.truncate(bodies[0].side.start - target.start);
+            target.lines.extend(join_texts(bodies, usual)?);
+        }
+    }
+    Some(())
+}
+
+/// One side of a text file, with the role of each line.
+#[derive(Clone, Copy)]
+struct Text<'s, 'a> {
+    markup: Markup,
+    side: Side<'s, 'a>,
+    roles: &'s [Role],
+}
+
+impl<'s, 'a> Text<'s, 'a> {
+    /// Returns whether the addition starts or ends in the middle of a heading or a code block.
+    fn is_cut_off(self) -> bool {
+        [self.side.start, self.side.end].iter().any(|at| self.roles[*at] == Role::Attached)
+    }
+
+    fn adds_release(self) -> bool {
+        self.side.added_lines().any(|(at, line)| match self.roles[at] {
+            Role::Heading(heading) => outline::mentions_release(self.side.lines[heading.title]),
+            Role::Text => {
+                let starts_paragraph = at == self.side.start || is_blank(self.side.lines[at - 1]);
+                let is_title = !outline::is_item(line) && (starts_paragraph || self.markup == Markup::Plain);
+                is_title && measure_indent(line) == 0 && outline::starts_with_release(line)
+            }
+            Role::Attached => false,
+        })
+    }
+
+    fn list_headings(self) -> impl Iterator<Item = (usize, Heading)> {
+        (self.side.start..self.side.end).filter_map(move |at| match self.roles[at] {
+            Role::Heading(heading) => Some((at, heading)),
+            _ => None,
+        })
+    }
+
+    /// Returns the first added line, unless it starts a new section.
+    fn find_continuation(self) -> Option<&'a str> {
+        let (at, line) = self.side.added_lines().next()?;
+        (self.roles[at] == Role::Text).then_some(line)
+    }
+
+    fn narrow_to_body(self, section: &Entry<'_>) -> Option<Self> {
+        let Role::Heading(heading) = self.roles[section.start] else { return None };
+        Some(Self { side: Side { start: heading.body, end: section.end, ..self.side }, ..self })
+    }
+
+    fn split(self, needs_items: bool) -> Option<Addition<'s, 'a>> {
+        let mut addition = Addition::new(self.side);
+        let first_heading = self.list_headings().next();
+        let end = first_heading.map_or(self.side.end, |(at, _)| at);
+
+        if needs_items {
+            Self { side: Side { end, ..self.side }, ..self }.push_items(&mut addition)?;
+        } else if self.find_continuation().is_some() {
+            addition.push_item(self.side.start, end, Vec::new())?;
+        }
+        if let Some((_, heading)) = first_heading {
+            self.push_sections(heading.level, &mut addition)?;
+        }
+        addition.finish(&HashSet::new())
+    }
+
+    fn push_sections(self, level: usize, addition: &mut Addition<'s, 'a>) -> Option<()> {
+        // Otherwise the text below would belong to whichever section comes last.
+        let ends_section = |at: usize| matches!(self.roles[at], Role::Heading(next) if next.level <= level);
+        if !self.side.find_next_line().is_none_or(ends_section) {
+            return None;
+        }
+
+        let headings: Vec<_> = self.list_headings().filter(|(_, heading)| heading.level <= level).collect();
+        for (index, (_, heading)) in headings.iter().enumerate() {
+            if heading.level < level {
+                return None;
+            }
+            let title = self.side.lines[heading.title].trim().trim_matches(heading.mark);
+            let names = [Some(title), outline::parse_ordinal(title)].into_iter().flatten();
+            let end = headings.get(index + 1).map_or(self.side.end, |(at, _)| *at);
+            addition.push_block(heading.title, end, names.map(|name| format!("# {}", normalize(name))).collect())?;
+        }
+        Some(())
+    }
+
+    fn push_items(self, addition: &mut Addition<'s, 'a>) -> Option<()> {
+        let (first, first_line) = self.side.added_lines().next()?;
+        let (indent, is_row) = describe_item(first_line)?;
+        if self.is_indented_code(first) || self.is_continued_below(indent) || (is_row && !self.extends_table()) {
+            return None;
+        }
+
+        let mut heads = Vec::new();
+        for (at, line) in self.side.added_lines().filter(|(at, _)| self.roles[*at] == Role::Text) {
+            if describe_item(line) == Some((indent, is_row)) {
+                heads.push(at);
+            } else if is_row || (measure_indent(line) <= indent && !self.is_wrapped_line(at)) {
+                return None;
+            }
+        }
+        for (index, head) in heads.iter().enumerate() {
+            let end = heads.get(index + 1).copied().unwrap_or(self.side.end);
+            addition.push_item(*head, end, name_item(&self.side.lines[*head..end]))?;
+        }
+        Some(())
+    }
+
+    /// Markdown lets an item continue on the next line without indentation.
+    fn is_wrapped_line(self, at: usize) -> bool {
+        let text = self.side.lines[at].trim();
+        self.markup == Markup::Markdown
+            && !is_blank(self.side.lines[at - 1])
+            && text.starts_with(char::is_alphanumeric)
+            && !text.ends_with(':')
+            && !outline::is_item(text)
+    }
+
+    /// Returns whether the next existing line belongs to whichever item is above it.
+    fn is_continued_below(self, indent: usize) -> bool {
+        self.side.find_next_line().is_some_and(|at| {
+            let line = self.side.lines[at];
+            let is_text = self.roles[at] == Role::Text && !outline::is_item(line) && !line.trim().starts_with("<!--");
+            measure_indent(line) > indent || (is_text && !is_blank(self.side.lines[at - 1]))
+        })
+    }
+
+    fn is_indented_code(self, at: usize) -> bool {
+        let indent = measure_indent(self.side.lines[at]);
+        let mut above = self.side.lines[..at].iter().rev();
+        let parent = above.find(|line| !is_blank(line) && measure_indent(line) < indent).map_or("", |line| line.trim());
+
+        parent.ends_with("::")
+            || parent.starts_with(".. code")
+            || (self.markup == Markup::Markdown && indent >= 4 && !outline::is_item(parent))
+    }
+
+    /// Returns whether the addition is in the body of an existing table.
+    fn extends_table(self) -> bool {
+        let Side { lines, start, end } = self.side;
+        let is_delimiter =
+            |line: &str| line.contains('-') && line.trim().chars().all(|letter| "|-:+ ".contains(letter));
+        let follows_row = lines[..start].last().is_some_and(|line| line.trim_start().starts_with('|'));
+        let mut rows = lines[start..end].iter().skip_while(|line| !is_blank(line));
+
+        follows_row
+            && rows.all(|line| is_blank(line))
+            && !lines[start..].iter().take(end - start + 1).any(|line| is_delimiter(line))
+    }
+}
+
+/// Returns the indentation of an item and whether it's a table row, or `None` for other text.
+fn describe_item(line: &str) -> Option<(usize, bool)> {
+    outline::is_item(line).then(|| (measure_indent(line), line.trim_start().starts_with('|')))
+}
+
+/// An item is known by its first line, its label or number, and the issues that it refers to.
+fn name_item(lines: &[&str]) -> Vec<String> {
+    let head = lines.first().copied().unwrap_or_default();
+    let title = outline::strip_bullet(head).or_else(|| outline::parse_label(head));
+    let mut names: Vec<_> = [title, outline::parse_ordinal(head)].into_iter().flatten().map(normalize).collect();
+
+    names.extend(list_issues(lines));
+    names
+}
+
+fn list_issues(lines: &[&str]) -> impl Iterator<Item = String> {
+    lines.iter().flat_map(|line| line.split('#').skip(1)).filter_map(|text| {
+        let number: String = text.chars().take_while(char::is_ascii_digit).collect();
+        (!number.is_empty()).then(|| format!("#{number}"))
+    })
+}
+
+/// Returns whether two items look like two wordings of one. Only their authors know which is right.
+fn may_repeat_an_item(main: &[Entry<'_>], branch: &[Entry<'_>]) -> bool {
+    let [main, branch] = [main, branch].map(|items| {
+        let texts = items.iter().map(|item| {
+            let text: Vec<char> = normalize(&item.lines.concat()).chars().take(MAX_COMPARED_CHARS).collect();
+            (text, list_issues(&item.lines).next().is_some())
+        });
+        texts.filter(|(text, _)| text.len() >= MIN_COMPARED_CHARS).collect::<Vec<_>>()
+    });
+    let [main_size, branch_size] =
+        [&main, &branch].map(|texts| texts.iter().map(|(text, _)| text.len()).sum::<usize>());
+    if main_size.saturating_mul(branch_size) > MAX_COMPARISON_STEPS {
+        return true;
+    }
+
+    // When both items name an issue, the numbers decide.
+    main.iter().any(|(one, has_issue)| {
+        let mut others = branch.iter().filter(|(_, other_has_issue)| !(*has_issue && *other_has_issue));
+        others.any(|(other, _)| {
+            strsim::generic_levenshtein(one, other) * 100 < one.len().max(other.len()) * MIN_DIFFERENCE_PERCENT
+        })
+    })
+}

@@ -1,0 +1,240 @@
+//! Splits source code into tokens, and records for each line which bracket, string or comment it starts in.
+
+use super::language::{Language, Quote};
+
+pub(super) struct Scan<'a> {
+    /// Words, strings and punctuation. Comments are left out, and a long string is cut after its first line.
+    pub(super) tokens: Vec<&'a str>,
+    /// The state at the start of each line, and at the end of the file.
+    pub(super) lines: Vec<LineStart>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct LineStart {
+    /// The index of the next token.
+    pub(super) token: usize,
+    /// The index of the innermost open bracket.
+    pub(super) opener: Option<usize>,
+    /// Whether the line continues a string, a comment, or a line that ends with a backslash.
+    pub(super) is_continued: bool,
+}
+
+impl LineStart {
+    pub(super) fn is_top_level(self) -> bool {
+        self.opener.is_none() && !self.is_continued
+    }
+}
+
+impl<'a> Scan<'a> {
+    /// Returns the tokens of the lines `start..end`.
+    pub(super) fn tokens_in(&self, start: usize, end: usize) -> &[&'a str] {
+        &self.tokens[self.lines[start].token..self.lines[end].token]
+    }
+}
+
+/// Returns `None` if brackets or quotes don't pair up, which usually means that the file uses syntax we don't know.
+pub(super) fn scan_file<'a>(language: Language, lines: &[&'a str]) -> Option<Scan<'a>> {
+    let mut scanner = Scanner { language, tokens: Vec::new(), openers: Vec::new(), quote: None, heredoc: None };
+    let mut starts = Vec::with_capacity(lines.len() + 1);
+    let mut follows_backslash = false;
+
+    for line in lines.iter().map(|line| line.trim_end()).chain([""]) {
+        let is_continued = follows_backslash || scanner.quote.is_some() || scanner.heredoc.is_some();
+        starts.push(LineStart { token: scanner.tokens.len(), opener: scanner.openers.last().copied(), is_continued });
+
+        scanner.read_line(line)?;
+        follows_backslash = line.ends_with('\\');
+    }
+    starts.last()?.is_top_level().then_some(Scan { tokens: scanner.tokens, lines: starts })
+}
+
+struct Scanner<'a> {
+    language: Language,
+    tokens: Vec<&'a str>,
+    openers: Vec<usize>,
+    quote: Option<Quote>,
+    /// The word that ends the current here-document.
+    heredoc: Option<&'a str>,
+}
+
+impl<'a> Scanner<'a> {
+    fn read_line(&mut self, line: &'a str) -> Option<()> {
+        let mut rest = line;
+        if let Some(word) = self.heredoc {
+            let closing = line.trim_start().strip_prefix(word);
+            let Some(after) = closing.filter(|after| after.chars().all(|letter| ";,)".contains(letter))) else {
+                return Some(());
+            };
+            self.heredoc = None;
+            rest = after;
+        } else if let Some(quote) = self.quote.take() {
+            rest = self.skip_quoted(quote, rest);
+        }
+
+        loop {
+            let starts_word = rest.len() == line.len() || rest.starts_with(char::is_whitespace);
+            rest = rest.trim_start();
+            // In a shell, `$#` and `${#list}` aren't comments.
+            let may_be_comment = starts_word || self.language != Language::Shell;
+            let is_comment = may_be_comment && self.language.line_comments().iter().any(|mark| rest.starts_with(mark));
+            if rest.is_empty() || is_comment {
+                return Some(());
+            }
+
+            if let Some(comment) = self.language.block_comment().filter(|comment| rest.starts_with(comment.open)) {
+                rest = self.skip_quoted(comment, &rest[comment.open.len()..]);
+                continue;
+            }
+
+            let after = self.skip_token(rest, rest.len() == line.len())?;
+            self.push_token(&rest[..rest.len() - after.len()])?;
+            rest = after;
+        }
+    }
+
+    /// Returns what follows the first token of `text`.
+    fn skip_token(&mut self, text: &'a str, starts_line: bool) -> Option<&'a str> {
+        let may_be_string = starts_line || self.language != Language::Make;
+        if let Some(quote) = self.language.strings().iter().find(|quote| may_be_string && text.starts_with(quote.open))
+        {
+            let inside = &text[quote.open.len()..];
+            // A quote without a partner is an apostrophe, for example in JSX.
+            if quote.spans_lines || text.ends_with('\\') || find_close(*quote, inside).is_some() {
+                return Some(self.skip_quoted(*quote, inside));
+            }
+        }
+        if let Some(after) = self.skip_special_literal(text) {
+            return Some(after);
+        }
+
+        let after_word = text.trim_start_matches(|letter| self.language.is_word_char(letter));
+        let word = &text[..text.len() - after_word.len()];
+        if self.language == Language::Rust && word == "br" && after_word.starts_with(['"', '#']) {
+            return text.get(1..);
+        }
+        if !word.is_empty() {
+            return Some(after_word);
+        }
+        ["::", "=>"].iter().find_map(|pair| text.strip_prefix(pair)).or_else(|| skip_char(text))
+    }
+
+    /// Skips the literals that have no fixed delimiters: characters, regular expressions and here-documents.
+    fn skip_special_literal(&mut self, text: &'a str) -> Option<&'a str> {
+        match (self.language, text.chars().next()?) {
+            // A lifetime has no closing quote.
+            (Language::Rust, '\'') => skip_char(text[1..].strip_prefix('\\').unwrap_or(&text[1..]))?.strip_prefix('\''),
+            (Language::Shell, '\\') => skip_char(&text[1..]),
+            (Language::JavaScript | Language::Ruby, '/') => {
+                let expects_value =
+                    self.tokens.last().is_none_or(|last| *last == "return" || "(,=>:[!&|?~".contains(last));
+                let slash = Quote { open: "/", close: "/", has_escapes: true, spans_lines: false };
+                if expects_value { find_close(slash, &text[1..]) } else { None }
+            }
+            (Language::Shell, '<') if text.starts_with("<<<") => Some(&text[3..]),
+            (Language::Shell | Language::Ruby | Language::Php, '<') => {
+                let operator = if self.language == Language::Php { "<<<" } else { "<<" };
+                let mut label = text.strip_prefix(operator)?.trim_start_matches(['-', '~']);
+                if self.language == Language::Shell {
+                    label = label.trim_start();
+                }
+                label = label.trim_start_matches(['"', '\'', '\\']);
+
+                let after = label.trim_start_matches(|letter: char| letter.is_alphanumeric() || letter == '_');
+                if !label.starts_with(|letter: char| letter.is_alphabetic() || letter == '_') {
+                    return None;
+                }
+                self.heredoc = Some(&label[..label.len() - after.len()]);
+                Some(after.trim_start_matches(['"', '\'']))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns what follows the closing delimiter. If there is none, the next line starts inside the quote.
+    fn skip_quoted(&mut self, quote: Quote, inside: &'a str) -> &'a str {
+        let after = find_close(quote, inside);
+        if after.is_none() {
+            self.quote = Some(quote);
+        }
+        after.unwrap_or_default()
+    }
+
+    fn push_token(&mut self, token: &'a str) -> Option<()> {
+        let [opening, closing] = self.language.brackets();
+        if token.len() == 1 {
+            if opening.contains(token) {
+                self.openers.push(self.tokens.len());
+            } else if let Some(kind) = closing.find(token)
+                && opening.find(self.tokens[self.openers.pop()?]) != Some(kind)
+            {
+                return None;
+            }
+        }
+        self.tokens.push(token);
+        Some(())
+    }
+}
+
+fn find_close(quote: Quote, mut text: &str) -> Option<&str> {
+    loop {
+        if let Some(after) = text.strip_prefix(quote.close) {
+            return Some(after);
+        }
+        let escaped = text.strip_prefix('\\').filter(|_| quote.has_escapes);
+        text = skip_char(escaped.unwrap_or(text))?;
+    }
+}
+
+fn skip_char(text: &str) -> Option<&str> {
+    text.get(text.chars().next()?.len_utf8()..)
+}
+
+/// Returns the tokens that aren't inside brackets, with their indexes. The outermost brackets are included.
+pub(super) fn outer_tokens<'a>(tokens: &[&'a str]) -> impl Iterator<Item = (usize, &'a str)> {
+    let mut depth = 0_usize;
+    tokens.iter().copied().enumerate().filter(move |(_, token)| {
+        if matches!(*token, ")" | "]" | "}") {
+            depth = depth.saturating_sub(1);
+        }
+        let is_outer = depth == 0;
+        if matches!(*token, "(" | "[" | "{") {
+            depth += 1;
+        }
+        is_outer
+    })
+}
+
+/// Returns what follows the pair of brackets that `tokens` starts with.
+pub(super) fn skip_brackets<'t, 'a>(tokens: &'t [&'a str]) -> &'t [&'a str] {
+    outer_tokens(tokens).nth(1).map_or(&[], |(close, _)| &tokens[close + 1..])
+}
+
+/// Returns what follows any leading attributes, decorators and annotations.
+pub(super) fn skip_attributes<'t, 'a>(language: Language, mut tokens: &'t [&'a str]) -> &'t [&'a str] {
+    loop {
+        tokens = match tokens {
+            ["#", "[", ..] => skip_brackets(&tokens[1..]),
+            ["[", ..] if matches!(language, Language::CSharp | Language::C) => skip_brackets(tokens),
+            ["@", _, rest @ ..] => {
+                let mut rest = rest;
+                while let ["." | ":", _, after @ ..] = rest {
+                    rest = after;
+                }
+                if rest.first() == Some(&"(") { skip_brackets(rest) } else { rest }
+            }
+            _ => return tokens,
+        };
+    }
+}
+
+pub(super) fn is_word(token: &str) -> bool {
+    token.starts_with(|letter: char| letter.is_alphanumeric() || "_$".contains(letter)) && !is_string(token)
+}
+
+pub(super) fn is_string(token: &str) -> bool {
+    token.len() > 1 && token.ends_with(['"', '\'', '`'])
+}
+
+pub(super) fn unquote(token: &str) -> &str {
+    token.trim_matches(['"', '\'', '`'])
+}

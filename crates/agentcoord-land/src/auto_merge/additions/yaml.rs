@@ -1,0 +1,129 @@
+//! Joins sequence items and mapping keys in YAML.
+
+use std::collections::HashSet;
+
+use super::entries::{Addition, Side, is_blank, measure_indent};
+use super::order::{self, ListStyle, Usual};
+use super::scan::unquote;
+
+const STYLE: ListStyle = ListStyle { is_item: has_content, merges_equal_items: true, is_prose: false };
+
+/// The position and kind of the entries in a collection.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Shape {
+    indent: usize,
+    is_sequence: bool,
+}
+
+impl Shape {
+    fn read(line: &str) -> Self {
+        Self { indent: measure_indent(line), is_sequence: strip_dash(line).is_some() }
+    }
+
+    /// Returns whether a line is part of the entry above it. A key's sequence doesn't have to be indented.
+    fn is_continued_by(self, line: &str) -> bool {
+        let other = Self::read(line);
+        other.indent > self.indent || (other.indent == self.indent && other.is_sequence && !self.is_sequence)
+    }
+}
+
+pub(super) fn join<'a>(sides: [Side<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a str>> {
+    let (_, first) = sides[0].added_lines().find(|(_, line)| has_content(line))?;
+    let shape = Shape::read(first);
+    if !is_in_collection(&sides[0].lines[..sides[0].start], shape) {
+        return None;
+    }
+    order::join([split(sides[0], shape)?, split(sides[1], shape)?], STYLE, usual)
+}
+
+/// Returns false inside a string or brackets that span several lines.
+fn is_in_collection(above: &[&str], shape: Shape) -> bool {
+    let mut indent = shape.indent;
+    for line in above.iter().rev().filter(|line| has_content(line)) {
+        if measure_indent(line) >= indent {
+            continue;
+        }
+
+        // In `- key: value`, the key is a sibling of the lines that are aligned with it.
+        let text = strip_dash(line).unwrap_or(line.trim());
+        let is_sibling = line.trim_end().len() - text.len() == indent && split_key(text).is_some();
+        let value = split_key(text).map_or(text, |(_, value)| value);
+        let mut words = value.split_whitespace().take_while(|word| !word.starts_with('#'));
+        if !is_sibling && !words.all(|word| word.starts_with(['&', '!'])) {
+            return false;
+        }
+        indent = measure_indent(line);
+    }
+    true
+}
+
+fn split<'s, 'a>(side: Side<'s, 'a>, shape: Shape) -> Option<Addition<'s, 'a>> {
+    let is_relevant = |line: &str| has_content(line) || (!is_blank(line) && shape.is_continued_by(line));
+    let below = &side.lines[side.end..];
+    if below.iter().find(|line| is_relevant(line)).is_some_and(|line| shape.is_continued_by(line)) {
+        return None;
+    }
+
+    let mut spans: Vec<(usize, usize)> = Vec::new();
+    for (at, line) in side.added_lines().filter(|(_, line)| is_relevant(line)) {
+        if Shape::read(line) == shape {
+            spans.push((at, at + 1));
+        } else if shape.is_continued_by(line) {
+            spans.last_mut()?.1 = at + 1;
+        } else {
+            return None;
+        }
+    }
+
+    let mut addition = Addition::new(side);
+    for (head, end) in spans {
+        addition.push_item(head, end, name_entry(&side.lines[head..end])?)?;
+    }
+
+    let mut taken = HashSet::new();
+    if !shape.is_sequence {
+        taken.extend(list_keys(side.lines[..side.start].iter().rev(), shape));
+        taken.extend(list_keys(below.iter(), shape));
+    }
+    addition.finish(&taken)
+}
+
+/// Returns the keys of a mapping, up to where it ends.
+fn list_keys<'l>(lines: impl Iterator<Item = &'l &'l str>, shape: Shape) -> Vec<String> {
+    let lines = lines.filter(|line| has_content(line));
+    let inside = lines.take_while(|line| measure_indent(line) >= shape.indent && !line.starts_with("---"));
+    let keys = inside.filter(|line| Shape::read(line) == shape).filter_map(|line| split_key(line.trim()));
+    keys.map(|(key, _)| key.to_owned()).collect()
+}
+
+/// A sequence item is known by its first line, and by its own `name` or `id`.
+fn name_entry(lines: &[&str]) -> Option<Vec<String>> {
+    let (head, body) = lines.split_first()?;
+    let Some(text) = strip_dash(head) else {
+        return split_key(head.trim()).map(|(key, _)| vec![key.to_owned()]);
+    };
+
+    let column = head.trim_end().len() - text.len();
+    let fields = body.iter().filter(|line| measure_indent(line) == column).map(|line| line.trim());
+    let labels = fields.chain([text]).filter_map(split_key).filter(|(key, _)| matches!(*key, "name" | "id"));
+    let mut names: Vec<_> = labels.map(|(key, value)| format!("{key}: {}", unquote(value))).collect();
+
+    // `- KEY=value` sets a variable.
+    let variable = text.split_once('=').map(|(name, _)| name).filter(|name| !name.contains(' '));
+    names.push(unquote(variable.unwrap_or(text)).to_owned());
+    Some(names)
+}
+
+fn split_key(text: &str) -> Option<(&str, &str)> {
+    let (key, value) = text.split_once(": ").or_else(|| Some((text.strip_suffix(':')?, "")))?;
+    (!key.starts_with(['{', '[', '?', '<'])).then(|| (unquote(key.trim()), value.trim()))
+}
+
+fn strip_dash(line: &str) -> Option<&str> {
+    let rest = line.trim().strip_prefix('-')?;
+    (rest.is_empty() || rest.starts_with(' ')).then(|| rest.trim_start())
+}
+
+fn has_content(line: &str) -> bool {
+    !is_blank(line) && !line.trim_start().starts_with('#')
+}

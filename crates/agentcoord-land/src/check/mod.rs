@@ -1,0 +1,9 @@
+//! Runs the project's check: which commands, in which build slot, and with what verdict.
+
+mod recipe;
+mod runner;
+mod slots;
+
+pub use recipe::Recipe;
+pub use runner::{CheckOutput, CheckRunner, Failure, Step, Verdict};
+pub use slots::{BuildSlots, SLOT_TOKENS, Slot};

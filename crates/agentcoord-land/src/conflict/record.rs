@@ -1,0 +1,139 @@
+//! What we remember about a rebase or merge that we started, from one `land` to the next.
+
+use std::path::PathBuf;
+
+use agentcoord_git::{Checkout, CommitId, Operation, branch_ref};
+use agentcoord_system::files;
+use serde::{Deserialize, Serialize};
+
+use super::stop::Stop;
+use crate::auto_merge::AutoMerge;
+use crate::error::{LandError, Result};
+use crate::history::LandedCommits;
+use crate::json_file;
+use crate::queue::Options;
+
+/// Git deletes this file along with the rest of its state, so it can't outlive our rebase and mark someone else's.
+const REBASE_MARKER: &str = "rebase-merge/agentcoord";
+/// Where 45eb191e kept the commit that it was rebasing onto.
+const LEGACY_FILE: &str = "agentcoord/conflict";
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Record {
+    pub(crate) branch: String,
+    pub(crate) options: Options,
+    pub(crate) auto_merged: Vec<AutoMerge>,
+    /// The commit that the branch is being rebased onto or merged with.
+    pub(super) onto: CommitId,
+    /// The commits that are being rebased, oldest first.
+    pub(super) commits: Vec<CommitId>,
+    /// Identifies the `MERGE_HEAD` file of our merge. It's `None` for a rebase.
+    pub(super) merge_head: Option<String>,
+    pub(super) stop: Option<Stop>,
+}
+
+impl Record {
+    pub(super) fn new(branch: &str, options: Options, auto_merged: Vec<AutoMerge>, onto: CommitId) -> Self {
+        Self {
+            branch: branch.to_owned(),
+            options,
+            auto_merged,
+            onto,
+            commits: Vec::new(),
+            merge_head: None,
+            stop: None,
+        }
+    }
+
+    /// Loads the record if its operation is still open, or the agent has finished it by hand.
+    pub(crate) fn load(checkout: &Checkout) -> Result<Option<Self>> {
+        adopt_legacy(checkout)?;
+        let Some(record) = json_file::read::<Self>(&path(checkout))? else { return Ok(None) };
+        if record.is_open(checkout) {
+            return Ok(Some(record));
+        }
+
+        let git = &checkout.git;
+        let is_finished = git.current_branch()?.as_ref() == Some(&record.branch)
+            && git.find_commit(record.onto.as_str())?.is_some()
+            && git.is_ancestor(&record.onto, &git.resolve("HEAD")?)?;
+        if !is_finished {
+            Self::remove(checkout)?;
+            return Ok(None);
+        }
+
+        // The agent may instead have given up and started over, so only git's own account of the rebase counts.
+        let reflog = git.reflog(&branch_ref(&record.branch))?;
+        let rebased = reflog.windows(2).find(|pair| {
+            let (reason, before) = (&pair[0].1, &pair[1].0);
+            Some(before) == record.commits.last()
+                && reason.starts_with("rebase")
+                && reason.ends_with(record.onto.as_str())
+        });
+        if let Some(pair) = rebased {
+            record.link_rebased_commits(checkout, &pair[0].0)?;
+        }
+        Ok(Some(record))
+    }
+
+    /// Records that the old commits land along with the rebased ones, because other branches may be stacked on them.
+    pub(super) fn link_rebased_commits(&self, checkout: &Checkout, rebased: &CommitId) -> Result<()> {
+        // If the agent dropped every commit, nothing of them is going to land.
+        if *rebased == self.onto { Ok(()) } else { LandedCommits::record(&checkout.git, &self.commits, rebased) }
+    }
+
+    pub(crate) fn remove(checkout: &Checkout) -> Result<()> {
+        json_file::remove(&path(checkout))
+    }
+
+    pub(super) fn save(&self, checkout: &Checkout) -> Result<()> {
+        checkout.private_dir("")?;
+        json_file::write(&path(checkout), self)
+    }
+
+    /// Claims the operation that's in progress as ours.
+    pub(super) fn claim_operation(&mut self, checkout: &Checkout) -> Result<()> {
+        self.merge_head = identify_merge_head(checkout);
+        self.save(checkout)?;
+
+        if self.merge_head.is_none() {
+            let marker = checkout.git_dir.join(REBASE_MARKER);
+            std::fs::write(&marker, "").map_err(LandError::io("create", &marker))?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the operation that's in progress is the one we started.
+    pub(super) fn is_open(&self, checkout: &Checkout) -> bool {
+        match checkout.operation_in_progress() {
+            Some(Operation::Rebase) => self.merge_head.is_none() && checkout.git_dir.join(REBASE_MARKER).exists(),
+            Some(Operation::Merge) => self.merge_head.is_some() && self.merge_head == identify_merge_head(checkout),
+            _ => false,
+        }
+    }
+}
+
+fn path(checkout: &Checkout) -> PathBuf {
+    checkout.git_dir.join("agentcoord/conflict.json")
+}
+
+/// Includes the file's time, because someone could abort our merge and start their own with the same commit.
+fn identify_merge_head(checkout: &Checkout) -> Option<String> {
+    let file = checkout.git_dir.join("MERGE_HEAD");
+    let commit = std::fs::read_to_string(&file).ok()?;
+    Some(format!("{} {:?} {:?}", commit.trim(), files::id(&file).ok()?, file.metadata().ok()?.modified().ok()?))
+}
+
+/// Takes over a conflict that was handed out before an upgrade.
+fn adopt_legacy(checkout: &Checkout) -> Result<()> {
+    let read = |file: &str| std::fs::read_to_string(checkout.git_dir.join(file)).ok();
+    let Some(onto) = read(LEGACY_FILE) else { return Ok(()) };
+
+    let names_onto = |file: &&str| read(file).is_some_and(|commit| commit.trim() == onto.trim());
+    if ["rebase-merge/onto", "MERGE_HEAD"].iter().any(names_onto) {
+        let rebased = read("rebase-merge/head-name").map(|name| name.trim().replacen("refs/heads/", "", 1));
+        let branch = rebased.or(checkout.git.current_branch()?).unwrap_or_default();
+        Record::new(&branch, Options::default(), Vec::new(), CommitId::parse(onto)?).claim_operation(checkout)?;
+    }
+    json_file::remove(&checkout.git_dir.join(LEGACY_FILE))
+}

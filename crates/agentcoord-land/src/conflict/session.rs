@@ -1,0 +1,158 @@
+//! Starts and continues the rebase or merge in which an agent resolves conflicts.
+
+use agentcoord_git::{Checkout, Git, MERGE_SETTINGS, UnmergedFile};
+
+use super::record::Record;
+use super::stop::{Conflicts, Stop};
+use crate::auto_merge::{self, AutoMerge};
+use crate::deliver::find_ignored_in_the_way;
+use crate::error::{LandError, Result};
+use crate::history::Series;
+use crate::queue::Options;
+
+/// Without these, the user's settings could reorder or drop commits, strip their messages, or move other branches.
+const SETTINGS: [&str; 6] = [
+    "commit.cleanup=verbatim",
+    "commit.gpgSign=false",
+    "rebase.rebaseMerges=false",
+    "rebase.missingCommitsCheck=ignore",
+    "submodule.recurse=false",
+    "core.editor=true",
+];
+const REBASE: [&str; 10] = [
+    "rebase",
+    "--merge",
+    "--strategy=ort",
+    "--no-autosquash",
+    "--no-autostash",
+    "--no-fork-point",
+    "--no-update-refs",
+    "--reapply-cherry-picks",
+    "--keep-empty",
+    "--empty=drop",
+];
+const MERGE: [&str; 7] =
+    ["merge", "--strategy=ort", "--no-ff", "--no-commit", "--no-squash", "--no-autostash", "--no-verify-signatures"];
+
+/// Rebases the branch that's checked out, or merges the target into it if it has merges. Returns the conflicts at which
+/// that stops, if any.
+pub(crate) fn begin(
+    checkout: &Checkout,
+    series: &Series,
+    branch: &str,
+    options: Options,
+    auto_merged: Vec<AutoMerge>,
+) -> Result<(Record, Option<Conflicts>)> {
+    let git = quiet_git(checkout);
+
+    // A rebase passes through the target and every commit, and overwrites ignored files without asking.
+    let written = [git.changed_paths(&series.tip, &series.onto)?, git.paths_touched_by(series.ids())?].concat();
+    let in_the_way = find_ignored_in_the_way(checkout, &written)?;
+    if !in_the_way.is_empty() {
+        return Err(LandError::IgnoredFilesInTheWay(in_the_way));
+    }
+
+    let started = match series.commits.first().filter(|_| series.is_linear()) {
+        Some(first) => git.command(REBASE).arg("--onto").args([&series.onto, &first.parents[0]]).run(),
+        None => {
+            let git = git.with_named_config(&format!("branch.{branch}.mergeOptions"), "--no-ff");
+            git.command(MERGE).arg(series.merge_partner(&git)?).run()
+        }
+    };
+
+    let mut record = Record::new(branch, options, auto_merged, series.onto.clone());
+    if series.is_linear() {
+        record.commits = series.ids().cloned().collect();
+    }
+    if checkout.operation_in_progress().is_some() {
+        record.claim_operation(checkout)?;
+    }
+    stop_at_conflicts(checkout, &mut record, started.map(drop))?;
+
+    let conflicts = resume(checkout, &mut record)?;
+    Ok((record, conflicts))
+}
+
+/// Continues our rebase or merge for as long as the agent has resolved everything. Returns the conflicts that are left.
+pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<Conflicts>> {
+    let git = quiet_git(checkout);
+
+    // Each round either returns, or gets past one commit.
+    while record.is_open(checkout) {
+        let is_merge = record.merge_head.is_some();
+        let picked = if is_merge { None } else { git.find_commit("REBASE_HEAD")? };
+        let unmerged = git.unmerged_files()?;
+
+        // If the agent ran `git rebase --continue`, it may already have edited these files, so we leave them as they are.
+        let known = record.stop.take().filter(|stop| stop.picked == picked && stop.covers(&unmerged));
+        let stop = known.map_or_else(|| Stop::observe(checkout, picked.clone(), &unmerged), Ok)?;
+        let files = stop.stage_resolved(checkout, &record.onto)?;
+        record.stop = Some(stop);
+        record.save(checkout)?;
+        if !files.is_empty() {
+            return Ok(Some(Conflicts { files, auto_merged: record.auto_merged.clone(), is_merge }));
+        }
+
+        let status = git.status(&["--ignore-submodules=all"], &[])?;
+        let unstaged: Vec<_> = status.into_iter().filter(|entry| entry.is_unstaged()).map(|entry| entry.path).collect();
+        if !unstaged.is_empty() {
+            return Err(LandError::Unstaged(unstaged));
+        }
+
+        let commit = git.command(["commit", "--quiet", "--no-verify", "--cleanup=verbatim", "--allow-empty-message"]);
+        if is_merge {
+            commit.args(["--message", &format!("Merge the target into {}\n", record.branch)]).run()?;
+            continue;
+        }
+
+        // `rebase --continue` would pass the message through the editor, which treats `#42` as a comment.
+        let compare = ["diff-index", "--cached", "--quiet", "--ignore-submodules=none", "HEAD", "--"];
+        if let Some(picked) = picked
+            && git.command(compare).run_optional()?.is_none()
+        {
+            commit.arg("--reuse-message").arg(picked).run()?;
+        }
+        let continued = git.command(["rebase", "--continue"]).run();
+        stop_at_conflicts(checkout, record, continued.map(drop))?;
+    }
+    Ok(None)
+}
+
+/// Looks at what a git command that has just returned left behind, and auto-merges what it can.
+///
+/// Git fails when it stops at a conflict. If it failed and there's none, its error is the real one.
+fn stop_at_conflicts(checkout: &Checkout, record: &mut Record, result: agentcoord_git::Result<()>) -> Result<()> {
+    let git = quiet_git(checkout);
+    let unmerged = git.unmerged_files()?;
+    if unmerged.is_empty() || !record.is_open(checkout) {
+        result?;
+        if checkout.operation_in_progress().is_none() {
+            record.link_rebased_commits(checkout, &git.resolve("HEAD")?)?;
+        }
+        return Ok(());
+    }
+
+    for file in unmerged {
+        // In a merge, the target is "theirs".
+        let file = match record.merge_head {
+            Some(_) => UnmergedFile { ours: file.theirs, theirs: file.ours, ..file },
+            None => file,
+        };
+        if let Some((entry, auto_merge)) = auto_merge::resolve(checkout, &[&git], &record.onto, &file)? {
+            // Going through the index applies the user's filters, such as line-ending conversion.
+            git.set_index_entries(&[entry])?;
+            let path = [file.path.as_bytes(), b"\0"].concat();
+            git.command(["checkout-index", "--force", "--index", "-z", "--stdin"]).stdin(path).run()?;
+            auto_merge.add_to(&mut record.auto_merged);
+        }
+    }
+
+    record.stop = None;
+    record.save(checkout)
+}
+
+/// Hooks have already run for these commits, and they're signed when they land.
+fn quiet_git(checkout: &Checkout) -> Git {
+    let git = checkout.git.in_own_process_group().without_hooks().with_config(&MERGE_SETTINGS).with_config(&SETTINGS);
+    git.with_env("GIT_EDITOR", "true")
+}

@@ -1,0 +1,166 @@
+//! The files at which a rebase or merge has stopped, and whether the agent has resolved them.
+
+use std::collections::BTreeSet;
+
+use agentcoord_git::{Checkout, CommitId, Mode, RepoPath, UnmergedFile};
+use serde::{Deserialize, Serialize};
+
+use crate::auto_merge::AutoMerge;
+use crate::digest::digest;
+use crate::error::Result;
+
+const DEFAULT_MARKER_SIZE: usize = 7;
+
+/// The conflicts that the agent has to resolve.
+#[derive(Clone, Debug, Default)]
+pub struct Conflicts {
+    /// The unresolved files.
+    pub files: Vec<ConflictedFile>,
+    /// The files that have been auto-merged so far.
+    pub auto_merged: Vec<AutoMerge>,
+    /// Whether it's a merge, in which HEAD is the branch. In a rebase, HEAD is the target.
+    pub is_merge: bool,
+}
+
+/// A file that both sides have changed.
+#[derive(Clone, Debug)]
+pub struct ConflictedFile {
+    /// The file.
+    pub path: RepoPath,
+    /// What the agent will find there.
+    pub kind: ConflictKind,
+    /// The last commit on the target that changed it, with its subject and author.
+    pub last_change: String,
+}
+
+/// What a conflict looks like in the worktree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ConflictKind {
+    /// The file has conflict markers.
+    Markers,
+    /// There are no markers, as with a binary file or a symlink. The file shows only one side.
+    WholeFile,
+    /// Only one side has the file.
+    Deleted,
+    /// The sides point a submodule at different commits.
+    Submodule,
+}
+
+/// The conflicted files as they were when we first saw them.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Stop {
+    /// The commit being picked. It's `None` in a merge.
+    pub(super) picked: Option<CommitId>,
+    files: Vec<StoppedFile>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct StoppedFile {
+    path: RepoPath,
+    kind: ConflictKind,
+    fingerprint: Option<String>,
+    /// The marker lines that git wrote, without lines of the file itself that merely look like markers.
+    markers: BTreeSet<String>,
+}
+
+impl Stop {
+    pub(super) fn observe(checkout: &Checkout, picked: Option<CommitId>, unmerged: &[UnmergedFile]) -> Result<Self> {
+        let files = unmerged.iter().map(|file| StoppedFile::observe(checkout, file)).collect::<Result<_>>()?;
+        Ok(Self { picked, files })
+    }
+
+    pub(super) fn covers(&self, unmerged: &[UnmergedFile]) -> bool {
+        unmerged.iter().all(|file| self.files.iter().any(|known| known.path == file.path))
+    }
+
+    /// Stages the files that the agent has resolved, and returns the others.
+    pub(super) fn stage_resolved(&self, checkout: &Checkout, onto: &CommitId) -> Result<Vec<ConflictedFile>> {
+        let git = &checkout.git;
+        let unmerged: BTreeSet<RepoPath> = git.unmerged_files()?.into_iter().map(|file| file.path).collect();
+
+        let mut resolved = Vec::new();
+        let mut unresolved = Vec::new();
+        for file in &self.files {
+            let fingerprint = fingerprint(checkout, &file.path);
+            // A missing file is no decision; `git rm` is.
+            let is_edited = fingerprint.is_some() && fingerprint != file.fingerprint;
+            let is_unmerged = unmerged.contains(&file.path);
+
+            if file.has_markers(checkout) || is_unmerged && !is_edited {
+                let last_change = git.describe_last_change(onto, &file.path)?;
+                unresolved.push(ConflictedFile { path: file.path.clone(), kind: file.kind, last_change });
+            } else if is_unmerged || is_edited && file.kind == ConflictKind::Markers {
+                // This includes a file that was staged while it still had markers, and then fixed.
+                resolved.push(file.path.clone());
+            }
+        }
+
+        if !resolved.is_empty() {
+            let tracked = git.command(["ls-files", "-z"]).paths(&resolved).list_paths()?;
+            resolved.retain(|path| tracked.contains(path));
+        }
+        if !resolved.is_empty() {
+            git.command(["add", "--update", "--sparse"]).paths(&resolved).run()?;
+        }
+        Ok(unresolved)
+    }
+}
+
+impl StoppedFile {
+    fn observe(checkout: &Checkout, file: &UnmergedFile) -> Result<Self> {
+        let git = &checkout.git;
+        let sides = || file.ours.iter().chain(&file.theirs);
+
+        let size = git.attribute("conflict-marker-size", &file.path)?.parse().unwrap_or(DEFAULT_MARKER_SIZE);
+        let mut markers = marker_lines(&read_regular_file(checkout, &file.path), size);
+        for side in sides().filter(|side| side.mode.is_file()) {
+            markers = &markers - &marker_lines(&git.read_blob(&side.id)?, size);
+        }
+
+        let kind = if sides().count() < 2 {
+            ConflictKind::Deleted
+        } else if sides().any(|side| side.mode == Mode::Submodule) {
+            ConflictKind::Submodule
+        } else if markers.is_empty() {
+            ConflictKind::WholeFile
+        } else {
+            ConflictKind::Markers
+        };
+        Ok(Self { path: file.path.clone(), kind, fingerprint: fingerprint(checkout, &file.path), markers })
+    }
+
+    fn has_markers(&self, checkout: &Checkout) -> bool {
+        let content = read_regular_file(checkout, &self.path);
+        let content = String::from_utf8_lossy(&content);
+
+        // `git checkout --merge` writes the markers again with other labels.
+        let is_relabelled = |line: &str| ["<<<<<<< ours", ">>>>>>> theirs"].iter().any(|marker| line.ends_with(marker));
+        self.kind == ConflictKind::Markers
+            && content.lines().map(str::trim_end).any(|line| self.markers.contains(line) || is_relabelled(line))
+    }
+}
+
+/// Leaves out the line of equals signs, which can just as well underline a heading.
+fn marker_lines(content: &[u8], size: usize) -> BTreeSet<String> {
+    let is_marker = |line: &&str| {
+        let run = line.split(' ').next().unwrap_or_default();
+        run.len() >= size && ['<', '|', '>'].iter().any(|sign| run.chars().all(|letter| letter == *sign))
+    };
+    String::from_utf8_lossy(content).lines().map(str::trim_end).filter(is_marker).map(str::to_owned).collect()
+}
+
+fn read_regular_file(checkout: &Checkout, path: &RepoPath) -> Vec<u8> {
+    let file = path.under(&checkout.root);
+    // Whatever can't be read has no markers. It can't be staged either, so it doesn't pass for resolved.
+    if file.is_symlink() { Vec::new() } else { std::fs::read(file).unwrap_or_default() }
+}
+
+/// Hashes a file or a link. It's `None` for anything else.
+fn fingerprint(checkout: &Checkout, path: &RepoPath) -> Option<String> {
+    let file = path.under(&checkout.root);
+    match file.read_link() {
+        Ok(target) => Some(digest([b"link", target.as_os_str().as_encoded_bytes()])),
+        Err(_) => Some(digest([std::fs::read(file).ok()?])),
+    }
+}

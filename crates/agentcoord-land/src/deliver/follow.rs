@@ -1,0 +1,57 @@
+//! Moves a branch, and the worktree that has it, to the commit that it landed as.
+
+use agentcoord_git::{Checkout, CommitId, branch_ref};
+
+use super::obstacles::{find_ignored_in_the_way, find_uncommitted_in_the_way};
+use crate::error::{Result, list};
+
+const REASON: &str = "land: follow";
+
+/// Moves a branch from `old` to `new` unless that could lose something. If it stays, this returns why.
+///
+/// No single git command both updates a worktree and fails if the branch has moved, so the files go first and the ref
+/// follows by compare-and-swap. After a kill in between, calling this again finishes the job.
+pub(crate) fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 2]) -> Result<Option<String>> {
+    let name = branch_ref(branch);
+    let Some(current) = checkout.git.find_commit(&name)?.filter(|current| current != new) else { return Ok(None) };
+    if current != *old {
+        let has_followed = checkout.git.is_ancestor(new, &current)?;
+        return Ok((!has_followed).then(|| "it has changed since it was queued".to_owned()));
+    }
+
+    let holders = checkout.checkouts_of(branch)?;
+    let is_busy = holders.iter().any(|holder| holder.operation_in_progress().is_some());
+    if is_busy || holders.len() > 1 || checkout.find_rebase_of(branch).is_some() {
+        return Ok(Some("git is in the middle of something else there".to_owned()));
+    }
+    let Some(holder) = holders.first() else {
+        checkout.git.compare_and_swap(&name, old, new, REASON)?;
+        return Ok(None);
+    };
+
+    let changed = holder.git.changed_paths(old, new)?;
+    let ignored = if changed.is_empty() { Vec::new() } else { find_ignored_in_the_way(holder, &changed)? };
+    if !ignored.is_empty() {
+        return Ok(Some(format!("that would overwrite these ignored files: {}", list(&ignored))));
+    }
+
+    let git = holder.git.in_own_process_group().without_hooks();
+    let switch =
+        |from: &str, to: &str| git.command(["read-tree", "-m", "-u", "--no-recurse-submodules", from, to]).run();
+    git.refresh_index()?;
+    if let Err(error) = switch(old.as_str(), new.as_str()) {
+        let uncommitted = find_uncommitted_in_the_way(holder, &changed)?;
+        if uncommitted.is_empty() {
+            return Err(error.into());
+        }
+        return Ok(Some(format!("you have uncommitted changes in {}", list(&uncommitted))));
+    }
+
+    let swapped = git.compare_and_swap(&name, old, new, REASON);
+    // The agent may have committed or switched branches in that moment. The files must match whatever HEAD is now.
+    if git.resolve("HEAD")? != *new {
+        switch(new.as_str(), "HEAD")?;
+    }
+    swapped?;
+    Ok(None)
+}

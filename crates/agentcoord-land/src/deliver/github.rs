@@ -1,0 +1,176 @@
+//! Talks to GitHub through `gh`, always naming the repository and the pull request, so that `gh` never has to guess.
+
+use agentcoord_git::{CommitId, Git, GitError, Interrupt};
+use serde::Deserialize;
+
+use crate::error::{LandError, Result};
+
+const QUERY: &str = "query($owner: String!, $repo: String!, $headRefName: String!) {
+  repository(owner: $owner, name: $repo) {
+    mergeCommitAllowed squashMergeAllowed
+    pullRequests(headRefName: $headRefName, first: 50, orderBy: {field: CREATED_AT, direction: DESC}) {
+      nodes { number state baseRefName isCrossRepository }
+    }
+  }
+}";
+
+/// The repository that a remote pushes to.
+#[derive(Debug)]
+pub(super) struct GitHub {
+    git: Git,
+    host: String,
+    owner: String,
+    name: String,
+}
+
+/// A repository's merge settings, and the pull requests of one branch.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Listing {
+    merge_commit_allowed: Option<bool>,
+    squash_merge_allowed: Option<bool>,
+    pull_requests: Nodes,
+}
+
+#[derive(Debug, Deserialize)]
+struct Nodes {
+    nodes: Vec<Node>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Node {
+    number: u64,
+    state: String,
+    base_ref_name: String,
+    #[serde(default)]
+    is_cross_repository: bool,
+}
+
+impl Listing {
+    /// Finds the open pull request into `base`. Forks can have branches of the same name.
+    pub(super) fn find_open(&self, base: &str) -> Option<u64> {
+        let is_ours = |node: &&Node| node.state == "OPEN" && node.base_ref_name == base && !node.is_cross_repository;
+        self.pull_requests.nodes.iter().find(is_ours).map(|node| node.number)
+    }
+
+    pub(super) fn is_merged(&self, number: u64) -> bool {
+        self.pull_requests.nodes.iter().any(|node| node.number == number && node.state == "MERGED")
+    }
+
+    /// Returns the flag for the first method that the repository allows.
+    pub(super) fn merge_method(&self) -> &'static str {
+        match (self.merge_commit_allowed, self.squash_merge_allowed) {
+            (Some(false), Some(false)) => "--rebase",
+            (Some(false), _) => "--squash",
+            _ => "--merge",
+        }
+    }
+}
+
+impl GitHub {
+    pub(super) fn for_remote(git: &Git, remote: &str, interrupt: &Interrupt) -> Result<Self> {
+        // The configured URL names the server even if `insteadOf` sends git elsewhere, unless it's an abbreviation.
+        let configured =
+            git.config(&format!("remote.{remote}.pushurl"))?.or(git.config(&format!("remote.{remote}.url"))?);
+        let expanded = git.command(["remote", "get-url", "--push", "--", remote]).text()?;
+        let parsed = configured.as_deref().and_then(parse_url).filter(|[host, ..]| host.contains('.'));
+        let git = git.with_env("GH_PROMPT_DISABLED", "1").in_own_process_group();
+
+        let [host, owner, name] = match parsed.or_else(|| parse_url(&expanded)) {
+            Some(repository) if expanded.starts_with("http") => repository,
+            Some([alias, owner, name]) => [resolve_ssh_alias(&git, alias, interrupt), owner, name],
+            // With a mirror or a remote helper, only gh's own settings can say which repository is meant.
+            None => {
+                let view = git.tool("gh", ["repo", "view", "--json", "url", "--jq", ".url"]).until(interrupt);
+                let unknown =
+                    || LandError::PullRequest(format!("the URL of {remote} doesn't name a GitHub repository"));
+                parse_url(&view.text().map_err(explain)?).ok_or_else(unknown)?
+            }
+        };
+        Ok(Self { git, host, owner, name })
+    }
+
+    pub(super) fn list(&self, branch: &str, interrupt: &Interrupt) -> Result<Listing> {
+        let fields = [("query", QUERY), ("owner", &self.owner), ("repo", &self.name), ("headRefName", branch)];
+        let fields = fields.into_iter().flat_map(|(name, value)| ["--raw-field".to_owned(), format!("{name}={value}")]);
+        let request = self.git.tool("gh", ["api", "graphql", "--hostname", &self.host]).args(fields);
+        let response = request.until(interrupt).run().map_err(explain)?;
+
+        let parse = || {
+            serde_json::from_value(serde_json::from_slice::<serde_json::Value>(&response)?["data"]["repository"].take())
+        };
+        parse().map_err(|error| LandError::PullRequest(format!("unexpected response from gh: {error}")))
+    }
+
+    pub(super) fn create(&self, [head, base]: [&str; 2], title: &str, body: &str, interrupt: &Interrupt) -> Result<()> {
+        let create = self.git.tool("gh", ["pr", "create", "--repo", &self.full_name(), "--head", head, "--base", base]);
+        create
+            .args(["--title", title, "--body-file", "-"])
+            .stdin(body)
+            .until(interrupt)
+            .run()
+            .map(drop)
+            .map_err(explain)
+    }
+
+    /// Asks for a merge, which GitHub refuses if the branch is no longer at `head`.
+    pub(super) fn merge(&self, number: u64, method: &str, head: &CommitId, interrupt: &Interrupt) -> Result<()> {
+        let merge = self.git.tool("gh", ["pr", "merge", &number.to_string(), "--repo", &self.full_name(), method]);
+        merge.arg("--match-head-commit").arg(head).until(interrupt).run().map(drop).map_err(explain)
+    }
+
+    fn full_name(&self) -> String {
+        format!("{}/{}/{}", self.host, self.owner, self.name)
+    }
+}
+
+fn explain(error: GitError) -> LandError {
+    match error {
+        GitError::NotInstalled { .. } => {
+            LandError::PullRequest("--pr needs gh, which isn't on the PATH; install it from cli.github.com".to_owned())
+        }
+        GitError::Failed { command, message, .. } => LandError::PullRequest(format!("{command}: {message}")),
+        error => error.into(),
+    }
+}
+
+/// Splits a remote URL into the host, the owner and the repository.
+fn parse_url(url: &str) -> Option<[String; 3]> {
+    let (authority, path) = match url.split_once("://") {
+        Some((_, rest)) => rest.split_once('/')?,
+        None => url.split_once(':').filter(|(authority, _)| !authority.contains('/'))?,
+    };
+    let host = authority.rsplit('@').next()?.split(':').next().filter(|host| !host.is_empty())?;
+
+    let path = path.trim_matches('/');
+    let (owner, name) = path.strip_suffix(".git").unwrap_or(path).split_once('/')?;
+    (!name.contains('/')).then(|| [host, owner, name].map(str::to_owned))
+}
+
+/// People with several GitHub accounts give the server other names in their SSH configuration.
+fn resolve_ssh_alias(git: &Git, host: String, interrupt: &Interrupt) -> String {
+    // This only prints the configuration. Without ssh, there are no aliases.
+    let settings = git.tool("ssh", ["-G", "--", &host]).until(interrupt).text().unwrap_or_default();
+    let real = settings.lines().find_map(|line| line.strip_prefix("hostname ")).unwrap_or(&host);
+    if real == "ssh.github.com" { "github.com".to_owned() } else { real.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_form_of_remote_url_names_the_same_repository() {
+        for url in [
+            "git@github.com:acme/shop.git",
+            "ssh://git@github.com:22/acme/shop",
+            "https://user:token@github.com/acme/shop.git/",
+        ] {
+            assert_eq!(parse_url(url), Some(["github.com", "acme", "shop"].map(str::to_owned)), "{url}");
+        }
+        for url in ["../server", "/srv/a:b/shop", "file:///acme/shop"] {
+            assert_eq!(parse_url(url), None, "{url}");
+        }
+    }
+}

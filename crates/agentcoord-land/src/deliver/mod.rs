@@ -1,0 +1,14 @@
+//! Moves refs once a commit has passed the check: the target, here and on the remote, and then the branch itself.
+
+mod fast_forward;
+mod follow;
+mod github;
+mod obstacles;
+mod pull_request;
+mod push;
+
+pub(crate) use fast_forward::{Advance, Detached, ensure_movable, ensure_not_busy, fast_forward};
+pub(crate) use follow::follow;
+pub(crate) use obstacles::find_ignored_in_the_way;
+pub(crate) use pull_request::PullRequest;
+pub(crate) use push::push;

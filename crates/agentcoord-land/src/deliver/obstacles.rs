@@ -1,0 +1,44 @@
+//! Finds the files in a checkout that writing some paths would destroy.
+
+use std::collections::BTreeSet;
+
+use agentcoord_git::{Checkout, RepoPath};
+
+use crate::error::Result;
+
+/// Lists the ignored files in the way. Most git commands overwrite those without asking, although git has no copy.
+pub(crate) fn find_ignored_in_the_way(checkout: &Checkout, written: &[RepoPath]) -> Result<Vec<RepoPath>> {
+    Ok(overlapping(checkout, checkout.git.ignored_paths()?, written))
+}
+
+/// Lists everything in the way that isn't committed.
+pub(super) fn find_uncommitted_in_the_way(checkout: &Checkout, written: &[RepoPath]) -> Result<Vec<RepoPath>> {
+    let status = checkout.git.status(&["--ignored=matching", "--ignore-submodules=none"], &[])?;
+    let mut uncommitted: Vec<RepoPath> = status.into_iter().map(|entry| entry.path).collect();
+
+    let overlooked = checkout.git.overlooked_paths(&[])?.into_iter();
+    uncommitted.extend(overlooked.filter(|path| path.under(&checkout.root).symlink_metadata().is_ok()));
+    Ok(overlapping(checkout, uncommitted, written))
+}
+
+fn overlapping(checkout: &Checkout, present: Vec<RepoPath>, written: &[RepoPath]) -> Vec<RepoPath> {
+    let present: BTreeSet<RepoPath> = present.into_iter().collect();
+    let holders: BTreeSet<RepoPath> = present.iter().flat_map(RepoPath::parents).collect();
+    let on_disk = |path: &RepoPath| path.under(&checkout.root).symlink_metadata().ok();
+
+    let is_in_the_way = |path: &&RepoPath| {
+        if present.contains(path) {
+            return true;
+        }
+        if holders.contains(path) {
+            // The directory would be replaced by a file. A submodule's directory stays.
+            return !path.under(&checkout.root).join(".git").exists();
+        }
+
+        // Git lists a whole directory as one entry. Adding a file to it destroys nothing.
+        let is_blocked =
+            || on_disk(path).is_some() || path.parents().any(|dir| on_disk(&dir).is_some_and(|found| !found.is_dir()));
+        path.parents().any(|dir| present.contains(&dir)) && is_blocked()
+    };
+    written.iter().filter(is_in_the_way).cloned().collect::<BTreeSet<_>>().into_iter().collect()
+}

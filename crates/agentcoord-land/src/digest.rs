@@ -1,0 +1,13 @@
+//! Digests that tell whether something has changed.
+
+use sha2::{Digest, Sha256};
+
+/// Hashes a list of parts. Their lengths are included, so two different lists never run together into the same input.
+pub(crate) fn digest(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> String {
+    let mut hash = Sha256::new();
+    for part in parts {
+        hash.update((part.as_ref().len() as u64).to_le_bytes());
+        hash.update(part);
+    }
+    hash.finalize().iter().take(16).map(|byte| format!("{byte:02x}")).collect()
+}

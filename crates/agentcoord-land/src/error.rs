@@ -1,0 +1,118 @@
+//! Why a landing or a check couldn't go ahead.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use agentcoord_git::{CommitId, GitError, Operation, RepoPath};
+
+/// The result of a step of a landing.
+pub type Result<T, E = LandError> = std::result::Result<T, E>;
+
+/// Why a landing or a check couldn't go ahead. Conflicts and failed checks are outcomes, not errors.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum LandError {
+    #[error(transparent)]
+    Git(#[from] GitError),
+
+    #[error(transparent)]
+    Coordination(#[from] agentcoord::Error),
+
+    #[error("could not {action} {}: {source}", path.display())]
+    Io { action: &'static str, path: PathBuf, source: io::Error },
+
+    #[error("{} is damaged: {source}", path.display())]
+    DamagedState { path: PathBuf, source: serde_json::Error },
+
+    #[error("the landing was cancelled")]
+    Cancelled,
+
+    #[error("this repository has no check")]
+    NoCheck,
+
+    #[error("the branch to land on, `{0}`, doesn't exist")]
+    NoTarget(String),
+
+    #[error("{0} is no longer in the merge queue")]
+    NotQueued(String),
+
+    #[error("a {0} is in progress in this worktree")]
+    OperationInProgress(Operation),
+
+    #[error("HEAD is detached, so there's no branch to land")]
+    DetachedHead,
+
+    #[error("{0} itself is checked out here")]
+    OnTarget(String),
+
+    #[error("these files are not committed: {}", list(.0))]
+    Uncommitted(Vec<RepoPath>),
+
+    #[error("the conflicts are resolved, but these other changes aren't staged: {}", list(.0))]
+    Unstaged(Vec<RepoPath>),
+
+    #[error("the branch has conflicts, and resolving them would overwrite these ignored files: {}", list(.0))]
+    IgnoredFilesInTheWay(Vec<RepoPath>),
+
+    #[error("the branch has no history in common with its target")]
+    UnrelatedHistory,
+
+    #[error("a {operation} is in progress on {branch} in {}", root.display())]
+    TargetBusy { branch: String, root: PathBuf, operation: Operation },
+
+    #[error("{0} keeps moving, so no check has stayed valid long enough to land")]
+    TargetKeepsMoving(String),
+
+    #[error("gave up waiting for the lock on the merge queue for {0}")]
+    QueueStalled(String),
+
+    #[error("a landing that an older version of agentcoord started is still running in this worktree")]
+    OlderLandingRunning,
+
+    #[error("{branch} and {remote}/{branch} have diverged")]
+    Diverged { branch: String, remote: String },
+
+    #[error("{branch} contains {}, which has been removed from {remote}/{branch}", commit.short())]
+    RemovedFromRemote { branch: String, remote: String, commit: CommitId },
+
+    #[error("could not push {branch} to {remote}: {message}")]
+    PushRejected { branch: String, remote: String, message: String },
+
+    #[error("{remote}/{branch} has commits that were never on your branch, and pushing would overwrite them")]
+    RemoteBranchChanged { branch: String, remote: String },
+
+    #[error("{0}")]
+    PullRequest(String),
+
+    #[error("pull request #{0} was accepted but hasn't been merged, probably because GitHub has queued it")]
+    PullRequestNotMerged(u64),
+
+    #[error("submodule {path} is at {commit}, which isn't on its remote; push that commit first")]
+    UnpublishedSubmodule { path: RepoPath, commit: String },
+
+    #[error("{path} can't be copied for the check, because {reason}")]
+    NeedsSetup { path: RepoPath, reason: &'static str, suggestion: String },
+}
+
+impl LandError {
+    /// Returns whether this only means that the caller cancelled.
+    pub fn is_cancellation(&self) -> bool {
+        matches!(self, Self::Cancelled | Self::Git(GitError::Interrupted { .. }))
+    }
+
+    /// Returns a function for `map_err` that says what was being done to which file.
+    pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::Io { action, path: path.to_owned(), source }
+    }
+}
+
+/// Lists the first few paths, for a message.
+pub(crate) fn list(paths: &[RepoPath]) -> String {
+    const MAX_SHOWN: usize = 10;
+
+    let shown = paths.iter().take(MAX_SHOWN).map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    match paths.len().saturating_sub(MAX_SHOWN) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}

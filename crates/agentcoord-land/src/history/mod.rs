@@ -1,0 +1,11 @@
+//! Works out which commits a branch has yet to land, and builds their replacements. Nothing here touches a checkout.
+
+mod landed;
+mod replay;
+mod series;
+mod sign;
+
+pub(crate) use landed::LandedCommits;
+pub(crate) use replay::{Replay, Replayed, replay};
+pub(crate) use series::{Series, was_rewritten};
+pub(crate) use sign::sign;

@@ -1,0 +1,138 @@
+//! Rebuilds a series on top of its target.
+//!
+//! The new commits depend only on the old ones and on the target, so every process that replays the same series gets
+//! the same ids.
+
+use agentcoord_git::{Attributes, Checkout, CommitId, MergedTree, RepoPath, TreeId};
+
+use super::series::Series;
+use crate::auto_merge::{self, AutoMerge};
+use crate::error::Result;
+
+#[derive(Debug)]
+pub(crate) enum Replay {
+    Done(Replayed),
+    /// The conflicted files. A conflict over directories may name none.
+    Conflict(Vec<RepoPath>),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Replayed {
+    /// The last new commit, or the target itself if it already has every change.
+    pub(crate) commit: CommitId,
+    pub(crate) tree: TreeId,
+    pub(crate) auto_merged: Vec<AutoMerge>,
+}
+
+pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, is_squashed: bool) -> Result<Replay> {
+    let git = &checkout.git;
+    let unchanged = |commit: &CommitId| -> Result<Replay> {
+        Ok(Replay::Done(Replayed { commit: commit.clone(), tree: git.tree_of(commit)?, auto_merged: Vec::new() }))
+    };
+
+    if series.is_empty() {
+        return unchanged(&series.onto);
+    }
+    // The commits keep their ids and signatures.
+    if !is_squashed && git.is_ancestor(&series.onto, &series.tip)? {
+        return unchanged(&series.tip);
+    }
+
+    let attributes = Attributes::load(checkout, &series.onto)?;
+    let replayer = Replayer { checkout, series, attributes, auto_merged: Vec::new() };
+    if is_squashed || !series.is_linear() { replayer.merge_whole(branch, is_squashed) } else { replayer.pick_each() }
+}
+
+struct Replayer<'a> {
+    checkout: &'a Checkout,
+    series: &'a Series,
+    attributes: Attributes,
+    auto_merged: Vec<AutoMerge>,
+}
+
+impl Replayer<'_> {
+    fn pick_each(mut self) -> Result<Replay> {
+        let git = &self.checkout.git;
+        let mut head = self.series.onto.clone();
+        let mut head_tree = git.tree_of(&head)?;
+
+        for revision in &self.series.commits {
+            let parent = &revision.parents[0];
+            let merged = self.attributes.merge_from(parent, &head_tree, &revision.id)?;
+            let tree = match self.resolve(merged, &head)? {
+                Ok(tree) => tree,
+                Err(conflicts) => return Ok(Replay::Conflict(conflicts)),
+            };
+
+            // A commit whose changes are already there is dropped, but one that was empty to begin with stays.
+            let mut commit = git.read_commit(&revision.id)?;
+            if tree == head_tree && commit.tree != git.tree_of(parent)? {
+                continue;
+            }
+
+            commit.tree = tree.clone();
+            commit.parents = vec![head];
+            head = git.write_commit(&commit)?;
+            head_tree = tree;
+        }
+        Ok(Replay::Done(Replayed { commit: head, tree: head_tree, auto_merged: self.auto_merged }))
+    }
+
+    fn merge_whole(mut self, branch: &str, is_squashed: bool) -> Result<Replay> {
+        let git = &self.checkout.git;
+        let Series { tip, onto, published, commits, .. } = self.series;
+
+        let merged = self.attributes.merge(&self.series.merge_partner(git)?, tip)?;
+        let tree = match self.resolve(merged, onto)? {
+            Ok(tree) => tree,
+            Err(conflicts) => return Ok(Replay::Conflict(conflicts)),
+        };
+        if tree == git.tree_of(onto)? {
+            return Ok(Replay::Done(Replayed { commit: onto.clone(), tree, auto_merged: Vec::new() }));
+        }
+
+        let own: Vec<&CommitId> = commits.iter().filter(|one| one.parents.len() < 2).map(|one| &one.id).collect();
+        let mut commit = git.read_commit(tip)?;
+        commit.tree = tree.clone();
+        commit.parents = vec![onto.clone()];
+        commit.parents.extend(if is_squashed { published.clone() } else { Some(tip.clone()) });
+        if is_squashed && !own.is_empty() {
+            commit.set_message(&git.messages(own)?);
+        } else {
+            commit.set_message(&format!("Merge branch '{branch}'"));
+        }
+
+        Ok(Replay::Done(Replayed { commit: git.write_commit(&commit)?, tree, auto_merged: self.auto_merged }))
+    }
+
+    /// Auto-merges the conflicts of a merge onto `head`. Returns the final tree, or the files that need the agent.
+    fn resolve(&mut self, merged: MergedTree, head: &CommitId) -> Result<Result<TreeId, Vec<RepoPath>>> {
+        if merged.has_structural_conflict {
+            return Ok(Err(merged.conflicts.into_iter().map(|file| file.path).collect()));
+        }
+        if merged.conflicts.is_empty() {
+            return Ok(Ok(merged.tree));
+        }
+
+        // Either side can forbid line merges.
+        let branch_attributes = Attributes::load(self.checkout, &self.series.tip)?;
+        let attributes = [self.attributes.git(), branch_attributes.git()];
+
+        let mut entries = Vec::new();
+        let mut conflicts = Vec::new();
+        for file in merged.conflicts {
+            match auto_merge::resolve(self.checkout, &attributes, head, &file)? {
+                Some((entry, auto_merge)) => {
+                    entries.push(entry);
+                    auto_merge.add_to(&mut self.auto_merged);
+                }
+                None => conflicts.push(file.path),
+            }
+        }
+
+        if !conflicts.is_empty() {
+            return Ok(Err(conflicts));
+        }
+        Ok(Ok(self.attributes.replace_in_tree(&merged.tree, &entries)?))
+    }
+}

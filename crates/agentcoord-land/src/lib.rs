@@ -1,0 +1,43 @@
+//! A merge queue that runs on the developer's machine. `docs/landing.md` describes it for users.
+//!
+//! This crate is internal to AgentCoord, and its API may change in any release.
+//!
+//! A branch goes through these steps:
+//!
+//! 1. [`prepare`] makes sure it can land, or hands its conflicts to the agent.
+//! 2. [`Queue::submit`] stores it as an [`Entry`].
+//! 3. Its [`Landing`] waits for the lock on the target. The holder of that lock replays a batch of waiting branches
+//!    without touching any checkout, checks the result in a [`PreparedWorktree`], and moves the target.
+//! 4. The entry keeps the [`Outcome`] until the agent has seen it.
+//!
+//! The lock only keeps landings from wasting each other's checks. Safety comes from git: the target moves by
+//! fast-forward or compare-and-swap from the commit that was checked, and what has landed is recorded in refs before it
+//! does. A landing can therefore be killed at any point.
+//!
+//! Calls to git block, even inside async functions, so give a landing a thread or a process of its own.
+
+mod auto_merge;
+mod batch;
+mod check;
+mod conflict;
+mod deliver;
+mod digest;
+mod error;
+mod history;
+mod json_file;
+mod landing;
+mod prepare;
+mod queue;
+mod scratch;
+mod target;
+
+pub use auto_merge::AutoMerge;
+pub use batch::{Environment, Project};
+pub use check::{BuildSlots, CheckOutput, CheckRunner, Failure, Recipe, SLOT_TOKENS, Slot, Step, Verdict};
+pub use conflict::{ConflictKind, ConflictedFile, Conflicts};
+pub use error::{LandError, Result};
+pub use landing::Landing;
+pub use prepare::{Prepared, Request, prepare};
+pub use queue::{CheckRun, Entry, FailedCheck, Options, Outcome, Position, Queue, WorkerError, WorkerLock};
+pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings, suggest_setup};
+pub use target::{Delivery, Target};

@@ -1,0 +1,162 @@
+//! Turns the branch in a worktree into an entry for the queue, or says why it can't be one yet.
+
+use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, TreeId};
+
+use crate::auto_merge::AutoMerge;
+use crate::conflict::{self, Conflicts, Record};
+use crate::deliver::ensure_not_busy;
+use crate::error::{LandError, Result};
+use crate::history::{LandedCommits, Replay, Series, replay};
+use crate::queue::{Entry, Options, Outcome, Queue};
+use crate::target::{Delivery, Target};
+
+/// A rebase that goes through without the agent's help is followed by another attempt. The target could move each time.
+const MAX_ATTEMPTS: usize = 5;
+
+/// What to land, and where.
+#[derive(Clone, Debug)]
+pub struct Request<'a> {
+    /// What the agent asked for.
+    pub options: Options,
+    /// The target, if the settings name one.
+    pub onto: Option<&'a str>,
+    /// The remote to push to, if the settings name one.
+    pub remote: Option<&'a str>,
+}
+
+impl Request<'_> {
+    /// Finds the target.
+    pub fn target(&self, git: &Git) -> Result<Target> {
+        let delivery = match self.remote {
+            _ if self.options.uses_pull_request => Delivery::PullRequest(self.remote.unwrap_or("origin").to_owned()),
+            Some(remote) => Delivery::Push(remote.to_owned()),
+            None => Delivery::Local,
+        };
+        Target::find(git, self.onto, delivery)
+    }
+}
+
+/// What a worktree has to offer.
+#[derive(Debug)]
+pub enum Prepared {
+    /// The branch can be queued. The tree is what would land if it went first.
+    Ready(Box<Entry>, TreeId),
+    /// The branch was being landed when its worker was killed, and has reached the target. A new worker tidies up.
+    Interrupted(Box<Entry>),
+    /// The target already has everything on this branch.
+    NothingToLand(String),
+    /// This branch is in the middle of a rebase or merge, and the agent has to resolve it.
+    Conflict(String, Conflicts),
+}
+
+/// Prepares the branch that's checked out. This continues a conflict that the agent has resolved, and starts a rebase
+/// if there's a new one.
+///
+/// The caller holds [`Queue::lock_worktree`], and the branch has no worker.
+pub fn prepare(
+    checkout: &Checkout,
+    queue: &Queue,
+    mut request: Request<'_>,
+    interrupt: &Interrupt,
+) -> Result<Prepared> {
+    let git = &checkout.git;
+    let mut auto_merged: Vec<AutoMerge> = Vec::new();
+
+    let mut record = Record::load(checkout)?;
+    if let Some(record) = &mut record {
+        if let Some(conflicts) = conflict::resume(checkout, record)? {
+            return Ok(Prepared::Conflict(record.branch.clone(), conflicts));
+        }
+        request.options.inherit(&record.options);
+        auto_merged.clone_from(&record.auto_merged);
+    }
+
+    if let Some(operation) = checkout.operation_in_progress() {
+        return Err(LandError::OperationInProgress(operation));
+    }
+    let branch = git.current_branch()?.ok_or(LandError::DetachedHead)?;
+
+    if let Some(earlier) = queue.find(&branch)?.filter(is_unfinished) {
+        if earlier.outcome.is_none() && earlier.find_landed(git)?.is_some() {
+            return Ok(Prepared::Interrupted(Box::new(earlier)));
+        }
+        request.options.inherit(&earlier.options);
+        earlier.auto_merged.into_iter().for_each(|file| file.add_to(&mut auto_merged));
+    }
+
+    let target = request.target(git)?;
+    if branch == target.branch {
+        return Err(LandError::OnTarget(branch));
+    }
+
+    for _ in 0..MAX_ATTEMPTS {
+        ensure_committed(checkout)?;
+        target.fetch(git, interrupt)?;
+
+        let base = target.state(git)?.base;
+        let tip = git.resolve("HEAD")?;
+        let series = Series::find(git, &LandedCommits::load(git)?, &tip, &base, target.upstream(git)?.as_ref())?;
+
+        match replay(checkout, &series, &branch, request.options.is_squashed)? {
+            Replay::Done(replayed) if replayed.commit == base => {
+                Record::remove(checkout)?;
+                if queue.find(&branch)?.is_some_and(|earlier| is_unfinished(&earlier)) {
+                    queue.remove(&branch)?;
+                }
+                return Ok(Prepared::NothingToLand(branch));
+            }
+            Replay::Done(replayed) => {
+                ensure_not_busy(checkout, &target.branch)?;
+                Record::remove(checkout)?;
+
+                let mut entry = Entry::new(branch, tip, target, request.options, checkout.root.clone());
+                entry.commits = if entry.options.is_squashed { 1 } else { series.commits.len() };
+                entry.start = series.start(git)?;
+                entry.auto_merged = auto_merged;
+                entry.has_resolved_conflict = record.is_some();
+                return Ok(Prepared::Ready(Box::new(entry), replayed.tree));
+            }
+            Replay::Conflict(_) => {
+                let (begun, conflicts) =
+                    conflict::begin(checkout, &series, &branch, request.options.clone(), auto_merged)?;
+                // From here on, the record carries the options.
+                queue.remove(&branch)?;
+                if let Some(conflicts) = conflicts {
+                    return Ok(Prepared::Conflict(branch, conflicts));
+                }
+                auto_merged = begun.auto_merged.clone();
+                record = Some(begun);
+            }
+        }
+    }
+    Err(LandError::TargetKeepsMoving(target.branch))
+}
+
+/// Returns whether the next attempt for a branch carries on from this one, rather than being a new request.
+fn is_unfinished(entry: &Entry) -> bool {
+    matches!(entry.outcome, None | Some(Outcome::Conflict(_) | Outcome::Rewritten))
+}
+
+/// Fails if anything is uncommitted, since the check wouldn't see it.
+fn ensure_committed(checkout: &Checkout) -> Result<()> {
+    let mut uncommitted = Vec::new();
+    for entry in checkout.git.status(&["--ignore-submodules=none"], &[])? {
+        if !(entry.is_unstaged() && is_outdated_submodule(checkout, &entry.path)?) {
+            uncommitted.push(entry.path);
+        }
+    }
+    if uncommitted.is_empty() { Ok(()) } else { Err(LandError::Uncommitted(uncommitted)) }
+}
+
+/// Returns whether a path is a clean submodule that's still at a commit from the branch's past. Git doesn't update
+/// submodules when a branch moves, and committing that "change" would undo someone's upgrade.
+fn is_outdated_submodule(checkout: &Checkout, path: &RepoPath) -> Result<bool> {
+    let Some(submodule) = Checkout::open(&path.under(&checkout.root)) else { return Ok(false) };
+    let Some(head) = submodule.git.find_commit("HEAD")? else { return Ok(false) };
+    if !submodule.git.status(&["--ignore-submodules=all"], &[])?.is_empty() {
+        return Ok(false);
+    }
+
+    let search = ["log", "-1", "--format=%H", "--no-patch", "--no-follow", "--ignore-submodules=none", "HEAD"];
+    Ok(!checkout.git.command(search).arg(format!("--find-object={head}")).paths([path]).text()?.is_empty())
+}

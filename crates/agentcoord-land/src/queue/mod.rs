@@ -1,0 +1,10 @@
+//! The queue's state, which all worktrees of a repository share: an entry for each branch, and the trees that passed.
+
+mod entry;
+mod legacy;
+mod store;
+mod upgrade;
+
+pub use entry::{CheckRun, Entry, FailedCheck, Options, Outcome, WorkerError};
+pub(crate) use store::RunningCheck;
+pub use store::{Position, Queue, WorkerLock};

@@ -1,0 +1,208 @@
+//! Decides which of a checkout's ignored files a scratch worktree gets, and how.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use agentcoord_git::{Checkout, Git, RepoPath};
+use walkdir::WalkDir;
+
+use super::python::is_virtual_env;
+use super::settings::{ScratchSettings, matches};
+use crate::error::Result;
+
+/// Anything larger is linked rather than copied, unless it holds dependencies.
+const MAX_COPIED_BYTES: u64 = 32 << 20;
+const MAX_COPIED_FILES: usize = 2_000;
+
+const DEPENDENCIES: [&str; 12] = [
+    "node_modules",
+    "bower_components",
+    "jspm_packages",
+    ".yarn",
+    ".pnp.*",
+    "vendor",
+    ".bundle",
+    "Pods",
+    "deps",
+    "__pypackages__",
+    "*.egg-info",
+    ".eggs",
+];
+
+const BUILD_OUTPUT: [&str; 15] = [
+    "build",
+    "_build",
+    "dist",
+    "out",
+    "obj",
+    "__pycache__",
+    ".next",
+    ".output",
+    ".libs",
+    "CMakeFiles",
+    "CMakeCache.txt",
+    "coverage",
+    ".coverage",
+    "htmlcov",
+    "DerivedData",
+];
+const BUILD_OUTPUT_PREFIXES: [&str; 2] = ["bazel-", "cmake-build-"];
+const BUILD_OUTPUT_EXTENSIONS: [&str; 16] = [
+    "a",
+    "class",
+    "dll",
+    "dylib",
+    "exe",
+    "gcda",
+    "gcno",
+    "la",
+    "lib",
+    "lo",
+    "o",
+    "obj",
+    "pyc",
+    "pyo",
+    "so",
+    "tsbuildinfo",
+];
+
+const INCLUDE_FILE: &str = ".worktreeinclude";
+
+/// How an ignored file or directory gets into the scratch worktree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Treatment {
+    /// Installed dependencies, which are copied as they are.
+    Dependency,
+    /// Copied, and made to look old, so that a build tool regenerates it if it can.
+    Copy,
+    Link,
+    /// Build output, a nested checkout, or something the settings leave out.
+    Skip,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct IgnoredEntry {
+    pub(super) path: RepoPath,
+    /// Where the original is.
+    pub(super) source: PathBuf,
+    pub(super) treatment: Treatment,
+}
+
+/// Sorts a checkout's ignored files by how they should be treated.
+pub(super) struct Classifier<'a> {
+    pub(super) settings: &'a ScratchSettings,
+    /// The roots of all the repository's checkouts.
+    pub(super) roots: &'a [PathBuf],
+    /// With a setup command, only what the settings name is provided.
+    pub(super) has_setup: bool,
+}
+
+impl Classifier<'_> {
+    /// Lists the ignored entries of the repository at `prefix` in the checkout at `root`. The prefix is empty unless
+    /// the repository is a submodule.
+    pub(super) fn list(&self, root: &Path, prefix: &RepoPath) -> Result<Vec<IgnoredEntry>> {
+        if self.has_setup && self.settings.copy.is_empty() && self.settings.link.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let ignored = Git::at(prefix.under(root)).ignored_paths()?;
+        let ignored: BTreeSet<RepoPath> = ignored.iter().map(|path| prefix.join(path.as_bytes())).collect();
+
+        // Git lists the contents of a directory one by one if it has its own `.gitignore`, as a virtual environment does.
+        let is_one_unit = |dir: &RepoPath| {
+            dir != prefix && (dir.file_name() == "node_modules" || ignored.contains(&dir.join(".gitignore")))
+        };
+        let units: BTreeSet<RepoPath> =
+            ignored.iter().map(|path| path.parents().find(is_one_unit).unwrap_or_else(|| path.clone())).collect();
+
+        let entry = |path: RepoPath| {
+            let source = path.under(root);
+            Some(IgnoredEntry { treatment: self.classify(&path, &source)?, path, source })
+        };
+        Ok(units.into_iter().filter_map(entry).collect())
+    }
+
+    /// Returns `None` for what isn't worth mentioning.
+    fn classify(&self, path: &RepoPath, source: &Path) -> Option<Treatment> {
+        let settings = self.settings;
+        if matches(&settings.skip, path) {
+            return Some(Treatment::Skip);
+        }
+        if matches(&settings.link, path) {
+            return Some(Treatment::Link);
+        }
+        if matches(&settings.copy, path) {
+            return Some(Treatment::Copy);
+        }
+        if self.has_setup || is_cache(settings, path) {
+            return None;
+        }
+
+        let holds_checkout = source.join(".git").exists() || self.roots.iter().any(|root| root.starts_with(source));
+        Some(if matches(DEPENDENCIES, &RepoPath::new(path.file_name())) || is_virtual_env(source) {
+            Treatment::Dependency
+        } else if holds_checkout || is_build_output(path, source) {
+            Treatment::Skip
+        } else if is_small(source) {
+            Treatment::Copy
+        } else {
+            Treatment::Link
+        })
+    }
+}
+
+/// Returns whether a path is a cache that each worktree keeps for itself, or that's cheap to rebuild.
+pub(super) fn is_cache(settings: &ScratchSettings, path: &RepoPath) -> bool {
+    matches(settings.cache_patterns(), path) || path.file_name() == "__pycache__"
+}
+
+pub(super) fn is_build_output(path: &RepoPath, source: &Path) -> bool {
+    let name = path.file_name();
+    let has_extension = source.extension().is_some_and(|own| BUILD_OUTPUT_EXTENSIONS.iter().any(|known| own == *known));
+
+    BUILD_OUTPUT.contains(&name.as_str())
+        || BUILD_OUTPUT_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+        || source.join("CMakeCache.txt").exists()
+        || source.is_file() && (has_extension || is_native_program(source))
+}
+
+fn is_native_program(file: &Path) -> bool {
+    const ELF: [u8; 4] = *b"\x7fELF";
+    const MACH_O: [u8; 4] = [0xcf, 0xfa, 0xed, 0xfe];
+
+    let mut magic = [0; 4];
+    std::fs::File::open(file).and_then(|mut file| file.read_exact(&mut magic)).is_ok() && [ELF, MACH_O].contains(&magic)
+}
+
+/// Measures only as much as it needs to, since the directory may be huge.
+fn is_small(source: &Path) -> bool {
+    let mut bytes = 0;
+    for (count, entry) in WalkDir::new(source).into_iter().enumerate() {
+        // What we can't read, we can't copy either.
+        let Ok(metadata) = entry.and_then(|entry| entry.metadata()) else { return false };
+        if metadata.is_file() {
+            bytes += metadata.len();
+        }
+        if bytes > MAX_COPIED_BYTES || count > MAX_COPIED_FILES {
+            return false;
+        }
+    }
+    true
+}
+
+/// Lists the ignored files of a checkout that `.worktreeinclude` names, preferring the scratch worktree's version of
+/// that file.
+pub(super) fn list_included(checkout: &Checkout, scratch: &Path) -> Result<Vec<IgnoredEntry>> {
+    let candidates = [scratch.join(INCLUDE_FILE), checkout.root.join(INCLUDE_FILE)];
+    let Some(patterns) = candidates.into_iter().find(|file| file.is_file()) else { return Ok(Vec::new()) };
+
+    let listing = checkout.git.command(["ls-files", "--others", "--ignored", "-z", "--exclude-from"]);
+    let named = listing.arg(patterns).list_paths()?;
+    let ignored: BTreeSet<RepoPath> = checkout.git.ignored_paths()?.into_iter().collect();
+
+    let is_ignored = |path: &RepoPath| ignored.contains(path) || path.parents().any(|dir| ignored.contains(&dir));
+    let entry = |path: RepoPath| IgnoredEntry { source: path.under(&checkout.root), path, treatment: Treatment::Copy };
+    // Git lists a nested checkout as a directory.
+    Ok(named.into_iter().filter(is_ignored).map(entry).filter(|entry| entry.source.is_file()).collect())
+}

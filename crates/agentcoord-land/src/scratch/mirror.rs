@@ -1,0 +1,211 @@
+//! Brings a copy of an ignored file or directory up to date, writing only what has changed.
+//!
+//! Nothing here writes through a link, because a link in the scratch worktree may lead into a checkout.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::fs::{self, Metadata};
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use agentcoord_git::{Interrupt, RepoPath};
+use agentcoord_system::files;
+
+use super::ignored::{IgnoredEntry, Treatment};
+use super::relocate::{Relocator, normalize};
+
+/// How much older a copy looks than its original, unless it's a dependency. It may have been generated from other
+/// sources than the ones being checked, and `make` must not think it's up to date.
+const BACKDATING: Duration = Duration::from_secs(20 * 365 * 24 * 3_600);
+/// Larger files aren't searched for paths.
+const MAX_RELOCATED_BYTES: u64 = 1 << 20;
+
+pub(super) struct Mirror<'a> {
+    pub(super) entry: &'a IgnoredEntry,
+    pub(super) relocator: &'a Relocator,
+    pub(super) interrupt: &'a Interrupt,
+    /// Whether the existing copy came from the same directory. Otherwise equal sizes and times prove nothing.
+    pub(super) has_same_source: bool,
+}
+
+impl Mirror<'_> {
+    pub(super) fn update(&self) -> io::Result<()> {
+        let scratch = &self.relocator.scratch;
+        if !create_parents(scratch, &self.entry.path)? {
+            return Ok(());
+        }
+
+        // A link in the checkout, such as to another worktree's `node_modules`, stands for what it leads to.
+        let source = match files::real(&self.entry.source) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            source => source?,
+        };
+        let copy = self.entry.path.under(scratch);
+
+        let is_link_to_sources = self.entry.treatment == Treatment::Copy
+            && self.entry.source.is_symlink()
+            && self.relocator.relocate_path(&source).is_some_and(|inside| inside != copy && inside.exists());
+        if is_link_to_sources {
+            self.copy_link(&self.entry.source, &copy)
+        } else if self.entry.treatment == Treatment::Link && !source.is_dir() {
+            self.link(&source, &copy)
+        } else {
+            self.copy(&source, &copy)
+        }
+    }
+
+    fn copy(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let original = from.symlink_metadata()?;
+        if original.is_symlink() {
+            self.copy_link(from, to)
+        } else if original.is_dir() {
+            self.copy_directory(from, to)
+        } else if original.is_file() {
+            self.copy_file(from, &original, to)
+        } else {
+            // Sockets and pipes belong to processes in the checkout.
+            remove(to)
+        }
+    }
+
+    /// A linked directory is a real one that's full of links. Git only ignores `data/` if it's a directory, and a
+    /// command that empties it must not empty the original.
+    fn copy_directory(&self, from: &Path, to: &Path) -> io::Result<()> {
+        if self.interrupt.is_cancelled() {
+            return Err(ErrorKind::Interrupted.into());
+        }
+        if !to.symlink_metadata().is_ok_and(|found| found.is_dir()) {
+            remove(to)?;
+            fs::create_dir(to)?;
+        }
+
+        let mut names = BTreeSet::new();
+        for child in fs::read_dir(from)? {
+            let name = child?.file_name();
+            let original = from.join(&name);
+            if name == ".git" || name == "__pycache__" || self.relocator.roots().contains(&original) {
+                continue;
+            }
+
+            // Git doesn't read a `.gitignore` that's a link.
+            let is_linked = self.entry.treatment == Treatment::Link && name != ".gitignore";
+            match if is_linked { self.link(&original, &to.join(&name)) } else { self.copy(&original, &to.join(&name)) }
+            {
+                // The agent is still working there.
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                done => done?,
+            }
+            names.insert(name);
+        }
+
+        for child in fs::read_dir(to)? {
+            let name = child?.file_name();
+            // Compiling a whole environment again is slow, and Python notices when a source file has been replaced.
+            let is_kept_cache = name == "__pycache__" && self.has_same_source;
+            if !names.contains(&name) && !is_kept_cache {
+                remove(&to.join(name))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn copy_file(&self, from: &Path, original: &Metadata, to: &Path) -> io::Result<()> {
+        let modified = self.time_of_copy(original)?;
+        let existing = to.symlink_metadata().ok().filter(|copy| {
+            copy.is_file() && copy.permissions() == original.permissions() && copy.modified().ok() == Some(modified)
+        });
+
+        let is_trusted = |copy: &Metadata| self.has_same_source && files::changed(copy) > files::changed(original);
+        if existing.as_ref().is_some_and(is_trusted) {
+            return Ok(());
+        }
+
+        let relocated = if self.may_mention_checkout(from, original) {
+            let content = fs::read(from)?;
+            if content.contains(&0) { None } else { self.relocator.relocate_text(&content) }
+        } else {
+            None
+        };
+
+        remove(to)?;
+        match relocated {
+            Some(content) => fs::write(to, content).and_then(|()| fs::set_permissions(to, original.permissions()))?,
+            // This makes a reflink where the file system supports it.
+            None => drop(fs::copy(from, to)?),
+        }
+        files::set_modified(to, modified)
+    }
+
+    fn time_of_copy(&self, original: &Metadata) -> io::Result<SystemTime> {
+        let modified = original.modified()?;
+        if self.entry.treatment == Treatment::Dependency {
+            return Ok(modified);
+        }
+        Ok(modified.checked_sub(BACKDATING).unwrap_or(modified).max(SystemTime::UNIX_EPOCH + Duration::from_secs(1)))
+    }
+
+    /// Reading every dependency would be slow, and installers write absolute paths in only a few places.
+    fn may_mention_checkout(&self, file: &Path, metadata: &Metadata) -> bool {
+        const DIRECTORIES: [&str; 8] =
+            ["bin", ".bin", "Scripts", "site-packages", "dist-packages", "node_modules", "composer", ".bundle"];
+        const NAMES: [&str; 2] = ["pyvenv.cfg", "direct_url.json"];
+
+        let is_one_of =
+            |name: Option<&OsStr>, known: &[&str]| name.is_some_and(|name| known.iter().any(|k| name == *k));
+        metadata.len() <= MAX_RELOCATED_BYTES
+            && (self.entry.treatment != Treatment::Dependency
+                || is_one_of(file.parent().and_then(Path::file_name), &DIRECTORIES)
+                || is_one_of(file.file_name(), &NAMES))
+    }
+
+    fn copy_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let target = from.read_link()?;
+        let resolve = |link: &Path| normalize(&link.parent().unwrap_or(link).join(&target));
+
+        let stays_inside = target.is_relative() && resolve(to).starts_with(&self.relocator.scratch);
+        let target = if stays_inside {
+            target.clone()
+        } else {
+            self.relocator.relocate_path(&resolve(from)).unwrap_or_else(|| resolve(from))
+        };
+
+        if to.read_link().is_ok_and(|existing| existing == target) {
+            return Ok(());
+        }
+        remove(to)?;
+        files::copy_link(&target, to)
+    }
+
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        if to.read_link().is_ok_and(|existing| existing == from) {
+            return Ok(());
+        }
+        remove(to)?;
+        files::link(from, to)
+    }
+}
+
+/// Creates the directories above a path. Returns false if one of them is a file or a link.
+pub(super) fn create_parents(root: &Path, path: &RepoPath) -> io::Result<bool> {
+    for parent in path.parents() {
+        let dir = parent.under(root);
+        match dir.symlink_metadata() {
+            Ok(found) if found.is_dir() => {}
+            Ok(_) => return Ok(false),
+            Err(_) => fs::create_dir(dir)?,
+        }
+    }
+    Ok(true)
+}
+
+/// Removes whatever is at a path, without following links.
+pub(super) fn remove(path: &Path) -> io::Result<()> {
+    match path.symlink_metadata() {
+        Ok(found) if found.is_dir() => fs::remove_dir_all(path),
+        // On Windows, a link to a directory is removed as a directory.
+        Ok(_) => fs::remove_file(path).or_else(|_| fs::remove_dir(path)),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,109 @@
+//! What the caller decides about a scratch worktree.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use agentcoord_git::{CommitId, RepoPath, TreeId};
+use glob::{MatchOptions, Pattern};
+
+/// Build caches that stay from one run to the next. Each belongs to a tool that notices when its inputs have changed.
+const DEFAULT_CACHES: [&str; 19] = [
+    "target",
+    ".build",
+    ".ccache",
+    ".dart_tool",
+    ".eslintcache",
+    ".gradle",
+    ".mypy_cache",
+    "**/.next/cache",
+    ".nox",
+    ".nx",
+    ".parcel-cache",
+    ".pytest_cache",
+    ".ruff_cache",
+    ".stack-work",
+    ".tox",
+    ".turbo",
+    ".zig-cache",
+    "dist-newstyle",
+    "zig-cache",
+];
+
+/// The user's settings for scratch worktrees. `docs/checks.md` describes the patterns.
+#[derive(Clone, Debug, Default)]
+pub struct ScratchSettings {
+    /// Where to keep scratch worktrees, in order of preference.
+    pub homes: Vec<PathBuf>,
+    /// The caller's environment, in which search paths are redirected to the scratch worktree.
+    pub variables: BTreeMap<OsString, OsString>,
+    /// Build caches to keep between runs, besides the usual ones.
+    pub cache: Vec<String>,
+    /// Ignored files to copy.
+    pub copy: Vec<String>,
+    /// Ignored files to link.
+    pub link: Vec<String>,
+    /// Ignored files and submodules to leave out.
+    pub skip: Vec<String>,
+    /// Whether a landing gets the content of LFS files rather than pointers.
+    pub has_lfs_content: bool,
+}
+
+impl ScratchSettings {
+    pub(super) fn cache_patterns(&self) -> impl Iterator<Item = &str> {
+        DEFAULT_CACHES.into_iter().chain(self.cache.iter().map(String::as_str))
+    }
+}
+
+/// Returns whether a pattern matches a path or a directory above it.
+pub(super) fn matches(patterns: impl IntoIterator<Item = impl AsRef<str>>, path: &RepoPath) -> bool {
+    let options = MatchOptions { require_literal_separator: true, ..MatchOptions::new() };
+
+    patterns.into_iter().any(|pattern| {
+        let pattern = pattern.as_ref().trim_end_matches('/');
+        let is_anchored = pattern.contains('/');
+        let pattern = pattern.trim_start_matches('/');
+        let glob = Pattern::new(pattern).ok();
+
+        path.parents().chain([path.clone()]).any(|path| {
+            let text = if is_anchored { path.to_string() } else { path.file_name() };
+            text == pattern || glob.as_ref().is_some_and(|glob| glob.matches_with(&text, options))
+        })
+    })
+}
+
+/// What a scratch worktree is used for. Each purpose has its own pool, and so its own build caches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// Checking what would land on top of this commit. All of a repository's checkouts share the pool.
+    Landing(CommitId),
+    /// Checking one agent's uncommitted changes.
+    Try,
+    /// Running git's hooks for a commit.
+    Hooks,
+}
+
+/// What a scratch worktree should contain.
+#[derive(Clone, Copy, Debug)]
+pub struct Contents<'a> {
+    /// What HEAD points to: a commit id, or the full name of a branch.
+    pub head: &'a str,
+    /// The files.
+    pub tree: &'a TreeId,
+    /// The command that installs dependencies. Without one, they're copied from the checkout.
+    pub setup: Option<&'a str>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slash_anchors_a_pattern_at_the_root() {
+        let is_match = |pattern, path: &str| matches([pattern], &RepoPath::new(path));
+
+        assert!(is_match("data/", "web/data") && is_match("*.db", "web/app.db") && is_match("data", "data/big.csv"));
+        assert!(is_match("/data", "data") && is_match("web/*", "web/data") && is_match("odd[", "odd["));
+        assert!(!is_match("/data", "web/data") && !is_match("data", "database"));
+    }
+}

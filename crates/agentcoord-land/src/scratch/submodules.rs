@@ -1,0 +1,231 @@
+//! Checks out a scratch worktree's submodules at the commits that its tree names.
+//!
+//! `git submodule update` would download each one again, and register it in the configuration that all worktrees share.
+//! Instead, each submodule becomes a small repository that borrows its objects from the local clones.
+
+use std::path::{Path, PathBuf};
+
+use agentcoord_git::{Git, GitError, Interrupt, Mode, RepoPath, TreeEntry, split_nul};
+
+use super::mirror;
+use super::settings::{ScratchSettings, matches};
+use crate::error::{LandError, Result};
+
+/// A repository in the scratch worktree whose submodules are being checked out.
+pub(super) struct Superproject {
+    pub(super) git: Git,
+    /// Where it is in the scratch worktree.
+    pub(super) prefix: RepoPath,
+    /// The git directories of its local clones, under which git keeps theirs.
+    pub(super) clones: Vec<PathBuf>,
+    /// What relative submodule URLs start from.
+    pub(super) url: String,
+    pub(super) tree: String,
+    /// The commit that's being landed on. Submodules that differ from it must have been pushed.
+    pub(super) base: Option<String>,
+}
+
+pub(super) struct Submodules<'a> {
+    pub(super) scratch: &'a Path,
+    /// The roots of the repository's checkouts.
+    pub(super) roots: &'a [PathBuf],
+    /// If set, only the submodules that are initialized in this checkout are wanted, and nothing is downloaded.
+    pub(super) only_those_of: Option<&'a Path>,
+    pub(super) settings: &'a ScratchSettings,
+    /// Returns a git that writes files in a directory the same way whatever the user's settings are.
+    pub(super) git_at: &'a dyn Fn(&Path) -> Git,
+    pub(super) interrupt: &'a Interrupt,
+    pub(super) checked_out: Vec<RepoPath>,
+    pub(super) notes: Vec<String>,
+}
+
+/// What `.gitmodules` and the user's configuration say about a submodule.
+struct Declaration {
+    name: String,
+    url: String,
+    /// Whether the URL is from the user's own configuration, and so may use any protocol.
+    is_url_trusted: bool,
+}
+
+impl Submodules<'_> {
+    /// Checks out the submodules among `files`, and theirs in turn.
+    pub(super) fn check_out_all(&mut self, parent: &Superproject, files: &[TreeEntry]) -> Result<()> {
+        for gitlink in files.iter().filter(|file| file.mode == Mode::Submodule) {
+            let path = parent.prefix.join(gitlink.path.as_bytes());
+            let dir = path.under(self.scratch);
+            // A sparse checkout may not have the directory.
+            if !dir.symlink_metadata().is_ok_and(|found| found.is_dir()) {
+                continue;
+            }
+
+            let is_wanted = !matches(&self.settings.skip, &path)
+                && self.only_those_of.is_none_or(|root| path.under(root).join(".git").exists());
+            if !is_wanted || !self.check_out(parent, gitlink, &path)? {
+                empty_directory(&dir)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns false if the submodule has to stay empty.
+    fn check_out(&mut self, parent: &Superproject, gitlink: &TreeEntry, path: &RepoPath) -> Result<bool> {
+        let dir = path.under(self.scratch);
+        let git = (self.git_at)(&dir).with_env("GIT_DIR", dir.join(".git")).with_env("GIT_WORK_TREE", &dir);
+        let commit = gitlink.id.as_str();
+
+        let declaration = find_declaration(parent, &gitlink.path)?;
+        let clones = self.find_clones(parent, path, declaration.as_ref());
+        let is_new = match &parent.base {
+            Some(base) => parent.git.find_object(base, &gitlink.path)?.as_ref() != Some(&gitlink.id),
+            None => false,
+        };
+
+        if !dir.join(".git").exists() {
+            init_repository(&git, commit)?;
+        }
+
+        let must_be_published = is_new && declaration.is_some();
+        let is_available = (!must_be_published || clones.iter().any(|clone| is_published(clone, commit)))
+            && borrow_objects(&dir, &clones).is_ok()
+            && git.find_commit(commit)?.is_some();
+        if !is_available {
+            let Some(declaration) = declaration.as_ref().filter(|_| self.only_those_of.is_none()) else {
+                return Ok(false);
+            };
+            match self.download(&git, &dir, declaration, commit) {
+                Ok(()) => {}
+                Err(LandError::Git(GitError::Failed { .. })) if is_new => {
+                    return Err(LandError::UnpublishedSubmodule { path: path.clone(), commit: commit.to_owned() });
+                }
+                Err(LandError::Git(GitError::Failed { message, .. })) => {
+                    self.notes.push(format!("submodule {path} was left empty, because fetching it failed: {message}"));
+                    return Ok(false);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+
+        git.command(["read-tree", "--reset", "-u", "--no-recurse-submodules", commit]).until(self.interrupt).run()?;
+        git.command(["update-ref", "--no-deref", "HEAD", commit]).run()?;
+        self.checked_out.push(path.clone());
+
+        let files = git.list_tree(commit)?;
+        let url = declaration.map(|declaration| declaration.url).unwrap_or_default();
+        let nested = Superproject { git, prefix: path.clone(), clones, url, tree: commit.to_owned(), base: None };
+        self.check_out_all(&nested, &files)?;
+        Ok(true)
+    }
+
+    fn find_clones(&self, parent: &Superproject, path: &RepoPath, declaration: Option<&Declaration>) -> Vec<PathBuf> {
+        let mut clones: Vec<PathBuf> = self.roots.iter().map(|root| path.under(root).join(".git")).collect();
+        if let Some(declaration) = declaration {
+            clones.extend(parent.clones.iter().map(|git_dir| git_dir.join("modules").join(&declaration.name)));
+        }
+        clones.retain(|git_dir| git_dir.join("objects").is_dir());
+        clones
+    }
+
+    /// Fetches a commit as a fresh clone would.
+    fn download(&self, git: &Git, dir: &Path, declaration: &Declaration, commit: &str) -> Result<()> {
+        // With borrowed objects, git wouldn't ask the remote for a commit that only exists here.
+        let alternates = dir.join(".git/objects/info/alternates");
+        if alternates.metadata().is_ok_and(|found| found.len() > 0) {
+            empty_directory(dir)?;
+            init_repository(git, commit)?;
+        }
+
+        let git = git.with_env("GIT_PROTOCOL_FROM_USER", if declaration.is_url_trusted { "1" } else { "0" });
+        let fetch = |refspecs: &[&str]| {
+            let fetch = git.command(["fetch", "--quiet", "--no-recurse-submodules", "--", &declaration.url]);
+            fetch.args(refspecs).until(self.interrupt).run()
+        };
+
+        tracing::info!("fetching submodule {}", declaration.name);
+        fetch(&["+refs/heads/*:refs/remotes/origin/*", "+refs/tags/*:refs/tags/*"])?;
+        if git.find_commit(commit)?.is_none() {
+            fetch(&[commit])?;
+        }
+        Ok(())
+    }
+}
+
+/// Creates a repository that uses the same hash function as `commit`.
+fn init_repository(git: &Git, commit: &str) -> Result<()> {
+    let format = if commit.len() == 64 { "--object-format=sha256" } else { "--object-format=sha1" };
+    git.command(["init", "--quiet", "--template=", format]).run()?;
+    Ok(())
+}
+
+fn find_declaration(parent: &Superproject, path: &RepoPath) -> Result<Option<Declaration>> {
+    let Some(blob) = parent.git.find_object(&parent.tree, &RepoPath::new(".gitmodules"))? else { return Ok(None) };
+    let listing = parent.git.command(["config", "-z", "--list", "--blob", blob.as_str()]).run()?;
+    let settings: Vec<String> =
+        split_nul(&listing).map(|record| String::from_utf8_lossy(record).into_owned()).collect();
+
+    let path_setting = format!(".path\n{path}");
+    let name = settings.iter().find_map(|record| record.strip_prefix("submodule.")?.strip_suffix(&path_setting));
+    let Some(name) = name.filter(|name| !name.contains("..")) else { return Ok(None) };
+    let value =
+        |key: &str| settings.iter().find_map(|record| record.strip_prefix(&format!("submodule.{name}.{key}\n")));
+
+    let own_url = parent.git.config(&format!("submodule.{name}.url"))?;
+    let is_url_trusted = own_url.is_some();
+    let url = own_url.or_else(|| Some(resolve_url(&parent.url, value("url")?)));
+    let url = url.filter(|_| value("update") != Some("none"));
+    Ok(url.map(|url| Declaration { name: name.to_owned(), url, is_url_trusted }))
+}
+
+/// Resolves a URL such as `../lib.git` against the superproject's.
+fn resolve_url(base: &str, url: &str) -> String {
+    if !url.starts_with("./") && !url.starts_with("../") {
+        return url.to_owned();
+    }
+
+    let mut base = format!("{}/", base.trim_end_matches('/'));
+    let mut rest = url.trim_start_matches("./");
+    while let Some(below) = rest.strip_prefix("../") {
+        base.pop();
+        base.truncate(base.rfind(['/', ':']).map_or(0, |separator| separator + 1));
+        rest = below;
+    }
+    base + rest
+}
+
+/// Returns whether a clone has seen a commit on its remote.
+fn is_published(clone: &Path, commit: &str) -> bool {
+    let git = Git::at(clone).with_env("GIT_DIR", clone).with_env("GIT_WORK_TREE", clone);
+    // This fails if the clone doesn't have the commit at all.
+    let containing = git.command(["for-each-ref", "--count=1", "--contains", commit, "refs/remotes"]).run();
+    containing.is_ok_and(|refs| !refs.is_empty())
+}
+
+fn borrow_objects(dir: &Path, clones: &[PathBuf]) -> std::io::Result<()> {
+    let line = |clone: &PathBuf| [clone.join("objects").as_os_str().as_encoded_bytes(), b"\n"].concat();
+    std::fs::write(dir.join(".git/objects/info/alternates"), clones.iter().flat_map(line).collect::<Vec<u8>>())?;
+
+    // Without the boundaries of shallow clones, git would look for history that isn't there.
+    let shallow: Vec<u8> =
+        clones.iter().filter_map(|clone| std::fs::read(clone.join("shallow")).ok()).flatten().collect();
+    if shallow.is_empty() {
+        mirror::remove(&dir.join(".git/shallow"))
+    } else {
+        std::fs::write(dir.join(".git/shallow"), shallow)
+    }
+}
+
+fn empty_directory(dir: &Path) -> Result<()> {
+    mirror::remove(dir).and_then(|()| std::fs::create_dir(dir)).map_err(LandError::io("empty", dir))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn relative_urls_start_from_the_superproject() {
+        assert_eq!(resolve_url("https://example.com/acme/app.git", "../lib.git"), "https://example.com/acme/lib.git");
+        assert_eq!(resolve_url("git@example.com:acme/app", "../../other/lib"), "git@example.com:other/lib");
+        assert_eq!(resolve_url("/srv/app/", "./lib"), "/srv/app/lib");
+        assert_eq!(resolve_url("/srv/app", "/srv/lib"), "/srv/lib");
+    }
+}

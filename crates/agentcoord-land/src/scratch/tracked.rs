@@ -1,0 +1,185 @@
+//! Writes a tree into a scratch worktree, and removes whatever else is there.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::Path;
+
+use agentcoord_git::{Checkout, Git, Interrupt, Mode, RepoPath, ScratchWorktree, TreeEntry};
+
+use super::mirror;
+use super::settings::{Contents, Purpose, ScratchSettings};
+use super::submodules::{Submodules, Superproject};
+use crate::digest::digest;
+use crate::error::{LandError, Result};
+
+/// The settings that each worktree has for itself, such as which part of the repository it contains.
+const WORKTREE_SETTINGS: [&str; 2] = ["config.worktree", "info/sparse-checkout"];
+
+/// Settings under which git notices every change that a check has made to a file.
+const EXACT: [&str; 6] = [
+    "core.checkStat=default",
+    "core.fsmonitor=false",
+    "core.ignoreStat=false",
+    "core.splitIndex=false",
+    "core.trustCtime=true",
+    "core.untrackedCache=false",
+];
+
+/// The tracked files of a scratch worktree.
+pub(super) struct TrackedFiles<'a> {
+    checkout: &'a Checkout,
+    worktree: &'a ScratchWorktree,
+    purpose: &'a Purpose,
+    settings: &'a ScratchSettings,
+    pub(super) entries: Vec<TreeEntry>,
+    modes: BTreeMap<RepoPath, Mode>,
+}
+
+impl<'a> TrackedFiles<'a> {
+    pub(super) fn new(
+        checkout: &'a Checkout,
+        worktree: &'a ScratchWorktree,
+        purpose: &'a Purpose,
+        settings: &'a ScratchSettings,
+        entries: Vec<TreeEntry>,
+    ) -> Self {
+        let modes = entries.iter().map(|entry| (entry.path.clone(), entry.mode)).collect();
+        Self { checkout, worktree, purpose, settings, entries, modes }
+    }
+
+    /// Returns whether the tree has something at or below a path.
+    pub(super) fn occupies(&self, path: &RepoPath) -> bool {
+        // Names such as `a.txt` sort between `a` and `a/b`.
+        let mut similar = self.modes.range(path..).take_while(|(own, _)| own.as_bytes().starts_with(path.as_bytes()));
+        similar.any(|(own, _)| own.starts_with(path))
+    }
+
+    /// Hashes what determines how files are written, beyond their own content.
+    pub(super) fn hash_filters(&self) -> String {
+        let attributes = self.entries.iter().filter(|entry| entry.path.file_name() == ".gitattributes");
+        let parts = attributes.flat_map(|entry| [entry.path.as_bytes(), entry.id.as_str().as_bytes()]);
+        digest(parts.chain([if self.has_lfs_content() { b"1" } else { b"0" }.as_slice()]))
+    }
+
+    /// Makes git write every file again, which it doesn't do by itself when their filters change.
+    pub(super) fn forget_index(&self) -> Result<()> {
+        let index = self.worktree.git_dir.join("index");
+        mirror::remove(&index).map_err(LandError::io("remove", &index))
+    }
+
+    /// Removes the repositories of former submodules, which git would leave behind.
+    pub(super) fn remove_old_submodules(&self, submodules: &[RepoPath]) -> Result<()> {
+        let is_submodule = |path: &RepoPath| self.modes.get(path) == Some(&Mode::Submodule);
+
+        for path in
+            submodules.iter().filter(|path| !is_submodule(path) && !path.parents().any(|dir| is_submodule(&dir)))
+        {
+            let dir = path.under(&self.worktree.root);
+            if mirror::create_parents(&self.worktree.root, path).map_err(LandError::io("remove", &dir))? {
+                mirror::remove(&dir).map_err(LandError::io("remove", &dir))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn write(&self, contents: Contents<'_>, interrupt: &Interrupt) -> Result<()> {
+        let mut git = self.git_at(&self.worktree.root).with_env("GIT_WORK_TREE", &self.worktree.root);
+        if self.is_landing() {
+            git = git.with_config(&["core.sparseCheckout=false"]);
+        } else {
+            self.copy_worktree_settings()?;
+        }
+
+        if contents.head.starts_with("refs/") {
+            git.command(["symbolic-ref", "HEAD", contents.head]).run()?;
+        } else {
+            git.command(["update-ref", "--no-deref", "HEAD", contents.head]).run()?;
+        }
+
+        let read_tree = git.command(["read-tree", "--reset", "-u", "--no-recurse-submodules"]);
+        read_tree.arg(contents.tree).until(interrupt).run()?;
+        Ok(())
+    }
+
+    /// Returns the submodules that were checked out, and notes about those that couldn't be.
+    pub(super) fn write_submodules(
+        &self,
+        contents: Contents<'_>,
+        roots: &[std::path::PathBuf],
+        interrupt: &Interrupt,
+    ) -> Result<(Vec<RepoPath>, Vec<String>)> {
+        if !self.modes.values().any(|mode| *mode == Mode::Submodule) {
+            return Ok(Default::default());
+        }
+
+        let Checkout { git, common_dir, root, .. } = self.checkout;
+        let linked = std::fs::read_dir(common_dir.join("worktrees")).into_iter().flatten().flatten();
+        let main_root = common_dir.parent().unwrap_or(root);
+        let project = Superproject {
+            git: git.clone(),
+            prefix: RepoPath::default(),
+            clones: std::iter::once(common_dir.clone()).chain(linked.map(|entry| entry.path())).collect(),
+            url: git.config("remote.origin.url")?.unwrap_or_else(|| main_root.display().to_string()),
+            tree: contents.tree.to_string(),
+            base: if let Purpose::Landing(base) = self.purpose { Some(base.to_string()) } else { None },
+        };
+
+        let mut submodules = Submodules {
+            scratch: &self.worktree.root,
+            roots,
+            only_those_of: if self.is_landing() { None } else { Some(root) },
+            settings: self.settings,
+            git_at: &|dir| self.git_at(dir),
+            interrupt,
+            checked_out: Vec::new(),
+            notes: Vec::new(),
+        };
+        submodules.check_out_all(&project, &self.entries)?;
+        Ok((submodules.checked_out, submodules.notes))
+    }
+
+    /// Deletes every untracked file, including in submodules, except build caches and the `kept` paths.
+    pub(super) fn clean(&self, submodules: &[RepoPath], kept: &[RepoPath], interrupt: &Interrupt) -> Result<()> {
+        for repository in std::iter::once(&RepoPath::default()).chain(submodules) {
+            let kept = kept.iter().filter_map(|path| path.strip_prefix(repository)).map(|path| path.ignore_pattern());
+            let patterns = self.settings.cache_patterns().map(OsString::from).chain(kept);
+
+            let dir = repository.under(&self.worktree.root);
+            let clean = self.git_at(&dir).with_env("GIT_WORK_TREE", &dir).command(["clean", "-ffdxq"]);
+            clean.args(patterns.flat_map(|pattern| ["-e".into(), pattern])).until(interrupt).run()?;
+        }
+        Ok(())
+    }
+
+    fn git_at(&self, dir: &Path) -> Git {
+        let git = Git::at(dir).without_hooks().with_config(&EXACT);
+        git.with_env("GIT_LFS_SKIP_SMUDGE", if self.has_lfs_content() { "0" } else { "1" })
+    }
+
+    fn is_landing(&self) -> bool {
+        matches!(self.purpose, Purpose::Landing(_))
+    }
+
+    fn has_lfs_content(&self) -> bool {
+        self.is_landing() && self.settings.has_lfs_content
+    }
+
+    fn copy_worktree_settings(&self) -> Result<()> {
+        for name in WORKTREE_SETTINGS {
+            let original = self.checkout.git_dir.join(name);
+            let copy = self.worktree.git_dir.join(name);
+            mirror::remove(&copy).map_err(LandError::io("remove", &copy))?;
+            if original.exists() {
+                std::fs::copy(&original, &copy).map_err(LandError::io("copy", &original))?;
+            }
+        }
+
+        // In a submodule, this setting points at the original checkout. Git exits with 5 if it isn't there.
+        let settings = self.worktree.git_dir.join(WORKTREE_SETTINGS[0]);
+        if settings.exists() {
+            let unset = self.checkout.git.command(["config", "--file"]).arg(settings);
+            unset.args(["--unset-all", "core.worktree"]).run_accepting(|code| code == 0 || code == 5)?;
+        }
+        Ok(())
+    }
+}
