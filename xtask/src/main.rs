@@ -12,6 +12,7 @@ mod code_size;
 mod command;
 mod dist;
 mod docs;
+mod github;
 mod limits;
 mod lint;
 mod lua;
@@ -35,8 +36,8 @@ use crate::agents::Which;
 const USAGE: &str = "\
 cargo xtask test                       installs redis-server if it's missing, and runs the Rust tests
 cargo xtask test ARG...                the same, but passes ARGs to `cargo test --workspace`
-cargo xtask check                      formatting, clippy, docs, the public API, the browser, Python, and compile checks
-                                       for macOS and Windows
+cargo xtask check                      formatting, clippy, docs, the public API, the browser, pull requests, Python,
+                                       and compile checks for macOS and Windows
 cargo xtask ci                         `test`, then `check`: what every change has to pass
 cargo xtask ci --all                   adds the full-size models, other Redis versions, tests that need root, Wine, the
                                        packages, agent frameworks and real coding agents

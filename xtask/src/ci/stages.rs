@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use crate::agents::{self, Which};
 use crate::python::{FRAMEWORKS, Install, PACKAGE};
-use crate::{api, browser, code_size, dist, docs, lint, lua, macos, servers, setup, test, tidy, windows};
+use crate::{api, browser, code_size, dist, docs, github, lint, lua, macos, servers, setup, test, tidy, windows};
 
 /// How thorough a run is. Each tier builds on the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,6 +60,7 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Check, "api", api::check),
     Stage::new(Tier::Check, "code-size", code_size::check),
     Stage::new(Tier::Check, "browser", || browser::test(&[])).after(browser::prepare),
+    Stage::new(Tier::Check, "github", github::test).after(github::prepare),
     Stage::new(Tier::Check, "python", || PACKAGE.test(Install::Workspace, &[])).after(|| PACKAGE.prepare()),
     Stage::new(Tier::Check, "macos-check", macos::check).after(macos::prepare),
     Stage::new(Tier::Check, "windows-check", windows::check).after(windows::add_target),
