@@ -1,6 +1,6 @@
 //! Checkouts: the main worktree of a repository, its linked worktrees, and submodules.
 
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use agentcoord_system::files::{self, is_executable, path_of, real};
 use tempfile::TempDir;
@@ -21,11 +21,14 @@ pub fn checkout_roots(common_dir: &Path) -> Vec<PathBuf> {
     let main = common_dir.parent().filter(|_| has_main).map(Path::to_owned);
 
     // Most repositories have no linked worktrees, and one that was deleted has no root.
-    let linked = std::fs::read_dir(common_dir.join("worktrees")).into_iter().flatten().flatten().filter_map(|entry| {
-        let dot_git = std::fs::read(entry.path().join("gitdir")).ok()?;
-        real(entry.path().join(path_of(dot_git.trim_ascii_end())).parent()?).ok()
-    });
-    main.into_iter().chain(linked).collect()
+    let linked = std::fs::read_dir(common_dir.join("worktrees")).into_iter().flatten().flatten();
+    main.into_iter().chain(linked.filter_map(|entry| real(&recorded_root(&entry.path())?).ok())).collect()
+}
+
+/// Reads where a linked worktree was last seen.
+fn recorded_root(git_dir: &Path) -> Option<PathBuf> {
+    let dot_git = std::fs::read(git_dir.join("gitdir")).ok()?;
+    git_dir.join(path_of(dot_git.trim_ascii_end())).parent().map(Path::to_owned)
 }
 
 /// One copy of a repository's files.
@@ -73,6 +76,11 @@ impl Checkout {
         Self::discover(root).ok().filter(|checkout| real(root).is_ok_and(|root| root == checkout.root))
     }
 
+    /// Opens the repository's main worktree, unless it's bare or keeps its git directory elsewhere.
+    pub fn main_checkout(&self) -> Option<Self> {
+        Self::open(self.common_dir.parent().filter(|_| self.common_dir.ends_with(".git"))?)
+    }
+
     /// Lists the repository's worktrees.
     pub fn worktrees(&self) -> Result<Vec<Worktree>> {
         let mut worktrees: Vec<Worktree> = Vec::new();
@@ -88,16 +96,49 @@ impl Checkout {
     }
 
     /// Lists the checkouts that have a branch checked out. Unless someone forced it, there's at most one.
+    ///
+    /// This includes those whose files we can't find; see [`is_reachable`](Self::is_reachable).
     pub fn checkouts_of(&self, branch: &str) -> Result<Vec<Self>> {
         let name = Some(branch_ref(branch));
         let worktrees = self.worktrees()?.into_iter().filter(|worktree| worktree.head_ref == name);
 
-        // For a submodule or a separate git directory, git lists the git directory in place of the main worktree.
-        let open = |worktree: Worktree| match Self::open(&worktree.root) {
-            None if worktree.root.join("HEAD").exists() => Self::discover(&worktree.root).ok(),
-            checkout => checkout,
+        let open = |Worktree { root, .. }| {
+            // For a submodule, git lists the git directory in place of the main worktree.
+            let found = if root.join("HEAD").exists() { Self::discover(&root).ok() } else { None };
+            Self::open(&root).or(found).unwrap_or_else(|| self.unreachable_checkout(root))
         };
-        Ok(worktrees.filter_map(open).collect())
+        Ok(worktrees.map(open).collect())
+    }
+
+    /// Returns false for a worktree that has been moved or deleted, or whose git directory doesn't say where it is.
+    /// Only its refs and its index can be used.
+    pub fn is_reachable(&self) -> bool {
+        self.root.join(".git").exists()
+    }
+
+    fn unreachable_checkout(&self, root: PathBuf) -> Self {
+        // With `worktree.useRelativePaths`, the recorded path has `..` in it.
+        let is_its = |git_dir: &PathBuf| {
+            let recorded = recorded_root(git_dir).unwrap_or_default();
+            let tail: PathBuf = recorded
+                .components()
+                .rev()
+                .take_while(|part| *part != Component::ParentDir)
+                .collect::<Vec<_>>()
+                .into_iter()
+                .rev()
+                .collect();
+            tail.file_name().is_some() && root.ends_with(tail)
+        };
+        let git_dir = self.linked_git_dirs().find(is_its);
+        let git_dir = git_dir.unwrap_or_else(|| self.common_dir.clone());
+        let git = Git::at(&git_dir).with_env("GIT_DIR", &git_dir).with_env("GIT_WORK_TREE", &git_dir);
+        Self { git, root, git_dir, ..self.clone() }
+    }
+
+    /// Lists the git directories of the linked worktrees, of which most repositories have none.
+    pub fn linked_git_dirs(&self) -> impl Iterator<Item = PathBuf> + use<> {
+        std::fs::read_dir(self.common_dir.join("worktrees")).into_iter().flatten().flatten().map(|entry| entry.path())
     }
 
     /// Finds the worktree in which a rebase is about to move a branch. HEAD is detached there in the meantime.
@@ -110,11 +151,8 @@ impl Checkout {
             contents.any(|text| text.split(|byte| *byte == b'\n').any(|line| line == name.as_bytes()))
         };
 
-        let linked = std::fs::read_dir(self.common_dir.join("worktrees")).into_iter().flatten().flatten();
-        let git_dir = linked.map(|entry| entry.path()).chain([self.common_dir.clone()]).find(is_rebasing)?;
-
-        let dot_git = std::fs::read(git_dir.join("gitdir")).map(|path| git_dir.join(path_of(path.trim_ascii_end())));
-        dot_git.unwrap_or(git_dir).parent().map(Path::to_owned)
+        let git_dir = self.linked_git_dirs().chain([self.common_dir.clone()]).find(is_rebasing)?;
+        recorded_root(&git_dir).or_else(|| git_dir.parent().map(Path::to_owned))
     }
 
     /// Returns the operation that's open here, such as a rebase that has stopped.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use agentcoord_system::files::path_of;
-use agentcoord_system::signals::{self, Signal};
+use agentcoord_system::signals::{self, GroupGuard, Signal};
 
 use crate::error::{GitError, Result};
 use crate::path::RepoPath;
@@ -66,6 +66,18 @@ impl Interrupt {
     /// Gives each operation `time_limit`, with no way to cancel it.
     pub fn after(time_limit: Duration) -> Self {
         Self::new(time_limit, || false)
+    }
+
+    /// Returns a copy with a time limit of at most `limit`.
+    pub fn at_most(&self, limit: Duration) -> Self {
+        Self { time_limit: self.time_limit.min(limit), ..self.clone() }
+    }
+
+    /// Returns a copy that ignores a cancel for a moment, for a step that's better finished than undone.
+    pub fn with_grace(&self) -> Self {
+        let until = Instant::now() + STOP_GRACE;
+        let inner = self.clone();
+        Self::new(self.time_limit, move || Instant::now() >= until && inner.is_cancelled())
     }
 
     /// Returns whether the caller has cancelled.
@@ -167,7 +179,7 @@ impl Git {
         }
 
         let name = std::iter::once(program).chain(args.iter().copied().take(2)).collect::<Vec<_>>().join(" ");
-        GitCommand { command, program, name, input: None, interrupt: None }.args(args)
+        GitCommand { command, program, name, input: None, interrupt: None, is_guarded: false }.args(args)
     }
 
     /// Returns a command for any program that should work on this repository rather than the caller's.
@@ -205,6 +217,7 @@ pub struct GitCommand {
     name: String,
     input: Option<Vec<u8>>,
     interrupt: Option<Interrupt>,
+    is_guarded: bool,
 }
 
 impl GitCommand {
@@ -235,6 +248,14 @@ impl GitCommand {
     pub fn until(mut self, interrupt: &Interrupt) -> Self {
         self.interrupt = Some(interrupt.clone());
         self
+    }
+
+    /// Like [`until`](Self::until), but also stops the command if this process is killed. Use it for a request that
+    /// mustn't take effect behind our back.
+    pub fn supervised(mut self, interrupt: &Interrupt) -> Self {
+        signals::apart(&mut self.command);
+        self.is_guarded = true;
+        self.until(interrupt)
     }
 
     /// Runs the command, and returns its output if it exits with 0.
@@ -302,6 +323,7 @@ impl GitCommand {
     /// Collects the output in files, because a daemon that the command leaves behind would hold a pipe open.
     fn run_with_files(&mut self, interrupt: &Interrupt) -> Result<Output> {
         let (mut child, [stdout, stderr]) = self.spawn_with_files().map_err(|error| self.spawn_error(error))?;
+        let guard = self.is_guarded.then(|| GroupGuard::new(child.id()));
         let started = Instant::now();
 
         let status = loop {
@@ -318,6 +340,11 @@ impl GitCommand {
             }
             std::thread::sleep(POLL_INTERVAL);
         };
+
+        // What it leaves behind on purpose, such as a credential cache, may stay.
+        if let Some(guard) = guard {
+            guard.release();
+        }
 
         let read = |mut file: File| {
             let mut bytes = Vec::new();

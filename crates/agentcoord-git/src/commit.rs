@@ -40,6 +40,11 @@ impl Commit {
         self.encoding = None;
     }
 
+    /// Returns whether two commits have the same author, author date and message, as a rebased commit and its original do.
+    pub fn has_same_origin(&self, other: &Self) -> bool {
+        self.author == other.author && self.message.trim_ascii() == other.message.trim_ascii()
+    }
+
     /// Returns the committer's email address.
     pub fn committer_email(&self) -> &[u8] {
         split_identity(&self.committer)[1]

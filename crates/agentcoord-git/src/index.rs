@@ -54,6 +54,11 @@ impl StatusEntry {
         self.code == *b"!!"
     }
 
+    /// Returns whether it's neither in the index nor ignored.
+    pub fn is_untracked(&self) -> bool {
+        self.code == *b"??"
+    }
+
     /// Returns whether it's untracked, or differs from what's staged.
     pub fn is_unstaged(&self) -> bool {
         self.code[1] != b' ' && !self.is_ignored()

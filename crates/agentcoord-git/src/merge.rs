@@ -15,7 +15,8 @@ use crate::path::RepoPath;
 use crate::tree::TreeEntry;
 
 /// Git's defaults for every setting that can change the result of a merge.
-pub const MERGE_SETTINGS: [&str; 7] = [
+pub const MERGE_SETTINGS: [&str; 8] = [
+    "core.attributesFile=/dev/null",
     "merge.default=text",
     "merge.directoryRenames=conflict",
     "merge.renameLimit=7000",

@@ -51,8 +51,17 @@ pub enum LandError {
     #[error("the conflicts are resolved, but these other changes aren't staged: {}", list(.0))]
     Unstaged(Vec<RepoPath>),
 
-    #[error("the branch has conflicts, and resolving them would overwrite these ignored files: {}", list(.0))]
+    #[error("the branch has conflicts, and resolving them would overwrite these ignored files or submodules: {}", list(.0))]
     IgnoredFilesInTheWay(Vec<RepoPath>),
+
+    #[error("a merge on the branch brings back changes that landed and were later undone, in {}", list(.0))]
+    UndoneChangeReturns(Vec<RepoPath>),
+
+    #[error("the commit that had conflicts has been reset, so none of its changes are left")]
+    ConflictWasReset,
+
+    #[error("git stopped at a conflict that isn't in any one file\n{0}")]
+    ConflictWithoutFiles(String),
 
     #[error("the branch has no history in common with its target")]
     UnrelatedHistory,
@@ -60,14 +69,14 @@ pub enum LandError {
     #[error("a {operation} is in progress on {branch} in {}", root.display())]
     TargetBusy { branch: String, root: PathBuf, operation: Operation },
 
+    #[error("could not update {}, or restore all of its files afterwards: {source}", root.display())]
+    PartlyUpdated { root: PathBuf, source: GitError },
+
     #[error("{0} keeps moving, so no check has stayed valid long enough to land")]
     TargetKeepsMoving(String),
 
     #[error("gave up waiting for the lock on the merge queue for {0}")]
     QueueStalled(String),
-
-    #[error("a landing that an older version of agentcoord started is still running in this worktree")]
-    OlderLandingRunning,
 
     #[error("{branch} and {remote}/{branch} have diverged")]
     Diverged { branch: String, remote: String },
@@ -84,8 +93,8 @@ pub enum LandError {
     #[error("{0}")]
     PullRequest(String),
 
-    #[error("pull request #{0} was accepted but hasn't been merged, probably because GitHub has queued it")]
-    PullRequestNotMerged(u64),
+    #[error("pull request #{number} was accepted but hasn't been merged, probably because GitHub has queued it")]
+    PullRequestNotMerged { number: u64, repository: String },
 
     #[error("submodule {path} is at {commit}, which isn't on its remote; push that commit first")]
     UnpublishedSubmodule { path: RepoPath, commit: String },

@@ -6,7 +6,7 @@ use agentcoord_git::{CommitId, Interrupt, Mode, RepoPath};
 
 use crate::auto_merge::warn_of_moved_entries;
 use crate::batch::{Environment, Head};
-use crate::deliver::follow;
+use crate::deliver::{INQUIRY_LIMIT, follow};
 use crate::error::{LandError, Result, list};
 use crate::history::{LandedCommits, Replay, Series, replay};
 use crate::queue::{Entry, Outcome};
@@ -41,6 +41,9 @@ impl<'a> Landing<'a> {
         // Another worker may be landing this branch right now, whatever we think has become of it. So git has the last
         // word, once that can no longer change.
         self.withdraw().await?;
+        if queue.find(&self.entry.branch)?.is_some_and(|entry| entry.is_in_doubt()) {
+            self.entry.target.fetch(&checkout.git, &Interrupt::after(INQUIRY_LIMIT))?;
+        }
         if let Some(commit) = self.entry.find_landed(&checkout.git)? {
             let notes = self.tidy_up(&commit);
             queue.update_entry(&self.entry.id, |entry| entry.notes.extend(notes))?;
@@ -71,7 +74,7 @@ impl<'a> Landing<'a> {
     /// Returns `None` if the branch has landed.
     async fn wait_and_land(&self) -> Result<Option<Outcome>> {
         let Entry { branch, target, .. } = self.entry;
-        let request = self.environment.client.lock_file(format!("@land/{}", target.branch));
+        let request = self.environment.client.lock_file(target.lock_name());
 
         tracing::info!("waiting in the merge queue for {}", target.branch);
         let lock = tokio::select! {

@@ -1,10 +1,12 @@
 //! Turns the branch in a worktree into an entry for the queue, or says why it can't be one yet.
 
-use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, TreeId};
+use std::time::Duration;
+
+use agentcoord_git::{Checkout, Git, GitError, Interrupt, RepoPath, TreeId};
 
 use crate::auto_merge::AutoMerge;
 use crate::conflict::{self, Conflicts, Record};
-use crate::deliver::ensure_not_busy;
+use crate::deliver::{ensure_not_busy, record_later_merges};
 use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, Replay, Series, replay};
 use crate::queue::{Entry, Options, Outcome, Queue};
@@ -22,6 +24,8 @@ pub struct Request<'a> {
     pub onto: Option<&'a str>,
     /// The remote to push to, if the settings name one.
     pub remote: Option<&'a str>,
+    /// How long to wait for the remote before going on with what we last fetched.
+    pub max_fetch_time: Duration,
 }
 
 impl Request<'_> {
@@ -77,6 +81,9 @@ pub fn prepare(
     let branch = git.current_branch()?.ok_or(LandError::DetachedHead)?;
 
     if let Some(earlier) = queue.find(&branch)?.filter(is_unfinished) {
+        if earlier.is_in_doubt() {
+            earlier.target.fetch(git, interrupt)?;
+        }
         if earlier.outcome.is_none() && earlier.find_landed(git)?.is_some() {
             return Ok(Prepared::Interrupted(Box::new(earlier)));
         }
@@ -91,10 +98,11 @@ pub fn prepare(
 
     for _ in 0..MAX_ATTEMPTS {
         ensure_committed(checkout)?;
-        target.fetch(git, interrupt)?;
+        fetch_briefly(git, &target, request.max_fetch_time, interrupt)?;
 
         let base = target.state(git)?.base;
         let tip = git.resolve("HEAD")?;
+        record_later_merges(git, &target, [&base, &tip], interrupt)?;
         let series = Series::find(git, &LandedCommits::load(git)?, &tip, &base, target.upstream(git)?.as_ref())?;
 
         match replay(checkout, &series, &branch, request.options.is_squashed)? {
@@ -130,6 +138,17 @@ pub fn prepare(
         }
     }
     Err(LandError::TargetKeepsMoving(target.branch))
+}
+
+/// The worker fetches again, so a slow remote needn't hold up the command unless we've never heard from it.
+fn fetch_briefly(git: &Git, target: &Target, limit: Duration, interrupt: &Interrupt) -> Result<()> {
+    if target.tips(git)?.len() < 2 {
+        return target.fetch(git, interrupt);
+    }
+    match target.fetch(git, &interrupt.at_most(limit)) {
+        Err(LandError::Git(GitError::TimedOut { .. })) => Ok(()),
+        fetched => fetched,
+    }
 }
 
 /// Returns whether the next attempt for a branch carries on from this one, rather than being a new request.

@@ -63,6 +63,11 @@ impl Target {
         Err(LandError::NoTarget(named.unwrap_or(USUAL_NAMES[0]).to_owned()))
     }
 
+    /// Returns the name of the lock whose holder is at the head of the target's queue.
+    pub fn lock_name(&self) -> String {
+        format!("@land/{}", self.branch)
+    }
+
     /// Returns whether a commit is on the target, here or on the remote as of the last fetch.
     pub fn contains(&self, git: &Git, commit: &CommitId) -> Result<bool> {
         for tip in self.tips(git)? {

@@ -176,7 +176,11 @@ fn flat(table: toml::Table) -> toml::Table {
 
 /// Returns the path of the user's file: `agentcoord/config.toml` in the configuration home.
 fn own_path() -> Option<PathBuf> {
-    home("XDG_CONFIG_HOME", ".config").map(|home| home.join("agentcoord/config.toml"))
+    config_home().map(|home| home.join("agentcoord/config.toml"))
+}
+
+pub(crate) fn config_home() -> Option<PathBuf> {
+    home("XDG_CONFIG_HOME", ".config")
 }
 
 /// Returns a directory of the user, by its variable, else below the home directory.

@@ -30,7 +30,7 @@ use crate::error::CliError;
 use crate::output::{Colour, Form, Format};
 
 use self::file::File;
-pub(crate) use self::file::{REPOSITORY_FILE, UnknownKey, place, state_home};
+pub(crate) use self::file::{REPOSITORY_FILE, UnknownKey, config_home, place, state_home};
 use self::flags::Global;
 pub(crate) use self::keys::{
     CHECK, COMMIT_TRAILER, HOOKS_MODE, HOOKS_ON_ERROR, LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT, LONGEST_PROMPT,

@@ -22,7 +22,7 @@ impl CommittedSettings {
     /// Parses the file as if it were in the checkout at `root`. One that's invalid, or sets nothing that needs
     /// approval, has no commands to offer.
     pub(crate) fn parse(settings: &Settings, root: &Path, content: Vec<u8>) -> Option<Self> {
-        let workspace = Workspace::discover(&settings.cwd, Some(&settings.state_dir)).ok()?;
+        let workspace = Workspace::discover(root, Some(&settings.state_dir)).ok()?;
         let file = File::parse(root.join(REPOSITORY_FILE), content).ok()?;
         Some(Self { request: Request::of(&file, &workspace)?, file })
     }

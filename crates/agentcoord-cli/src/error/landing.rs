@@ -2,13 +2,22 @@
 
 use agentcoord_git::GitError;
 use agentcoord_land::LandError;
+use serde_json::json;
 
 use super::CliError;
 use crate::exit::Exit;
 
+impl CliError {
+    /// Creates an error from text that may run over several lines, because it quotes git, a hook or a server.
+    pub(crate) fn with_output(exit: Exit, code: &'static str, text: &str) -> Self {
+        let Some((first, rest)) = text.split_once('\n') else { return Self::new(exit, code, text) };
+        Self::new(exit, code, first).notes(rest.lines().map(str::to_owned).collect()).details(json!({"output": rest}))
+    }
+}
+
 impl From<GitError> for CliError {
     fn from(error: GitError) -> Self {
-        let failure = Self::new(Exit::Failed, "GIT", error.to_string());
+        let failure = Self::with_output(Exit::Failed, "GIT", &error.to_string());
         match error {
             GitError::Locked(file) => {
                 let quoted = file.display().to_string().replace('\'', r"'\''");
@@ -24,7 +33,8 @@ impl From<GitError> for CliError {
 impl From<LandError> for CliError {
     fn from(error: LandError) -> Self {
         let message = error.to_string();
-        let refused = Self::new(Exit::Refused, "REFUSED", format!("{message}; nothing has landed"));
+        let mut refused = Self::with_output(Exit::Refused, "REFUSED", &message);
+        refused.message = format!("{}; nothing has landed", refused.message.trim_end_matches('.'));
         let failed = Self::new(Exit::Failed, "FAILED", &message);
         let not_found = Self::new(Exit::NotFound, "NOT_FOUND", &message);
 
@@ -34,6 +44,8 @@ impl From<LandError> for CliError {
             LandError::Io { .. } | LandError::NotQueued(_) => failed,
             LandError::DamagedState { path, .. } => failed
                 .next("your branches are safe; to start over, move it away", format!("mv {0} {0}.bad", path.display())),
+            LandError::PartlyUpdated { .. } => Self::with_output(Exit::Failed, "GIT", &message)
+                .next("to see which files are affected, run there", "git status"),
             LandError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
             LandError::NoCheck => not_found.next("to set one", "agentcoord init"),
             LandError::NoTarget(_) => not_found.next("name it in .agentcoord/config.toml", "[land] onto = \"develop\""),
@@ -51,14 +63,21 @@ impl From<LandError> for CliError {
             LandError::Unstaged(_) => refused
                 .next("stage those that belong to the resolution", "git add PATH...")
                 .next("undo or remove the rest, then continue", "agentcoord land"),
+            LandError::UndoneChangeReturns(_) => refused
+                .next("to drop them, undo them on the branch too", "git revert COMMIT")
+                .next("to land them again, commit them anew", "git reset --soft LAST-MERGED-COMMIT && git commit"),
+            LandError::ConflictWasReset => refused
+                .next("to start over", "git rebase --abort && agentcoord land")
+                .next("to drop that commit", "git rebase --skip && agentcoord land"),
+            LandError::ConflictWithoutFiles(_) => Self::with_output(Exit::Conflict, "CONFLICT", &message)
+                .next("put the files where they belong, and stage that", "git mv OLD NEW")
+                .next("then continue", "agentcoord land"),
             LandError::IgnoredFilesInTheWay(_) => refused.next("move them away, then try again", "agentcoord land"),
 
             LandError::TargetBusy { .. } => {
                 refused.retryable().next("once its owner has finished it", "agentcoord land")
             }
-            LandError::TargetKeepsMoving(_) | LandError::OlderLandingRunning => {
-                refused.retryable().next("to try again", "agentcoord land")
-            }
+            LandError::TargetKeepsMoving(_) => refused.retryable().next("to try again", "agentcoord land"),
             LandError::QueueStalled(_) => refused.retryable().next("to see who holds it", "agentcoord locks"),
             LandError::Diverged { branch, remote } | LandError::RemovedFromRemote { branch, remote, .. } => {
                 refused.next("to see what's only here", format!("git log {remote}/{branch}..{branch}"))
@@ -66,9 +85,8 @@ impl From<LandError> for CliError {
             LandError::RemoteBranchChanged { branch, remote } => {
                 refused.next("to get those commits", format!("git pull --no-rebase {remote} {branch}"))
             }
-            LandError::PullRequestNotMerged(number) => {
-                Self::new(Exit::Refused, "REFUSED", message).next("to see its state", format!("gh pr view {number}"))
-            }
+            LandError::PullRequestNotMerged { number, repository } => Self::new(Exit::Refused, "REFUSED", message)
+                .next("to see its state", format!("gh pr view {number} --repo {repository}")),
             LandError::NeedsSetup { suggestion, .. } => Self::new(Exit::Refused, "REFUSED", message)
                 .next("add a line like this to .agentcoord/config.toml", format!("setup = \"{suggestion}\""))
                 .next("have a person approve it", "agentcoord trust"),

@@ -35,19 +35,25 @@ impl Checker<'_> {
         let head = branches[0].clone();
         tracing::info!("checking {} on top of {}", branches.join(", "), self.base.short());
 
+        let set_running = |has_slot| {
+            queue.update(|state| {
+                state.clear_running(&head);
+                state.running.push(RunningCheck { branches: branches.clone(), since: SystemTime::now(), has_slot });
+            })
+        };
+        set_running(false)?;
         let slot = self.acquire_slot(&top.entry.branch).await?;
-        queue.update(|state| state.running.push(RunningCheck { branches, since: SystemTime::now() }))?;
+        set_running(true)?;
+
         let result = self.run(top, &slot).await;
         slot.release().await;
 
         queue.update(|state| {
             state.clear_running(&head);
-            match &result {
-                Ok(Ok(_)) => state.record_pass(top.key.clone()),
-                Ok(Err(failure)) => {
-                    state.entry_mut(&top.entry.id).into_iter().for_each(|entry| entry.failures.push(failure.clone()))
-                }
-                Err(_) => {}
+            match (&result, state.entry_mut(&top.entry.id)) {
+                (Ok(Ok(_)), _) => state.record_pass(top.key.clone()),
+                (Ok(Err(failure)), Some(entry)) => entry.failures.push(failure.clone()),
+                _ => {}
             }
         })?;
         Ok(result?.ok())
@@ -100,6 +106,7 @@ impl Checker<'_> {
 
         let variables = project.lock_variables(self.lock).into_iter().chain([slot.variable()]).collect();
         let runner = CheckRunner { shell, time_limit, output: CheckOutput::Log(&log), variables };
+        let ran_setup = worktree.needs_setup();
         let verdict = runner.run(&mut worktree, recipe, cancelled(self.interrupt)).await?;
         tracing::info!("the check has finished: {verdict:?}");
 
@@ -109,8 +116,12 @@ impl Checker<'_> {
 
         match verdict {
             Verdict::Passed => {
-                let run =
-                    CheckRun { command: recipe.check.clone(), seconds: started.elapsed().as_secs(), is_cached: false };
+                let run = CheckRun {
+                    command: recipe.check.clone(),
+                    seconds: started.elapsed().as_secs(),
+                    ran_setup,
+                    is_cached: false,
+                };
                 Ok(Ok(Pass { run, notes }))
             }
             Verdict::Failed(Step::Setup, how) => {

@@ -1,14 +1,14 @@
 //! Lands a stack that has passed the check.
 
-use agentcoord_git::{CommitId, Interrupt};
+use agentcoord_git::{Checkout, CommitId, Interrupt};
 
 use super::checking::Pass;
 use super::environment::Environment;
 use super::stack::Stacked;
-use crate::deliver::{Advance, Detached, PullRequest, ensure_movable, fast_forward, push};
+use crate::deliver::{Detached, FastForward, PullRequest, ensure_movable, push};
 use crate::error::{Result, list};
 use crate::history::{LandedCommits, sign, was_rewritten};
-use crate::queue::Entry;
+use crate::queue::{Entry, Notice};
 use crate::target::{Delivery, Target, TargetState};
 
 const PEOPLE: &str = "human:anyone";
@@ -25,10 +25,9 @@ impl Deliverer<'_> {
     /// has been cancelled or rewritten; the caller finds out by asking git what has landed.
     pub(super) async fn deliver(&self, stack: &[Stacked], pass: Pass) -> Result<()> {
         let Environment { checkout, queue, .. } = self.environment;
-        let git = &checkout.git;
 
         for Stacked { entry, .. } in stack {
-            if was_rewritten(git, &entry.branch, &entry.tip)? {
+            if was_rewritten(checkout, &entry.branch, &entry.tip, &self.state.base)? {
                 return Ok(());
             }
         }
@@ -45,7 +44,7 @@ impl Deliverer<'_> {
                 let Some(entry) = state.entry_mut(&one.entry.id) else { continue };
                 entry.delivered_by = None;
                 if matches!(moved, Ok(true)) {
-                    entry.notes.clone_from(&notes);
+                    entry.notes.extend(notes.iter().cloned());
                 } else {
                     entry.auto_merged.clone_from(&one.entry.auto_merged);
                 }
@@ -129,7 +128,9 @@ impl Deliverer<'_> {
             Delivery::Local => return self.advance_local(top, &reason, notes).await,
             Delivery::Push(remote) => {
                 let from = self.state.remote.as_ref().unwrap_or(&self.state.base);
-                push(git, self.target, remote, [from, top], self.interrupt)?.then(|| top.clone())
+                // The `pre-push` hook expects to run in the agent's worktree.
+                let worktree = Checkout::open(&stack[0].entry.root).unwrap_or_else(|| checkout.clone());
+                push(&worktree.git, self.target, remote, [from, top], self.interrupt)?.then(|| top.clone())
             }
             Delivery::PullRequest(remote) => self.merge_pull_request(&stack[0], top, remote, notes)?,
         };
@@ -146,7 +147,8 @@ impl Deliverer<'_> {
         remote: &str,
         notes: &mut Vec<String>,
     ) -> Result<Option<CommitId>> {
-        let git = &self.environment.checkout.git;
+        let worktree = Checkout::open(&one.entry.root).unwrap_or_else(|| self.environment.checkout.clone());
+        let git = &worktree.git;
         let Self { target, interrupt, .. } = *self;
         let Entry { branch, tip, .. } = &one.entry;
 
@@ -155,7 +157,7 @@ impl Deliverer<'_> {
 
         // GitHub has squashed or rebased it.
         if !git.is_ancestor(commit, &merged)? {
-            LandedCommits::record(git, one.series.ids().chain([tip]), &merged)?;
+            LandedCommits::record(git, one.series.ids().chain([tip, commit]), &merged)?;
         }
         if git.tree_of(&merged)? != one.replayed.tree {
             let target = &target.branch;
@@ -166,25 +168,44 @@ impl Deliverer<'_> {
     }
 
     async fn advance_local(&self, to: &CommitId, reason: &str, notes: &mut Vec<String>) -> Result<bool> {
-        tracing::info!("moving {} to {}", self.target.branch, to.short());
-        let advance = fast_forward(self.environment.checkout, &self.target.branch, [&self.state.local, to], reason)?;
-        let Advance::Done(detached) = advance else { return Ok(false) };
+        let Environment { checkout, queue, .. } = self.environment;
+        let branch = &self.target.branch;
+        tracing::info!("moving {branch} to {}", to.short());
 
-        for checkout in detached {
-            let message = self.describe_detached(&checkout);
-            let title = format!("A checkout was left behind when {} moved", self.target.branch);
-            if let Err(error) = self.environment.client.post_thread(title, &message).to(PEOPLE).await {
-                notes.push(format!("please tell the checkout's owner, because the inbox couldn't be reached: {error}"));
+        let fast_forward =
+            FastForward { checkout, branch, from: &self.state.local, to, reason, interrupt: self.interrupt };
+        let moved = fast_forward.run(|detached| {
+            let notice =
+                Notice { target: branch.clone(), message: self.describe_detached(&detached), root: detached.root };
+            queue.update(|state| state.notices.push(notice))
+        });
+        notes.extend(self.send_notices().await?);
+        moved
+    }
+
+    /// Tells people about the checkouts that have been detached, and returns the messages.
+    pub(super) async fn send_notices(&self) -> Result<Vec<String>> {
+        let Environment { checkout, queue, client, .. } = self.environment;
+        let branch = &self.target.branch;
+
+        let mut messages = Vec::new();
+        for notice in queue.read()?.notices.into_iter().filter(|notice| notice.target == *branch) {
+            if !checkout.checkouts_of(branch)?.iter().any(|holder| holder.root == notice.root) {
+                let title = format!("A checkout was left behind when {branch} moved");
+                if let Err(error) = client.post_thread(title, &notice.message).to(PEOPLE).await {
+                    messages.push(format!("please pass this on, because the inbox couldn't be reached: {error}"));
+                }
+                messages.push(notice.message.clone());
             }
-            notes.push(message);
+            queue.update(|state| state.notices.retain(|other| *other != notice))?;
         }
-        Ok(true)
+        Ok(messages)
     }
 
     fn describe_detached(&self, checkout: &Detached) -> String {
         let branch = &self.target.branch;
         let why = match checkout.in_the_way.as_slice() {
-            [] => format!("{branch} is checked out more than once"),
+            [] => format!("it has been moved, or {branch} is checked out elsewhere too"),
             paths => format!("updating it would overwrite uncommitted or ignored files: {}", list(paths)),
         };
         format!(

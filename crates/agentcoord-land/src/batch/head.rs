@@ -38,13 +38,16 @@ impl Head<'_> {
             let has_landed = own.find_landed(git)?.is_some();
             let state = target.state(git)?;
             let deliverer = Deliverer { environment, target, state: &state, interrupt };
+
+            // A killed worker may have left a message unsent, or pushed without updating the local branch.
+            let mut notes = deliverer.send_notices().await?;
+            if has_landed && state.local != state.base {
+                deliverer.catch_up(&state.base, "land: catch up", &mut notes).await;
+            }
+            if !notes.is_empty() {
+                queue.update_entry(&own.id, |entry| entry.notes.extend(notes))?;
+            }
             if has_landed {
-                // A worker may have been killed between pushing and updating the local branch.
-                if state.local != state.base {
-                    let mut notes = Vec::new();
-                    deliverer.catch_up(&state.base, "land: catch up", &mut notes).await;
-                    queue.update_entry(&own.id, |entry| entry.notes.extend(notes))?;
-                }
                 return Ok(None);
             }
             ensure_not_busy(checkout, &target.branch)?;
@@ -63,7 +66,12 @@ impl Head<'_> {
             };
 
             let (top, pass) = if let Some(top) = stack.iter().rposition(|one| known.has_passed(&one.key)) {
-                let run = CheckRun { command: stack[top].recipe.check.clone(), seconds: 0, is_cached: true };
+                let run = CheckRun {
+                    command: stack[top].recipe.check.clone(),
+                    seconds: 0,
+                    ran_setup: false,
+                    is_cached: true,
+                };
                 (top, Pass { run, notes: Vec::new() })
             } else if let Some(failure) = failure_of(&stack[0]) {
                 return Ok(Some(Outcome::CheckFailed(failure)));

@@ -81,7 +81,7 @@ fn stack_one(
     upstream: Option<&CommitId>,
 ) -> Result<Result<Stacked, Outcome>> {
     let git = &environment.checkout.git;
-    if was_rewritten(git, &entry.branch, &entry.tip)? {
+    if was_rewritten(environment.checkout, &entry.branch, &entry.tip, onto)? {
         return Ok(Err(Outcome::Rewritten));
     }
 

@@ -29,6 +29,8 @@ pub(crate) struct Record {
     pub(super) commits: Vec<CommitId>,
     /// Identifies the `MERGE_HEAD` file of our merge. It's `None` for a rebase.
     pub(super) merge_head: Option<String>,
+    /// What `ORIG_HEAD` and the other side will be, from just before we start git until we've claimed its operation.
+    pub(super) starting: Option<[CommitId; 2]>,
     pub(super) stop: Option<Stop>,
 }
 
@@ -41,6 +43,7 @@ impl Record {
             onto,
             commits: Vec::new(),
             merge_head: None,
+            starting: None,
             stop: None,
         }
     }
@@ -48,7 +51,15 @@ impl Record {
     /// Loads the record if its operation is still open, or the agent has finished it by hand.
     pub(crate) fn load(checkout: &Checkout) -> Result<Option<Self>> {
         adopt_legacy(checkout)?;
-        let Some(record) = json_file::read::<Self>(&path(checkout))? else { return Ok(None) };
+        let Some(mut record) = json_file::read::<Self>(&path(checkout))? else { return Ok(None) };
+
+        // We were killed right after starting git.
+        if let Some([tip, other]) = &record.starting
+            && names_other_side(checkout, other.as_str())
+            && checkout.git.find_commit("ORIG_HEAD")?.as_ref() == Some(tip)
+        {
+            record.claim_operation(checkout)?;
+        }
         if record.is_open(checkout) {
             return Ok(Some(record));
         }
@@ -76,10 +87,20 @@ impl Record {
         Ok(Some(record))
     }
 
-    /// Records that the old commits land along with the rebased ones, because other branches may be stacked on them.
+    /// Records that each old commit lands along with its rebased version, because other branches may be stacked on it.
     pub(super) fn link_rebased_commits(&self, checkout: &Checkout, rebased: &CommitId) -> Result<()> {
-        // If the agent dropped every commit, nothing of them is going to land.
-        if *rebased == self.onto { Ok(()) } else { LandedCommits::record(&checkout.git, &self.commits, rebased) }
+        let git = &checkout.git;
+
+        for (old, new) in self.commits.iter().zip(git.rev_list(rebased, [&self.onto])?) {
+            // A commit that was dropped isn't going to land. A link for a later one would imply that it has.
+            if !git.read_commit(old)?.has_same_origin(&git.read_commit(&new.id)?) {
+                break;
+            }
+            if *old != new.id {
+                LandedCommits::record(git, [old], &new.id)?;
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn remove(checkout: &Checkout) -> Result<()> {
@@ -94,13 +115,13 @@ impl Record {
     /// Claims the operation that's in progress as ours.
     pub(super) fn claim_operation(&mut self, checkout: &Checkout) -> Result<()> {
         self.merge_head = identify_merge_head(checkout);
-        self.save(checkout)?;
-
         if self.merge_head.is_none() {
             let marker = checkout.git_dir.join(REBASE_MARKER);
             std::fs::write(&marker, "").map_err(LandError::io("create", &marker))?;
         }
-        Ok(())
+
+        self.starting = None;
+        self.save(checkout)
     }
 
     /// Returns whether the operation that's in progress is the one we started.
@@ -124,13 +145,19 @@ fn identify_merge_head(checkout: &Checkout) -> Option<String> {
     Some(format!("{} {:?} {:?}", commit.trim(), files::id(&file).ok()?, file.metadata().ok()?.modified().ok()?))
 }
 
+/// Returns whether a rebase onto this commit, or a merge of it, is in progress.
+fn names_other_side(checkout: &Checkout, commit: &str) -> bool {
+    let names_it =
+        |file: &&str| std::fs::read_to_string(checkout.git_dir.join(file)).is_ok_and(|id| id.trim() == commit);
+    ["rebase-merge/onto", "MERGE_HEAD"].iter().any(names_it)
+}
+
 /// Takes over a conflict that was handed out before an upgrade.
 fn adopt_legacy(checkout: &Checkout) -> Result<()> {
     let read = |file: &str| std::fs::read_to_string(checkout.git_dir.join(file)).ok();
     let Some(onto) = read(LEGACY_FILE) else { return Ok(()) };
 
-    let names_onto = |file: &&str| read(file).is_some_and(|commit| commit.trim() == onto.trim());
-    if ["rebase-merge/onto", "MERGE_HEAD"].iter().any(names_onto) {
+    if names_other_side(checkout, onto.trim()) {
         let rebased = read("rebase-merge/head-name").map(|name| name.trim().replacen("refs/heads/", "", 1));
         let branch = rebased.or(checkout.git.current_branch()?).unwrap_or_default();
         Record::new(&branch, Options::default(), Vec::new(), CommitId::parse(onto)?).claim_operation(checkout)?;

@@ -1,11 +1,11 @@
 //! Starts and continues the rebase or merge in which an agent resolves conflicts.
 
-use agentcoord_git::{Checkout, Git, MERGE_SETTINGS, UnmergedFile};
+use agentcoord_git::{Checkout, Git, GitError, MERGE_SETTINGS, UnmergedFile};
 
 use super::record::Record;
 use super::stop::{Conflicts, Stop};
 use crate::auto_merge::{self, AutoMerge};
-use crate::deliver::find_ignored_in_the_way;
+use crate::deliver::{find_ignored_in_the_way, find_replaced_submodules};
 use crate::error::{LandError, Result};
 use crate::history::Series;
 use crate::queue::Options;
@@ -19,7 +19,7 @@ const SETTINGS: [&str; 6] = [
     "submodule.recurse=false",
     "core.editor=true",
 ];
-const REBASE: [&str; 10] = [
+const REBASE: [&str; 9] = [
     "rebase",
     "--merge",
     "--strategy=ort",
@@ -27,7 +27,6 @@ const REBASE: [&str; 10] = [
     "--no-autostash",
     "--no-fork-point",
     "--no-update-refs",
-    "--reapply-cherry-picks",
     "--keep-empty",
     "--empty=drop",
 ];
@@ -47,25 +46,37 @@ pub(crate) fn begin(
 
     // A rebase passes through the target and every commit, and overwrites ignored files without asking.
     let written = [git.changed_paths(&series.tip, &series.onto)?, git.paths_touched_by(series.ids())?].concat();
-    let in_the_way = find_ignored_in_the_way(checkout, &written)?;
+    let mut in_the_way = find_ignored_in_the_way(checkout, &written)?;
+    in_the_way.extend(find_replaced_submodules(checkout, &written, &series.onto)?);
     if !in_the_way.is_empty() {
         return Err(LandError::IgnoredFilesInTheWay(in_the_way));
     }
 
-    let started = match series.commits.first().filter(|_| series.is_linear()) {
-        Some(first) => git.command(REBASE).arg("--onto").args([&series.onto, &first.parents[0]]).run(),
+    let mut record = Record::new(branch, options, auto_merged, series.onto.clone());
+    let (command, other_side) = match series.commits.first().filter(|_| series.is_linear()) {
+        Some(first) => {
+            record.commits = series.ids().cloned().collect();
+            let has_picks = !series.find_cherry_picked(&git)?.is_empty();
+            let rebase =
+                git.command(REBASE).arg(if has_picks { "--no-reapply-cherry-picks" } else { "--reapply-cherry-picks" });
+            // Git only looks for cherry-picks in the history of what it takes for the upstream.
+            let upstream = if has_picks { &series.onto } else { &first.parents[0] };
+            (rebase.arg("--onto").args([&series.onto, upstream]), series.onto.clone())
+        }
         None => {
+            let partner = series.merge_partner(&git)?;
             let git = git.with_named_config(&format!("branch.{branch}.mergeOptions"), "--no-ff");
-            git.command(MERGE).arg(series.merge_partner(&git)?).run()
+            (git.command(MERGE).arg(&partner), partner)
         }
     };
 
-    let mut record = Record::new(branch, options, auto_merged, series.onto.clone());
-    if series.is_linear() {
-        record.commits = series.ids().cloned().collect();
-    }
+    record.starting = Some([series.tip.clone(), other_side]);
+    record.save(checkout)?;
+    let started = command.run();
     if checkout.operation_in_progress().is_some() {
         record.claim_operation(checkout)?;
+    } else if started.is_err() {
+        Record::remove(checkout)?;
     }
     stop_at_conflicts(checkout, &mut record, started.map(drop))?;
 
@@ -85,15 +96,16 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
 
         // If the agent ran `git rebase --continue`, it may already have edited these files, so we leave them as they are.
         let known = record.stop.take().filter(|stop| stop.picked == picked && stop.covers(&unmerged));
-        let stop = known.map_or_else(|| Stop::observe(checkout, picked.clone(), &unmerged), Ok)?;
+        let mut stop = known.map_or_else(|| Stop::observe(checkout, picked.clone(), &unmerged), Ok)?;
         let files = stop.stage_resolved(checkout, &record.onto)?;
+        let is_at_stop = stop.head == git.resolve("HEAD")?;
         record.stop = Some(stop);
         record.save(checkout)?;
         if !files.is_empty() {
             return Ok(Some(Conflicts { files, auto_merged: record.auto_merged.clone(), is_merge }));
         }
 
-        let status = git.status(&["--ignore-submodules=all"], &[])?;
+        let status = checkout.git.status(&["--ignore-submodules=all"], &[])?;
         let unstaged: Vec<_> = status.into_iter().filter(|entry| entry.is_unstaged()).map(|entry| entry.path).collect();
         if !unstaged.is_empty() {
             return Err(LandError::Unstaged(unstaged));
@@ -107,10 +119,14 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
 
         // `rebase --continue` would pass the message through the editor, which treats `#42` as a comment.
         let compare = ["diff-index", "--cached", "--quiet", "--ignore-submodules=none", "HEAD", "--"];
-        if let Some(picked) = picked
-            && git.command(compare).run_optional()?.is_none()
-        {
-            commit.arg("--reuse-message").arg(picked).run()?;
+        let has_changes = git.command(compare).run_optional()?.is_none();
+        match picked {
+            Some(picked) if has_changes => drop(commit.arg("--reuse-message").arg(picked).run()?),
+            // `git reset` and `git stash` remove this file. Resolving every file in the target's favor doesn't.
+            Some(_) if is_at_stop && !checkout.git_dir.join("MERGE_MSG").exists() => {
+                return Err(LandError::ConflictWasReset);
+            }
+            _ => {}
         }
         let continued = git.command(["rebase", "--continue"]).run();
         stop_at_conflicts(checkout, record, continued.map(drop))?;
@@ -125,7 +141,14 @@ fn stop_at_conflicts(checkout: &Checkout, record: &mut Record, result: agentcoor
     let git = quiet_git(checkout);
     let unmerged = git.unmerged_files()?;
     if unmerged.is_empty() || !record.is_open(checkout) {
-        result?;
+        match result {
+            // Such as when the target has split a directory that the branch adds a file to.
+            Err(GitError::Failed { message, .. }) if message.contains("CONFLICT (") => {
+                let conflicts: Vec<&str> = message.lines().filter(|line| line.starts_with("CONFLICT (")).collect();
+                return Err(LandError::ConflictWithoutFiles(conflicts.join("\n")));
+            }
+            result => result?,
+        }
         if checkout.operation_in_progress().is_none() {
             record.link_rebased_commits(checkout, &git.resolve("HEAD")?)?;
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use agentcoord_git::{Checkout, CommitId, Mode, RepoPath, UnmergedFile};
+use agentcoord_system::files::path_of;
 use serde::{Deserialize, Serialize};
 
 use crate::auto_merge::AutoMerge;
@@ -52,6 +53,7 @@ pub enum ConflictKind {
 pub(super) struct Stop {
     /// The commit being picked. It's `None` in a merge.
     pub(super) picked: Option<CommitId>,
+    pub(super) head: CommitId,
     files: Vec<StoppedFile>,
 }
 
@@ -67,7 +69,7 @@ struct StoppedFile {
 impl Stop {
     pub(super) fn observe(checkout: &Checkout, picked: Option<CommitId>, unmerged: &[UnmergedFile]) -> Result<Self> {
         let files = unmerged.iter().map(|file| StoppedFile::observe(checkout, file)).collect::<Result<_>>()?;
-        Ok(Self { picked, files })
+        Ok(Self { picked, head: checkout.git.resolve("HEAD")?, files })
     }
 
     pub(super) fn covers(&self, unmerged: &[UnmergedFile]) -> bool {
@@ -75,7 +77,7 @@ impl Stop {
     }
 
     /// Stages the files that the agent has resolved, and returns the others.
-    pub(super) fn stage_resolved(&self, checkout: &Checkout, onto: &CommitId) -> Result<Vec<ConflictedFile>> {
+    pub(super) fn stage_resolved(&mut self, checkout: &Checkout, onto: &CommitId) -> Result<Vec<ConflictedFile>> {
         let git = &checkout.git;
         let unmerged: BTreeSet<RepoPath> = git.unmerged_files()?.into_iter().map(|file| file.path).collect();
 
@@ -103,7 +105,41 @@ impl Stop {
         if !resolved.is_empty() {
             git.command(["add", "--update", "--sparse"]).paths(&resolved).run()?;
         }
-        Ok(unresolved)
+        if unresolved.is_empty() { self.find_staged_markers(checkout, onto) } else { Ok(unresolved) }
+    }
+
+    /// Finds staged files with conflict markers that neither side has, and adds them to this stop. Git puts markers in
+    /// places where the index doesn't show them, such as in both copies of a file that was renamed twice.
+    fn find_staged_markers(&mut self, checkout: &Checkout, onto: &CommitId) -> Result<Vec<ConflictedFile>> {
+        let git = &checkout.git;
+        let other_side = self.picked.as_ref().map_or("MERGE_HEAD", CommitId::as_str);
+        let search =
+            ["diff-index", "--cached", "--name-only", "--no-renames", "--diff-filter=AM", "-z", "-G^(<<<<<<<|>>>>>>>)"];
+
+        let mut found = Vec::new();
+        for path in git.command(search).args(["HEAD", "--"]).list_paths()? {
+            let staged = git.command(["cat-file", "blob"]).arg(path_of(&[b":0:", path.as_bytes()].concat())).run()?;
+            let mut markers = marker_lines(&staged, DEFAULT_MARKER_SIZE);
+            for side in ["HEAD", other_side] {
+                // A side may have a directory there, which has no lines.
+                let content = git.read_file(side, &path).ok().flatten().unwrap_or_default();
+                markers = &markers - &marker_lines(&content, DEFAULT_MARKER_SIZE);
+            }
+            // Git always names our side, whereas documentation about conflicts can have any labels.
+            if !markers.iter().any(|marker| marker.contains(" HEAD") || marker.ends_with(" ours")) {
+                continue;
+            }
+
+            let kind = ConflictKind::Markers;
+            found.push(ConflictedFile {
+                path: path.clone(),
+                kind,
+                last_change: git.describe_last_change(onto, &path)?,
+            });
+            self.files.retain(|file| file.path != path);
+            self.files.push(StoppedFile { path, kind, fingerprint: None, markers });
+        }
+        Ok(found)
     }
 }
 
@@ -114,6 +150,16 @@ impl StoppedFile {
 
         let size = git.attribute("conflict-marker-size", &file.path)?.parse().unwrap_or(DEFAULT_MARKER_SIZE);
         let mut markers = marker_lines(&read_regular_file(checkout, &file.path), size);
+        let mut fingerprint = fingerprint(checkout, &file.path);
+
+        // If the agent ran `git rebase --continue`, it may have edited the file before we first see it.
+        if let Some(original) = read_if_edited(checkout, file)? {
+            let written = marker_lines(&original, size);
+            if !written.is_empty() {
+                markers.extend(written);
+                fingerprint = None;
+            }
+        }
         for side in sides().filter(|side| side.mode.is_file()) {
             markers = &markers - &marker_lines(&git.read_blob(&side.id)?, size);
         }
@@ -127,7 +173,7 @@ impl StoppedFile {
         } else {
             ConflictKind::Markers
         };
-        Ok(Self { path: file.path.clone(), kind, fingerprint: fingerprint(checkout, &file.path), markers })
+        Ok(Self { path: file.path.clone(), kind, fingerprint, markers })
     }
 
     fn has_markers(&self, checkout: &Checkout) -> bool {
@@ -139,6 +185,21 @@ impl StoppedFile {
         self.kind == ConflictKind::Markers
             && content.lines().map(str::trim_end).any(|line| self.markers.contains(line) || is_relabelled(line))
     }
+}
+
+/// Returns what git wrote into a conflicted text file, if the file has been changed since.
+fn read_if_edited(checkout: &Checkout, file: &UnmergedFile) -> Result<Option<Vec<u8>>> {
+    let git = &checkout.git;
+    let is_text_conflict =
+        [&file.ours, &file.theirs].iter().all(|side| side.as_ref().is_some_and(|side| side.mode.is_file()));
+    let has_result = git.command(["rev-parse", "--verify", "--quiet", "AUTO_MERGE"]).run_optional()?.is_some();
+    if !is_text_conflict || !has_result || !file.path.under(&checkout.root).is_file() {
+        return Ok(None);
+    }
+
+    let Some(written) = git.find_object("AUTO_MERGE", &file.path)? else { return Ok(None) };
+    let current = git.command(["hash-object", "--"]).arg(path_of(file.path.as_bytes())).text()?;
+    if current == written.as_str() { Ok(None) } else { Ok(Some(git.read_blob(&written)?)) }
 }
 
 /// Leaves out the line of equals signs, which can just as well underline a heading.

@@ -1,11 +1,12 @@
 //! Moves the local target forward, along with the checkout that has it.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use agentcoord_git::{Checkout, CommitId, GitError, Operation, RepoPath, branch_ref};
+use agentcoord_git::{Checkout, CommitId, GitError, Interrupt, Operation, RepoPath, branch_ref};
 
-use super::obstacles::find_uncommitted_in_the_way;
+use super::obstacles::{find_replaced_submodules, find_uncommitted_in_the_way};
 use crate::error::{LandError, Result};
 
 /// How long another git gets to finish before its lock file is reported.
@@ -23,15 +24,7 @@ const FAST_FORWARD: [&str; 8] = [
     "--no-verify-signatures",
 ];
 
-#[derive(Debug)]
-pub(crate) enum Advance {
-    /// The branch has moved, leaving these checkouts behind.
-    Done(Vec<Detached>),
-    /// Someone else moved the branch first.
-    LostRace,
-}
-
-/// A checkout that was left at the old commit, because updating it would have destroyed files.
+/// A checkout that stays at the old commit, because it can't be updated safely.
 #[derive(Debug)]
 pub(crate) struct Detached {
     pub(crate) root: PathBuf,
@@ -80,69 +73,142 @@ pub(crate) fn ensure_movable(checkout: &Checkout, branch: &str) -> Result<Vec<Ch
 }
 
 /// Moves a branch from one commit to a descendant of it.
-pub(crate) fn fast_forward(
-    checkout: &Checkout,
-    branch: &str,
-    [from, to]: [&CommitId; 2],
-    reason: &str,
-) -> Result<Advance> {
-    let git = &checkout.git;
-    let name = branch_ref(branch);
+pub(crate) struct FastForward<'a> {
+    pub(crate) checkout: &'a Checkout,
+    pub(crate) branch: &'a str,
+    pub(crate) from: &'a CommitId,
+    pub(crate) to: &'a CommitId,
+    /// The entry for the reflog.
+    pub(crate) reason: &'a str,
+    pub(crate) interrupt: &'a Interrupt,
+}
 
-    let holders = ensure_movable(checkout, branch)?;
-    if git.resolve(&name)? != *from {
-        return Ok(Advance::LostRace);
+impl FastForward<'_> {
+    /// Returns false if someone else moved the branch first. `before_detaching` hears of each checkout that's about to
+    /// be left behind.
+    pub(crate) fn run(&self, before_detaching: impl Fn(Detached) -> Result<()>) -> Result<bool> {
+        let Self { checkout, branch, from, to, reason, .. } = *self;
+        let name = branch_ref(branch);
+        let has_moved = || Ok::<_, LandError>(checkout.git.resolve(&name)? != *from);
+
+        let holders = ensure_movable(checkout, branch)?;
+        if has_moved()? {
+            return Ok(false);
+        }
+
+        // Updating one of several checkouts would make the others look as if they had undone the change.
+        let mut in_the_way = Vec::new();
+        if let [holder] = holders.as_slice()
+            && holder.is_reachable()
+        {
+            match self.update_checkout(holder)? {
+                Update::Done => return Ok(true),
+                Update::LostRace => return Ok(false),
+                Update::Blocked(paths) => in_the_way = paths,
+            }
+        }
+
+        for holder in &holders {
+            before_detaching(Detached { root: holder.root.clone(), in_the_way: in_the_way.clone() })?;
+        }
+        match detach_and_swap(checkout, &holders, &name, [from, to], reason) {
+            Err(_) if has_moved()? => Ok(false),
+            moved => moved.map(|()| true),
+        }
     }
 
-    // Updating one of several checkouts would make the others look as if they had undone the change.
-    let mut in_the_way = Vec::new();
-    if let [holder] = holders.as_slice() {
-        let merged = merge(holder, branch, to, reason);
-        let now = git.resolve(&name)?;
-        if git.is_ancestor(to, &now)? {
-            return Ok(Advance::Done(Vec::new()));
-        }
-        // If git succeeded, someone switched branches there at the last moment.
-        let Err(error) = merged else { return Ok(Advance::LostRace) };
+    fn update_checkout(&self, holder: &Checkout) -> Result<Update> {
+        let Self { branch, from, to, .. } = *self;
+        let changed = holder.git.changed_paths(from, to)?;
 
-        let changed = git.changed_paths(from, to)?;
-        undo_half_merge(holder, &changed, to)?;
+        let submodules = find_replaced_submodules(holder, &changed, to)?;
+        if !submodules.is_empty() {
+            return Ok(Update::Blocked(submodules));
+        }
+
+        // Git decides whether these really are in the way. Afterwards we couldn't tell them from what git has written.
+        let mut in_the_way = find_uncommitted_in_the_way(holder, &changed)?;
+        if holder.git.current_branch()?.as_deref() != Some(branch) || holder.git.resolve("HEAD")? != *from {
+            return Ok(Update::LostRace);
+        }
+
+        let merged = self.merge(holder);
+        let now = holder.git.resolve(&branch_ref(branch))?;
+        if holder.git.is_ancestor(to, &now)? {
+            return Ok(Update::Done);
+        }
+        let Err(error) = merged else { return Ok(Update::LostRace) };
+
+        if in_the_way.is_empty() {
+            ensure_not_busy(holder, branch)?;
+            if let Err(undo_error) = undo_partial_update(holder, &changed, to, self.interrupt) {
+                tracing::info!("the checkout couldn't be restored: {undo_error}");
+                return Err(LandError::PartlyUpdated { root: holder.root.clone(), source: error });
+            }
+            in_the_way = find_uncommitted_in_the_way(holder, &changed)?;
+        }
         if now != *from {
-            return Ok(Advance::LostRace);
+            return Ok(Update::LostRace);
         }
 
-        ensure_not_busy(checkout, branch)?;
-        in_the_way = find_uncommitted_in_the_way(holder, &changed)?;
-        if in_the_way.is_empty() || matches!(error, GitError::Locked(_)) {
-            return Err(error.into());
+        ensure_not_busy(holder, branch)?;
+        match error {
+            GitError::Failed { .. } if !in_the_way.is_empty() => Ok(Update::Blocked(in_the_way)),
+            error => Err(error.into()),
         }
     }
 
-    let moved = detach_and_swap(checkout, &holders, &name, [from, to], reason);
-    match moved {
-        Ok(()) => {
-            let detached = |holder: Checkout| Detached { root: holder.root, in_the_way: in_the_way.clone() };
-            Ok(Advance::Done(holders.into_iter().map(detached).collect()))
-        }
-        Err(_) if git.resolve(&name)? != *from => Ok(Advance::LostRace),
-        Err(error) => Err(error),
+    fn merge(&self, holder: &Checkout) -> agentcoord_git::Result<()> {
+        let git = holder.git.in_own_process_group().without_hooks().with_env("GIT_REFLOG_ACTION", self.reason);
+        let git = git.with_named_config(&format!("branch.{}.mergeOptions", self.branch), "--ff-only");
+        git.command(FAST_FORWARD).arg(self.to).until(&self.interrupt.with_grace()).run().map(drop)
     }
 }
 
-fn merge(holder: &Checkout, branch: &str, to: &CommitId, reason: &str) -> agentcoord_git::Result<()> {
+enum Update {
+    Done,
+    LostRace,
+    Blocked(Vec<RepoPath>),
+}
+
+/// Restores the files that git wrote or removed before it failed, such as when a filter did or the ref was locked.
+///
+/// None of the `changed` paths had uncommitted changes just before. Even so, this only touches a file that's missing, or
+/// has exactly the content it has in `to`.
+fn undo_partial_update(holder: &Checkout, changed: &[RepoPath], to: &CommitId, interrupt: &Interrupt) -> Result<()> {
     let git = holder.git.in_own_process_group().without_hooks();
-    let git = git.with_named_config(&format!("branch.{branch}.mergeOptions"), "--ff-only");
-    git.with_env("GIT_REFLOG_ACTION", reason).command(FAST_FORWARD).arg(to).run().map(drop)
-}
+    let changed: BTreeSet<&RepoPath> = changed.iter().collect();
+    let status = git.status(&["--untracked-files=all", "--ignore-submodules=dirty"], &[])?;
+    let mut written: Vec<_> = status.into_iter().filter(|entry| changed.contains(&entry.path)).collect();
+    if written.is_empty() {
+        return Ok(());
+    }
 
-/// Git writes the files before it moves the ref. If it got no further, this takes the change back out of the checkout.
-fn undo_half_merge(holder: &Checkout, changed: &[RepoPath], to: &CommitId) -> Result<()> {
-    let git = holder.git.in_own_process_group();
-    let compare = ["diff-index", "--cached", "--name-only", "--no-renames", "--ignore-submodules=none", "-z"];
-    let differing = git.command(compare).arg(to).arg("--").list_paths()?;
+    let dir = holder.temp_dir()?;
+    let expected = git.with_index(&dir.path().join("index"));
+    expected.command(["read-tree", "--no-recurse-submodules"]).arg(to).run()?;
+    expected.refresh_index()?;
+    let known = BTreeSet::from_iter(expected.command(["ls-files", "-z"]).list_paths()?);
+    let differing =
+        BTreeSet::from_iter(expected.command(["diff-files", "--name-only", "--ignore-submodules", "-z"]).list_paths()?);
+    written.retain(|entry| {
+        let is_missing = entry.path.under(&holder.root).symlink_metadata().is_err();
+        is_missing || known.contains(&entry.path) && !differing.contains(&entry.path)
+    });
 
-    if !differing.iter().any(|path| changed.contains(path)) {
-        git.command(["read-tree", "-m", "-u", "--no-recurse-submodules", to.as_str(), "HEAD"]).run()?;
+    let mut pathspecs = Vec::new();
+    for entry in written {
+        let file = entry.path.under(&holder.root);
+        if entry.is_untracked() {
+            std::fs::remove_file(&file).map_err(LandError::io("remove", &file))?;
+        } else {
+            pathspecs.extend([entry.path.pathspec().as_encoded_bytes(), b"\0"].concat());
+        }
+    }
+    if !pathspecs.is_empty() {
+        let restore = ["restore", "--source=HEAD", "--staged", "--worktree", "--no-recurse-submodules"];
+        let restore = git.command(restore).args(["--pathspec-from-file=-", "--pathspec-file-nul"]).stdin(pathspecs);
+        restore.until(&interrupt.with_grace()).run()?;
     }
     Ok(())
 }

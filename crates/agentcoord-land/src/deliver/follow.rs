@@ -2,7 +2,7 @@
 
 use agentcoord_git::{Checkout, CommitId, branch_ref};
 
-use super::obstacles::{find_ignored_in_the_way, find_uncommitted_in_the_way};
+use super::obstacles::{find_ignored_in_the_way, find_replaced_submodules, find_uncommitted_in_the_way};
 use crate::error::{Result, list};
 
 const REASON: &str = "land: follow";
@@ -29,10 +29,17 @@ pub(crate) fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 
         return Ok(None);
     };
 
+    if !holder.is_reachable() {
+        return Ok(Some("its worktree has been moved or deleted".to_owned()));
+    }
+
     let changed = holder.git.changed_paths(old, new)?;
-    let ignored = if changed.is_empty() { Vec::new() } else { find_ignored_in_the_way(holder, &changed)? };
-    if !ignored.is_empty() {
-        return Ok(Some(format!("that would overwrite these ignored files: {}", list(&ignored))));
+    let mut at_risk = find_replaced_submodules(holder, &changed, new)?;
+    if !changed.is_empty() {
+        at_risk.extend(find_ignored_in_the_way(holder, &changed)?);
+    }
+    if !at_risk.is_empty() {
+        return Ok(Some(format!("that would overwrite these ignored files or submodules: {}", list(&at_risk))));
     }
 
     let git = holder.git.in_own_process_group().without_hooks();

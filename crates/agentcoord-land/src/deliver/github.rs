@@ -9,7 +9,7 @@ const QUERY: &str = "query($owner: String!, $repo: String!, $headRefName: String
   repository(owner: $owner, name: $repo) {
     mergeCommitAllowed squashMergeAllowed
     pullRequests(headRefName: $headRefName, first: 50, orderBy: {field: CREATED_AT, direction: DESC}) {
-      nodes { number state baseRefName isCrossRepository }
+      nodes { number state baseRefName isCrossRepository headRefOid mergeCommit { oid } }
     }
   }
 }";
@@ -45,6 +45,13 @@ struct Node {
     base_ref_name: String,
     #[serde(default)]
     is_cross_repository: bool,
+    head_ref_oid: Option<CommitId>,
+    merge_commit: Option<Object>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Object {
+    oid: CommitId,
 }
 
 impl Listing {
@@ -56,6 +63,12 @@ impl Listing {
 
     pub(super) fn is_merged(&self, number: u64) -> bool {
         self.pull_requests.nodes.iter().any(|node| node.number == number && node.state == "MERGED")
+    }
+
+    /// Finds the commit that a pull request became, if it was merged while its branch was at `head`.
+    pub(super) fn find_merge_of(&self, head: &CommitId) -> Option<&CommitId> {
+        let is_merged = |node: &&Node| node.state == "MERGED" && node.head_ref_oid.as_ref() == Some(head);
+        self.pull_requests.nodes.iter().find(is_merged)?.merge_commit.as_ref().map(|commit| &commit.oid)
     }
 
     /// Returns the flag for the first method that the repository allows.
@@ -117,10 +130,10 @@ impl GitHub {
     /// Asks for a merge, which GitHub refuses if the branch is no longer at `head`.
     pub(super) fn merge(&self, number: u64, method: &str, head: &CommitId, interrupt: &Interrupt) -> Result<()> {
         let merge = self.git.tool("gh", ["pr", "merge", &number.to_string(), "--repo", &self.full_name(), method]);
-        merge.arg("--match-head-commit").arg(head).until(interrupt).run().map(drop).map_err(explain)
+        merge.arg("--match-head-commit").arg(head).supervised(interrupt).run().map(drop).map_err(explain)
     }
 
-    fn full_name(&self) -> String {
+    pub(super) fn full_name(&self) -> String {
         format!("{}/{}/{}", self.host, self.owner, self.name)
     }
 }
@@ -130,7 +143,11 @@ fn explain(error: GitError) -> LandError {
         GitError::NotInstalled { .. } => {
             LandError::PullRequest("--pr needs gh, which isn't on the PATH; install it from cli.github.com".to_owned())
         }
-        GitError::Failed { command, message, .. } => LandError::PullRequest(format!("{command}: {message}")),
+        GitError::Failed { command, message, .. } => {
+            // gh suggests its own flags, one of which bypasses the server's rules. That's no advice to give an agent.
+            let reasons: Vec<&str> = message.lines().filter(|line| !line.contains("add the `--")).collect();
+            LandError::PullRequest(format!("{command}: {}", reasons.join("\n")))
+        }
         error => error.into(),
     }
 }

@@ -2,13 +2,33 @@
 
 use std::collections::BTreeSet;
 
-use agentcoord_git::{Checkout, RepoPath};
+use agentcoord_git::{Checkout, CommitId, Mode, RepoPath};
 
 use crate::error::Result;
 
 /// Lists the ignored files in the way. Most git commands overwrite those without asking, although git has no copy.
 pub(crate) fn find_ignored_in_the_way(checkout: &Checkout, written: &[RepoPath]) -> Result<Vec<RepoPath>> {
     Ok(overlapping(checkout, checkout.git.ignored_paths()?, written))
+}
+
+/// Lists the populated submodules that `commit` replaces with a file or a link. Git deletes those without asking, along
+/// with any work inside.
+pub(crate) fn find_replaced_submodules(
+    checkout: &Checkout,
+    written: &[RepoPath],
+    commit: &CommitId,
+) -> Result<Vec<RepoPath>> {
+    let is_populated = |path: &&RepoPath| {
+        let dir = path.under(&checkout.root);
+        !dir.is_symlink() && dir.join(".git").exists()
+    };
+    let mut submodules: Vec<RepoPath> = written.iter().filter(is_populated).cloned().collect();
+
+    if !submodules.is_empty() {
+        let files = checkout.git.list_tree(commit)?;
+        submodules.retain(|path| files.iter().any(|file| file.mode != Mode::Submodule && path.starts_with(&file.path)));
+    }
+    Ok(submodules)
 }
 
 /// Lists everything in the way that isn't committed.

@@ -7,7 +7,8 @@ use agentcoord_git::{CommitId, Git, Interrupt, branch_ref};
 use super::github::GitHub;
 use super::push::{INQUIRY_LIMIT, push_branch};
 use crate::error::{LandError, Result};
-use crate::target::{Target, TargetState};
+use crate::history::LandedCommits;
+use crate::target::{Delivery, Target, TargetState};
 
 /// Right after a push or another merge, GitHub may refuse a merge for a moment, or take a moment to show one.
 const ATTEMPTS: u32 = 3;
@@ -69,14 +70,14 @@ impl PullRequest<'_> {
                 std::thread::sleep(RETRY_DELAY);
             }
         }
-        merged.and(Err(LandError::PullRequestNotMerged(number)))
+        merged.and(Err(LandError::PullRequestNotMerged { number, repository: github.full_name() }))
     }
 
     /// Replaces the branch on the remote, unless it has commits that we've never had.
     fn push(&self) -> Result<()> {
         let git = self.git;
         let name = branch_ref(self.branch);
-        let last_pushed = format!("refs/agentcoord/pushed/{}/{}", self.remote, self.branch.replace('/', "%2F"));
+        let last_pushed = pushed_ref(self.remote, self.branch);
 
         let url = git.command(["remote", "get-url", "--push", "--", self.remote]).text()?;
         let advertised = git.command(["ls-remote", "--", &url, &name]).until(self.interrupt).text()?;
@@ -85,7 +86,7 @@ impl PullRequest<'_> {
 
         if let Some(theirs) = &theirs
             && git.find_commit(&last_pushed)?.as_ref() != Some(theirs)
-            && !self.was_on_branch(theirs)?
+            && !self.is_known(theirs)?
         {
             return Err(LandError::RemoteBranchChanged { branch: self.branch.into(), remote: self.remote.into() });
         }
@@ -94,10 +95,14 @@ impl PullRequest<'_> {
         Ok(git.update_refs([(last_pushed, Some(self.commit))])?)
     }
 
-    fn was_on_branch(&self, commit: &CommitId) -> Result<bool> {
+    /// Returns whether a commit has landed, or has been on the local branch.
+    fn is_known(&self, commit: &CommitId) -> Result<bool> {
         let git = self.git;
         if git.find_commit(commit.as_str())?.is_none() {
             return Ok(false);
+        }
+        if LandedCommits::load(git)?.find_landed(git, commit, self.commit)?.is_some() {
+            return Ok(true);
         }
 
         let name = branch_ref(self.branch);
@@ -127,4 +132,51 @@ impl PullRequest<'_> {
         self.target.fetch(self.git, interrupt)?;
         Ok(self.git.resolve(&self.target.tracking_ref(self.remote))?)
     }
+}
+
+/// Records the pull requests that we opened and someone else merged, typically after a review. If GitHub squashed or
+/// rebased one, git can't tell that its commits have landed.
+///
+/// Only those that share commits with `tip` are looked up. `base` is where the target is.
+pub(crate) fn record_later_merges(
+    git: &Git,
+    target: &Target,
+    [base, tip]: [&CommitId; 2],
+    interrupt: &Interrupt,
+) -> Result<()> {
+    let Delivery::PullRequest(remote) = &target.delivery else { return Ok(()) };
+    let prefix = pushed_ref(remote, "");
+    let records = LandedCommits::load(git)?;
+    let own = git.rev_list(tip, [base])?;
+
+    for name in git.list_refs(&prefix)? {
+        let pushed = git.resolve(&name)?;
+        if records.find_landed(git, &pushed, base)?.is_some() {
+            git.update_refs([(name, None)])?;
+            continue;
+        }
+
+        let mut is_related = false;
+        for commit in &own {
+            is_related = is_related || records.find_landed(git, &commit.id, &pushed)?.is_some();
+        }
+        if !is_related {
+            continue;
+        }
+
+        let branch = name[prefix.len()..].replace("%2F", "/").replace("%25", "%");
+        let listing = GitHub::for_remote(git, remote, interrupt)?.list(&branch, interrupt)?;
+        if let Some(merged) = listing.find_merge_of(&pushed)
+            && git.find_commit(merged.as_str())?.is_some()
+        {
+            LandedCommits::record(git, git.rev_list(&pushed, [base])?.iter().map(|commit| &commit.id), merged)?;
+        }
+    }
+    Ok(())
+}
+
+/// Names the ref that holds what we last pushed to a branch, until that has landed. Slashes are escaped, because git
+/// can't have refs for both `fix` and `fix/login`.
+fn pushed_ref(remote: &str, branch: &str) -> String {
+    format!("refs/agentcoord/pushed/{remote}/{}", branch.replace('%', "%25").replace('/', "%2F"))
 }

@@ -8,7 +8,7 @@ use crate::error::{LandError, Result};
 use crate::target::Target;
 
 /// The limit for finding out what became of a push. That has to happen even after a cancel.
-pub(super) const INQUIRY_LIMIT: Duration = Duration::from_secs(30);
+pub(crate) const INQUIRY_LIMIT: Duration = Duration::from_secs(30);
 
 /// Moves the target on the remote from one commit to a descendant. Returns false if someone else moved it first.
 pub(crate) fn push(
@@ -41,10 +41,19 @@ pub(super) fn push_branch(
 ) -> Result<()> {
     let name = branch_ref(branch);
     let lease = format!("--force-with-lease={name}:{}", expected.map_or("", CommitId::as_str));
-    let options = ["push", "--quiet", "--no-follow-tags", "--no-force-if-includes", &lease, "--", remote];
+    let options = [
+        "push",
+        "--quiet",
+        "--no-follow-tags",
+        "--no-force-if-includes",
+        "--recurse-submodules=no",
+        &lease,
+        "--",
+        remote,
+    ];
 
     tracing::info!("pushing {} to {branch} on {remote}", commit.short());
-    match git.in_own_process_group().command(options).arg(format!("{commit}:{name}")).until(interrupt).run() {
+    match git.command(options).arg(format!("{commit}:{name}")).supervised(interrupt).run() {
         Ok(_) => Ok(()),
         Err(GitError::Failed { message, .. }) => {
             Err(LandError::PushRejected { branch: branch.to_owned(), remote: remote.to_owned(), message })

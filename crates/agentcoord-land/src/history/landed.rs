@@ -31,7 +31,8 @@ impl LandedCommits {
 
     /// Stores records in the repository.
     pub(crate) fn record<'a>(git: &Git, old: impl IntoIterator<Item = &'a CommitId>, new: &CommitId) -> Result<()> {
-        Ok(git.update_refs(old.into_iter().map(|old| (ref_name(old, new), Some(new))))?)
+        let names: BTreeSet<String> = old.into_iter().map(|old| ref_name(old, new)).collect();
+        Ok(git.update_refs(names.into_iter().map(|name| (name, Some(new))))?)
     }
 
     /// Adds records in memory only, for a branch that's earlier in the same batch.

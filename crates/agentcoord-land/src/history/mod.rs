@@ -2,10 +2,12 @@
 
 mod landed;
 mod replay;
+mod rewritten;
 mod series;
 mod sign;
 
 pub(crate) use landed::LandedCommits;
 pub(crate) use replay::{Replay, Replayed, replay};
-pub(crate) use series::{Series, was_rewritten};
+pub(crate) use rewritten::was_rewritten;
+pub(crate) use series::Series;
 pub(crate) use sign::sign;

@@ -7,7 +7,7 @@ use agentcoord_git::{Attributes, Checkout, CommitId, MergedTree, RepoPath, TreeI
 
 use super::series::Series;
 use crate::auto_merge::{self, AutoMerge};
-use crate::error::Result;
+use crate::error::{LandError, Result};
 
 #[derive(Debug)]
 pub(crate) enum Replay {
@@ -33,6 +33,8 @@ pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, is_squa
     if series.is_empty() {
         return unchanged(&series.onto);
     }
+    ensure_nothing_returns(checkout, series)?;
+
     // The commits keep their ids and signatures.
     if !is_squashed && git.is_ancestor(&series.onto, &series.tip)? {
         return unchanged(&series.tip);
@@ -41,6 +43,22 @@ pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, is_squa
     let attributes = Attributes::load(checkout, &series.onto)?;
     let replayer = Replayer { checkout, series, attributes, auto_merged: Vec::new() };
     if is_squashed || !series.is_linear() { replayer.merge_whole(branch, is_squashed) } else { replayer.pick_each() }
+}
+
+/// Fails if merging the target into the branch has brought back a change that landed and was then undone. Git's own
+/// merge does that, because it doesn't know that the branch's copy of the commit has landed. We can't tell whether the
+/// agent meant to keep it.
+fn ensure_nothing_returns(checkout: &Checkout, series: &Series) -> Result<()> {
+    let git = &checkout.git;
+    let Some(strict_partner) = series.strict_merge_partner(git)? else { return Ok(()) };
+
+    let attributes = Attributes::load(checkout, &series.onto)?;
+    let usual = attributes.merge(&series.merge_partner(git)?, &series.tip)?;
+    let strict = attributes.merge(&strict_partner, &series.tip)?;
+
+    let mut returning = git.changed_paths(&usual.tree, &strict.tree)?;
+    returning.retain(|path| !usual.conflicts.iter().chain(&strict.conflicts).any(|file| file.path == *path));
+    if returning.is_empty() { Ok(()) } else { Err(LandError::UndoneChangeReturns(returning)) }
 }
 
 struct Replayer<'a> {
@@ -56,7 +74,8 @@ impl Replayer<'_> {
         let mut head = self.series.onto.clone();
         let mut head_tree = git.tree_of(&head)?;
 
-        for revision in &self.series.commits {
+        let cherry_picked = self.series.find_cherry_picked(git)?;
+        for revision in self.series.commits.iter().filter(|revision| !cherry_picked.contains(&revision.id)) {
             let parent = &revision.parents[0];
             let merged = self.attributes.merge_from(parent, &head_tree, &revision.id)?;
             let tree = match self.resolve(merged, &head)? {

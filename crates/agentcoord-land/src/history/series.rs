@@ -1,6 +1,8 @@
 //! The commits of a branch that have yet to land.
 
-use agentcoord_git::{CommitId, Git, Revision, branch_ref};
+use std::collections::BTreeSet;
+
+use agentcoord_git::{CommitId, Git, Revision};
 
 use super::landed::LandedCommits;
 use crate::error::{LandError, Result};
@@ -79,19 +81,60 @@ impl Series {
     /// Git can't see that commits which landed under new ids are on the target. It would use an older merge base, and
     /// so miss it if the branch has since undone one of them. Making them parents of the target corrects the base.
     pub(crate) fn merge_partner(&self, git: &Git) -> Result<CommitId> {
-        let mut parents = vec![self.onto.clone()];
+        let mut missing = Vec::new();
         for (old, new) in &self.landed {
             if !git.is_ancestor(new, &self.tip)? {
-                parents.push(old.clone());
+                missing.push(old);
             }
         }
-        if parents.len() == 1 {
+        self.with_parents(git, &missing)
+    }
+
+    /// Like [`Self::merge_partner`], but also for the landed commits whose replacements the branch has merged. Returns
+    /// `None` if there are none of those.
+    pub(super) fn strict_merge_partner(&self, git: &Git) -> Result<Option<CommitId>> {
+        if self.landed.is_empty() || self.is_linear() {
+            return Ok(None);
+        }
+        let partner = self.with_parents(git, &self.landed.iter().map(|(old, _)| old).collect::<Vec<_>>())?;
+        Ok((partner != self.merge_partner(git)?).then_some(partner))
+    }
+
+    /// Lists the commits that someone has cherry-picked onto the target. The same patch by another author, or from
+    /// another time, is a change of its own.
+    pub(crate) fn find_cherry_picked(&self, git: &Git) -> Result<BTreeSet<CommitId>> {
+        // Landed commits are on both sides under different ids, and would be mistaken for picks of later ones.
+        if !self.landed.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+
+        let options = ["rev-list", "--cherry-mark", "--no-merges", "--no-commit-header", "--format=%m%H %ae %at %s"];
+        let listing = git.command(options).arg(format!("{}...{}", self.onto, self.tip)).text()?;
+        let equivalent: Vec<(&str, &str)> =
+            listing.lines().filter_map(|line| line.strip_prefix('=')?.split_once(' ')).collect();
+
+        let (own, theirs): (Vec<_>, Vec<_>) =
+            equivalent.into_iter().partition(|(id, _)| self.ids().any(|own| own.as_str() == *id));
+        // Two commits on the branch can be equal too, and a third one on the target only stands for one of them.
+        let mut origins: Vec<&str> = theirs.into_iter().map(|(_, origin)| origin).collect();
+        let mut picked = BTreeSet::new();
+        for (id, origin) in own.into_iter().rev() {
+            if let Some(at) = origins.iter().position(|known| *known == origin) {
+                origins.swap_remove(at);
+                picked.insert(CommitId::parse(id)?);
+            }
+        }
+        Ok(picked)
+    }
+
+    fn with_parents(&self, git: &Git, extra: &[&CommitId]) -> Result<CommitId> {
+        if extra.is_empty() {
             return Ok(self.onto.clone());
         }
 
         let mut partner = git.read_commit(&self.tip)?;
         partner.tree = git.tree_of(&self.onto)?;
-        partner.parents = parents;
+        partner.parents = std::iter::once(&self.onto).chain(extra.iter().copied()).cloned().collect();
         partner.set_message("Mark the commits that have already landed as merged");
         Ok(git.write_commit(&partner)?)
     }
@@ -109,26 +152,4 @@ fn newest_landed(
         }
     }
     Ok(None)
-}
-
-/// Returns whether a branch was amended or rebased after it was at `tip`, so that its work is now in other commits.
-///
-/// A branch that was reset or deleted doesn't count, because `tip` may then be the only copy of that work.
-pub(crate) fn was_rewritten(git: &Git, branch: &str, tip: &CommitId) -> Result<bool> {
-    let name = branch_ref(branch);
-    let Some(current) = git.find_commit(&name)? else { return Ok(false) };
-    if git.is_ancestor(tip, &current)? {
-        return Ok(false);
-    }
-
-    let reflog = git.reflog(&name)?;
-    let Some(queued) = reflog.iter().position(|(commit, _)| commit == tip) else { return Ok(false) };
-
-    // Find the step at which the branch lost the commit.
-    for (commit, reason) in reflog[..queued].iter().rev() {
-        if !git.is_ancestor(tip, commit)? {
-            return Ok(["commit (amend)", "rebase", "pull"].iter().any(|action| reason.starts_with(action)));
-        }
-    }
-    Ok(false)
 }

@@ -112,6 +112,11 @@ impl Entry {
         }
     }
 
+    /// Returns whether a worker was killed while it was moving the target, so that only the remote knows the result.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        self.outcome.is_none() && self.delivered_by.is_some()
+    }
+
     /// Asks git whether the queued commit is on the target, and returns what it landed as.
     pub(crate) fn find_landed(&self, git: &Git) -> Result<Option<CommitId>> {
         if git.find_commit(self.tip.as_str())?.is_none() {
@@ -165,6 +170,8 @@ pub struct CheckRun {
     pub command: String,
     /// How long it took, including setup.
     pub seconds: u64,
+    /// Whether the setup command ran first.
+    pub ran_setup: bool,
     /// Whether the same tree had already passed, so that it didn't run.
     #[serde(rename = "cached")]
     pub is_cached: bool,

@@ -26,6 +26,7 @@ pub(super) struct Entry {
     /// An earlier tip of the branch that has landed. Nothing says what it landed as.
     pub(super) before: Option<CommitId>,
     pub(super) is_squashed: bool,
+    pub(super) process: u32,
     /// What replaces `tip`, once the target contains it.
     pub(super) landed: Option<CommitId>,
 }

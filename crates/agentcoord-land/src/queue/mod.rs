@@ -6,5 +6,5 @@ mod store;
 mod upgrade;
 
 pub use entry::{CheckRun, Entry, FailedCheck, Options, Outcome, WorkerError};
-pub(crate) use store::RunningCheck;
+pub(crate) use store::{Notice, RunningCheck};
 pub use store::{Position, Queue, WorkerLock};

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
 use agentcoord::core::ids::Id;
+use agentcoord_git::raw_path;
 use agentcoord_system::{files, locks};
 use serde::{Deserialize, Serialize};
 
@@ -24,12 +25,23 @@ const STATE_LOCK_WAIT: Duration = Duration::from_secs(60);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub(crate) struct State {
     /// In the order they were queued.
     pub(crate) entries: Vec<Entry>,
     pub(crate) running: Vec<RunningCheck>,
+    /// Messages about checkouts that are being detached. They're stored first, so that a kill can't lose them.
+    pub(crate) notices: Vec<Notice>,
     /// The keys of the checks that passed, oldest first.
     passes: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Notice {
+    pub(crate) target: String,
+    #[serde(with = "raw_path")]
+    pub(crate) root: PathBuf,
+    pub(crate) message: String,
 }
 
 /// A check that's running, as long as the worker of its first branch is alive.
@@ -37,6 +49,8 @@ pub(crate) struct State {
 pub(crate) struct RunningCheck {
     pub(crate) branches: Vec<String>,
     pub(crate) since: SystemTime,
+    /// False while it waits for a build slot.
+    pub(crate) has_slot: bool,
 }
 
 impl State {
@@ -65,6 +79,8 @@ pub struct Position {
     pub ahead: Vec<String>,
     /// The branches that are being checked, and for how long they have been.
     pub checking: Option<(Vec<String>, Duration)>,
+    /// Whether the next check is waiting for a build slot.
+    pub is_waiting_for_slot: bool,
 }
 
 /// Shows that a branch's worker is alive, until it's dropped or the process dies.
@@ -161,7 +177,10 @@ impl Queue {
         let checking = state.running.iter().find(is_live);
         Ok(Position {
             ahead: active.iter().take_while(|branch| ***branch != entry.branch).map(|&branch| branch.clone()).collect(),
-            checking: checking.map(|check| (check.branches.clone(), check.since.elapsed().unwrap_or_default())),
+            is_waiting_for_slot: checking.is_some_and(|check| !check.has_slot),
+            checking: checking
+                .filter(|check| check.has_slot)
+                .map(|check| (check.branches.clone(), check.since.elapsed().unwrap_or_default())),
         })
     }
 

@@ -11,7 +11,7 @@ use super::entry::{Entry, FailedCheck, Options, Outcome};
 use super::legacy;
 use super::store::{Queue, lock_file};
 use crate::auto_merge::AutoMerge;
-use crate::error::{LandError, Result};
+use crate::error::Result;
 use crate::history::LandedCommits;
 use crate::json_file;
 use crate::target::{Delivery, Target};
@@ -32,11 +32,21 @@ impl Queue {
         Ok(queue)
     }
 
+    /// Returns the branch and the process of a landing that 45eb191e started in this worktree, while it's running.
+    pub fn find_older_landing(checkout: &Checkout) -> Option<(String, u32)> {
+        if !notes::is_open(&legacy::outcome_file(checkout)) {
+            return None;
+        }
+
+        // That worker rewrites the file in place, and removes its entry just before it exits.
+        let state = legacy::read::<legacy::State>(&Self::in_git_dir(&checkout.common_dir).dir.join("state"));
+        let entry =
+            state.ok().flatten().and_then(|state| state.entries.into_iter().find(|entry| entry.root == checkout.root));
+        Some(entry.map(|entry| (entry.branch, entry.process)).unwrap_or_default())
+    }
+
     /// Keeps other `land` commands out of a worktree while one prepares a branch and starts its worker.
     pub fn lock_worktree(checkout: &Checkout) -> Result<File> {
-        if notes::is_open(&legacy::outcome_file(checkout)) {
-            return Err(LandError::OlderLandingRunning);
-        }
         lock_file(&checkout.private_dir("")?.join("land.lock"), WORKTREE_LOCK_WAIT)
     }
 

@@ -15,7 +15,8 @@ use crate::error::Result;
 const MAX_COPIED_BYTES: u64 = 32 << 20;
 const MAX_COPIED_FILES: usize = 2_000;
 
-const DEPENDENCIES: [&str; 12] = [
+const DEPENDENCIES: [&str; 13] = [
+    ".venv",
     "node_modules",
     "bower_components",
     "jspm_packages",
@@ -67,6 +68,11 @@ const BUILD_OUTPUT_EXTENSIONS: [&str; 16] = [
     "tsbuildinfo",
 ];
 
+const CODE_EXTENSIONS: [&str; 22] = [
+    "c", "cc", "cjs", "cpp", "cs", "css", "dart", "go", "h", "hs", "java", "js", "jsx", "kt", "mjs", "php", "py", "rb",
+    "rs", "swift", "ts", "tsx",
+];
+
 const INCLUDE_FILE: &str = ".worktreeinclude";
 
 /// How an ignored file or directory gets into the scratch worktree.
@@ -96,6 +102,9 @@ pub(super) struct Classifier<'a> {
     pub(super) roots: &'a [PathBuf],
     /// With a setup command, only what the settings name is provided.
     pub(super) has_setup: bool,
+    /// Whether small build output is copied. Hooks may need a downloaded or built tool, and they prove nothing about
+    /// the tree.
+    pub(super) allows_build_output: bool,
 }
 
 impl Classifier<'_> {
@@ -140,9 +149,10 @@ impl Classifier<'_> {
         }
 
         let holds_checkout = source.join(".git").exists() || self.roots.iter().any(|root| root.starts_with(source));
-        Some(if matches(DEPENDENCIES, &RepoPath::new(path.file_name())) || is_virtual_env(source) {
+        let is_unwanted_output = is_build_output(path, source) && !(self.allows_build_output && is_small(source));
+        Some(if is_dependency(path, source) {
             Treatment::Dependency
-        } else if holds_checkout || is_build_output(path, source) {
+        } else if holds_checkout || is_unwanted_output {
             Treatment::Skip
         } else if is_small(source) {
             Treatment::Copy
@@ -154,7 +164,19 @@ impl Classifier<'_> {
 
 /// Returns whether a path is a cache that each worktree keeps for itself, or that's cheap to rebuild.
 pub(super) fn is_cache(settings: &ScratchSettings, path: &RepoPath) -> bool {
-    matches(settings.cache_patterns(), path) || path.file_name() == "__pycache__"
+    matches(settings.cache_patterns(), path) || matches(["__pycache__"], path)
+}
+
+pub(super) fn is_dependency(path: &RepoPath, source: &Path) -> bool {
+    matches(DEPENDENCIES, &RepoPath::new(path.file_name())) || is_virtual_env(source)
+}
+
+/// Lists the source files at or below a path. If git ignores them, they've usually been generated.
+pub(super) fn find_code(source: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    let is_code =
+        |file: &PathBuf| file.extension().is_some_and(|own| CODE_EXTENSIONS.iter().any(|known| own == *known));
+    // What can't be read can't be compiled either.
+    WalkDir::new(source).sort_by_file_name().into_iter().flatten().map(walkdir::DirEntry::into_path).filter(is_code)
 }
 
 pub(super) fn is_build_output(path: &RepoPath, source: &Path) -> bool {
@@ -203,6 +225,15 @@ pub(super) fn list_included(checkout: &Checkout, scratch: &Path) -> Result<Vec<I
 
     let is_ignored = |path: &RepoPath| ignored.contains(path) || path.parents().any(|dir| ignored.contains(&dir));
     let entry = |path: RepoPath| IgnoredEntry { source: path.under(&checkout.root), path, treatment: Treatment::Copy };
+    // A pattern such as `.env` also matches inside dependencies, and part of an installation is worse than none.
+    let is_in_dependency = |path: &RepoPath| {
+        path.parents().any(|dir| {
+            (is_ignored(&dir) || ignored.contains(&dir.join(".gitignore")))
+                && is_dependency(&dir, &dir.under(&checkout.root))
+        })
+    };
+
+    let wanted = named.into_iter().filter(|path| is_ignored(path) && !is_in_dependency(path));
     // Git lists a nested checkout as a directory.
-    Ok(named.into_iter().filter(is_ignored).map(entry).filter(|entry| entry.source.is_file()).collect())
+    Ok(wanted.map(entry).filter(|entry| entry.source.is_file()).collect())
 }

@@ -84,7 +84,10 @@ impl Mirror<'_> {
         for child in fs::read_dir(from)? {
             let name = child?.file_name();
             let original = from.join(&name);
-            if name == ".git" || name == "__pycache__" || self.relocator.roots().contains(&original) {
+            // A dependency that's a clone needs its repository, but one that's shared would let a check change it.
+            let is_shared_repository =
+                name == ".git" && (self.entry.treatment == Treatment::Link || !original.is_dir());
+            if is_shared_repository || name == "__pycache__" || self.relocator.roots().contains(&original) {
                 continue;
             }
 

@@ -3,6 +3,7 @@
 //! The goal is that a command there sees one tree and nothing else: no files from an agent's checkout except its
 //! dependencies, no leftovers from another branch except build caches, and no path that leads back into a checkout.
 
+mod filling;
 mod ignored;
 mod mirror;
 mod python;

@@ -3,8 +3,17 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use agentcoord_git::{Git, Interrupt};
+use walkdir::WalkDir;
 
 use super::relocate::{Relocator, search_path};
+
+/// How far to look for environments inside a linked directory, such as `.pixi/envs/default`.
+const MAX_SEARCH_DEPTH: usize = 2;
+const MAX_SEARCHED_ENTRIES: usize = 200;
+const INTERPRETER_LIMIT: Duration = Duration::from_secs(10);
 
 /// Returns whether a directory is a virtual environment.
 pub(super) fn is_virtual_env(dir: &Path) -> bool {
@@ -13,51 +22,87 @@ pub(super) fn is_virtual_env(dir: &Path) -> bool {
 
 /// Explains why a copy of a virtual environment would still run a checkout's code, if it would.
 pub(super) fn why_not_relocatable(venv: &Path, relocator: &Relocator) -> Option<&'static str> {
-    if has_installed_snapshot(venv, relocator) {
+    let packages = site_packages(venv);
+
+    // In any other layout, putting the project's root on `PYTHONPATH` overrides the installed copy.
+    if installed_snapshots(&packages, relocator).iter().any(|project| project.join("src").is_dir()) {
         return Some("it has an installed copy of the project, which would be tested instead of the sources");
     }
 
     // On Windows, the programs in `Scripts` have the original interpreter's path compiled in.
     let has_launchers = venv.join("Scripts").is_dir();
-    (has_launchers && !editable_paths(venv, relocator).is_empty())
+    (has_launchers && !editable_paths(&packages, relocator).is_empty())
         .then_some("its launchers lead to an editable install of the checkout")
 }
 
-/// Returns whether an environment has a non-editable install of a project whose sources are under `src/`. In any
-/// other layout, the sources in the working directory take precedence.
+/// Returns whether an environment has a non-editable install of something in the repository.
 pub(super) fn has_installed_snapshot(venv: &Path, relocator: &Relocator) -> bool {
-    let is_snapshot = |dist_info: PathBuf| {
-        let json = std::fs::read(dist_info.join("direct_url.json")).ok()?;
-        let origin: serde_json::Value = serde_json::from_slice(&json).ok()?;
-        let source = PathBuf::from(origin["url"].as_str()?.strip_prefix("file://")?.replace("%20", " "));
-
-        let is_ours = source.starts_with(&relocator.scratch) || relocator.split(&source).is_some();
-        Some(is_ours && origin["dir_info"]["editable"] != true && source.join("src").is_dir())
-    };
-    site_packages(venv).iter().flat_map(|dir| children(dir)).any(|entry| is_snapshot(entry) == Some(true))
+    !installed_snapshots(&site_packages(venv), relocator).is_empty()
 }
 
-/// Lists the scratch worktree's counterparts of the editable installs in active environments that aren't in a checkout,
-/// and so aren't copied. Putting them on `PYTHONPATH` overrides those installs.
-pub(super) fn shadow_editable_installs(
+/// Lists the directories to put on `PYTHONPATH`, so that the scratch worktree's code overrides what's installed from a
+/// checkout. That covers the environments that aren't copied and relocated: active ones, and those in `provided`
+/// directories that are only linked.
+pub(super) fn shadow_installs<'a>(
     variables: &BTreeMap<OsString, OsString>,
+    provided: impl Iterator<Item = &'a Path>,
     relocator: &Relocator,
 ) -> Vec<PathBuf> {
     let mut prefixes = [search_path(variables, "VIRTUAL_ENV"), search_path(variables, "CONDA_PREFIX")].concat();
     prefixes.extend(search_path(variables, "PATH").iter().filter_map(|bin| bin.parent().map(Path::to_owned)));
-    prefixes.retain(|prefix| prefix.is_absolute() && relocator.split(prefix).is_none());
+    prefixes.extend(provided.flat_map(find_environments));
 
-    let mut paths: Vec<PathBuf> = prefixes.iter().flat_map(|prefix| editable_paths(prefix, relocator)).collect();
+    let mut packages: Vec<PathBuf> = prefixes.iter().flat_map(|prefix| site_packages(prefix)).collect();
+    packages.extend(ask_interpreter(&relocator.scratch));
+
+    let import_root = |project: PathBuf| if project.join("src").is_dir() { project.join("src") } else { project };
+    let mut paths = editable_paths(&packages, relocator);
+    paths.extend(installed_snapshots(&packages, relocator).into_iter().map(import_root));
     paths.sort();
     paths.dedup();
     paths
 }
 
-/// Lists the relocated directories that an environment's editable installs import from.
-fn editable_paths(prefix: &Path, relocator: &Relocator) -> Vec<PathBuf> {
+fn find_environments(dir: &Path) -> Vec<PathBuf> {
+    let is_environment = |dir: &Path| is_virtual_env(dir) || dir.join("conda-meta").is_dir();
+    if is_environment(dir) {
+        return vec![dir.to_owned()];
+    }
+
+    let below = WalkDir::new(dir).max_depth(MAX_SEARCH_DEPTH).into_iter().take(MAX_SEARCHED_ENTRIES).flatten();
+    below.map(walkdir::DirEntry::into_path).filter(|dir| is_environment(dir)).collect()
+}
+
+/// Behind a shim such as pyenv's, only the interpreter knows where its packages are.
+fn ask_interpreter(project: &Path) -> Vec<PathBuf> {
+    const SCRIPT: &str = "import site; print(*site.getsitepackages(), site.getusersitepackages(), sep='\\n')";
+
+    // Without a working interpreter, there's nothing to override.
+    let ask = |python| {
+        Git::at(project).tool(python, ["-B", "-c", SCRIPT]).until(&Interrupt::after(INTERPRETER_LIMIT)).text().ok()
+    };
+    let output = ask("python").or_else(|| ask("python3")).unwrap_or_default();
+    output.lines().map(PathBuf::from).collect()
+}
+
+/// Lists the scratch worktree's counterparts of the directories that non-editable installs were made from.
+fn installed_snapshots(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathBuf> {
+    let source_of = |dist_info: PathBuf| {
+        let json = std::fs::read(dist_info.join("direct_url.json")).ok()?;
+        let origin: serde_json::Value = serde_json::from_slice(&json).ok()?;
+        let source = PathBuf::from(origin["url"].as_str()?.strip_prefix("file://")?.replace("%20", " "));
+
+        let source = if source.starts_with(&relocator.scratch) { source } else { relocator.relocate_path(&source)? };
+        (origin["dir_info"]["editable"] != true && source.is_dir()).then_some(source)
+    };
+    packages.iter().flat_map(|dir| children(dir)).filter_map(source_of).collect()
+}
+
+/// Lists the relocated directories that editable installs import from.
+fn editable_paths(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathBuf> {
     let mut paths = Vec::new();
 
-    for file in site_packages(prefix).iter().flat_map(|dir| children(dir)) {
+    for file in packages.iter().flat_map(|dir| children(dir)) {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         let text = || std::fs::read_to_string(&file).unwrap_or_default();
 

@@ -8,7 +8,7 @@ use agentcoord_git::{CommitId, RepoPath, TreeId};
 use glob::{MatchOptions, Pattern};
 
 /// Build caches that stay from one run to the next. Each belongs to a tool that notices when its inputs have changed.
-const DEFAULT_CACHES: [&str; 19] = [
+pub(super) const DEFAULT_CACHES: [&str; 19] = [
     "target",
     ".build",
     ".ccache",

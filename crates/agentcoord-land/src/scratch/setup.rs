@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use agentcoord_git::{RepoPath, TreeEntry};
+use agentcoord_git::{Mode, RepoPath, TreeEntry};
 use serde::{Deserialize, Serialize};
 use walkdir::WalkDir;
 
@@ -75,6 +75,18 @@ pub(super) fn is_manifest(path: &RepoPath) -> bool {
         || name.ends_with(".patch") && is_in("patches")
 }
 
+/// Returns whether a `node_modules` holds copies of the repository's own directories, which is how pnpm and yarn install
+/// `file:` dependencies.
+pub(super) fn has_local_package_copies(node_modules: &Path) -> bool {
+    let is_local = |reference: &str, marker: &str| reference.contains(marker) && !reference.contains(".tgz");
+
+    // Other package managers have neither of these.
+    let mut store = std::fs::read_dir(node_modules.join(".pnpm")).into_iter().flatten().flatten();
+    let integrity = std::fs::read_to_string(node_modules.join(".yarn-integrity")).unwrap_or_default();
+    store.any(|package| is_local(&package.file_name().to_string_lossy(), "file+"))
+        || integrity.lines().any(|line| is_local(line, "@file:"))
+}
+
 /// Hashes everything that a setup command's result depends on.
 pub(super) fn hash_inputs(command: &str, files: &[TreeEntry]) -> String {
     let words = command.split(|letter: char| letter.is_whitespace() || "\"';&|<>()=".contains(letter));
@@ -83,7 +95,9 @@ pub(super) fn hash_inputs(command: &str, files: &[TreeEntry]) -> String {
         named.extend(["GNUmakefile", "Makefile", "makefile"].map(RepoPath::new));
     }
 
-    let inputs = files.iter().filter(|file| is_manifest(&file.path) || named.contains(&file.path));
+    let is_input =
+        |file: &&TreeEntry| file.mode == Mode::Submodule || is_manifest(&file.path) || named.contains(&file.path);
+    let inputs = files.iter().filter(is_input);
     let parts = inputs.flat_map(|file| [file.path.as_bytes(), file.id.as_str().as_bytes()]);
     digest(std::iter::once(command.as_bytes()).chain(parts))
 }

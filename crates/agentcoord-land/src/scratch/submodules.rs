@@ -105,6 +105,9 @@ impl Submodules<'_> {
             }
         }
 
+        if is_available {
+            copy_tags(&git, &clones);
+        }
         git.command(["read-tree", "--reset", "-u", "--no-recurse-submodules", commit]).until(self.interrupt).run()?;
         git.command(["update-ref", "--no-deref", "HEAD", commit]).run()?;
         self.checked_out.push(path.clone());
@@ -210,6 +213,18 @@ fn borrow_objects(dir: &Path, clones: &[PathBuf]) -> std::io::Result<()> {
         mirror::remove(&dir.join(".git/shallow"))
     } else {
         std::fs::write(dir.join(".git/shallow"), shallow)
+    }
+}
+
+/// Builds often call `git describe`. Most don't need tags at all, so a clone that can't be read is passed over.
+fn copy_tags(git: &Git, clones: &[PathBuf]) {
+    let fetch = |clone: &PathBuf| {
+        let fetch =
+            git.with_config(&["protocol.file.allow=always"]).command(["fetch", "--quiet", "--no-recurse-submodules"]);
+        fetch.arg(clone).arg("+refs/tags/*:refs/tags/*").run().is_ok()
+    };
+    if !clones.iter().any(fetch) {
+        tracing::info!("a submodule's tags couldn't be copied");
     }
 }
 

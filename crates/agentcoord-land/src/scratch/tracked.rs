@@ -1,13 +1,13 @@
 //! Writes a tree into a scratch worktree, and removes whatever else is there.
 
-use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
 
 use agentcoord_git::{Checkout, Git, Interrupt, Mode, RepoPath, ScratchWorktree, TreeEntry};
 
 use super::mirror;
-use super::settings::{Contents, Purpose, ScratchSettings};
+use super::settings::{Contents, DEFAULT_CACHES, Purpose, ScratchSettings};
 use super::submodules::{Submodules, Superproject};
 use crate::digest::digest;
 use crate::error::{LandError, Result};
@@ -105,7 +105,7 @@ impl<'a> TrackedFiles<'a> {
     pub(super) fn write_submodules(
         &self,
         contents: Contents<'_>,
-        roots: &[std::path::PathBuf],
+        roots: &[PathBuf],
         interrupt: &Interrupt,
     ) -> Result<(Vec<RepoPath>, Vec<String>)> {
         if !self.modes.values().any(|mode| *mode == Mode::Submodule) {
@@ -113,12 +113,11 @@ impl<'a> TrackedFiles<'a> {
         }
 
         let Checkout { git, common_dir, root, .. } = self.checkout;
-        let linked = std::fs::read_dir(common_dir.join("worktrees")).into_iter().flatten().flatten();
         let main_root = common_dir.parent().unwrap_or(root);
         let project = Superproject {
             git: git.clone(),
             prefix: RepoPath::default(),
-            clones: std::iter::once(common_dir.clone()).chain(linked.map(|entry| entry.path())).collect(),
+            clones: std::iter::once(common_dir.clone()).chain(self.checkout.linked_git_dirs()).collect(),
             url: git.config("remote.origin.url")?.unwrap_or_else(|| main_root.display().to_string()),
             tree: contents.tree.to_string(),
             base: if let Purpose::Landing(base) = self.purpose { Some(base.to_string()) } else { None },
@@ -138,15 +137,39 @@ impl<'a> TrackedFiles<'a> {
         Ok((submodules.checked_out, submodules.notes))
     }
 
-    /// Deletes every untracked file, including in submodules, except build caches and the `kept` paths.
-    pub(super) fn clean(&self, submodules: &[RepoPath], kept: &[RepoPath], interrupt: &Interrupt) -> Result<()> {
+    /// Deletes every untracked file, including in submodules, except the `kept` paths and perhaps build caches.
+    pub(super) fn clean(
+        &self,
+        submodules: &[RepoPath],
+        kept: &[RepoPath],
+        keeps_caches: bool,
+        interrupt: &Interrupt,
+    ) -> Result<()> {
+        // A source directory can have the name of a cache, such as `src/target`.
+        let directories: BTreeSet<RepoPath> = self.modes.keys().filter_map(|path| path.parents().last()).collect();
+        let lookalikes: BTreeSet<RepoPath> = directories
+            .iter()
+            .flat_map(|dir| dir.parents().chain([dir.clone()]))
+            .filter(|dir| DEFAULT_CACHES.contains(&dir.file_name().as_str()))
+            .collect();
+
         for repository in std::iter::once(&RepoPath::default()).chain(submodules) {
-            let kept = kept.iter().filter_map(|path| path.strip_prefix(repository)).map(|path| path.ignore_pattern());
-            let patterns = self.settings.cache_patterns().map(OsString::from).chain(kept);
+            let pattern = |path: &RepoPath| Some(path.strip_prefix(repository)?.ignore_pattern());
+
+            // The last pattern that matches wins.
+            let mut patterns: Vec<OsString> = Vec::new();
+            if keeps_caches {
+                patterns.extend(DEFAULT_CACHES.map(OsString::from));
+                patterns.extend(
+                    lookalikes.iter().filter_map(pattern).map(|dir| [OsString::from("!"), dir].join(OsStr::new(""))),
+                );
+                patterns.extend(self.settings.cache.iter().map(OsString::from));
+            }
+            patterns.extend(kept.iter().filter_map(pattern));
 
             let dir = repository.under(&self.worktree.root);
             let clean = self.git_at(&dir).with_env("GIT_WORK_TREE", &dir).command(["clean", "-ffdxq"]);
-            clean.args(patterns.flat_map(|pattern| ["-e".into(), pattern])).until(interrupt).run()?;
+            clean.args(patterns.into_iter().flat_map(|pattern| ["-e".into(), pattern])).until(interrupt).run()?;
         }
         Ok(())
     }

@@ -112,6 +112,12 @@ impl GroupGuard {
         // Without a watchdog, the group is still killed on drop.
         Self { group, watchdog: shell.spawn().ok() }
     }
+
+    /// Stops guarding, and leaves the group running.
+    pub fn release(mut self) {
+        // No process has this id, so dropping the guard only stops the watchdog.
+        self.group = 0;
+    }
 }
 
 impl Drop for GroupGuard {

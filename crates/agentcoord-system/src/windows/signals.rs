@@ -170,6 +170,12 @@ impl GroupGuard {
         hold_group(group);
         Self(group)
     }
+
+    /// Stops guarding, and leaves the group running.
+    pub fn release(mut self) {
+        // No group has this id.
+        self.0 = 0;
+    }
 }
 
 impl Drop for GroupGuard {

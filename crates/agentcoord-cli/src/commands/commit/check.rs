@@ -3,7 +3,9 @@
 //! In a shared checkout, other agents' unfinished work makes tests fail. So the check runs in a scratch worktree that
 //! has only HEAD and one agent's files.
 
+use std::convert::Infallible;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use agentcoord_git::{Checkout, Interrupt, TreeId};
 use agentcoord_land::{
@@ -55,6 +57,7 @@ pub(crate) async fn check_tree(
         None => Slot::default(),
         Some(machine) => tokio::select! {
             slot = machine.slots.acquire(&intent, Vec::new) => slot,
+            never = announce_wait(context) => match never {},
             exit = signals.next() => return Err(CliError::new(exit, "INTERRUPTED", "interrupted")),
         },
     };
@@ -76,6 +79,12 @@ pub(crate) async fn check_tree(
     checked
 }
 
+async fn announce_wait(context: &Context) -> Infallible {
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    context.note("waiting for a build slot; `agentcoord status` shows what's running");
+    std::future::pending().await
+}
+
 async fn run_check(
     context: &Context,
     held: &mut Held<'_>,
@@ -86,7 +95,9 @@ async fn run_check(
 ) -> Result<Checked, CliError> {
     let settings = context.settings();
     let time_limit = settings.span(LAND_TIMEOUT);
-    let contents = Contents { head: &commit_branch(checkout)?, tree: &tree, setup: recipe.setup.as_deref() };
+    // HEAD is detached there, so that a check that runs `git commit` or `git reset` can't move the branch.
+    let head = checkout.git.resolve(&commit_branch(checkout)?)?;
+    let contents = Contents { head: head.as_str(), tree: &tree, setup: recipe.setup.as_deref() };
     let interrupt = Interrupt::after(time_limit);
     let mut worktree =
         PreparedWorktree::new(checkout, &Purpose::Try, contents, &scratch_settings(settings), &interrupt)?;

@@ -3,15 +3,18 @@
 //! A hook can hide, restore and rewrite any file in the checkout where it runs. So git makes the commit in a scratch
 //! worktree that has only HEAD and this commit's files. What the hooks change in them is then applied to the checkout.
 
-use agentcoord_git::{Checkout, CommitId, Git, GitCommand, Interrupt, RepoPath, TreeId};
+use std::path::PathBuf;
+
+use agentcoord_git::{Checkout, CommitId, Git, GitCommand, GitError, Interrupt, RepoPath, TreeId};
 use agentcoord_land::{Contents, PreparedWorktree, Purpose};
+use agentcoord_system::files::path_of;
 use agentcoord_system::programs;
 
 use crate::commands::checks::scratch_settings;
 use crate::commands::init::git_hook;
 use crate::commands::locks::run::Held;
 use crate::commands::run::workspace;
-use crate::config::LAND_TIMEOUT;
+use crate::config::{LAND_TIMEOUT, config_home};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -68,6 +71,8 @@ pub(super) async fn commit(
         // Git would look in the scratch worktree, which doesn't have hooks that aren't committed.
         command.arg("-c").arg(format!("core.hooksPath={}", checkout.hooks_dir.display()));
     }
+    let excludes = write_excludes(checkout, &worktree.provided_paths())?;
+    command.arg("-c").arg(format!("core.excludesFile={}", excludes.display()));
     command.args(GIT_COMMIT).arg(message).envs(workspace(context, held.namespace()));
     let exit = held.supervise(command.into()).await;
 
@@ -81,7 +86,8 @@ pub(super) async fn commit(
     // After a signal, the hooks' processes may still be writing there.
     let has_exited = matches!(exit, Exit::Code(_));
     let committed = if let Ok(Outcome::Committed { files, .. }) = &outcome { files.as_slice() } else { &[] };
-    let after = if has_exited { snapshot(worktree.git()) } else { Ok(before.tree.clone()) };
+    let after =
+        if has_exited { snapshot(worktree.git(), &[files, committed].concat()) } else { Ok(before.tree.clone()) };
     match after.and_then(|after| before.apply_hook_changes(git, &after, branch, committed)) {
         Ok(skipped) if skipped.is_empty() => {}
         Ok(skipped) => {
@@ -95,6 +101,9 @@ pub(super) async fn commit(
         }
     }
 
+    if let (Ok(Outcome::Failed(_)), Some(skipped)) = (&outcome, worktree.describe_skipped()) {
+        context.note(&skipped);
+    }
     if has_exited {
         worktree.release();
     }
@@ -168,9 +177,34 @@ fn lost_race() -> CliError {
     CliError::new(Exit::Refused, "REFUSED", why).retryable()
 }
 
-/// Stores the files as the hooks have left them.
-fn snapshot(git: &Git) -> agentcoord_git::Result<TreeId> {
+/// Writes a file that makes git ignore the `provided` paths, as well as what the user's own excludes name. The rules
+/// that hide them in the checkout may not be committed, and a hook that runs `git add --all` must not pick up a secret.
+fn write_excludes(checkout: &Checkout, provided: &[RepoPath]) -> Result<PathBuf, CliError> {
+    let default = || Some(config_home()?.join("git/ignore"));
+    let configured = checkout.git.command(["config", "--type=path", "core.excludesFile"]).run_optional()?;
+    let own = configured.map(|path| path_of(path.trim_ascii_end())).or_else(default);
+
+    // Like git, we don't mind if that file doesn't exist.
+    let mut rules = own.and_then(|file| std::fs::read(file).ok()).unwrap_or_default();
+    for path in provided {
+        rules.push(b'\n');
+        rules.extend(path.ignore_pattern().as_encoded_bytes());
+    }
+
+    let file = checkout.private_dir("")?.join("hook-excludes");
+    std::fs::write(&file, rules).map_err(GitError::io("write", &file))?;
+    Ok(file)
+}
+
+/// Stores the files as the hooks have left them. One of `files` that a hook has only unstaged still counts, or else it
+/// would be deleted from the checkout.
+fn snapshot(git: &Git, files: &[RepoPath]) -> agentcoord_git::Result<TreeId> {
     git.command(["add", "--update"]).run()?;
+
+    let unstaged = git.command(["ls-files", "--others", "-z"]).paths(files).list_paths()?;
+    if !unstaged.is_empty() {
+        git.command(["add", "--force"]).paths(&unstaged).run()?;
+    }
     git.write_tree()
 }
 

@@ -195,7 +195,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let checked =
         if args.tries { Some(check_tree(context, &checkout, || checkout.tree_with(&files)).await?) } else { None };
     let passed = match checked {
-        Some(Checked::Failed(exit)) => return Ok(View { exit: Some(exit), ..View::default() }),
+        Some(Checked::Failed(exit)) => {
+            context.note("the check didn't pass, so nothing was committed");
+            return Ok(View { exit: Some(exit), ..View::default() });
+        }
         Some(Checked::Passed(tree)) => Some(tree),
         None => None,
     };

@@ -53,8 +53,10 @@ pub(super) async fn follow(
         if Instant::now() >= next_progress {
             next_progress += PROGRESS_INTERVAL;
             let position = queue.position(entry)?;
-            let summary = Some((position.ahead.clone(), position.checking.clone().map(|(branches, _)| branches)));
-            if summary != shown_position {
+            let checking = position.checking.as_ref().map(|(branches, _)| branches.clone());
+            let is_between_checks = checking.is_none() && !position.is_waiting_for_slot && shown_position.is_some();
+            let summary = Some((position.ahead.clone(), checking));
+            if summary != shown_position && !is_between_checks {
                 context.note(&describe_position(&position, &entry.target.branch));
                 shown_position = summary;
             }

@@ -4,6 +4,7 @@
 //! queues the branch, starts that process, waits for it, and shows the outcome.
 
 mod follow;
+mod older;
 mod project;
 pub(crate) mod queue;
 mod submit;
@@ -17,6 +18,7 @@ use agentcoord_land::{Entry, LandError, Options, Outcome, Queue};
 use tokio::time::Instant;
 
 use self::follow::follow;
+use self::older::finish_older_landing;
 use self::submit::{Submitted, submit};
 pub(crate) use self::view::View;
 use super::tasks::{next, show};
@@ -68,13 +70,18 @@ pub(crate) struct Args {
 /// `REFUSED` if there's no finished branch here; `NOT_FOUND` without a check; the worker's error.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let checkout = Checkout::discover(&context.settings().cwd)?;
-    let queue = Queue::open(&checkout, context.settings().value(LAND_ONTO))?;
-    if args.cancel {
-        return cancel(context, &checkout, &queue).await;
+    let default_wait =
+        if args.cancel { Some(CANCEL_WAIT) } else { context.settings().is_agent().then_some(AGENT_WAIT) };
+    let deadline = args.wait.or(default_wait).and_then(|wait| Instant::now().checked_add(wait));
+    if let Some(view) = finish_older_landing(context.settings(), &checkout, args.cancel, deadline).await? {
+        return Ok(view);
     }
 
-    let wait = args.wait.or(context.settings().is_agent().then_some(AGENT_WAIT));
-    let deadline = wait.and_then(|wait| Instant::now().checked_add(wait));
+    let queue = Queue::open(&checkout, context.settings().value(LAND_ONTO))?;
+    if args.cancel {
+        return cancel(context, &checkout, &queue, deadline).await;
+    }
+
     let options = Options { is_squashed: args.squash, uses_pull_request: args.pr, task: args.task };
 
     let mut view = land(context, &checkout, &queue, options, deadline).await?;
@@ -95,7 +102,7 @@ async fn land(
     let mut earlier_success = None;
 
     for _ in 0..MAX_SUBMISSIONS {
-        let entry = match submit(context, checkout, queue, options.clone()).await? {
+        let entry = match submit(context, checkout, queue, options.clone(), deadline).await? {
             Submitted::Queued(entry) => entry,
             Submitted::NothingToLand(view) => return Ok(earlier_success.unwrap_or(view)),
             Submitted::Conflict(view) => return Ok(view),
@@ -106,7 +113,8 @@ async fn land(
         let was_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
 
         let Some((entry, outcome)) = follow(context, queue, &entry, deadline).await? else {
-            return Ok(View::waiting(&entry, queue.position(&entry)?));
+            let position = queue.position(&entry)?;
+            return Ok(View::waiting(entry.branch, entry.target.branch, position));
         };
         queue.mark_reported(&entry.id)?;
 
@@ -153,7 +161,12 @@ fn report_other_branches(context: &Context, checkout: &Checkout, queue: &Queue, 
 }
 
 /// Cancels the current branch's landing, or else the latest one from this worktree.
-async fn cancel(context: &Context, checkout: &Checkout, queue: &Queue) -> Result<View, CliError> {
+async fn cancel(
+    context: &Context,
+    checkout: &Checkout,
+    queue: &Queue,
+    deadline: Option<Instant>,
+) -> Result<View, CliError> {
     let lock = Queue::lock_worktree(checkout)?;
     let branch = checkout.git.current_branch()?;
 
@@ -171,13 +184,14 @@ async fn cancel(context: &Context, checkout: &Checkout, queue: &Queue) -> Result
     }
     drop(lock);
 
-    let Some((entry, outcome)) = follow(context, queue, &entry, Some(Instant::now() + CANCEL_WAIT)).await? else {
-        return Ok(View::waiting(&entry, queue.position(&entry)?));
+    let Some((entry, outcome)) = follow(context, queue, &entry, deadline).await? else {
+        let position = queue.position(&entry)?;
+        return Ok(View::waiting(entry.branch, entry.target.branch, position));
     };
     queue.mark_reported(&entry.id)?;
 
     match outcome {
         Outcome::Landed { .. } => describe(context, checkout, entry, outcome).await,
-        _ => Ok(View::cancelled_on_request(&entry)),
+        _ => Ok(View::cancelled_on_request(entry.branch, entry.target.branch)),
     }
 }

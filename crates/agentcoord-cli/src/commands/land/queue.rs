@@ -1,5 +1,7 @@
 //! What `status` and `me` show of the merge queue.
 
+use std::time::Duration;
+
 use agentcoord::core::agent::Agent;
 use agentcoord_git::Checkout;
 use agentcoord_land::{Entry, Outcome, Queue};
@@ -10,6 +12,9 @@ use crate::config::LAND_ONTO;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::text::line;
+
+/// If a branch's worktree is gone, nobody will come to read why it didn't land, so it's only shown for this long.
+const MAX_ORPHAN_AGE: Duration = Duration::from_secs(24 * 3_600);
 
 /// A branch that's in the queue, or that couldn't land and whose agent hasn't seen why.
 #[derive(Clone, Debug, Serialize)]
@@ -43,7 +48,8 @@ impl Landing {
             Some(Outcome::Landed { .. } | Outcome::NothingToLand | Outcome::Cancelled) => return Ok(None),
         };
         let is_active = queue.is_active(&entry);
-        if !is_active && !entry.root.exists() {
+        let is_old = entry.queued_at.elapsed().is_ok_and(|age| age > MAX_ORPHAN_AGE);
+        if !is_active && is_old && !entry.root.exists() {
             return Ok(None);
         }
 

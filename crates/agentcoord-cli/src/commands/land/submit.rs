@@ -2,11 +2,13 @@
 
 use std::io::Read;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use agentcoord::core::store::Backend;
 use agentcoord_git::{Checkout, Interrupt, branch_ref};
 use agentcoord_land::{Entry, LandError, Options, Outcome, Prepared, Queue, Request, prepare};
 use agentcoord_system::signals::in_background;
+use tokio::time::Instant;
 
 use super::project::{batch_key, read_committed_settings};
 use super::view::View;
@@ -17,6 +19,9 @@ use crate::commands::turns;
 use crate::config::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use crate::context::Context;
 use crate::error::CliError;
+
+/// Even with `--wait 0`, it's worth a moment to learn of a conflict now rather than later.
+const MIN_FETCH_TIME: Duration = Duration::from_secs(2);
 
 pub(super) enum Submitted {
     /// This entry is in the queue, or has an outcome to show.
@@ -33,6 +38,7 @@ pub(super) async fn submit(
     checkout: &Checkout,
     queue: &Queue,
     options: Options,
+    deadline: Option<Instant>,
 ) -> Result<Submitted, CliError> {
     let _lock = Queue::lock_worktree(checkout)?;
     let settings = context.settings();
@@ -54,9 +60,17 @@ pub(super) async fn submit(
         return Ok(Submitted::Queued(entry));
     }
 
+    let time_left = deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(Instant::now()));
+    let request = Request {
+        options,
+        onto: settings.value(LAND_ONTO),
+        remote: settings.value(LAND_REMOTE),
+        max_fetch_time: time_left.max(MIN_FETCH_TIME),
+    };
+    let target = request.target(git)?;
+    let onto = target.branch.clone();
+
     // Don't make the agent resolve conflicts only to learn that there's no check.
-    let request = Request { options, onto: settings.value(LAND_ONTO), remote: settings.value(LAND_REMOTE) };
-    let onto = request.target(git)?.branch;
     require_recipe(settings, checkout, read_committed_settings(settings, checkout, &branch_ref(&onto))?.as_ref())?;
 
     let interrupt = Interrupt::after(settings.span(LAND_TIMEOUT));
@@ -64,7 +78,7 @@ pub(super) async fn submit(
         (Ok(Prepared::NothingToLand(_)) | Err(LandError::DetachedHead | LandError::OnTarget(_)), Some(earlier)) => {
             return Ok(Submitted::Queued(earlier));
         }
-        (Err(error @ LandError::Uncommitted(_)), Some(earlier)) => {
+        (Err(error @ LandError::Uncommitted(_)), Some(earlier)) if target.contains(git, &git.resolve("HEAD")?)? => {
             context
                 .note(&format!("this is about {}; the current branch wasn't queued, because {error}", earlier.branch));
             return Ok(Submitted::Queued(earlier));

@@ -115,16 +115,16 @@ impl View {
         Self::new(branch, onto, status, conflicts.auto_merged)
     }
 
-    pub(super) fn waiting(entry: &Entry, position: Position) -> Self {
+    pub(super) fn waiting(branch: String, onto: String, position: Position) -> Self {
         let running =
             position.checking.as_ref().and_then(|(all, elapsed)| Some((all.last()?.clone(), elapsed.as_secs())));
         let status = Status::UnderWay { ahead: position.ahead.clone(), running, position };
-        Self::new(entry.branch.clone(), entry.target.branch.clone(), status, Vec::new())
+        Self::new(branch, onto, status, Vec::new())
     }
 
-    pub(super) fn cancelled_on_request(entry: &Entry) -> Self {
+    pub(super) fn cancelled_on_request(branch: String, onto: String) -> Self {
         let status = Status::Cancelled { was_requested_here: true };
-        Self::new(entry.branch.clone(), entry.target.branch.clone(), status, Vec::new())
+        Self::new(branch, onto, status, Vec::new())
     }
 
     /// # Errors
@@ -152,7 +152,12 @@ impl View {
                 notes.extend(failure.notes);
                 Status::CheckFailed {
                     why: failure.why,
-                    check: CheckRun { command: failure.command, seconds: failure.seconds, is_cached: false },
+                    check: CheckRun {
+                        command: failure.command,
+                        seconds: failure.seconds,
+                        ran_setup: false,
+                        is_cached: false,
+                    },
                     onto_commit: failure.onto.short().to_owned(),
                     tail: last_lines(&failure.log),
                     output: failure.log,
@@ -165,7 +170,7 @@ impl View {
                 return Err(CliError::new(Exit::Refused, "REFUSED", message).next("to land the new version", retry));
             }
             Outcome::Error(error) => {
-                let failure = CliError::new(Exit::Code(error.exit), "LANDING", error.message);
+                let failure = CliError::with_output(Exit::Code(error.exit), "LANDING", &error.message);
                 return Err(error
                     .next
                     .into_iter()
@@ -273,7 +278,10 @@ impl Render for View {
                     Some(CheckRun { command, is_cached: true, .. }) => {
                         page.line(format!("  `{}` had already passed on this tree", line(command)));
                     }
-                    Some(run) => page.line(format!("  `{}` passed in {}", line(&run.command), in_words(run.seconds))),
+                    Some(run) => {
+                        let setup = if run.ran_setup { ", including setup" } else { "" };
+                        page.line(format!("  `{}` passed in {}{setup}", line(&run.command), in_words(run.seconds)));
+                    }
                     None => {}
                 }
                 self.show_auto_merged(page);
@@ -333,6 +341,7 @@ pub(super) fn describe_position(position: &Position, onto: &str) -> String {
         Some((branches, elapsed)) => {
             format!("{place} Checking {} ({}).", branches.join(", "), in_words(elapsed.as_secs()))
         }
+        None if position.is_waiting_for_slot => format!("{place} The check is waiting for a build slot."),
         None => place,
     }
 }

@@ -12,7 +12,7 @@ use serde_json::json;
 use super::project::ConfiguredProject;
 use crate::commands::checks::{scratch_settings, shell};
 use crate::commands::tasks::held::{Held as Claim, Which};
-use crate::commands::turns::MachineSlots;
+use crate::commands::turns::{Loan, MachineSlots};
 use crate::commands::{commit, run};
 use crate::config::{LAND_ONTO, LAND_TIMEOUT};
 use crate::context::Context;
@@ -64,7 +64,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
 
     let outcome = outcome.unwrap_or_else(|error| {
         let next = error.next.into_iter().map(|next| (next.purpose, next.command)).collect();
-        Outcome::Error(WorkerError { exit: error.exit.code(), message: error.message, next })
+        let message = [&[error.message], &error.notes[..]].concat().join("\n");
+        Outcome::Error(WorkerError { exit: error.exit.code(), message, next })
     });
     queue.finish(&entry.id, outcome, aftermath.completed_task, aftermath.notes)?;
     Ok(Exit::Done)
@@ -88,11 +89,16 @@ async fn land(
     let client = open_session(context).await?;
     let machine = MachineSlots::open(settings, entry.slot_tokens.clone()).await;
 
+    let _loan = Loan::offer(settings, &[context.lock_path(&entry.target.lock_name())?], entry.slot_tokens.clone());
+
+    // The agent may remove its worktree while the branch waits.
+    let main = checkout.main_checkout();
+    let stable = main.as_ref().unwrap_or(checkout);
     let environment = Environment {
-        checkout,
+        checkout: stable,
         queue,
         client: &client,
-        project: &ConfiguredProject { settings, checkout, client: &client },
+        project: &ConfiguredProject { settings, checkout: stable, client: &client },
         scratch: &scratch_settings(settings),
         slots: machine.as_ref().map(|machine| &machine.slots),
         shell: &shell(),
@@ -144,6 +150,9 @@ async fn release_locks(
         files.retain(|file| !unfinished.contains(file));
         Ok(files)
     };
+    if !checkout.is_reachable() {
+        return Ok(());
+    }
     commit::release_files(context, checkout, finished_files).await
 }
 

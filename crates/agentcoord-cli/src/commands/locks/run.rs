@@ -173,7 +173,9 @@ async fn hold<T>(
     // Signals are caught from here on: one between the grant and the command's start still reaches the command.
     let signals = Signals::of_forwarding()?;
     let awaited = awaited(&connection.store().await?, &body.paths, client.session_id()).await?;
+    let loan = turns::Loan::offer(context.settings(), &body.paths, turns::enclosing_tokens(context.settings()));
     let outcome = context.interruptible(&awaited, args.wait, connection.acquire(&actor, body)).await?;
+    drop(loan);
     let grant =
         granted(context, client.session_id(), outcome, &args.paths).await.map_err(|error| match error.code {
             "LOCK_HELD" => CliError { exit: Exit::Code(args.conflict_exit_code), ..error },

@@ -27,18 +27,21 @@ pub(super) async fn enclosing_slot(settings: &Settings, name: &str) -> Option<us
         return Some(kept.slot);
     }
     // If the machine's workspace can't be read, the caller won't get a slot there either.
-    find_in_store(settings, name).await.ok().flatten()
+    find_in_store(settings, name, &enclosing_tokens(settings)).await.ok().flatten().map(|(slot, _)| slot)
 }
 
-/// Finds a slot that a check holds, or has borrowed.
-async fn find_in_store(settings: &Settings, name: &str) -> Result<Option<usize>, CliError> {
+/// Finds a slot that's held with one of these tokens, or by one of our ancestors.
+pub(super) async fn find_in_store(
+    settings: &Settings,
+    name: &str,
+    tokens: &[Token],
+) -> Result<Option<(usize, Token)>, CliError> {
     let machine = machine_of(settings);
     if !machine.settings().state_dir.exists() {
         return Ok(None);
     }
 
     let store = machine.store().await?;
-    let tokens = enclosing_tokens(settings);
     let prefix = format!("{SLOTS}{name}/");
 
     for (path, state) in store.locks().list().await? {
@@ -48,7 +51,7 @@ async fn find_in_store(settings: &Settings, name: &str) -> Result<Option<usize>,
             let holder = store.session(&lock.session).await?.and_then(|session| session.process);
             let is_ancestor = process::ancestors().any(|(pid, _)| holder.is_some() && process::of(pid) == holder);
             if is_ancestor || tokens.contains(&lock.token) {
-                return Ok(Some(slot));
+                return Ok(Some((slot, lock.token)));
             }
         }
     }

@@ -2,15 +2,19 @@
 
 use std::time::Duration;
 
+use agentcoord::core::ids::Token;
 use agentcoord::process::of;
 use agentcoord_land::SLOT_TOKENS;
+use tokio::process::Command;
 
 use super::enclosing::{enclosing_slot, enclosing_tokens};
 use super::keeper::{Answer, Keeper};
+use super::lending::borrow;
 use super::machine::number;
 use super::standing::{self, listed};
 use super::watched::Watched;
 use crate::caller::principal;
+use crate::config::Settings;
 use crate::context::{Context, SLOTS};
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -59,6 +63,10 @@ pub(crate) async fn run(
     };
     let answered = tokio::select! {
         answered = keeper.answered() => answered,
+        (slot, token) = borrow(context, name) => {
+            set_slot_variables(&mut command, settings, slot, Some(token));
+            return Ok(process::supervise(command, &mut signals, std::future::pending()).await);
+        }
         never = told => match never {},
         // The keeper gives up when this process ends.
         exit = signals.next() => return Err(CliError::new(exit, "INTERRUPTED", "interrupted")),
@@ -78,8 +86,7 @@ pub(crate) async fn run(
             return Err(CliError::new(Exit::Code(conflict_exit_code), "LOCK_HELD", message).retryable());
         }
     };
-    let tokens: Vec<String> = enclosing_tokens(settings).iter().chain(&token).map(ToString::to_string).collect();
-    command.env(SLOT, slot.to_string()).env(SLOT_TOKENS, tokens.join(","));
+    set_slot_variables(&mut command, settings, slot, token);
     let began = |pid| {
         // Without the keeper, the command has no slot, and runs all the same.
         if let Some(process) = of(pid) {
@@ -87,4 +94,9 @@ pub(crate) async fn run(
         }
     };
     Ok(process::supervise_telling(command, &mut signals, std::future::pending(), began).await)
+}
+
+fn set_slot_variables(command: &mut Command, settings: &Settings, slot: usize, token: Option<Token>) {
+    let tokens: Vec<String> = enclosing_tokens(settings).iter().chain(&token).map(ToString::to_string).collect();
+    command.env(SLOT, slot.to_string()).env(SLOT_TOKENS, tokens.join(","));
 }

@@ -71,3 +71,30 @@ fn try_runs_setup_but_commit_hooks_use_the_agents_dependencies() {
 
     assert_eq!(project.sh(".", "cat seen repo/node_modules/dep"), "setup\nagent\nagent");
 }
+
+#[test]
+fn check_cannot_move_the_branch() {
+    let project = Project::new("change g g").with_check("git reset --quiet --hard HEAD~");
+
+    project.sh("repo", "put f new; agentcoord try f");
+
+    assert_eq!(project.log(), "start, g");
+}
+
+#[test]
+fn hook_that_adds_everything_does_not_commit_an_ignored_file() {
+    let project = Project::new("hook pre-commit 'git add --all'; put .gitignore .env; put .env secret");
+
+    project.sh("repo", "put f new; agentcoord commit -m new f");
+
+    assert_eq!(project.files(), "f");
+}
+
+#[test]
+fn hook_that_untracks_a_file_does_not_delete_it() {
+    let project = Project::new("change local old; hook pre-commit 'git rm --quiet --cached --force local'");
+
+    project.sh("repo", "put local precious; put f new; agentcoord commit -m new f local");
+
+    assert_eq!(project.sh("repo", "cat local"), "precious");
+}

@@ -139,3 +139,61 @@ fn squash_and_task_are_remembered_across_a_conflict() {
     assert_eq!(project.sh("repo", "git rev-list --count main"), "3");
     assert_eq!(project.files(), "f x");
 }
+
+#[test]
+fn resetting_at_a_conflict_does_not_drop_the_commit() {
+    let project = Project::new("branch ann; change f main");
+    project.expect("ann", 12, "put feature work; change f ann; land");
+
+    project.expect("ann", 5, "git reset --quiet --hard; land").assert_mentions(&["git rebase --abort"]);
+
+    assert_eq!(project.sh("ann", "git rebase --abort; cat feature"), "work");
+}
+
+#[test]
+fn markers_in_a_file_that_both_sides_renamed_never_land() {
+    let project =
+        Project::new("seq 30 > f; save long; branch ann; git mv f m; seq 30 | sed s/^5$/main/ > m; save main");
+    project.expect("ann", 12, "git mv f a; seq 30 | sed s/^5$/ann/ > a; save ann; land");
+
+    assert_eq!(project.expect("ann", 12, "git rm --quiet f m; git add a; land --json").conflicts(), ["a"]);
+
+    project.sh("ann", "put a both; land");
+    assert_eq!(project.show("a"), "both");
+}
+
+#[test]
+fn edit_counts_at_a_conflict_that_the_agent_reached_by_itself() {
+    let project = Project::new("change g old; branch ann; put f main; change g main");
+    project.expect("ann", 12, "change f ann; change g ann; land");
+
+    project.sh("ann", "put f both; git add f; GIT_EDITOR=true git rebase --continue || put g both; land");
+
+    assert_eq!([project.show("f"), project.show("g")], ["both", "both"]);
+}
+
+#[test]
+fn rebase_is_still_ours_after_a_kill_right_after_it_started() {
+    let project = Project::new(
+        r#"branch ann; change f main
+        program ../bin/git "$(command -v git)"' "$@"; code=$?; case "$*" in *" rebase "*) kill -9 $PPID;; esac; exit $code'"#,
+    );
+    project.expect("ann", 137, "change f ann; change g g; PATH=$TOP/bin:$PATH land --squash");
+
+    project.land("ann", 12);
+    project.sh("ann", "put f both; land");
+
+    assert_eq!(project.log(), "start, f, f", "it was squashed");
+}
+
+#[test]
+fn conflict_over_a_split_directory_is_reported() {
+    let project = Project::new(
+        "mkdir d; seq 10 > d/a; seq 20 40 > d/b; save d; branch ann; mkdir x y; git mv d/a x; git mv d/b y; save split",
+    );
+
+    project.expect("ann", 12, "change d/c new; land").assert_mentions(&["CONFLICT"]);
+    project.sh("ann", "git mv d/c x; land");
+
+    assert_eq!(project.files(), "f x/a x/c y/b");
+}

@@ -173,3 +173,42 @@ fn settings_override_what_is_copied_linked_or_skipped() {
     project.sh("ann", "export AGENTCOORD_SETUP=true; change y y; land");
     assert_eq!(project.sh(".", "cat checked"), "copied missing linked");
 }
+
+#[test]
+fn dependency_that_is_a_clone_keeps_its_repository() {
+    let project =
+        Project::new("change .gitignore deps; branch ann").with_check("git -C deps/lib log --format=%s | grep -x own");
+
+    project.expect("ann", 0, "git init --quiet deps/lib; (cd deps/lib; change own x); change x x; land");
+}
+
+#[test]
+fn build_caches_are_dropped_when_copied_code_changes() {
+    let check = "mkdir -p target; test -f target/out || cp generated.rs target/out; cmp generated.rs target/out";
+    let project = Project::new("change .gitignore target generated.rs; branch ann").with_check(check);
+    project.sh("ann", "put generated.rs one; change x x; land");
+
+    project.expect("ann", 0, "put generated.rs two; change y y; land");
+}
+
+#[test]
+fn source_directory_named_target_is_not_a_cache() {
+    let project = Project::new("change src/target/mod.rs x; branch ann").with_check("mkdir src/target/generated");
+    project.sh("ann", "change x x; land");
+
+    project.expect("ann", 0, "change y y; land");
+}
+
+#[test]
+fn editable_install_behind_a_shim_is_overridden() {
+    let project = Project::new(
+        r#"put .gitignore __pycache__; change src/lib.py 'def old(): pass'; branch ann; change src/lib.py 'def renamed(): pass'
+        python3 -m venv --without-pip ../venv; program ../shims/python 'exec "$TOP/venv/bin/python" "$@"'
+        echo "$TOP/ann/src" > "$(echo ../venv/lib/python*/site-packages)/lib.pth""#,
+    )
+    .with_check("python test.py");
+
+    project
+        .expect("ann", 8, "change test.py 'import lib; lib.old()'; PATH=$TOP/shims:$PATH land")
+        .assert_mentions(&["AttributeError"]);
+}

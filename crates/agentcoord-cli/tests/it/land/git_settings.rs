@@ -114,3 +114,19 @@ fn file_names_that_are_not_utf8_are_merged_resolved_and_committed() {
     assert_eq!(project.files(), r#""caf\351.md" "caf\351.sh" "dir/caf\351" dir/x f"#);
     assert_eq!(project.sh("repo", "cat caf*"), "- a\n- main\n- the branch\nboth");
 }
+
+#[test]
+fn global_merge_attribute_does_not_resolve_a_conflict() {
+    let project = Project::new("put ~/.config/git/attributes '* merge=union'; branch ann; change f main");
+
+    project.expect("ann", 12, "change f ann; land");
+}
+
+#[test]
+fn push_reaches_the_remote_even_if_git_is_set_to_push_only_submodules() {
+    let project = Project::new("add_origin; branch ann; git config push.recurseSubmodules only");
+
+    project.sh("ann", "change a a; AGENTCOORD_LAND_REMOTE=origin land");
+
+    assert_eq!(project.sh("server", "git rev-parse main"), project.sh("ann", "git rev-parse HEAD"));
+}

@@ -180,3 +180,80 @@ fn landing_releases_only_the_locks_on_files_that_landed() {
     let locks = project.agent("ann").data(&["locks"]).to_string();
     assert!(locks.contains("pending.rs") && !locks.contains("landed.rs"), "{locks}");
 }
+
+#[test]
+fn commit_that_a_stacked_branch_skipped_has_not_landed() {
+    let project = Project::new(
+        "branch ann; cd ../ann; put feature work; change f ann; branch ben ann; cd ../repo; change f main",
+    );
+    project.expect("ben", 12, "change g g; land");
+
+    project.sh("ben", "git rebase --skip; land");
+
+    project.land("ann", 12);
+}
+
+#[test]
+fn merging_main_does_not_bring_back_a_reverted_commit() {
+    let project = Project::new("branch ann; cd ../ann; change bad bad; branch ben ann; cd ../repo; change m m");
+    project.land("ann", 0);
+    project.sh("repo", "git revert --no-edit HEAD");
+
+    project.expect("ben", 5, "change g g; git merge --quiet --no-edit main; land").assert_mentions(&["bad"]);
+    project.sh("ben", "git rm --quiet bad; save drop; land");
+
+    assert_eq!(project.files(), "f g m");
+}
+
+#[test]
+fn cherry_picked_commit_does_not_land_again() {
+    let project = Project::new("seq 20 > f; save long; branch ann; change m m");
+    project.sh("ann", "{ seq 3; echo charge; seq 4 20; } > f; save fix; change g g");
+    project.sh("repo", "git cherry-pick ann~; { seq 15; echo charge; seq 16 20; } > f; save move");
+
+    project.land("ann", 0);
+
+    assert_eq!(project.show("f").matches("charge").count(), 1);
+    assert_eq!(project.files(), "f g m");
+}
+
+#[test]
+fn version_that_was_replaced_after_a_soft_reset_does_not_land() {
+    let project = Project::new("branch ann").with_check(Gate::WAIT);
+    let gate = Gate::new(&project);
+    project.expect("ann", 6, "put key secret; change g g; agentcoord land --wait 0");
+    gate.wait_for_arrival();
+
+    project.sh("ann", "git reset --quiet --soft HEAD~; git rm --quiet --force key; save g");
+    gate.open();
+    project.land("ann", 0);
+
+    assert_eq!(project.files(), "f g");
+}
+
+#[test]
+fn branch_lands_after_its_worktree_is_removed() {
+    let project = Project::new("branch ann; branch ben").with_check(Gate::WAIT);
+    let gate = Gate::new(&project);
+    project.expect("ann", 6, "change a a; agentcoord land --wait 0");
+    gate.wait_for_arrival();
+
+    project.sh("repo", "git worktree remove ../ann");
+    gate.open();
+    project.sh("ben", "change b b; land");
+
+    assert_eq!(project.files(), "a b f");
+}
+
+#[test]
+fn records_of_commits_that_git_has_collected_are_pruned() {
+    let project = Project::new(
+        r#"branch ann; main=$(git rev-parse main)
+        for n in $(seq 200); do printf 'create refs/agentcoord/landed/%040d-%s %s\n' $n $main $main; done | git update-ref --stdin
+        change m m"#,
+    );
+
+    project.sh("ann", "change a a; land");
+
+    assert_eq!(project.sh("repo", "git for-each-ref refs/agentcoord/landed/").lines().count(), 1);
+}

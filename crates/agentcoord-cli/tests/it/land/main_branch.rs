@@ -158,3 +158,60 @@ fn target_is_the_default_branch_of_origin_unless_that_is_gone() {
     assert_eq!(project.sh("repo", "git log --format=%s develop"), "x\nstart");
     assert_eq!(project.log(), "start, y");
 }
+
+#[test]
+fn ignored_file_survives_when_the_person_has_staged_the_same_change() {
+    let untrack = "git rm --quiet --cached .env; put .gitignore .env; git add .gitignore";
+    let project = Project::new(&format!("change .env template; branch ann; {untrack}; put .env precious"));
+
+    project.sh("ann", &format!("{untrack}; git commit --quiet --message untrack; land"));
+
+    assert_eq!(project.sh("repo", "cat .env"), "precious");
+}
+
+#[test]
+fn work_inside_a_submodule_survives_its_replacement_by_a_link() {
+    let project = Project::new("add_submodule true; branch ann; put lib/notes precious");
+
+    project.sh("ann", "git rm --quiet lib; rm -rf lib; ln -s f lib; save link; land");
+
+    assert_eq!(project.sh("repo", "cat lib/notes"), "precious");
+}
+
+#[test]
+fn checkout_is_restored_when_a_filter_fails_halfway() {
+    let project = Project::new(
+        r#"program ../smudge 'read text; test "$PWD $text" != "$TOP/repo new" && echo "$text"'
+        git config filter.x.smudge "$TOP/smudge"; git config filter.x.clean cat; git config filter.x.required true
+        put .gitattributes 'z filter=x'; change z old; branch ann"#,
+    );
+
+    project.expect("ann", 1, "put a new; put f new; change z new; land").assert_mentions(&["filter"]);
+
+    assert_eq!(project.sh("repo", "git status --short --branch; cat f z"), "## main\nold\nold");
+}
+
+#[test]
+fn checkout_of_main_that_git_has_lost_track_of_is_detached() {
+    let project = Project::new(
+        "branch ann; git switch --quiet --detach; git worktree add --quiet ../old main; mv ../old ../moved",
+    );
+
+    project.sh("ann", "change x x; land");
+
+    assert_eq!(project.sh("moved", "git status --short"), "", "its next commit would undo the landing");
+    assert!(project.person("repo").run(&["--json", "inbox"]).stdout.contains("detached HEAD"));
+}
+
+#[test]
+fn person_hears_of_a_detached_checkout_even_after_a_kill() {
+    let project = Project::new(
+        r#"branch ann; put f dirty
+        program ../bin/git "$(command -v git)"' "$@"; code=$?; case "$*" in *"--no-deref -m land"*) kill -9 $PPID;; esac; exit $code'"#,
+    );
+
+    project.expect("ann", 1, "change f new; PATH=$TOP/bin:$PATH land");
+    project.land("ann", 0);
+
+    assert!(project.person("repo").run(&["--json", "inbox"]).stdout.contains("detached HEAD"));
+}

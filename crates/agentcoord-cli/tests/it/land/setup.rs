@@ -159,3 +159,24 @@ fn init_proposes_a_setup_for_each_package_manager() {
         assert!(setup.split(['"', ' ']).any(|word| word == tool), "{config}");
     }
 }
+
+#[test]
+fn setup_that_generates_code_runs_every_time() {
+    let project = Project::new("put .gitignore lib; change source.js old; branch ann")
+        .with_variable("AGENTCOORD_SETUP", "mkdir lib; cat *.js > lib/index.js")
+        .with_check("grep old lib/index.js");
+    project.sh("ann", "change x x; land");
+
+    project.expect("ann", 8, "change source.js broken; land");
+}
+
+#[test]
+fn included_files_do_not_create_part_of_an_installation() {
+    let project = Project::new(
+        "put .gitignore .env .venv; change .worktreeinclude .env; branch ann; put .env x; put .venv/lib/.env x",
+    )
+    .with_variable("AGENTCOORD_SETUP", "mkdir .venv")
+    .with_check("test -f .env");
+
+    project.expect("ann", 0, "change x x; land");
+}

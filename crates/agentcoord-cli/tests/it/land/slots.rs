@@ -104,3 +104,23 @@ fn try_that_waits_for_a_slot_can_be_interrupted() {
     expect_exit(holder, 0);
     assert_eq!(project.count_lines("checks"), 0);
 }
+
+#[test]
+fn commit_inside_a_slot_lends_it_to_the_hook_that_it_waits_for() {
+    let project = Project::new(&format!(
+        "settings '[machine]' 'build = 1'; hook pre-commit '{}; agentcoord locks run @machine/build --wait $PATIENCE -- true'",
+        Gate::WAIT
+    ));
+    let gate = Gate::new(&project);
+    let first = project.start("repo", "put b b; agentcoord --as ben commit -m b b");
+    gate.wait_for_arrival();
+
+    let second =
+        project.start("repo", "put a a; agentcoord locks run @machine/build -- agentcoord --as ann commit -m a a");
+    project.person("repo").until(&["status"], |status| status["machine"][0]["running"][0].is_object());
+    gate.open();
+
+    expect_exit(first, 0);
+    expect_exit(second, 0);
+    assert_eq!(project.log(), "start, b, a");
+}

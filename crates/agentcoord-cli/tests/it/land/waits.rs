@@ -129,3 +129,45 @@ fn verbose_output_shows_what_the_worker_runs() {
     assert!(landed.stderr.contains(": the-check"), "{}", landed.stderr);
     project.expect("ann", 0, "change y y; land").assert_mentions(&[": the-check"]);
 }
+
+#[test]
+fn push_stops_when_its_worker_is_killed() {
+    let script = format!("add_origin; branch ann; hook pre-push '{}'", Gate::WAIT);
+    let project = Project::new(&script).with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+    let gate = Gate::new(&project);
+    project.expect("ann", 6, "change a a; agentcoord land --wait 0");
+    gate.wait_for_arrival();
+
+    project.sh("repo", r#"kill -9 $(sed 's/.*"process":\([0-9]*\).*/\1/' .git/agentcoord/land/queue.json)"#);
+    gate.wait_for_exit();
+
+    project.expect("ann", 0, "agentcoord land --cancel").assert_mentions(&["cancelled"]);
+    assert_eq!(project.sh("server", "git log --format=%s main"), "start");
+}
+
+#[test]
+fn cancel_is_heard_while_a_filter_hangs_in_the_checkout_of_main() {
+    let project = Project::new(
+        r#"program ../smudge 'test "$PWD" != "$TOP/repo" || sh "$TOP/gate"; cat'
+        git config filter.x.smudge "$TOP/smudge"; put .gitattributes 'z filter=x'; change z old; branch ann"#,
+    );
+    let gate = Gate::new(&project);
+    project.expect("ann", 6, "change z new; agentcoord land --wait 0");
+    gate.wait_for_arrival();
+
+    project.expect("ann", 0, "agentcoord land --cancel").assert_mentions(&["cancelled"]);
+
+    assert_eq!(project.sh("repo", "git status --short; cat z"), "old");
+}
+
+#[test]
+fn success_of_an_earlier_branch_does_not_stand_in_for_one_that_was_refused() {
+    let project = Project::new("branch ann").with_check(Gate::WAIT);
+    let gate = Gate::new(&project);
+    project.expect("ann", 6, "change a a; agentcoord land --wait 0");
+    gate.wait_for_arrival();
+
+    project.expect("ann", 5, "git switch --quiet --create next; change b b; put stray x; land");
+
+    project.sh("ann", "agentcoord land --cancel");
+}
