@@ -288,7 +288,7 @@ impl Render for View {
                 went_on(done.as_ref(), next.as_ref(), page);
             }
             Status::Nothing => {
-                page.line(format!("nothing to land: every change on {branch} has already reached {onto}"))
+                page.line(format!("nothing to land: every change on {branch} has already reached {onto}"));
             }
             Status::UnderWay { position, .. } => {
                 page.line(format!("still under way: {}", describe_position(position, onto)));

@@ -4,11 +4,11 @@ use std::collections::HashSet;
 
 use super::entries::{Addition, Side, is_blank, measure_indent};
 use super::language::Language;
-use super::names::{name_definition, name_import};
+use super::names::{name_definition, name_import, name_routes};
 use super::order::{self, ListStyle, Usual};
 use super::scan::{Scan, skip_attributes};
 
-const STYLE: ListStyle = ListStyle { is_item: looks_like_import, merges_equal_items: true, is_prose: false };
+const STYLE: ListStyle = ListStyle { is_item: looks_like_import, is_positional: false, is_prose: false };
 const IMPORT_PREFIXES: [&str; 9] =
     ["import ", "from ", "use ", "using ", "mod ", "pub ", "#include", "require", "export "];
 /// An unindented line that starts with one of these tokens still belongs to the statement above.
@@ -16,7 +16,7 @@ const CONTINUATIONS: &str = "{ . ? : = => | & + where else elif elsif except fin
 /// Comments that apply to the next statement, whatever kind it is.
 const BINDING_COMMENTS: [&str; 5] = ["///", "-next-line", "@ts-", "prettier-ignore", "//go:"];
 
-/// A top-level statement: its lines with any attributes, and its tokens without them.
+/// A top-level statement: its lines, and its tokens including any attributes.
 struct Statement<'t, 'a> {
     start: usize,
     end: usize,
@@ -41,12 +41,14 @@ fn split<'s, 'a>(language: Language, side: Side<'s, 'a>, scan: &Scan<'a>) -> Opt
     let mut taken = HashSet::new();
     let mut follows_definition = false;
     for Statement { start, end, tokens } in list_statements(language, side.lines, scan) {
+        let (attributes, tokens) = tokens.split_at(tokens.len() - skip_attributes(language, tokens).len());
+        let routes = name_routes(attributes);
         let import = name_import(language, tokens);
         if end <= side.start || start >= side.end {
             let names = import.or_else(|| name_definition(language, tokens)).unwrap_or_default();
             follows_definition |= !names.is_empty();
-            taken.extend(names);
-            if let [variable, "=", ..] = tokens {
+            taken.extend(names.into_iter().chain(routes));
+            if let [variable, "=" | ":", ..] = tokens {
                 taken.insert((*variable).to_owned());
             }
         } else if let Some(names) = import {
@@ -56,7 +58,7 @@ fn split<'s, 'a>(language: Language, side: Side<'s, 'a>, scan: &Scan<'a>) -> Opt
             // The first target is the default goal.
             return None;
         } else {
-            addition.push_block(start, end, name_definition(language, tokens)?)?;
+            addition.push_block(start, end, [name_definition(language, tokens)?, routes].concat())?;
         }
     }
 
@@ -104,7 +106,7 @@ fn list_statements<'t, 'a>(language: Language, lines: &[&str], scan: &'t Scan<'a
     }
 
     for statement in &mut statements {
-        statement.tokens = skip_attributes(language, scan.tokens_in(statement.start, statement.end));
+        statement.tokens = scan.tokens_in(statement.start, statement.end);
     }
     statements
 }

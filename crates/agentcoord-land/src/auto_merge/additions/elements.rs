@@ -13,6 +13,8 @@ enum Container {
     List,
     /// A map, set, struct or enum. Its keys are unique.
     Map,
+    /// An enum in which a member without a value is numbered by its position.
+    NumberedEnum,
     Imports,
     /// Go's `import (...)`, which has no commas.
     GoImports,
@@ -25,18 +27,25 @@ pub(super) fn join<'a>(
     usual: Usual<'_>,
 ) -> Option<Vec<&'a str>> {
     let opener = scans[0].lines[sides[0].start].opener?;
+    let header = scans[0].tokens[..opener].rsplit(|token| matches!(*token, ";" | "{" | "}" | "=")).next()?;
     let container = match (language, &scans[0].tokens[..=opener]) {
         (Language::Shell, _) => return None,
         (Language::Go, [.., "import", "("]) => Container::GoImports,
         (Language::Python, [.., "import", "("]) | (_, [.., "import" | "export" | "::", "{"]) => Container::Imports,
+        (Language::C | Language::CSharp | Language::JavaScript, [.., "{"]) if header.contains(&"enum") => {
+            Container::NumberedEnum
+        }
         (_, [.., "{"]) => Container::Map,
         (_, [.., "["]) => Container::List,
         _ => return None,
     };
 
+    let lists_names = matches!(container, Container::Imports | Container::GoImports)
+        || (container == Container::Map && language == Language::Json)
+        || matches!(scans[0].tokens[..opener], [.., "__all__" | "dependencies", "="]);
     let style = ListStyle {
         is_item: |line| !line.trim_start().starts_with([')', ']', '}', '#', '/']),
-        merges_equal_items: matches!(container, Container::Imports | Container::GoImports),
+        is_positional: !lists_names,
         is_prose: false,
     };
     let main = split(language, container, sides[0], &scans[0])?;
@@ -83,9 +92,11 @@ fn split<'s, 'a>(
         let close = scan.tokens.len() - skip_brackets(&scan.tokens[opener..]).len() - 1;
         let above = &scan.tokens[opener + 1..scan.lines[side.start].token];
         let below = scan.tokens.get(scan.lines[side.end].token..close)?;
-        taken.extend(
-            [above, below].iter().flat_map(|tokens| name_elements(language, container, tokens)).flatten().flatten(),
-        );
+        let [above, below] = [above, below].map(|tokens| name_elements(language, container, tokens));
+        if container == Container::NumberedEnum && below.first() == Some(&None) {
+            return None;
+        }
+        taken.extend(above.into_iter().chain(below).flatten().flatten());
     }
     addition.finish(&taken)
 }
@@ -119,8 +130,11 @@ fn name_elements(language: Language, container: Container, tokens: &[&str]) -> V
 }
 
 fn name_element(language: Language, container: Container, tokens: &[&str]) -> Option<Vec<String>> {
-    if container == Container::Imports {
-        return Some(list_bound_names(tokens));
+    match (container, tokens) {
+        (Container::Imports, _) => return Some(list_bound_names(tokens)),
+        (Container::NumberedEnum, [name, "=", ..]) => return Some(vec![(*name).to_owned(), tokens[1..].concat()]),
+        (Container::NumberedEnum, _) => return None,
+        _ => {}
     }
 
     // Spreads and match arms depend on their order, and a statement isn't an element at all.

@@ -2,6 +2,10 @@
 
 use std::collections::HashSet;
 
+/// Starts a name that any number of entries may share, unless another entry has it without this prefix. For example,
+/// `import a.b` and `import a.c` both bind `a` to the same package.
+pub(super) const SHARED: char = '\0';
+
 /// The whole file as one side has it, with that side's addition at `start..end`.
 #[derive(Clone, Copy)]
 pub(super) struct Side<'s, 'a> {
@@ -90,8 +94,14 @@ impl<'s, 'a> Addition<'s, 'a> {
     /// Fails if an added line belongs to no entry, or if the rest of the file already has one of the names.
     pub(super) fn finish(self, taken: &HashSet<String>) -> Option<Self> {
         let is_complete = self.side.lines[self.cursor..self.side.end].iter().all(|line| is_blank(line));
-        let is_new = !self.names().any(|name| taken.contains(name));
-        (self.cursor > self.side.start && is_complete && is_new).then_some(self)
+        (self.cursor > self.side.start && is_complete && !self.clashes_with(taken)).then_some(self)
+    }
+
+    pub(super) fn clashes_with(&self, taken: &HashSet<String>) -> bool {
+        self.names().any(|name| match name.strip_prefix(SHARED) {
+            Some(name) => taken.contains(name),
+            None => taken.contains(name) || taken.contains(&format!("{SHARED}{name}")),
+        })
     }
 
     pub(super) fn names(&self) -> impl Iterator<Item = &String> {

@@ -5,8 +5,7 @@ use std::collections::HashSet;
 use super::entries::{Addition, Side, measure_indent, normalize, parse_package_name};
 use super::order::{self, ListStyle, Usual};
 
-const STYLE: ListStyle =
-    ListStyle { is_item: |line| !line.starts_with('#'), merges_equal_items: true, is_prose: false };
+const STYLE: ListStyle = ListStyle { is_item: |line| !line.starts_with('#'), is_positional: false, is_prose: false };
 
 /// Returns the names of the entry on a line, or `None` if the line can't be moved safely.
 type NameEntry = fn(&str) -> Option<Vec<String>>;

@@ -1,5 +1,6 @@
 //! Recognizes imports and definitions, and returns the names that they bind.
 
+use super::entries::SHARED;
 use super::language::Language;
 use super::scan::{is_string, is_word, outer_tokens, skip_brackets, unquote};
 
@@ -27,10 +28,10 @@ pub(super) fn name_import(language: Language, tokens: &[&str]) -> Option<Vec<Str
         (Rust | Php, ["use", rest @ ..]) | (Java | Kotlin, ["import", rest @ ..]) => list_bound_names(rest),
         (Python, ["from", "__future__", ..] | ["from", .., "*"]) => return None,
         (Python, ["from", rest @ ..]) => list_bound_names(rest),
-        (Python, ["import", rest @ ..]) => rest.split(|token| *token == ",").map(name_python_module).collect(),
+        (Python, ["import", rest @ ..]) => rest.split(|token| *token == ",").flat_map(name_python_module).collect(),
         (Go, ["import", rest @ ..]) => vec![name_go_import(rest)?],
         (JavaScript, ["import", rest @ .., "from", _]) => list_bound_names(rest),
-        (JavaScript, ["import", module]) | (JavaScript, ["export", "*", "from", module]) => {
+        (JavaScript, ["import", module]) | (JavaScript, ["export", .., "*", "from", module]) => {
             vec![unquote(module).into()]
         }
         (JavaScript, ["export", rest @ .., "from", _]) => {
@@ -68,8 +69,12 @@ pub(super) fn list_bound_names(tokens: &[&str]) -> Vec<String> {
     names
 }
 
-fn name_python_module(tokens: &[&str]) -> String {
-    if let [.., "as", alias] = tokens { (*alias).to_owned() } else { tokens.concat() }
+fn name_python_module(tokens: &[&str]) -> Vec<String> {
+    match tokens {
+        [] => Vec::new(),
+        [.., "as", alias] => vec![(*alias).to_owned()],
+        [package, ..] => vec![format!("import {}", tokens.concat()), format!("{SHARED}{package}")],
+    }
 }
 
 /// Returns the name that a line such as `"net/http"` or `log "example.com/log"` binds.
@@ -90,6 +95,7 @@ pub(super) fn name_definition(language: Language, tokens: &[&str]) -> Option<Vec
         (Language::Sql, _) => name_sql_object(tokens)?,
         (Language::Make, _) => return name_make_targets(tokens),
         (Language::Shell, ["function", name, .., "}"] | [name, "(", ")", "{", .., "}"]) => (*name).to_owned(),
+        (Language::Python, [name, "=" | ":", ..]) if is_literal(read_value(tokens)?) => (*name).to_owned(),
         (Language::Ruby, [.., last]) if *last != "end" => return None,
         (Language::Rust, ["impl", ..] | ["unsafe", "impl", ..]) => return name_rust_impl(tokens),
         (Language::Go, ["func", "(", ..]) => {
@@ -106,6 +112,16 @@ pub(super) fn name_definition(language: Language, tokens: &[&str]) -> Option<Vec
         _ => return name_by_keyword(language, tokens),
     };
     Some(vec![name])
+}
+
+/// Returns a name for each decorator or attribute that starts with a path, such as `@app.get("/health")`.
+pub(super) fn name_routes(attributes: &[&str]) -> Vec<String> {
+    let routes = attributes.split(|token| matches!(*token, "@" | "#")).filter_map(|attribute| {
+        let open = attribute.iter().position(|token| *token == "(")?;
+        let path = unquote(attribute.get(open + 1)?);
+        path.starts_with('/').then(|| format!("{} {path}", attribute[..open].concat()))
+    });
+    routes.collect()
 }
 
 /// Reads definitions such as `pub(crate) async fn name` and `export default class Name`.
@@ -132,7 +148,7 @@ fn name_by_keyword(language: Language, tokens: &[&str]) -> Option<Vec<String>> {
     }
 
     let is_variable = language == Language::JavaScript && keyword? == "const" && tokens.first() != Some(&"export");
-    if keyword.is_none() || (is_variable && !has_constant_value(rest)) {
+    if keyword.is_none() || (is_variable && !is_constant(read_value(rest)?)) {
         return None;
     }
     let mut names = vec![read_path(rest)?];
@@ -142,12 +158,22 @@ fn name_by_keyword(language: Language, tokens: &[&str]) -> Option<Vec<String>> {
     Some(names)
 }
 
-/// Returns whether a JavaScript `const` is a function or a literal. Anything else may have side effects.
-fn has_constant_value(tokens: &[&str]) -> bool {
-    let Some((equals, _)) = outer_tokens(tokens).find(|(_, token)| *token == "=") else { return false };
-    match &tokens[equals + 1..] {
+/// Returns the right-hand side of an assignment.
+fn read_value<'t, 'a>(tokens: &'t [&'a str]) -> Option<&'t [&'a str]> {
+    outer_tokens(tokens).find(|(_, token)| *token == "=").map(|(equals, _)| &tokens[equals + 1..])
+}
+
+/// Returns whether a value consists only of strings, numbers and punctuation, so it can't depend on other code.
+fn is_literal(value: &[&str]) -> bool {
+    let mut words = value.iter().filter(|token| is_word(token));
+    words.all(|word| word.starts_with(char::is_numeric) || matches!(*word, "True" | "False" | "None"))
+}
+
+/// Returns whether a JavaScript value is a function or a literal. Anything else may have side effects.
+fn is_constant(value: &[&str]) -> bool {
+    match value {
         ["async" | "function" | "class" | "{" | "[", ..] | [_] | [_, ";"] => true,
-        value => outer_tokens(value).any(|(_, token)| token == "=>"),
+        _ => is_literal(value) || outer_tokens(value).any(|(_, token)| token == "=>"),
     }
 }
 

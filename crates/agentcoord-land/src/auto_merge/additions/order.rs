@@ -1,6 +1,7 @@
 //! Puts the entries of two additions in order, with the right blank lines between them.
 
 use std::collections::HashSet;
+use std::ptr;
 
 use super::entries::{Addition, Entry, Side, is_blank, measure_indent};
 
@@ -24,8 +25,9 @@ pub(super) type Usual<'u> = &'u dyn Fn() -> Option<Placement>;
 pub(super) struct ListStyle {
     /// Recognizes the first line of an existing item.
     pub(super) is_item: fn(&str) -> bool,
-    /// Whether an item that both sides added is kept once. Otherwise it's a conflict.
-    pub(super) merges_equal_items: bool,
+    /// Whether an item may depend on its neighbours, like an option and its value. If so, each side's items stay
+    /// together and none is dropped as a duplicate.
+    pub(super) is_positional: bool,
     /// In prose, blank lines space out a list. Elsewhere they separate groups of items.
     pub(super) is_prose: bool,
 }
@@ -36,11 +38,11 @@ type Placed<'p, 's, 'a> = (&'p Addition<'s, 'a>, &'p Entry<'a>);
 /// Joins the additions of main and the branch, unless they share a name. All items go above all blocks.
 pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual: Usual<'_>) -> Option<Vec<&'a str>> {
     let [main, mut branch] = additions;
-    if style.merges_equal_items {
+    let is_identical = main.items.iter().map(|item| &item.lines).eq(branch.items.iter().map(|item| &item.lines));
+    if is_identical || !style.is_positional {
         remove_equal_items(&main, &mut branch);
     }
-    let names: HashSet<_> = main.names().collect();
-    if branch.names().any(|name| names.contains(name)) {
+    if branch.clashes_with(&main.names().cloned().collect()) {
         return None;
     }
 
@@ -57,7 +59,7 @@ pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual
     let mut lines = placed.first()?.0.leading_blanks().to_vec();
     for (index, &(addition, entry)) in placed.iter().enumerate() {
         if let Some(&previous) = placed[..index].last() {
-            let gap = if std::ptr::eq(previous.0, addition) && is_next(previous.1, entry, addition.side) {
+            let gap = if ptr::eq(previous.0, addition) && is_next(previous.1, entry, addition.side) {
                 addition.added_blanks_above(entry.start).to_vec()
             } else if index >= item_count {
                 choose_block_gap(previous, (addition, entry), style)
@@ -107,7 +109,11 @@ fn order_items<'p, 's, 'a>(
     if neighbours.stay_sorted_with(main) && neighbours.stay_sorted_with(branch) {
         let mut items = list_items(Placement::End);
         items.sort_by_cached_key(|(addition, item)| make_sort_key(addition.side.lines[item.head]));
-        return items;
+
+        let is_interleaved = items.chunk_by(|one, other| ptr::eq(one.0, other.0)).count() > 2;
+        if !(is_interleaved && style.is_positional) {
+            return items;
+        }
     }
     list_items(usual().unwrap_or(neighbours.placement))
 }

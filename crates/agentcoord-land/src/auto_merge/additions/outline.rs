@@ -168,10 +168,14 @@ pub(super) fn parse_label(line: &str) -> Option<&str> {
     rest.starts_with(':').then_some(label)
 }
 
-/// Returns whether a heading's title has a version number or a date anywhere in it.
-pub(super) fn mentions_release(title: &str) -> bool {
+/// Returns whether a heading's title names a version or a date.
+///
+/// Outside a changelog, a short number after other words is part of a name, as in "OAuth 2.0".
+pub(super) fn mentions_release(title: &str, is_in_changelog: bool) -> bool {
     let words = split_words(title);
-    (0..words.len()).any(|at| is_release(&words[at..])) || matches!(words.as_slice(), [word] if is_number(word))
+    let mut starts =
+        (0..words.len()).filter(|at| is_in_changelog || *at == 0 || words[*at].split(['.', '-']).count() > 2);
+    starts.any(|at| is_release(&words[at..])) || matches!(words.as_slice(), [word] if is_number(word))
 }
 
 /// Returns whether a line begins with a version number or a date, as releases do in changelogs without markup.
@@ -252,6 +256,6 @@ fn list_items(text: &str) -> Vec<(&str, Vec<&str>)> {
     items
 }
 
-fn is_changelog_section(title: &str) -> bool {
-    mentions_release(title) || title.to_lowercase().contains("unreleased")
+pub(super) fn is_changelog_section(title: &str) -> bool {
+    mentions_release(title, true) || title.to_lowercase().contains("unreleased")
 }

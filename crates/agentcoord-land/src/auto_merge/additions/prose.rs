@@ -3,10 +3,10 @@
 use std::collections::{HashMap, HashSet};
 
 use super::entries::{Addition, Entry, Side, is_blank, measure_indent, normalize};
-use super::order::{self, ListStyle, Usual};
+use super::order::{self, ListStyle, Placement, Usual};
 use super::outline::{self, Heading, Markup, Role};
 
-const STYLE: ListStyle = ListStyle { is_item: outline::is_item, merges_equal_items: true, is_prose: true };
+const STYLE: ListStyle = ListStyle { is_item: outline::is_item, is_positional: false, is_prose: true };
 /// Shorter items, such as names, often differ in only a few letters.
 const MIN_COMPARED_CHARS: usize = 12;
 const MAX_COMPARED_CHARS: usize = 300;
@@ -25,10 +25,13 @@ pub(super) fn join<'a>(markup: Markup, sides: [Side<'_, 'a>; 2], usual: Usual<'_
 }
 
 fn join_texts<'a>(texts: [Text<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a str>> {
-    let headings = texts.map(|text| text.list_headings().next().map(|(_, heading)| (heading.level, heading.mark)));
-    if matches!(headings, [Some(one), Some(other)] if one != other) {
-        return None;
-    }
+    // The deeper section goes first, or it would become part of the other one.
+    let placement = match texts.map(|text| text.list_headings().next().map(|(_, heading)| heading)) {
+        [Some(main), Some(branch)] if main.mark != branch.mark => return None,
+        [Some(main), Some(branch)] if main.level > branch.level => Some(Placement::End),
+        [Some(main), Some(branch)] if main.level < branch.level => Some(Placement::Top),
+        _ => None,
+    };
 
     // If only one side continues the current section, it can do so with any kind of text.
     let first_lines = texts.map(Text::find_continuation);
@@ -46,7 +49,13 @@ fn join_texts<'a>(texts: [Text<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a 
         return None;
     }
     merge_common_sections(texts, &mut main, &mut branch, usual)?;
-    order::join([main, branch], STYLE, usual)
+
+    // Link definitions below a bulleted list aren't part of it.
+    let mut style = STYLE;
+    if first_lines[0].and_then(outline::strip_bullet).is_some() {
+        style.is_item = |line| outline::strip_bullet(line).is_some();
+    }
+    order::join([main, branch], style, &|| placement.or_else(usual))
 }
 
 /// Where both sides added the same heading, moves what the branch put below it into main's section.
@@ -90,8 +99,14 @@ impl<'s, 'a> Text<'s, 'a> {
     }
 
     fn adds_release(self) -> bool {
+        let mut existing = self.roles[..self.side.start].iter().chain(&self.roles[self.side.end..]);
+        let is_changelog = existing.any(|role| match role {
+            Role::Heading(heading) => outline::is_changelog_section(self.side.lines[heading.title]),
+            _ => false,
+        });
+
         self.side.added_lines().any(|(at, line)| match self.roles[at] {
-            Role::Heading(heading) => outline::mentions_release(self.side.lines[heading.title]),
+            Role::Heading(heading) => outline::mentions_release(self.side.lines[heading.title], is_changelog),
             Role::Text => {
                 let starts_paragraph = at == self.side.start || is_blank(self.side.lines[at - 1]);
                 let is_title = !outline::is_item(line) && (starts_paragraph || self.markup == Markup::Plain);
@@ -136,9 +151,12 @@ impl<'s, 'a> Text<'s, 'a> {
     }
 
     fn push_sections(self, level: usize, addition: &mut Addition<'s, 'a>) -> Option<()> {
-        // Otherwise the text below would belong to whichever section comes last.
+        // Otherwise the text below would belong to whichever section comes last. Link definitions belong to none.
+        let is_link = |line: &str| outline::parse_label(line).is_some() && !line.trim_start().starts_with('|');
+        let lines = self.side.lines;
+        let next = (self.side.end..lines.len()).find(|at| !is_blank(lines[*at]) && !is_link(lines[*at]));
         let ends_section = |at: usize| matches!(self.roles[at], Role::Heading(next) if next.level <= level);
-        if !self.side.find_next_line().is_none_or(ends_section) {
+        if !next.is_none_or(ends_section) {
             return None;
         }
 

@@ -8,7 +8,7 @@ use super::scan::{Scan, unquote};
 
 const STYLE: ListStyle = ListStyle {
     is_item: |line| line.contains('=') && !line.trim_start().starts_with('#'),
-    merges_equal_items: true,
+    is_positional: false,
     is_prose: false,
 };
 

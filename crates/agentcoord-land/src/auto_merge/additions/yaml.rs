@@ -6,8 +6,6 @@ use super::entries::{Addition, Side, is_blank, measure_indent};
 use super::order::{self, ListStyle, Usual};
 use super::scan::unquote;
 
-const STYLE: ListStyle = ListStyle { is_item: has_content, merges_equal_items: true, is_prose: false };
-
 /// The position and kind of the entries in a collection.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Shape {
@@ -33,7 +31,9 @@ pub(super) fn join<'a>(sides: [Side<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec
     if !is_in_collection(&sides[0].lines[..sides[0].start], shape) {
         return None;
     }
-    order::join([split(sides[0], shape)?, split(sides[1], shape)?], STYLE, usual)
+
+    let style = ListStyle { is_item: has_content, is_positional: shape.is_sequence, is_prose: false };
+    order::join([split(sides[0], shape)?, split(sides[1], shape)?], style, usual)
 }
 
 /// Returns false inside a string or brackets that span several lines.

@@ -3,11 +3,11 @@
 use super::fixture::{assert_appends, assert_conflicts, assert_merges};
 
 /// A file, its content, and a definition in which `NAME` stands for the name and `BODY` for any value.
-const DEFINITIONS: [(&str, &str, &str); 24] = [
+const DEFINITIONS: [(&str, &str, &str); 27] = [
     (
         "a.py",
         "def a():\n    pass\n§",
-        "\n\n# Why.\n@app.get('/')\nasync def NAME():\n    '''Doc.\n\n(\n'''\n    BODY\n",
+        "\n\n# Why.\n@app.get('/NAME')\nasync def NAME():\n    '''Doc.\n\n(\n'''\n    BODY\n",
     ),
     ("a.py", "import os\n\n\n§if __name__ == '__main__':\n    run()\n", "class NAME(Base):\n    x = BODY\n\n\n"),
     ("a.py", "import os\n\n\n§@fixture\ndef z():\n    pass\n", "@fixture\ndef NAME():\n    BODY\n\n\n"),
@@ -25,6 +25,9 @@ const DEFINITIONS: [(&str, &str, &str); 24] = [
         "let a;\n§",
         "\n/**\n * Doc.\n */\nexport async function NAME() {\n  return /[{']/.test(`\n${BODY}`);\n}\n",
     ),
+    ("a.py", "def a():\n    pass\n§", "\n\nMAX_NAME: int = BODY\n\n\ndef use_NAME_BODY():\n    pass\n"),
+    ("a.js", "let a;\n§", "\nconst MAX_NAME = BODY * 60;\n\nfunction use_NAME_BODY() {}\n"),
+    ("a.ts", "let a;\n§", "\nexport const NAME = (x: number): number => x + BODY;\n"),
     ("a.jsx", "let a\n§", "\nconst NAME = () => (\n  <p>It's {BODY}</p>\n)\n"),
     ("a.test.js", "let a;\n§", "\ntest('NAME works', () => {\n  expect(BODY);\n});\n"),
     ("a.go", "package a\n§", "\n// Doc.\nfunc NAME() int {\n\treturn BODY\n}\n"),
@@ -123,6 +126,7 @@ fn imports_merge_unless_they_bind_the_same_name() {
         assert_appends(path, base, &fill(template, "one", "x"), &fill(template, "two", "x"));
         assert_conflicts(path, base, &fill(template, "one", "x"), &fill(template, "one", "y"));
     }
+    assert_appends("index.ts", "export * from './a';\n§", "export * from './m';\n", "export type * from './b';\n");
     assert_appends("lib.rs", "mod a;\n§", "pub mod m;\n", "mod b;\n");
     assert_appends("a.c", "#include <a.h>\n§", "#include <m.h>\n", "#include \"b.h\"\n");
     assert_appends("a.rb", "require 'a'\n§", "require 'm'\n", "require_relative 'b'\n");
@@ -140,7 +144,7 @@ fn imports_stay_sorted_grouped_and_unique() {
 
 #[test]
 fn elements_of_literals_merge() {
-    let sorted = "ALL = [\n  'a',\n  'b',\n  'c',\n§  'z',\n]\n";
+    let sorted = "__all__ = [\n  'a',\n  'b',\n  'c',\n§  'z',\n]\n";
     assert_merges("a.py", sorted, "  'd',\n  'x',\n", "  'm',\n", "  'd',\n  'm',\n  'x',\n");
     assert_appends("a.js", "const a = {\n  a: 1,\n§};\n", "  m: () => 1,\n", "  // Why.\n  b: {\n    m: 1,\n  },\n");
     assert_appends("a.rs", "enum A {\n    A,\n§}\n", "    /// Doc.\n    M(u8),\n", "    #[default]\n    B,\n");
@@ -158,4 +162,47 @@ fn elements_whose_position_or_key_matters_conflict() {
     assert_conflicts("a.py", "urls = [\n§]\n", "    path('x/', m),\n", "    path('x/', b),\n");
     assert_conflicts("a.py", "a = [\n    'one '\n§    'text',\n]\n", "    'm',\n", "    'b',\n");
     assert_conflicts("a.rs", "enum A {\n    /// Doc.\n§    Z,\n}\n", "    M,\n", "    B,\n");
+}
+
+#[test]
+fn an_option_keeps_its_value() {
+    let base = "cmd = [\n  '--all',\n  '--debug',\n  '--force',\n§]\n";
+    assert_appends("a.py", base, "  '--input',\n  'src',\n", "  '--output',\n  'out',\n");
+    assert_merges("a.py", base, "  '--quiet',\n", "  '--jobs',\n", "  '--jobs',\n  '--quiet',\n");
+    assert_conflicts("a.py", base, "  '--retries',\n  '3',\n", "  '--workers',\n  '3',\n");
+}
+
+#[test]
+fn a_route_counts_as_a_name() {
+    let health = "@app.get('/health')\ndef m(): 1\n";
+    assert_conflicts("a.py", "import a\n§", health, "@app.get(\"/health\", tags=[])\ndef b(): 2\n");
+    assert_conflicts("a.py", "@app.get('/health')\ndef a(): 0\n§", health, "def b(): 2\n");
+    assert_conflicts("a.rs", "use a;\n§", "#[get(\"/\")]\nfn m() {}\n", "#[get(\"/\")]\nfn b() {}\n");
+    assert_appends("a.py", "import a\n§", health, "@app.post('/health')\ndef b(): 2\n");
+    assert_appends("a.py", "import a\n§", "@patch('a.b')\ndef m(): 1\n", "@patch('a.b')\ndef b(): 2\n");
+}
+
+#[test]
+fn a_dotted_import_binds_its_package() {
+    assert_conflicts("a.py", "import a\n§", "import yaml.parser\n", "from ruamel import yaml\n");
+    assert_conflicts("a.py", "import a\n§", "import yaml\n", "from ruamel import yaml\n");
+    assert_appends("a.py", "import yaml\n§", "import yaml.parser\n", "import yaml.nodes\n");
+}
+
+#[test]
+fn enum_members_that_are_numbered_by_position_conflict() {
+    for path in ["a.h", "a.cs", "a.ts"] {
+        let base = "enum E {\n  A = 1,\n§};\n";
+        assert_appends(path, base, "  M = 2,\n", "  B = 3,\n");
+        assert_conflicts(path, base, "  M,\n", "  B,\n");
+        assert_conflicts(path, base, "  M = 2,\n", "  B,\n");
+        assert_conflicts(path, base, "  M = 1 << 2,\n", "  B = 1 << 2,\n");
+        assert_conflicts(path, "enum E {\n§  COUNT\n};\n", "  M = 2,\n", "  B = 3,\n");
+    }
+}
+
+#[test]
+fn a_python_constant_must_be_a_new_literal() {
+    assert_conflicts("a.py", "import a\n§", "M = start()\n", "def b(): 2\n");
+    assert_conflicts("a.py", "M: int = load()\n§", "M = 1\n", "def b(): 2\n");
 }

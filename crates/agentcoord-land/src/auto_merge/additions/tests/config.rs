@@ -82,3 +82,12 @@ fn generated_and_unknown_files_conflict() {
         assert_conflicts(path, "{\n§}\n", "  \"m\": 1,\n", "  \"b\": 1,\n");
     }
 }
+
+#[test]
+fn yaml_sequence_items_are_never_dropped_or_separated() {
+    let base = "args:\n  - --all\n  - --debug\n  - --force\n§";
+    assert_conflicts("a.yml", base, "  - --retries\n  - 3\n", "  - --workers\n  - 3\n");
+    assert_appends("a.yml", base, "  - --input\n  - src\n", "  - --output\n  - out\n");
+    assert_merges("a.yml", base, "  - x\n", "  - x\n", "  - x\n");
+    assert_merges("a.yml", "a: 1\n§", "x: 1\nm: 1\n", "x: 1\nb: 1\n", "x: 1\nm: 1\nb: 1\n");
+}

@@ -87,7 +87,6 @@ fn whole_sections_merge() {
     assert_appends("a.adoc", "= Tool\n§", "\n== One\n\n----\n== code\n----\n", "\n== Two\n\nB.\n");
     assert_merges("a.md", "Text.\n\n§", "## One\nA.\n", "## Two\nB.\n", "## One\nA.\n\n## Two\nB.\n");
 
-    assert_conflicts("a.md", "# Tool\n§", "\n## One\n", "\n### Two\n");
     assert_conflicts("a.md", "# Tool\n\n§Text.\n", "## One\n\n", "## Two\n\n");
     assert_conflicts("a.md", "# Tool\n\n§### Details\n", "## One\n\n", "## Two\n\n");
     assert_conflicts("a.md", "## 1. Build\n§", "\n## 2. Test\n", "\n## 2. Deploy\n");
@@ -144,4 +143,32 @@ fn an_entry_that_slips_into_a_release_is_found() {
 
     let (old, new) = ("## Next\n### Fixed\n- a\n", "## Next\n### Fixed\n- a\n- b\n");
     assert_eq!(find_moved_entry(old, new, "## Next\n## 1.0\n### Fixed\n- a\n- b\n"), Some(["## Next", "## 1.0"]));
+}
+
+#[test]
+fn a_number_in_a_title_is_not_always_a_release() {
+    assert_appends("a.md", "## Use\n§", "\n## OAuth 2.0\n", "\n## Logging\n");
+    assert_conflicts("a.md", "## Use\n§", "\n## Tool 2.0.1\n", "\n## Logging\n");
+    assert_conflicts("a.md", "# Changes\n\n§## Tool 1.0\n", "## Tool 2.0\n\n", "- b\n\n");
+}
+
+#[test]
+fn the_deeper_section_goes_first() {
+    let (deep, shallow) = ("\n### Flags\n\nA.\n", "\n## Logging\n\nB.\n");
+    assert_appends("a.md", "## Use\n§", deep, shallow);
+    assert_merges("a.md", "## Use\n§", shallow, deep, &format!("{deep}{shallow}"));
+    assert_conflicts("a.md", "## Use\n§\n### More\n", deep, shallow);
+}
+
+#[test]
+fn link_definitions_end_a_section() {
+    assert_merges(
+        "a.md",
+        "## Next\n§\n[a]: x\n",
+        "\n### Added\n\n- m\n",
+        "\n### Added\n\n- b\n",
+        "\n### Added\n\n- m\n- b\n",
+    );
+    assert_appends("a.md", "## Use\n§\n[a]: x\n[b]: y\n", "\n## One\n", "\n## Two\n");
+    assert_conflicts("a.md", "## Use\n§\n[a]: x\n\nText.\n", "\n## One\n", "\n## Two\n");
 }
