@@ -44,6 +44,8 @@ pub struct Checkout {
     pub common_dir: PathBuf,
     /// The directory that git runs hooks from.
     pub hooks_dir: PathBuf,
+    /// Whether git could open it from its root.
+    pub(crate) was_opened: bool,
 }
 
 /// An entry of `git worktree list`.
@@ -64,7 +66,7 @@ impl Checkout {
         let paths: Vec<PathBuf> = output.trim_ascii_end().split(|byte| *byte == b'\n').map(path_of).collect();
         let [root, git_dir, common_dir, hooks_dir] = paths.try_into().map_err(|_| GitError::unexpected(&output))?;
         let root = real(&root).map_err(GitError::io("find", &root))?;
-        Ok(Self { git: Git::at(&root), root, git_dir, common_dir, hooks_dir })
+        Ok(Self { git: Git::at(&root), root, git_dir, common_dir, hooks_dir, was_opened: true })
     }
 
     /// Opens the checkout whose root is exactly `root`. Returns `None` if it's been deleted.
@@ -110,10 +112,10 @@ impl Checkout {
         Ok(worktrees.map(open).collect())
     }
 
-    /// Returns false for a worktree that has been moved or deleted, or whose git directory doesn't say where it is.
+    /// Returns false for a worktree that has been moved or deleted, or that git can't open for another reason.
     /// Only its refs and its index can be used.
     pub fn is_reachable(&self) -> bool {
-        self.root.join(".git").exists()
+        self.was_opened && self.root.join(".git").exists()
     }
 
     fn unreachable_checkout(&self, root: PathBuf) -> Self {
@@ -133,7 +135,7 @@ impl Checkout {
         let git_dir = self.linked_git_dirs().find(is_its);
         let git_dir = git_dir.unwrap_or_else(|| self.common_dir.clone());
         let git = Git::at(&git_dir).with_env("GIT_DIR", &git_dir).with_env("GIT_WORK_TREE", &git_dir);
-        Self { git, root, git_dir, ..self.clone() }
+        Self { git, root, git_dir, was_opened: false, ..self.clone() }
     }
 
     /// Lists the git directories of the linked worktrees, of which most repositories have none.

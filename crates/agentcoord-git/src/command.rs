@@ -205,6 +205,14 @@ impl Git {
         let value = self.command(["config", "--type=bool", "--get", name]).run_optional()?;
         Ok(value.is_some_and(|value| value.trim_ascii() == b"true"))
     }
+
+    /// Returns the settings that determine how commits are signed, or nothing if they aren't.
+    pub fn signing_settings(&self) -> Result<Vec<u8>> {
+        if !self.is_enabled("commit.gpgSign")? {
+            return Ok(Vec::new());
+        }
+        self.command(["config", "-z", "--get-regexp", r"^(commit\.gpgsign|gpg\..*|user\.(signingkey|email))$"]).run()
+    }
 }
 
 /// One call to git.

@@ -63,6 +63,9 @@ pub enum LandError {
     #[error("git stopped at a conflict that isn't in any one file\n{0}")]
     ConflictWithoutFiles(String),
 
+    #[error("this branch undoes {0}, which is still in the merge queue")]
+    UndoesQueuedBranch(String),
+
     #[error("the branch has no history in common with its target")]
     UnrelatedHistory,
 
@@ -86,6 +89,9 @@ pub enum LandError {
 
     #[error("could not push {branch} to {remote}: {message}")]
     PushRejected { branch: String, remote: String, message: String },
+
+    #[error("lost contact with {remote} during the push, so the branch may or may not have landed: {source}")]
+    PushUnconfirmed { remote: String, source: Box<LandError> },
 
     #[error("{remote}/{branch} has commits that were never on your branch, and pushing would overwrite them")]
     RemoteBranchChanged { branch: String, remote: String },

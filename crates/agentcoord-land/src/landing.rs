@@ -42,7 +42,7 @@ impl<'a> Landing<'a> {
         // word, once that can no longer change.
         self.withdraw().await?;
         if queue.find(&self.entry.branch)?.is_some_and(|entry| entry.is_in_doubt()) {
-            self.entry.target.fetch(&checkout.git, &Interrupt::after(INQUIRY_LIMIT))?;
+            self.entry.fetch_target(checkout, &Interrupt::after(INQUIRY_LIMIT))?;
         }
         if let Some(commit) = self.entry.find_landed(&checkout.git)? {
             let notes = self.tidy_up(&commit);

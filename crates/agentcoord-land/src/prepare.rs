@@ -45,7 +45,7 @@ impl Request<'_> {
 pub enum Prepared {
     /// The branch can be queued. The tree is what would land if it went first.
     Ready(Box<Entry>, TreeId),
-    /// The branch was being landed when its worker was killed, and has reached the target. A new worker tidies up.
+    /// The branch has reached the target, but its worker failed or was killed before it knew. A new worker tidies up.
     Interrupted(Box<Entry>),
     /// The target already has everything on this branch.
     NothingToLand(String),
@@ -108,10 +108,7 @@ pub fn prepare(
         match replay(checkout, &series, &branch, request.options.is_squashed)? {
             Replay::Done(replayed) if replayed.commit == base => {
                 Record::remove(checkout)?;
-                if queue.find(&branch)?.is_some_and(|earlier| is_unfinished(&earlier)) {
-                    queue.remove(&branch)?;
-                }
-                return Ok(Prepared::NothingToLand(branch));
+                return conclude_empty(git, queue, branch, &series);
             }
             Replay::Done(replayed) => {
                 ensure_not_busy(checkout, &target.branch)?;
@@ -138,6 +135,22 @@ pub fn prepare(
         }
     }
     Err(LandError::TargetKeepsMoving(target.branch))
+}
+
+/// Decides what it means that a branch would add nothing to the target.
+fn conclude_empty(git: &Git, queue: &Queue, branch: String, series: &Series) -> Result<Prepared> {
+    for entry in queue.entries()? {
+        if entry.branch != branch {
+            if queue.is_active(&entry) && series.ids().any(|commit| *commit == entry.tip) {
+                return Err(LandError::UndoesQueuedBranch(entry.branch));
+            }
+        } else if matches!(entry.outcome, Some(Outcome::Error(_))) && entry.find_landed(git)?.is_some() {
+            return Ok(Prepared::Interrupted(Box::new(Entry { outcome: None, is_reported: false, ..entry })));
+        } else if is_unfinished(&entry) {
+            queue.remove(&branch)?;
+        }
+    }
+    Ok(Prepared::NothingToLand(branch))
 }
 
 /// The worker fetches again, so a slow remote needn't hold up the command unless we've never heard from it.

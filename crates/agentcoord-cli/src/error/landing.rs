@@ -74,6 +74,13 @@ impl From<LandError> for CliError {
                 .next("then continue", "agentcoord land"),
             LandError::IgnoredFilesInTheWay(_) => refused.next("move them away, then try again", "agentcoord land"),
 
+            LandError::UndoesQueuedBranch(branch) => refused
+                .retryable()
+                .next(format!("wait for {branch} to land, or cancel it in its worktree"), "agentcoord land --cancel"),
+            LandError::PushUnconfirmed { .. } => Self::with_output(Exit::OutcomeUnknown, "OUTCOME_UNKNOWN", &message)
+                .retryable()
+                .next("to find out and finish the landing", "agentcoord land"),
+
             LandError::TargetBusy { .. } => {
                 refused.retryable().next("once its owner has finished it", "agentcoord land")
             }

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use agentcoord::FileLock;
-use agentcoord_git::{Checkout, CommitId, Interrupt};
+use agentcoord_git::{CommitId, Interrupt};
 
 use super::environment::Environment;
 use super::stack::Stacked;
@@ -91,8 +91,7 @@ impl Checker<'_> {
             key: key.clone(),
         };
 
-        // The branch's worktree has its dependencies, but may have been removed by now.
-        let source = Checkout::open(&entry.root).unwrap_or_else(|| checkout.clone());
+        let source = entry.open_worktree(checkout);
         let contents =
             Contents { head: replayed.commit.as_str(), tree: &replayed.tree, setup: recipe.setup.as_deref() };
         let purpose = Purpose::Landing(self.base.clone());

@@ -1,6 +1,6 @@
 //! Lands a stack that has passed the check.
 
-use agentcoord_git::{Checkout, CommitId, Interrupt};
+use agentcoord_git::{CommitId, Interrupt};
 
 use super::checking::Pass;
 use super::environment::Environment;
@@ -72,7 +72,7 @@ impl Deliverer<'_> {
 
     /// Returns the commit that each branch lands as.
     fn sign(&self, stack: &[Stacked]) -> Result<Vec<CommitId>> {
-        let git = &self.environment.checkout.git;
+        let git = &stack[0].entry.open_worktree(self.environment.checkout).git;
         let unsigned: Vec<&CommitId> = stack.iter().map(|one| &one.replayed.commit).collect();
         let tips: Vec<&CommitId> = stack.iter().map(|one| &one.entry.tip).collect();
 
@@ -128,8 +128,7 @@ impl Deliverer<'_> {
             Delivery::Local => return self.advance_local(top, &reason, notes).await,
             Delivery::Push(remote) => {
                 let from = self.state.remote.as_ref().unwrap_or(&self.state.base);
-                // The `pre-push` hook expects to run in the agent's worktree.
-                let worktree = Checkout::open(&stack[0].entry.root).unwrap_or_else(|| checkout.clone());
+                let worktree = stack[0].entry.open_worktree(checkout);
                 push(&worktree.git, self.target, remote, [from, top], self.interrupt)?.then(|| top.clone())
             }
             Delivery::PullRequest(remote) => self.merge_pull_request(&stack[0], top, remote, notes)?,
@@ -147,7 +146,7 @@ impl Deliverer<'_> {
         remote: &str,
         notes: &mut Vec<String>,
     ) -> Result<Option<CommitId>> {
-        let worktree = Checkout::open(&one.entry.root).unwrap_or_else(|| self.environment.checkout.clone());
+        let worktree = one.entry.open_worktree(self.environment.checkout);
         let git = &worktree.git;
         let Self { target, interrupt, .. } = *self;
         let Entry { branch, tip, .. } = &one.entry;

@@ -34,7 +34,7 @@ impl Head<'_> {
                 return Err(LandError::Cancelled);
             }
 
-            target.fetch(git, interrupt)?;
+            own.fetch_target(checkout, interrupt)?;
             let has_landed = own.find_landed(git)?.is_some();
             let state = target.state(git)?;
             let deliverer = Deliverer { environment, target, state: &state, interrupt };

@@ -21,13 +21,13 @@ pub(crate) fn push(
     let Err(error) = push_branch(git, remote, &target.branch, Some(from), to, interrupt) else { return Ok(true) };
 
     // The server may have taken the commit even though we never heard back.
-    if target.fetch(git, &Interrupt::after(INQUIRY_LIMIT)).is_ok() {
-        let now = git.resolve(&target.tracking_ref(remote))?;
-        if now != *from {
-            return Ok(git.is_ancestor(to, &now)?);
-        }
+    if let Err(inquiry) = target.fetch(git, &Interrupt::after(INQUIRY_LIMIT)) {
+        tracing::info!("the push failed: {error}");
+        return Err(LandError::PushUnconfirmed { remote: remote.to_owned(), source: Box::new(inquiry) });
     }
-    Err(error)
+
+    let now = git.resolve(&target.tracking_ref(remote))?;
+    if now == *from { Err(error) } else { Ok(git.is_ancestor(to, &now)?) }
 }
 
 /// Sets a branch on the remote, provided it's at `expected`. The user's `pre-push` hook runs, since LFS uploads there.

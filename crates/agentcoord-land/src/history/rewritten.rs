@@ -4,6 +4,10 @@ use agentcoord_git::{Checkout, CommitId, Git, branch_ref};
 
 use crate::error::Result;
 
+/// How the reflog begins the entries of commands that replace a branch's own commits, or take them back.
+const REWRITING_ACTIONS: [&str; 6] =
+    ["commit (amend)", "rebase", "pull", "reset: moving to HEAD~", "reset: moving to HEAD^", "reset: moving to @~"];
+
 /// Returns whether the work that was queued as `tip` is now in other commits, or is being rebased into them.
 ///
 /// A branch that was reset to do something else, or deleted, doesn't count, since `tip` may be the only copy of that work.
@@ -28,7 +32,7 @@ fn reflog_shows_rewrite(git: &Git, name: &str, tip: &CommitId) -> Result<bool> {
     // Find the step at which the branch lost the commit.
     for (commit, reason) in reflog[..queued].iter().rev() {
         if !git.is_ancestor(tip, commit)? {
-            return Ok(["commit (amend)", "rebase", "pull"].iter().any(|action| reason.starts_with(action)));
+            return Ok(REWRITING_ACTIONS.iter().any(|action| reason.starts_with(action)));
         }
     }
     Ok(false)

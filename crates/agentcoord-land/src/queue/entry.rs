@@ -4,13 +4,13 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use agentcoord::core::ids::{Id, Token};
-use agentcoord_git::{CommitId, Git, RepoPath, raw_path};
+use agentcoord_git::{Checkout, CommitId, Git, Interrupt, RepoPath, raw_path};
 use serde::{Deserialize, Serialize};
 
 use crate::auto_merge::AutoMerge;
 use crate::error::Result;
 use crate::history::LandedCommits;
-use crate::target::Target;
+use crate::target::{Delivery, Target};
 
 /// What the agent asked for. It's remembered across conflicts and kills.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,6 +110,21 @@ impl Entry {
             failures: Vec::new(),
             delivered_by: None,
         }
+    }
+
+    /// Opens the worktree that the entry came from, or returns `fallback` if it's been removed.
+    ///
+    /// Whatever depends on the agent's own git settings, hooks or dependencies has to run there.
+    pub(crate) fn open_worktree(&self, fallback: &Checkout) -> Checkout {
+        Checkout::open(&self.root).unwrap_or_else(|| fallback.clone())
+    }
+
+    /// Fetches the target, if it has a remote.
+    pub(crate) fn fetch_target(&self, fallback: &Checkout, interrupt: &Interrupt) -> Result<()> {
+        if self.target.delivery == Delivery::Local {
+            return Ok(());
+        }
+        self.target.fetch(&self.open_worktree(fallback).git, interrupt)
     }
 
     /// Returns whether a worker was killed while it was moving the target, so that only the remote knows the result.

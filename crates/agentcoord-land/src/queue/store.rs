@@ -135,6 +135,11 @@ impl Queue {
         })
     }
 
+    /// Sets the task that an entry completes once it has landed.
+    pub fn set_task(&self, id: &Id, task: String) -> Result<()> {
+        self.update_entry(id, |entry| entry.options.task = Some(task))
+    }
+
     /// Records that the agent has seen an outcome.
     pub fn mark_reported(&self, id: &Id) -> Result<()> {
         self.update_entry(id, |entry| entry.is_reported = true)

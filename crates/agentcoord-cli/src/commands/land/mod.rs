@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 use self::follow::follow;
 use self::older::finish_older_landing;
-use self::submit::{Submitted, submit};
+use self::submit::{DefaultTask, Submitted, submit};
 pub(crate) use self::view::View;
 use super::tasks::{next, show};
 use crate::caller::identity::{Unknown, caller};
@@ -96,13 +96,14 @@ async fn land(
     context: &Context,
     checkout: &Checkout,
     queue: &Queue,
-    options: Options,
+    mut options: Options,
     deadline: Option<Instant>,
 ) -> Result<View, CliError> {
     let mut earlier_success = None;
+    let mut default_task = DefaultTask::OnlyClaimed;
 
     for _ in 0..MAX_SUBMISSIONS {
-        let entry = match submit(context, checkout, queue, options.clone(), deadline).await? {
+        let entry = match submit(context, checkout, queue, options.clone(), default_task, deadline).await? {
             Submitted::Queued(entry) => entry,
             Submitted::NothingToLand(view) => return Ok(earlier_success.unwrap_or(view)),
             Submitted::Conflict(view) => return Ok(view),
@@ -123,10 +124,22 @@ async fn land(
         match &outcome {
             Outcome::Landed { commit, .. } if is_here && is_for_older_commit && requested.as_ref() != Some(commit) => {
                 context.note(&format!("{} landed up to {}; it has changed since", entry.branch, entry.tip.short()));
+
+                // The new commits may be a fix for that task, rather than the work for one that was claimed since.
+                if let Some(task) = &entry.completed_task {
+                    options.task.take_if(|named| task.starts_with(named.as_str()));
+                    default_task = DefaultTask::None;
+                    context.note("these commits don't complete another task unless you name it with --task");
+                }
                 earlier_success = Some(describe(context, checkout, entry, outcome).await?);
             }
-            Outcome::CheckFailed(_) | Outcome::NothingToLand if is_here && is_for_older_commit => {}
-            Outcome::Conflict(_) | Outcome::Rewritten if is_here => {}
+            Outcome::CheckFailed(_) | Outcome::NothingToLand if is_here && is_for_older_commit => {
+                options.task = options.task.or(entry.options.task);
+            }
+            Outcome::Rewritten if is_here => {
+                context.note(&format!("{} was rewritten, so {} didn't land", entry.branch, entry.tip.short()));
+            }
+            Outcome::Conflict(_) if is_here => {}
             _ => return describe(context, checkout, entry, outcome).await,
         }
     }
@@ -178,13 +191,20 @@ async fn cancel(
     };
 
     queue.request_cancel(&entry.branch)?;
-    if !queue.has_worker(&entry.branch) {
-        // Its worker was killed, perhaps after the branch had landed. A new one finds out.
-        submit::start_worker(context, checkout, queue, &entry).await?;
-    }
     drop(lock);
 
-    let Some((entry, outcome)) = follow(context, queue, &entry, deadline).await? else {
+    let mut finished = follow(context, queue, &entry, deadline).await;
+    if finished.as_ref().is_err_and(|error| error.exit == Exit::Failed) {
+        // Its worker was killed, perhaps after the branch had landed. A new one finds out.
+        let lock = Queue::lock_worktree(checkout)?;
+        if !queue.has_worker(&entry.branch) {
+            submit::start_worker(context, checkout, queue, &entry).await?;
+        }
+        drop(lock);
+        finished = follow(context, queue, &entry, deadline).await;
+    }
+
+    let Some((entry, outcome)) = finished? else {
         let position = queue.position(&entry)?;
         return Ok(View::waiting(entry.branch, entry.target.branch, position));
     };

@@ -40,10 +40,13 @@ pub(super) fn read_committed_settings(
     Ok(content.and_then(|content| CommittedSettings::parse(settings, &checkout.root, content)))
 }
 
-/// Describes the settings that a check runs with. One worker may check another's branch only if these are the same.
-pub(super) fn batch_key(settings: &Settings) -> String {
+/// Describes the settings that a branch is checked and signed with. One worker may land another's branch only if these
+/// are the same.
+pub(super) fn batch_key(settings: &Settings, checkout: &Checkout) -> Result<String, CliError> {
     let values =
         [CHECK, SETUP, LAND_TIMEOUT, SCRATCH_LFS].map(|key| (settings.value(key), settings.is_overridden(key)));
     let lists = [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP].map(|key| settings.list(key));
-    agentcoord::core::op::sha256(format!("{values:?} {lists:?}").as_bytes())
+    let signing = checkout.git.signing_settings()?;
+
+    Ok(agentcoord::core::op::sha256(format!("{values:?} {lists:?} {signing:?}").as_bytes()))
 }

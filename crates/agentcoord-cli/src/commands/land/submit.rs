@@ -19,9 +19,17 @@ use crate::commands::turns;
 use crate::config::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::exit::Exit;
 
 /// Even with `--wait 0`, it's worth a moment to learn of a conflict now rather than later.
 const MIN_FETCH_TIME: Duration = Duration::from_secs(2);
+
+/// Which task a landing completes if none was named.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum DefaultTask {
+    OnlyClaimed,
+    None,
+}
 
 pub(super) enum Submitted {
     /// This entry is in the queue, or has an outcome to show.
@@ -38,24 +46,28 @@ pub(super) async fn submit(
     checkout: &Checkout,
     queue: &Queue,
     options: Options,
+    default_task: DefaultTask,
     deadline: Option<Instant>,
 ) -> Result<Submitted, CliError> {
     let _lock = Queue::lock_worktree(checkout)?;
     let settings = context.settings();
     let git = &checkout.git;
     let branch = git.current_branch()?;
+    let head = git.find_commit("HEAD")?;
 
     let mut earlier = None;
     for entry in queue.entries()? {
         let is_current = Some(&entry.branch) == branch.as_ref();
         if (is_current || entry.root == checkout.root) && is_pending(checkout, queue, &entry)? {
             if is_current {
+                if Some(&entry.tip) == head.as_ref() && queue.is_active(&entry) {
+                    apply_late_options(queue, &entry, options)?;
+                }
                 return Ok(Submitted::Queued(Box::new(entry)));
             }
             earlier = Some(Box::new(entry));
         }
     }
-    let head = git.find_commit("HEAD")?;
     if let Some(entry) = earlier.take_if(|entry| Some(&entry.tip) == head.as_ref()) {
         return Ok(Submitted::Queued(entry));
     }
@@ -75,10 +87,12 @@ pub(super) async fn submit(
 
     let interrupt = Interrupt::after(settings.span(LAND_TIMEOUT));
     let entry = match (prepare(checkout, queue, request, &interrupt), earlier) {
-        (Ok(Prepared::NothingToLand(_)) | Err(LandError::DetachedHead | LandError::OnTarget(_)), Some(earlier)) => {
+        (Ok(Prepared::NothingToLand(_)) | Err(LandError::OnTarget(_)), Some(earlier)) => {
             return Ok(Submitted::Queued(earlier));
         }
-        (Err(error @ LandError::Uncommitted(_)), Some(earlier)) if target.contains(git, &git.resolve("HEAD")?)? => {
+        (Err(error @ (LandError::Uncommitted(_) | LandError::DetachedHead)), Some(earlier))
+            if target.contains(git, &git.resolve("HEAD")?)? =>
+        {
             context
                 .note(&format!("this is about {}; the current branch wasn't queued, because {error}", earlier.branch));
             return Ok(Submitted::Queued(earlier));
@@ -102,13 +116,31 @@ pub(super) async fn submit(
                      approve it with `agentcoord trust`"
                 ));
             }
-            complete_entry(context, queue, entry).await?
+            complete_entry(context, checkout, queue, entry, default_task).await?
         }
     };
 
     queue.submit(&entry)?;
     start_worker(context, checkout, queue, &entry).await?;
     Ok(Submitted::Queued(entry))
+}
+
+/// Handles options that are given for a commit that's already in the queue. Its check may have started by now.
+fn apply_late_options(queue: &Queue, entry: &Entry, options: Options) -> Result<(), CliError> {
+    let flags = [
+        ("--squash", options.is_squashed && !entry.options.is_squashed),
+        ("--pr", options.uses_pull_request && !entry.options.uses_pull_request),
+    ];
+    if let Some((flag, _)) = flags.into_iter().find(|(_, is_new)| *is_new) {
+        let message = format!("{} is already in the merge queue without {flag}, and will land that way", entry.branch);
+        let again = format!("agentcoord land --cancel && agentcoord land {flag}");
+        return Err(CliError::new(Exit::Refused, "REFUSED", message).next("to change that", again));
+    }
+
+    if let Some(task) = options.task {
+        queue.set_task(&entry.id, task)?;
+    }
+    Ok(())
 }
 
 /// Returns whether an entry is on its way, or has an outcome that the agent should still see.
@@ -126,23 +158,34 @@ fn is_pending(checkout: &Checkout, queue: &Queue, entry: &Entry) -> Result<bool,
 }
 
 /// Adds what the library doesn't know: who is landing, with which settings, and for which task.
-async fn complete_entry(context: &Context, queue: &Queue, mut entry: Box<Entry>) -> Result<Box<Entry>, CliError> {
-    entry.batch_key = batch_key(context.settings());
+async fn complete_entry(
+    context: &Context,
+    checkout: &Checkout,
+    queue: &Queue,
+    mut entry: Box<Entry>,
+    default_task: DefaultTask,
+) -> Result<Box<Entry>, CliError> {
+    entry.batch_key = batch_key(context.settings(), checkout)?;
     entry.slot_tokens = turns::enclosing_tokens(context.settings());
 
     if let Some(caller) = maybe(context, Unknown::Register).await? {
-        if entry.options.task.is_none() {
-            entry.options.task = find_only_task(context, queue, &caller).await?;
+        if entry.options.task.is_none() && default_task == DefaultTask::OnlyClaimed {
+            entry.options.task = find_only_task(context, queue, &caller, &entry.branch).await?;
         }
         entry.agent = Some(caller.name);
     }
     Ok(entry)
 }
 
-/// Finds the one task that the agent has claimed, apart from those of its other queued branches. This is decided now,
-/// because the agent may claim another while it waits.
-async fn find_only_task(context: &Context, queue: &Queue, caller: &Caller) -> Result<Option<String>, CliError> {
-    let queued = queue.entries()?.into_iter().filter(|entry| queue.is_active(entry));
+/// Finds the one task that the agent has claimed, apart from those of the other branches that it thinks are on their
+/// way. This is decided now, because the agent may claim another while it waits.
+async fn find_only_task(
+    context: &Context,
+    queue: &Queue,
+    caller: &Caller,
+    branch: &str,
+) -> Result<Option<String>, CliError> {
+    let queued = queue.entries()?.into_iter().filter(|entry| entry.branch != branch && !entry.is_reported);
     let taken: Vec<String> = queued.filter_map(|entry| entry.options.task).collect();
 
     let mut tasks = context.store().await?.tasks().of_session(&caller.session).await?;

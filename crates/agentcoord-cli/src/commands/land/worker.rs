@@ -48,8 +48,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     let _lock = queue.lock_worker(&args.branch)?;
     output::print("ready\n");
 
-    let mut entry = queue.find(&args.branch)?.ok_or(LandError::NotQueued(args.branch))?;
-    entry.options.task = args.task.or(entry.options.task);
+    let entry = queue.find(&args.branch)?.ok_or(LandError::NotQueued(args.branch))?;
+    if let Some(task) = args.task {
+        queue.set_task(&entry.id, task)?;
+    }
 
     let cancel_on_signal = async {
         signals.wait().await;
@@ -111,8 +113,9 @@ async fn land(
         if let Err(error) = release_locks(context, checkout, &landing, commit).await {
             aftermath.notes.push(format!("your locks on the files that landed weren't released: {}", error.message));
         }
-        if let Some(task) = &entry.options.task {
-            match complete_task(context, task, commit).await {
+        // The agent may have named it since the branch was queued.
+        if let Some(task) = queue.find(&entry.branch)?.and_then(|entry| entry.options.task) {
+            match complete_task(context, &task, commit).await {
                 Ok(key) => aftermath.completed_task = Some(key),
                 Err(error) => aftermath.notes.push(format!("the task was not completed: {}", error.message)),
             }
@@ -139,21 +142,32 @@ async fn release_locks(
     landing: &Landing<'_>,
     commit: &CommitId,
 ) -> Result<(), CliError> {
-    let finished_files = || -> Result<Vec<RepoPath>, CliError> {
-        let git = &checkout.git;
-        let uncommitted = git.status(&["--untracked-files=all"], &[])?.into_iter().map(|entry| entry.path);
-        let newer =
-            if git.resolve("HEAD")? == *commit { Vec::new() } else { git.changed_paths(landing.tip(), "HEAD")? };
-        let unfinished: Vec<RepoPath> = uncommitted.chain(newer).collect();
+    commit::release_files(context, checkout, || {
+        let unfinished = list_unfinished_files(checkout, landing.tip(), commit)?;
 
         let mut files = landing.changed_paths(commit)?;
         files.retain(|file| !unfinished.contains(file));
         Ok(files)
-    };
+    })
+    .await
+}
+
+/// Lists the files with changes that are uncommitted, or in commits other than the ones that landed.
+fn list_unfinished_files(checkout: &Checkout, tip: &CommitId, landed: &CommitId) -> Result<Vec<RepoPath>, CliError> {
     if !checkout.is_reachable() {
-        return Ok(());
+        return Ok(Vec::new());
     }
-    commit::release_files(context, checkout, finished_files).await
+
+    let git = &checkout.git;
+    let head = git.resolve("HEAD")?;
+    let mut files = Vec::from_iter(git.status(&["--untracked-files=all"], &[])?.into_iter().map(|entry| entry.path));
+
+    // The agent may have continued on this branch, or started another one before or after the landing.
+    let start = if git.is_ancestor(tip, &head)? && !git.is_ancestor(landed, &head)? { tip } else { landed };
+    if let Some(fork) = git.merge_base(start, &head)?.filter(|fork| *fork != head) {
+        files.extend(git.changed_paths(fork, &head)?);
+    }
+    Ok(files)
 }
 
 async fn complete_task(context: &Context, task: &str, commit: &CommitId) -> Result<String, CliError> {

@@ -130,3 +130,21 @@ fn push_reaches_the_remote_even_if_git_is_set_to_push_only_submodules() {
 
     assert_eq!(project.sh("server", "git rev-parse main"), project.sh("ann", "git rev-parse HEAD"));
 }
+
+#[test]
+fn settings_of_the_agents_worktree_apply_to_signing_and_fetching() {
+    let project = Project::new(
+        r#"add_origin; branch ann; change g g; git push --quiet origin main
+        git config extensions.worktreeConfig true; git remote set-url origin "$TOP/nowhere"; cd ../ann
+        git config --worktree "url.$TOP/server.insteadOf" "$TOP/nowhere"
+        ssh-keygen -q -t ed25519 -N '' -f "$TOP/key"
+        git config --worktree gpg.format ssh
+        git config --worktree user.signingKey "$TOP/key"
+        git config --worktree commit.gpgSign true"#,
+    );
+    let project = project.with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+
+    project.sh("ann", "change a a; land");
+
+    assert!(project.sh("server", "git cat-file commit main").contains("gpgsig"));
+}

@@ -215,3 +215,35 @@ fn person_hears_of_a_detached_checkout_even_after_a_kill() {
 
     assert!(project.person("repo").run(&["--json", "inbox"]).stdout.contains("detached HEAD"));
 }
+
+#[test]
+fn checkout_of_main_that_git_cannot_open_is_detached() {
+    let project = Project::new(
+        r#"branch ann; git switch --quiet --create person; git worktree add --quiet ../desk main
+        echo "gitdir: $TOP/nowhere" > ../desk/.git"#,
+    );
+
+    project.sh("ann", "change new x; land");
+
+    assert_eq!(project.sh("repo", "find . -name new"), "");
+    project.sh("repo", "git worktree repair");
+    assert_eq!(project.sh("desk", "git status --short --branch"), "## HEAD (no branch)");
+}
+
+#[test]
+fn push_whose_reply_is_lost_is_finished_by_the_next_land() {
+    // The server takes the commit, then drops the connection and goes away.
+    let project = Project::new(
+        r#"add_origin; branch ann
+        program ../server/hooks/reference-transaction \
+            'test "$1" = committed || exit 0; mv "$TOP/server" "$TOP/away"; kill -9 $PPID'"#,
+    );
+    let project = project.with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+    project.sh("ann", "agentcoord tasks add first; agentcoord tasks claim; change a a");
+
+    project.land("ann", 10).assert_mentions(&["may or may not"]);
+    project.sh("repo", "mv ../away ../server");
+    project.land("ann", 0).assert_mentions(&["completed"]);
+
+    assert_eq!(project.log(), "start, a");
+}

@@ -13,3 +13,4 @@ mod scratch_worktree;
 mod setup;
 mod slots;
 mod waits;
+mod while_queued;
