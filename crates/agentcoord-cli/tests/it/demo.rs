@@ -32,21 +32,45 @@ fn demo_without_a_server_shows_that_no_edit_is_lost_when_an_agent_is_killed() {
 }
 
 #[test]
-fn commands_that_the_demo_shows_for_a_closer_look_work() {
+fn story_matches_what_is_in_the_workspace() {
     let repository = Repository::new();
     let terminal = terminal(&repository);
-    let said = terminal.run(&["demo", "--agents", "2", "--tasks", "3"]);
-    assert_eq!(said.exit, 0, "{}", said.stderr);
-    let shown = |name: &str| {
-        let line = said.stdout.lines().find_map(|line| line.strip_prefix(name)).expect(name);
-        line.trim().strip_prefix("agentcoord ").unwrap_or(line.trim()).to_owned()
+
+    let data = terminal.data(&["demo", "--agents", "2", "--tasks", "3"]);
+
+    let story = data["story"].as_array().unwrap();
+    let steps: Vec<_> = story.iter().map(|scene| scene["step"].as_str().unwrap()).collect();
+    assert_eq!(steps, ["plan", "claim", "refuse", "crash", "recover", "work", "message", "approve", "audit"]);
+    assert!(story[2]["text"].as_str().unwrap().ends_with("agent-1 holds the lock"), "{data}");
+
+    // These are the options that the demo used to print.
+    let directory = data["directory"].as_str().unwrap();
+    let read = |words: &[&str]| {
+        terminal.data(&[&["-C", directory, "--state-dir", "state", "--backend", "files"], words].concat())["items"]
+            .take()
     };
-    let inspect = shown("inspect");
-    let tasks = terminal.run(&inspect.split(' ').collect::<Vec<_>>());
-    assert_eq!((tasks.exit, tasks.stdout.matches("completed").count()), (0, 3), "{}{}", tasks.stdout, tasks.stderr);
-    let remove = terminal.program("sh").args(["-c", &shown("remove")]).status().unwrap();
-    assert!(remove.success());
-    assert_eq!(std::fs::read_dir(repository.root().join("scratch")).unwrap().count(), 0);
+    assert_eq!(read(&["board"])[0]["posted_by"], "agent:agent-2");
+    assert_eq!(read(&["approvals", "--status", "approved"])[0]["decided_by"], "human:reviewer");
+    assert_eq!(read(&["tasks", "--status", "completed"]).as_array().unwrap().len(), 3);
+}
+
+#[test]
+fn commands_that_end_the_demo_work_when_pasted() {
+    let installed = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap().to_str().unwrap();
+
+    for (name, value) in [("PATH", "/nowhere"), ("PATH", installed), ("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1")] {
+        let repository = Repository::new();
+        let terminal = terminal(&repository).variable(name, value);
+        let said = terminal.run(&["demo", "--agents", "2", "--tasks", "3"]);
+        assert_eq!(said.exit, 0, "{}", said.stderr);
+
+        let (_, commands) = said.stdout.split_once("To explore it:").unwrap();
+        let pasted = terminal.program("/bin/sh").args(["-ec", commands]).output().unwrap();
+
+        let stdout = String::from_utf8(pasted.stdout).unwrap();
+        assert_eq!((pasted.status.code(), String::from_utf8(pasted.stderr).unwrap().as_str()), (Some(0), ""));
+        assert!(stdout.contains("Edit 3 of file-3.txt") && stdout.contains("Ready to release"), "{stdout}");
+    }
 }
 
 #[test]

@@ -11,6 +11,7 @@ use super::edit::{Edit, session};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output;
 
 /// The time between reading a file and writing it.
 const WORK: Duration = Duration::from_millis(2);
@@ -22,7 +23,7 @@ pub(crate) struct Args {
     dir: PathBuf,
     /// Its name
     name: String,
-    /// Kill this process in the middle of its first edit
+    /// Stop in the middle of the first edit, say so, and die by SIGKILL once stdin closes
     #[arg(long)]
     crash: bool,
 }
@@ -48,6 +49,8 @@ async fn edit(task: Arc<Task>, Args { dir, name, crash }: Args) -> Result<(), Fa
     // Without the lock, a line that another agent writes from here on would be lost.
     tokio::time::sleep(WORK).await;
     if crash {
+        output::print("editing\n");
+        tokio::task::spawn_blocking(|| std::io::copy(&mut std::io::stdin(), &mut std::io::sink())).await??;
         send(std::process::id(), Signal::KILL);
     }
     // A task may run more than once: the earlier agent may have been killed after the edit.

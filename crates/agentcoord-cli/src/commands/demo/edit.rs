@@ -25,7 +25,11 @@ impl Edit {
     }
 
     pub(super) fn task(&self) -> agentcoord::Result<NewTask> {
-        NewTask::titled(format!("Edit {} of {}", self.number, self.file)).payload(self)
+        NewTask::titled(self.title()).payload(self)
+    }
+
+    pub(super) fn title(&self) -> String {
+        format!("Edit {} of {}", self.number, self.file)
     }
 
     /// Returns the line that the edit adds to its file, up to the agent's name.
@@ -34,7 +38,19 @@ impl Edit {
     }
 }
 
-/// Opens a session in the directory of the demo, on the embedded engine. The user's settings do not apply.
+/// Returns the number and the agent of each edit in a text, in order, or `None` if any line is something else.
+pub(super) fn parse_edits(text: &str) -> Option<Vec<(usize, String)>> {
+    let parse = |line: &str| {
+        let (number, agent) = line.strip_prefix("edit ")?.split_once(" by ")?;
+        Some((number.parse().ok()?, agent.to_owned()))
+    };
+
+    let mut edits: Vec<_> = text.lines().map(parse).collect::<Option<_>>()?;
+    edits.sort_unstable();
+    Some(edits)
+}
+
+/// Opens a session in the demo's directory, on SQLite. The user's settings do not apply.
 pub(super) async fn session(dir: &Path, name: &str) -> Result<CoordinationClient, CliError> {
     let session = CoordinationClient::session(name).role("Editor").dir(dir).state_dir(dir.join(STATE));
     Ok(session.backend(BackendChoice::Files).await?)

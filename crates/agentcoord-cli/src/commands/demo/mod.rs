@@ -1,207 +1,118 @@
-//! `demo`: agents edit the same files at the same time, and one of them crashes. Each agent is a process. At the end,
-//! the demo reads the files to check that no edit was lost.
+//! `demo`: a team of scripted agents shares files and tasks, survives a crash, and asks for an approval.
+//!
+//! Every line of the story reports something that the demo has just observed. At the end, it reads the files to check
+//! that no edit was lost.
 
 pub(crate) mod agent;
 mod edit;
+mod team;
+mod view;
 
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
-use std::time::{Duration, Instant};
 
+use agentcoord::BackendChoice;
 use agentcoord_system::files::real;
-use agentcoord_system::signals::that_ended;
-use serde::Serialize;
-use tokio::process::{Child, Command};
 
-use self::edit::{Edit, FILES, STATE, session};
+use self::edit::STATE;
+use self::team::{Team, failed};
+use self::view::{Agent, Check, View};
 use crate::context::Context;
-use crate::context::progress::Progress;
 use crate::error::CliError;
-use crate::exit::Exit;
 use crate::output::text::shell;
-use crate::output::{Page, Render, Tone};
-use agentcoord::core::time::millis;
+use crate::process::search::is_installed;
 
-/// The pause between two updates of the progress.
-const REDRAW: Duration = Duration::from_millis(100);
 /// The size of the demo.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The demo needs no server and no set-up. It works in a new directory below the temporary directory, \
-     which it keeps for you to inspect."
+    after_help = "The demo needs no server and no setup. It runs in a new temporary directory, which it keeps for you to \
+     explore."
 )]
 pub(crate) struct Args {
-    /// Number of agents; each is a process
+    /// Number of agents, each in its own process
     #[arg(long, value_name = "N", default_value = "8", value_parser = clap::value_parser!(u16).range(2..=64))]
     agents: u16,
-    /// Number of tasks; each is an edit of a file
+    /// Number of tasks, each of which edits a file
     #[arg(long, value_name = "N", default_value = "200", value_parser = clap::value_parser!(u16).range(1..=10_000))]
     tasks: u16,
-    /// Without effect, as the two below: scripts of the first release may have them
+    /// Has no effect, like the next two; scripts written for the first release may pass them
     #[arg(long, hide = true)]
     chaos: bool,
-    /// Without effect
+    /// Has no effect
     #[arg(long, hide = true)]
     kill_one: bool,
-    /// Without effect
+    /// Has no effect
     #[arg(long, value_name = "DIR", hide = true)]
     repo: Option<PathBuf>,
-}
-
-/// Returns the number and the agent of each edit in a text; none when a line is something else.
-fn edits_in<'a>(text: &'a str) -> Option<Vec<(usize, &'a str)>> {
-    let read = |line: &'a str| {
-        let (number, agent) = line.strip_prefix("edit ")?.split_once(" by ")?;
-        Some((number.parse().ok()?, agent))
-    };
-    text.lines().map(read).collect()
-}
-
-fn start(dir: &Path, name: &str, flags: &[&str]) -> std::io::Result<Child> {
-    let mut command = Command::new(std::env::current_exe()?);
-    command.arg("demo-agent").arg(dir).arg(name).args(flags);
-    // After an error, the directory is deleted, and no agent may go on in it.
-    command.stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true).spawn()
 }
 
 /// Runs the demo.
 ///
 /// # Errors
-/// When the demo cannot be set up. A failed check is part of the answer, not an error.
+/// If the demo can't be set up, or a step doesn't happen. A failed check is part of the output, not an error.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let failed = |error| CliError::internal("the demo cannot be run", error);
     if args.chaos || args.kill_one || args.repo.is_some() {
         context.note(
             "--chaos, --kill-one and --repo have no effect: the demo always kills one agent, and works on files of its own, \
              without Redis",
         );
     }
+
     let scratch = tempfile::Builder::new().prefix("agentcoord-demo-").tempdir().map_err(failed)?;
-    let dir = real(scratch.path()).map_err(failed)?;
-    let edits: Vec<Edit> = (1..=usize::from(args.tasks)).map(Edit::new).collect();
-    let files = &edits[..FILES.min(edits.len())];
-    for Edit { file, .. } in files {
-        std::fs::write(dir.join(file), "").map_err(failed)?;
-    }
-    let client = session(&dir, "demo").await?;
-    client.create_tasks(edits.iter().map(Edit::task).collect::<agentcoord::Result<_>>()?).await?;
+    let directory = real(scratch.path()).map_err(failed)?;
+    let tasks = usize::from(args.tasks);
 
-    // The first agent is alone, so that it crashes with the first task and the lock of the first file.
-    let names: Vec<String> = (1..=args.agents).map(|number| format!("agent-{number}")).collect();
-    let status = start(&dir, &names[0], &["--crash"]).map_err(failed)?.wait().await.map_err(failed)?;
-    // Without a crash, the demo would prove nothing.
-    if that_ended(status).is_none() {
-        return Err(CliError::internal(&names[0], status));
-    }
-    let crashed = Instant::now();
-    // The wait ends when the lock of the killed process is free, and so measures how long that takes.
-    client.lock_file(&files[0].file).wait(Duration::MAX).await?.release().await?;
-    let recovered_after_ms = millis(crashed.elapsed());
+    let mut team = Team::assemble(&directory, args.agents, tasks).await?;
+    let recovered_after_ms = team.collide_and_crash().await?;
+    let (edits, seconds) = team.work(context).await?;
+    team.report_and_ask().await?;
+    let is_audit_valid = team.verify_audit_log().await?;
 
-    let began = Instant::now();
-    let running: Result<Vec<Child>, _> = names[1..].iter().map(|name| start(&dir, name, &[])).collect();
-    let progress = Progress::new(context, "edits", edits.len() as u64);
-    for mut agent in running.map_err(failed)? {
-        let ended = loop {
-            match tokio::time::timeout(REDRAW, agent.wait()).await {
-                Ok(ended) => break ended,
-                Err(_) => progress.at(client.store().await?.now().await?.0.completed.unsigned_abs()),
-            }
-        };
-        ended.map_err(failed)?;
-    }
-    drop(progress);
-    let seconds = began.elapsed().as_secs_f64();
-
-    let texts: Result<String, _> = files.iter().map(|edit| std::fs::read_to_string(dir.join(&edit.file))).collect();
-    let text = texts.map_err(failed)?;
-    let mut made = edits_in(&text).unwrap_or_default();
-    // In order, a missing and a repeated number both differ from the sequence that is expected below.
-    made.sort_unstable();
-    let (counts, _) = client.store().await?.now().await?;
-    client.close().await?;
-    // Until here, an error deletes the directory. From here on, it stays for the person.
+    let (counts, _) = team.planner.store().await?.now().await?;
+    team.planner.close().await?;
+    // Until here, an error deletes the directory.
     drop(scratch.keep());
-    let share = |name: &String| Agent { edits: made.iter().filter(|(_, by)| by == name).count(), name: name.clone() };
+
+    let checks = vec![
+        Check {
+            what: "every edit is in its file, exactly once",
+            ok: edits.iter().map(|(number, _)| *number).eq(1..=tasks),
+        },
+        Check {
+            what: "every task is completed, and no lock is left",
+            ok: usize::try_from(counts.completed) == Ok(tasks) && counts.locks == 0,
+        },
+        Check { what: "the audit log verifies", ok: is_audit_valid },
+    ];
+    let count_edits =
+        |name: &String| Agent { edits: edits.iter().filter(|(_, by)| by == name).count(), name: name.clone() };
+
     Ok(View {
-        agents: names.iter().map(share).collect(),
-        tasks: edits.len(),
-        files: files.len(),
+        agents: team.names.iter().map(count_edits).collect(),
+        tasks,
+        files: team.files().len(),
         seconds,
         recovered_after_ms,
-        checks: vec![
-            Check {
-                what: "every edit is in its file, exactly once",
-                ok: made.iter().map(|(number, _)| *number).eq(1..=edits.len()),
-            },
-            Check {
-                what: "every task is completed, and no lock is left",
-                ok: usize::try_from(counts.completed) == Ok(edits.len()) && counts.locks == 0,
-            },
-        ],
-        directory: dir,
+        story: team.story,
+        checks,
+        explore: list_commands_to_explore(context, &directory)?,
+        directory,
     })
 }
 
-/// What the agents did, and whether anything was lost.
-#[derive(Debug, Serialize)]
-pub(crate) struct View {
-    /// The first one is the agent that crashed.
-    agents: Vec<Agent>,
-    tasks: usize,
-    files: usize,
-    seconds: f64,
-    /// Time from the crash until the lock and the task of the agent were free.
-    recovered_after_ms: u64,
-    checks: Vec<Check>,
-    directory: PathBuf,
-}
+/// Lists commands that show the demo's workspace when they're pasted into the user's shell.
+fn list_commands_to_explore(context: &Context, directory: &Path) -> Result<Vec<String>, CliError> {
+    let settings = context.settings();
 
-#[derive(Debug, Serialize)]
-struct Agent {
-    name: String,
-    edits: usize,
-}
+    // After `cargo demo`, it usually isn't installed yet.
+    let program = if is_installed("agentcoord") {
+        "agentcoord".to_owned()
+    } else {
+        shell(&std::env::current_exe().map_err(failed)?.display().to_string())
+    };
+    let would_use_redis = settings.value("redis_url").is_some() || settings.backend != BackendChoice::Auto;
+    let backend = if would_use_redis { " --backend sqlite" } else { "" };
 
-/// A guarantee, and whether it was kept.
-#[derive(Debug, Serialize)]
-struct Check {
-    what: &'static str,
-    ok: bool,
-}
-
-impl Render for View {
-    fn table(&self, page: &mut Page) {
-        let Self { tasks, files, seconds, recovered_after_ms, .. } = self;
-        let crash = format!("killed during its first edit; its lock and task were free after {recovered_after_ms} ms");
-        page.fields(self.agents.iter().enumerate().map(|(at, Agent { name, edits })| {
-            (name.as_str(), Some(if at == 0 { crash.clone() } else { format!("{edits} edits") }))
-        }));
-        page.gap();
-        page.line(format!("{tasks} edits of {files} files in {seconds:.1} s, without a server"));
-        for Check { what, ok } in &self.checks {
-            if *ok {
-                page.line(format!("proved  {what}"));
-            } else {
-                page.toned(Tone::Bad, format!("FAILED  {what}"));
-            }
-        }
-        page.gap();
-        let dir = shell(&self.directory.display().to_string());
-        page.fields([
-            (
-                "inspect",
-                Some(format!("agentcoord -C {dir} --state-dir {STATE} --backend files tasks --status completed")),
-            ),
-            ("remove", Some(format!("rm -r {dir}"))),
-        ]);
-    }
-
-    fn ids(&self) -> Vec<String> {
-        vec![self.directory.display().to_string()]
-    }
-
-    fn exit(&self) -> Exit {
-        if self.checks.iter().all(|check| check.ok) { Exit::Done } else { Exit::CheckFailed }
-    }
+    let commands = ["log", "tasks --status completed", "board", "audit"];
+    let commands = commands.map(|command| format!("{program} --state-dir {STATE}{backend} {command}"));
+    Ok([format!("cd {}", shell(&directory.display().to_string()))].into_iter().chain(commands).collect())
 }
