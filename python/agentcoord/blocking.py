@@ -44,7 +44,7 @@ class CoordinationClient:
         working_on: str | None = None,
         *,
         redis_url: str | None = None,
-        backend: Literal["auto", "redis", "fallback", "files"] | None = None,
+        backend: Literal["auto", "sqlite", "redis", "fallback", "files"] | None = None,
         namespace: str | None = None,
         directory: Path = ".",
         state_dir: Path | None = None,

@@ -8,15 +8,9 @@ use crate::commands::Command;
 use crate::config::flags::Global;
 use crate::synonyms;
 
-/// File locks, agents, tasks, board, approvals and audit for many AI agents and a few people on one code base.
+/// Keep AI agents and people from overwriting, blocking and repeating each other in one code base.
 #[derive(Debug, Parser)]
 #[command(name = "agentcoord", version, arg_required_else_help = true, max_term_width = 100)]
-#[command(
-    after_help = "Exit codes: 0 success, 1 failure, 2 usage, 3 not found, 4 locked by another agent, 5 refused, 6 \
-     nothing yet, 7 store unavailable, 8 check failed, 9 lock or claim lost, 10 outcome unknown, 11 expired or \
-     cancelled, 12 conflict.\n\
-For an agent's instruction file: agentcoord help agents"
-)]
 #[command(disable_help_subcommand = true)]
 pub(crate) struct Cli {
     /// Flags of every command.
@@ -53,6 +47,16 @@ impl Cli {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn help_lists_every_visible_command_once() {
+        let help = crate::commands::help::texts(Cli::command()).render_long_help().to_string();
+
+        for command in Cli::command().get_subcommands() {
+            let listings = help.matches(&format!("\n  {}  ", command.get_name())).count();
+            assert_eq!(listings, usize::from(!command.is_hide_set()), "{}", command.get_name());
+        }
+    }
 
     /// Clap gives a global option the value of a command's own argument that has the same id.
     #[test]

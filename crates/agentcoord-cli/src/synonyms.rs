@@ -29,7 +29,7 @@ const TIPS: &[(&[&str], &str, &str)] = &[
     (&["claim", "next", "start"], "to claim a task", "agentcoord tasks claim"),
     (&["done", "complete", "finish"], "to complete a task", "agentcoord tasks done ID"),
     (&["cancel", "delete", "rm", "remove"], "to cancel a task", "agentcoord tasks cancel ID"),
-    (&["retry", "redrive"], "to queue a task again", "agentcoord tasks redrive ID"),
+    (&["retry", "redrive"], "to queue a task again", "agentcoord tasks retry ID"),
     (&["merge"], "to bring your branch onto main", "agentcoord land"),
     (&["install", "setup"], "to set up the hooks", "agentcoord init"),
 ];

@@ -36,8 +36,8 @@ pub(crate) fn open(
             "auto" => BackendChoice::Auto,
             "redis" => BackendChoice::Redis,
             "fallback" => BackendChoice::Fallback,
-            "files" => BackendChoice::Files,
-            _ => return Err(Error::invalid("backend", backend, "auto, redis, fallback, files").into()),
+            "sqlite" | "files" => BackendChoice::Files,
+            _ => return Err(Error::invalid("backend", backend, "auto, sqlite, redis, fallback").into()),
         };
         let mut builder = CoordinationClient::session(name).role(role).backend(backend).dir(directory);
         builder = capabilities.into_iter().fold(builder, |builder, capability| builder.capability(capability));

@@ -34,11 +34,11 @@ use crate::suggest;
 #[derive(Debug, Default, clap::Args)]
 #[group(multiple = false)]
 pub(crate) struct Whose {
-    /// Only those of the calling agent
+    /// Only show your own
     #[arg(long)]
     mine: bool,
-    /// Only those of the agent with this name
-    #[arg(long = "by", alias = "claimed-by", value_name = "NAME")]
+    /// Only show this agent's
+    #[arg(long = "agent", aliases = ["by", "claimed-by"], value_name = "NAME")]
     name: Option<String>,
 }
 

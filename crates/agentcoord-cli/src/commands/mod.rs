@@ -139,29 +139,29 @@ use demo::agent as demo_agent;
 commands! {
     /// What to do.
     pub(crate) enum Command {
-        /// Set up the hooks of coding agents in this repository
+        /// Set up this repository for your coding agents
         Init(init),
-        /// Overview of agents, locks, tasks and pending approvals
+        /// Show what needs you and what each agent is doing
         #[command(aliases = ["ls"])]
         Status(status),
-        /// What waits for you: approvals, agents that hang, failed tasks
+        /// List what needs you: approvals, questions and failures
         Inbox(inbox),
-        /// The status, live in the terminal, with keys to approve, reject and more
+        /// Watch and act on the workspace in a terminal UI
         Top(top),
-        /// The status as a web page
+        /// Serve the web dashboard
         #[command(aliases = ["ui", "web", "dashboard"])]
         Serve(serve),
-        /// Send what waits for you to your phone, with buttons to approve, or to a webhook
+        /// Send your inbox to your phone, desktop or a webhook
         Notify(notify),
-        /// Your agent's name, locks, tasks, waits and unread messages
+        /// Show an agent its own name, locks, tasks and messages
         #[command(aliases = ["whoami"])]
         Me(me),
-        /// File locks; without a verb, lists them
+        /// List and manage file locks
         #[command(alias = "lock")]
         Locks(locks),
-        /// Commit your files only, while other agents edit theirs
+        /// Commit only your own files in a shared checkout
         Commit(commit),
-        /// Bring your finished branch onto main, after its check has passed there
+        /// Merge your branch into main through the merge queue
         Land(land),
         /// The process that lands a branch
         #[command(hide = true)]
@@ -169,57 +169,57 @@ commands! {
         /// The process that holds a slot of the machine
         #[command(hide = true)]
         TurnKeeper(turn_keeper),
-        /// Run the project's check on your changes alone
+        /// Run the project's check on only your own changes
         Try(r#try),
-        /// Task queue; without a verb, lists tasks
+        /// List, add, claim and complete tasks
         #[command(alias = "task")]
         Tasks(tasks),
-        /// Message board; without a verb, lists its threads
+        /// Read and post messages
         Board(board),
-        /// Approvals by people; without a verb, lists the pending ones
+        /// List and request approvals
         #[command(alias = "approval")]
         Approvals(approvals),
-        /// Approve an agent's request; for people only
+        /// Approve an agent's request (people only)
         Approve(approve),
-        /// Reject an agent's request; for people only
+        /// Reject an agent's request (people only)
         #[command(aliases = ["deny"])]
         Reject(reject),
-        /// Audit log; without a verb, lists its newest entries
+        /// Read, write and verify the audit log
         Audit(audit),
-        /// List agents that are silent or stuck, with evidence
+        /// List agents that are unresponsive or stuck
         Hung(hung),
-        /// Agents; without a verb, lists those with a live session
+        /// List and manage agents
         #[command(alias = "agent")]
         Agents(agents),
-        /// Run a command as an agent whose session ends with the command
+        /// Run a command as an agent, and clean up when it exits
         Run(run),
-        /// What agents and people did; with files, their changes by agent and commit
+        /// Show recent activity, or who changed a file
         #[command(alias = "history")]
         Log(log),
-        /// Show events as they happen
+        /// Stream events as they happen
         Watch(watch),
-        /// Storage: without a verb, shows the engine in use
+        /// Inspect and manage the SQLite or Redis backend
         Store(store),
-        /// Answer an event of a coding agent; its hooks call this
+        /// Handle an event from a coding agent's hook
         Hook(hook),
-        /// Offer the commands as tools to a coding agent (MCP)
+        /// Run the MCP server
         Mcp(mcp),
-        /// Check the hooks of coding agents and the store
+        /// Check that the hooks and the backend work
         Doctor(doctor),
         /// Write STATUS.md and BOARD.md
         Export(export),
-        /// Run several agents that edit the same files, and check that no edit is lost
+        /// Watch a team of scripted agents work in a scratch directory
         Demo(demo),
         /// One agent of the demo
         #[command(hide = true)]
         DemoAgent(demo_agent),
-        /// Settings; without a verb, lists them with their sources
+        /// Show the settings and where each one comes from
         Config(config),
-        /// Approve this repository's configuration file; for people only
+        /// Approve this repository's settings file (people only)
         Trust(trust),
-        /// Print the completion script of a shell
+        /// Print a shell completion script
         Completions(completions),
-        /// Show help; `help agents` prints a short text for an agent's instruction file
+        /// Show help for a command, or for `agents` or `settings`
         Help(help),
         /// Print the version
         Version(version),

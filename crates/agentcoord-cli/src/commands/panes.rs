@@ -118,7 +118,7 @@ pub(crate) const KINDS: [Kind; 5] = [
         name: "task",
         opens: "tasks show",
         actions: &[
-            action("try again", "tasks redrive", Text::None, &["failed", "dead", "cancelled"]),
+            action("try again", "tasks retry", Text::None, &["failed", "dead", "cancelled"]),
             action("back to the queue", "tasks release", Text::None, CLAIMED),
             action("hand over", "tasks assign", Text::Agent, &["pending", "claimed", "in_progress"]),
             action(

@@ -16,6 +16,7 @@ use super::land::queue::{Landing, landings};
 use super::turns::{self, Standing};
 use super::watch;
 use crate::config::STUCK_AFTER;
+use crate::config::backend::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -53,9 +54,9 @@ pub(crate) struct View {
     audit: Audit,
     /// The parts of the protection that are off.
     unprotected: Vec<Unprotected>,
-    /// The engine, for people; the JSON has it in `meta`.
+    /// The active backend, for people. The JSON has it in `meta`.
     #[serde(skip)]
-    engine: String,
+    backend: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -100,7 +101,7 @@ impl Render for View {
         if self.audit.entries > 0 {
             page.line(format!("audit   {}, {} sealed", count(self.audit.entries, "entry"), self.audit.sealed));
         }
-        page.line(format!("engine  {}", self.engine));
+        page.line(format!("backend {}", self.backend));
         if !self.unprotected.is_empty() {
             let parts: Vec<&str> = self.unprotected.iter().map(Unprotected::name).collect();
             page.toned(Tone::Warn, format!("guard   off for {}; agentcoord doctor says why", parts.join(", ")));
@@ -204,16 +205,17 @@ async fn look(context: &Context) -> Result<View, CliError> {
         tasks: TaskStatus::ALL.map(|status| (status.word(), *status.counter(&mut state.counts))).into(),
         audit: Audit { entries: state.audit, sealed: state.sealed },
         unprotected: unprotected.await.unwrap_or_default(),
-        engine: engine(serving, connection.namespace()),
+        backend: describe_backend(display_name(serving.engine.word()), serving, connection.namespace()),
     })
 }
 
-fn engine(serving: &Serving, namespace: &str) -> String {
+/// Describes the active backend, which is called `name`.
+fn describe_backend(name: &str, serving: &Serving, namespace: &str) -> String {
     match (&serving.redis, serving.degraded) {
-        (Some(url), true) => format!("files instead of {url} ({})", why(serving)),
-        (Some(url), false) if serving.protected => format!("{} at {url}", serving.engine.word()),
-        (Some(url), false) => format!("{} at {url}, without fallback, namespace {namespace}", serving.engine.word()),
-        (None, _) => format!("{} (no Redis configured)", serving.engine.word()),
+        (Some(url), true) => format!("{name} instead of {url} ({})", why(serving)),
+        (Some(url), false) if serving.protected => format!("{name} at {url}"),
+        (Some(url), false) => format!("{name} at {url}, without fallback, namespace {namespace}"),
+        (None, _) => format!("{name} (no Redis configured)"),
     }
 }
 

@@ -15,14 +15,14 @@ pub(crate) struct Global {
     /// Act as this agent: a name, an id, or a unique id prefix [env: AGENTCOORD_AGENT]
     #[arg(id = "as", long, value_name = "AGENT", global = true)]
     pub(crate) agent: Option<String>,
-    /// Refuse writes to tasks, board, approvals and audit log if this lock has ended: its id from `locks acquire -o id`
-    /// [env: AGENTCOORD_LOCK]
+    /// Only write to tasks, the board, approvals or the audit log while this lock is still held; takes the id from
+    /// `locks acquire -o id` [env: AGENTCOORD_LOCK]
     #[arg(long, value_name = "LOCK", alias = "fence", global = true)]
     pub(crate) under_lock: Option<UnderLock>,
     /// URL of the Redis server [env: AGENTCOORD_REDIS_URL, REDIS_URL] [default: the one used before]
     #[arg(long, value_name = "URL", global = true)]
     pub(crate) redis_url: Option<String>,
-    /// Storage engine of a new workspace: auto, redis, fallback or files [env: AGENTCOORD_BACKEND] [default: auto]
+    /// Backend for a new workspace: auto, sqlite, redis or fallback [env: AGENTCOORD_BACKEND] [default: auto]
     #[arg(long, value_name = "WHICH", global = true)]
     pub(crate) backend: Option<String>,
     /// The state directory [env: AGENTCOORD_STATE_DIR] [default: agentcoord/ in the git directory]
@@ -31,13 +31,13 @@ pub(crate) struct Global {
     /// The namespace [env: AGENTCOORD_NAMESPACE] [default: the one that the state directory uses]
     #[arg(long, value_name = "NAME", global = true)]
     pub(crate) namespace: Option<String>,
-    /// Output format [env: AGENTCOORD_OUTPUT] [default: table]
+    /// Output format: table, json, jsonl or id [env: AGENTCOORD_OUTPUT] [default: table]
     #[arg(short, long, value_enum, value_name = "FORMAT", global = true)]
     pub(crate) output: Option<Format>,
     /// Short for -o json
     #[arg(long, global = true, conflicts_with = "output")]
     pub(crate) json: bool,
-    /// Colour tables: auto, always or never [env: NO_COLOR] [default: auto]
+    /// When to use colour: auto, always or never [env: NO_COLOR] [default: auto]
     #[arg(long, value_enum, value_name = "WHEN", global = true)]
     pub(crate) color: Option<Colour>,
     /// Print only results and errors

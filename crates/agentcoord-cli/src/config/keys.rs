@@ -101,6 +101,7 @@ impl Key {
     }
 }
 
+pub(crate) const BACKEND: &str = "backend";
 pub(crate) const CHECK: &str = "check";
 pub(crate) const COMMIT_TRAILER: &str = "commit.trailer";
 pub(super) const DETECTION: &str = "detection";
@@ -147,7 +148,7 @@ pub(crate) const KEYS: &[Key] = {
     &[
         key("agent", Never, Text("a name or an id"), "the agent that commands act for"),
         key("approvers", Asked, Text("a file"), "the allowed signers: only their signed votes count"),
-        key("backend", Asked, Word(&["auto", "redis", "fallback", "files"]), "the engines of a new workspace"),
+        key(BACKEND, Asked, Word(&["auto", "sqlite", "redis", "fallback"]), "the backend for a new workspace"),
         key(CHECK, Asked, Text("a command"), "tests a state of the repository"),
         key("color", Free, Word(&["auto", "always", "never"]), "when tables have colours"),
         key(COMMIT_TRAILER, Free, Trailer, "the trailer of a commit that names its agent"),

@@ -4,6 +4,7 @@
 //! A repository's file is untrusted input until a person has approved it ([`trust`]). [`Settings::connection`] is the
 //! only way to a store, and fails before that.
 
+pub(crate) mod backend;
 mod file;
 pub(crate) mod flags;
 pub(crate) mod keys;

@@ -2,8 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use agentcoord::core::engine::EngineKind;
+
+use super::backend::is_sqlite;
 use super::file::{self, place};
-use super::keys::Key;
+use super::keys::{BACKEND, Key};
 use crate::error::CliError;
 
 /// Where a value comes from.
@@ -55,6 +58,10 @@ impl Setting {
     /// # Errors
     /// `INVALID` with the source of the value.
     pub(super) fn checked(key: &Key, found: Self) -> Result<Self, CliError> {
+        if key.name == BACKEND && found.value.as_deref().is_some_and(is_sqlite) {
+            return Ok(Self { value: Some(EngineKind::Files.word().to_owned()), ..found });
+        }
+
         let Some(value) = found.value.as_deref().filter(|value| !key.kind.fits(value)) else { return Ok(found) };
         let (name, given, allowed) = (key.name, value.escape_debug(), key.kind.allowed());
         let message = format!("invalid {name}: `{given}` (allowed: {allowed}); it is set by {}", found.origin);

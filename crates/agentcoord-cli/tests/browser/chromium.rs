@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
 use agentcoord_testkit::PATIENCE;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 
 use crate::http::{JSON, Server, send};
@@ -18,6 +19,11 @@ pub(crate) struct Chromium {
 impl Chromium {
     /// Opens a window of this size, and signs in.
     pub(crate) fn open(server: &mut Server, width: u32, height: u32) -> Self {
+        Self::open_scaled(server, width, height, 1)
+    }
+
+    /// Like `open`, for a screen with several device pixels for each CSS pixel.
+    pub(crate) fn open_scaled(server: &mut Server, width: u32, height: u32, scale: u32) -> Self {
         let driver = Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).spawn();
         let mut driver = driver.expect("chromedriver cannot be started; `cargo xtask setup` installs it");
         let mut lines = BufReader::new(driver.stdout.take().unwrap()).lines().map(Result::unwrap);
@@ -27,7 +33,7 @@ impl Chromium {
         let mut browser = Self { driver, address, session: String::new() };
         let options = json!({
             "args": ["--headless=new", "--no-sandbox"],
-            "mobileEmulation": {"deviceMetrics": {"width": width, "height": height, "pixelRatio": 1}},
+            "mobileEmulation": {"deviceMetrics": {"width": width, "height": height, "pixelRatio": scale}},
         });
         let patience = u64::try_from(PATIENCE.as_millis()).unwrap();
         let timeouts = json!({"implicit": patience, "script": patience});
@@ -64,6 +70,13 @@ impl Chromium {
         let tab = self.call("/window/new", &json!({"type": "tab"}));
         self.turn_to(&tab["handle"]);
         before["value"].take()
+    }
+
+    /// Returns a PNG of the window.
+    pub(crate) fn screenshot(&self) -> Vec<u8> {
+        let reply = send(&self.address, &format!("GET /session{}/screenshot", self.session), &[&self.host()], "");
+        let answer: Value = serde_json::from_str(&reply.body).unwrap();
+        BASE64_STANDARD.decode(answer["value"].as_str().unwrap()).unwrap()
     }
 
     /// Turns to a tab.

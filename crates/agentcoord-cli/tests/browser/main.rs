@@ -6,6 +6,7 @@ mod chromium;
 #[path = "../it/http.rs"]
 #[allow(dead_code)]
 mod http;
+mod pictures;
 #[path = "../it/terminal.rs"]
 #[allow(dead_code)]
 mod terminal;
@@ -72,6 +73,34 @@ fn agent_waits_until_a_person_has_decided_on_the_page() {
         assert!(said.exit == 5 && said.stdout.contains("still in use"), "{}", said.stdout);
         browser.find("//h1[.='Nothing needs you']");
     }
+}
+
+#[test]
+fn cancelling_a_task_takes_a_deliberate_step_that_says_so() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    // The only thing that can be done with a scheduled task is to cancel it.
+    let id = terminal.run(&["-o", "id", "tasks", "add", "Rotate the keys", "--not-before", "1h"]).stdout;
+    let status = || terminal.data(&["tasks", "show", id.trim()])["task"]["status"].take();
+    let mut server = Server::start(&terminal, &[]);
+    let browser = Chromium::open(&mut server, 1280, 800);
+    let visible_controls = "return [...document.querySelectorAll('.actions :is(summary, button, textarea)')]\
+                            .filter(control => control.checkVisibility()).map(control => control.textContent)";
+
+    browser.visit(&format!("http://{}/tasks/{}", server.address, id.trim()));
+    browser.find("//h1[.='Rotate the keys']");
+    assert_eq!(browser.script(visible_controls), serde_json::json!(["cancel task…"]));
+
+    browser.click("//summary[.='cancel task…']");
+    browser.write("//textarea", "not needed");
+    browser.click("//button[.='never mind']");
+    assert_eq!(browser.script(visible_controls), serde_json::json!(["cancel task…"]));
+    assert_eq!(status(), "scheduled");
+
+    browser.click("//summary[.='cancel task…']");
+    browser.write("//textarea", "not needed");
+    press(&browser, "//button[.='cancel task']");
+    assert_eq!(status(), "cancelled");
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn what_needs_a_person_comes_first_with_four_agents() {
     terminal.agent("calm-swift").data(&["agents", "register", "--working-on", "Search"]);
     terminal.agent("amber-otter").data(&["locks", "acquire", "src/token.rs", "-m", "rotate keys"]);
     ask(&terminal, "brave-heron", &["migration", "Run migration 42 on staging", "--diff", "@key.diff"]);
-    let sizes = [("top_80", SMALL, "engine"), ("top_160", LARGE, "more lines below")];
+    let sizes = [("top_80", SMALL, "backend"), ("top_160", LARGE, "more lines below")];
     // All start at once, so that all show the same ages.
     let started = sizes.map(|(name, size, last)| (name, terminal.on_screen(size, &["top"]), last));
     for (name, (top, mut screen), last) in started {
@@ -54,7 +54,7 @@ fn what_needs_a_person_comes_first_with_four_agents() {
 #[test]
 fn two_hundred_agents_fit_the_screen_and_can_be_searched() {
     let repository = crowd();
-    let sizes = [("top_crowd_80", SMALL, "engine"), ("top_crowd_160", LARGE, "host  ")];
+    let sizes = [("top_crowd_80", SMALL, "backend"), ("top_crowd_160", LARGE, "host  ")];
     let started = sizes.map(|(name, size, last)| (name, repository.terminal().on_screen(size, &["top"]), last));
     for (name, (top, mut screen), last) in started {
         check_snapshot(name, &screen.shows(last), &repository.root().display().to_string());

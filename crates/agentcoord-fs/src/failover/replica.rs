@@ -138,7 +138,7 @@ pub(super) fn complete_failover(
 fn lost(last: Csn, gap: Gap) -> Error {
     let reason = format!(
         "the local files end at change {last}, and changes {} to {} are missing from the journals; start Redis again \
-         and run `agentcoord store use files`",
+         and run `agentcoord store use sqlite`",
         gap.from, gap.to
     );
     Error::Unavailable { reason, source: Some(gap.into()) }

@@ -181,7 +181,7 @@ impl ActiveEngine {
         if config.backend == BackendChoice::Redis || choice == BackendChoice::Redis && row.instance.is_none() {
             let reason = format!(
                 "this workspace uses files, and you ask for {}, which other hosts may share; `agentcoord store use \
-                 redis` moves it there, and `--backend files` uses the files",
+                 redis` moves it there, and `--backend sqlite` stays on SQLite",
                 host.shown_url()
             );
             return Err(Error::Refused { policy: "engine_is_files", reason });
@@ -210,7 +210,7 @@ impl ActiveEngine {
         if host.config().backend == BackendChoice::Files {
             return Err(Error::Refused {
                 policy: "engine_is_redis",
-                reason: "this workspace uses Redis; `agentcoord store use files` moves it to files".to_owned(),
+                reason: "this workspace uses Redis; `agentcoord store use sqlite` moves it to SQLite".to_owned(),
             });
         }
         let engine = host.redis_engine(&row)?.waking(notifications.sink());

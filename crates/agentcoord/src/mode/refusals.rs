@@ -29,7 +29,7 @@ pub(super) fn refused(host: &Host, goal: &Goal, refusal: Refusal, cause: Option<
         Refusal::Interrupted => {
             return Error::unavailable(
                 "a switch of this workspace to files was interrupted, and its data is still in Redis; finish it with \
-                     `agentcoord store use files`",
+                     `agentcoord store use sqlite`",
             );
         }
         Refusal::DatabaseLost(word) => (

@@ -37,10 +37,10 @@ pub(crate) struct Args {
     /// Name of a person with a vote; repeat for several [default: any person]
     #[arg(long, value_name = "NAME")]
     eligible: Vec<String>,
-    /// The request expires after this time without a decision
+    /// The request expires if nobody has decided within this time
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
-    #[arg(allow_hyphen_values = true)]
-    timeout: Duration,
+    #[arg(alias = "timeout", allow_hyphen_values = true)]
+    ttl: Duration,
     /// Wait up to this long for the decision
     #[arg(long, value_name = "DURATION", default_value = "0", value_parser = duration::parse)]
     #[arg(allow_hyphen_values = true)]
@@ -61,7 +61,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
     body.quorum = args.quorum;
     body.rejections = args.rejections;
     body.eligible = args.eligible;
-    body.expires_in = duration::millis(args.timeout);
+    body.expires_in = duration::millis(args.ttl);
     body.key = args.key;
     // Before the first connection: that one waits for an engine that is away, as long as the command may wait.
     context.may_wait(args.wait);

@@ -271,7 +271,7 @@ impl Render for OneApproval {
         }
         if approval.status == ApprovalStatus::Pending {
             page.line(format!("a person decides   agentcoord approve {}", approval.id));
-            page.line(format!("wait for it        agentcoord approvals wait {} --timeout 5m", approval.id));
+            page.line(format!("wait for it        agentcoord approvals wait {} --wait 5m", approval.id));
         }
     }
 

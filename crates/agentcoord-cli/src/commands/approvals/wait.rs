@@ -24,8 +24,8 @@ pub(crate) struct Args {
     /// The id, or a unique prefix
     id: String,
     /// Wait up to this long [default: until it is decided or expires]
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
-    timeout: Option<Duration>,
+    #[arg(long, alias = "timeout", value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
+    wait: Option<Duration>,
 }
 
 /// Waits for the decision.
@@ -33,7 +33,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND`, `AMBIGUOUS`; `NOT_YOURS` when another principal made the request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
-    context.may_wait(args.timeout.unwrap_or(Duration::MAX));
+    context.may_wait(args.wait.unwrap_or(Duration::MAX));
     let approval = show::of(context, &args.id).await?.approval;
     let speaker = principal::speaker(context, Unknown::Register).await?;
     // Waiting consumes an approval, so only the requester may wait.
@@ -45,7 +45,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
         let error = CliError::new(Exit::Refused, "NOT_YOURS", message);
         return Err(error.next("to read it", format!("agentcoord approvals show {}", approval.key)));
     }
-    verdict(context, &speaker.actor, &Asked::known_as(approval.key), args.timeout).await
+    verdict(context, &speaker.actor, &Asked::known_as(approval.key), args.wait).await
 }
 
 /// Waits for the verdict, and consumes an approval.

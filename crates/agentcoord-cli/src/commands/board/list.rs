@@ -23,8 +23,8 @@ pub(crate) struct Args {
     /// Only threads about this path or task
     #[arg(long, value_name = "PATH|ID")]
     link: Option<String>,
-    /// Only threads opened by this agent or person, such as agent:ada
-    #[arg(long, value_name = "WHO")]
+    /// Only threads opened by this agent or person, such as amber or human:ada
+    #[arg(long = "agent", alias = "by", value_name = "NAME")]
     by: Option<String>,
     /// Maximum number of rows
     #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u16).range(1..=1000))]

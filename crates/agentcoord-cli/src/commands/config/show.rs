@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::config::keys;
+use crate::config::{backend, keys};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Grid, Page, Render, Tone, items};
@@ -37,7 +37,8 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         let mut grid = Grid::new(["KEY", "VALUE", "FROM"]).path("FROM");
         for item in &self.items {
-            let value = item.value.clone().unwrap_or_else(|| "-".to_owned());
+            let value = item.value.as_deref().unwrap_or("-");
+            let value = if item.key == keys::BACKEND { backend::display_name(value) } else { value }.to_owned();
             let (tone, value) = match &item.warning {
                 Some(warning) => (Tone::Warn, format!("({warning})")),
                 None if item.counts => (Tone::Plain, value),

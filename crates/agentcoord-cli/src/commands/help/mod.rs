@@ -1,5 +1,6 @@
 //! `help`: the help of a command, the page of all settings, and the text for an agent's instruction file.
 
+mod overview;
 mod reference;
 mod settings;
 
@@ -68,11 +69,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 pub(crate) fn texts(root: Command) -> Command {
     let hidden: Vec<Arg> =
         root.get_arguments().filter(|arg| arg.is_global_set()).map(|arg| arg.clone().hide(true)).collect();
-    let more = root.get_after_help().map(ToString::to_string).unwrap_or_default();
-    let mut root = root
-        .mut_args(|arg| if arg.is_global_set() { arg.hide_short_help(true) } else { arg })
-        .after_help(format!("{more}\n{GLOBAL}"))
-        .after_long_help(more)
+    let mut root = overview::apply(root, GLOBAL)
         // `build` would give each command a visible copy of the global options. It skips those that are there already.
         .mut_subcommands(|command| command.args(&hidden));
     // Only then do the commands have their verbs and texts.

@@ -181,8 +181,8 @@ impl Scene<'_> {
         self.memory.change(|known| known.wanted.extend(held.iter().map(|path| place(here, path))));
         let words: Vec<String> = held.iter().map(|path| quoted(path.as_str())).collect();
         Reply::Refuse(format!(
-            "{reason} Nothing was changed. Go on with other work; you are told when it is free. To wait for it: \
-             agentcoord locks wait {} --timeout 10m",
+            "{reason} Nothing was changed. Work on something else, and you'll be notified when it's free. To wait for it: \
+             agentcoord locks wait {} --wait 10m",
             words.join(" ")
         ))
     }
@@ -198,7 +198,8 @@ impl Scene<'_> {
             if conflict.waiting {
                 return format!("{name}{why} waits for {path} and comes first.");
             }
-            let until = conflict.deadline_at.map(|at| format!("; the lock ends {} unless renewed", Stamp(at).ahead()));
+            let until =
+                conflict.deadline_at.map(|at| format!("; the lock expires {} unless renewed", Stamp(at).ahead()));
             format!("{path} is locked by {name}{why}{}.", until.unwrap_or_default())
         };
         Ok(conflicts.iter().map(sentence).collect::<Vec<_>>().join(" "))

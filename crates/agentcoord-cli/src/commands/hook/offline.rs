@@ -44,7 +44,7 @@ pub(super) fn refusal(case: &Case, held: Option<String>, error: &CliError) -> Op
         return None;
     }
     if let Some(held) = held.or_else(|| held_in_notes(case)) {
-        return Some(format!("{held} ({}). Nothing was changed. Go on with other work.", error.message));
+        return Some(format!("{held} ({}). Nothing was changed. Work on something else for now.", error.message));
     }
     (settings.value(HOOKS_ON_ERROR) == Some("closed")).then(|| {
         format!(

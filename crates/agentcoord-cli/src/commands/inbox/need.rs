@@ -90,8 +90,8 @@ impl Kind {
             Self::Approval => "agentcoord approve ID, or reject ID -m WHY",
             Self::Question => "agentcoord board reply ID TEXT, or board resolve ID",
             Self::Prompt | Self::Turn => "answer in its terminal; in tmux: tmux switch-client -t PANE",
-            Self::Failed => "agentcoord tasks redrive ID, or tasks cancel ID",
-            Self::Blocked => "agentcoord tasks redrive ID, or cancel what waits for it: agentcoord tasks",
+            Self::Failed => "agentcoord tasks retry ID, or tasks cancel ID",
+            Self::Blocked => "agentcoord tasks retry ID, or cancel what waits for it: agentcoord tasks",
             Self::Silent => "agentcoord agents evict AGENT --kill -m WHY",
             Self::Stuck => {
                 "agentcoord agents tell AGENT TEXT, or agents leave AGENT, or agents evict AGENT --kill -m WHY"

@@ -82,6 +82,11 @@ pub(crate) struct View {
     /// What the user may want next.
     #[serde(skip)]
     hint: Option<&'static str>,
+    /// Whether the list of files was already shown, in the confirmation prompt.
+    #[serde(skip)]
+    was_listed: bool,
+    #[serde(skip)]
+    next_step: Option<&'static str>,
 }
 
 impl View {
@@ -101,7 +106,9 @@ impl View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        page.block(described(&self.files), 0);
+        if !self.was_listed {
+            page.block(described(&self.files), 0);
+        }
         if !self.written && self.files.iter().any(Step::is_changed) {
             page.toned(Tone::Faint, "nothing was written");
         }
@@ -120,6 +127,10 @@ impl Render for View {
         }
         if let Some(hint) = self.hint {
             page.toned(Tone::Faint, hint);
+        }
+        if let Some(next_step) = self.next_step {
+            page.gap();
+            page.line(next_step);
         }
     }
 
@@ -177,7 +188,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     if args.remove {
         plan.files.retain(Step::is_changed);
     }
-    if plan.files.iter().any(Step::is_changed) && !args.dry_run {
+    let has_changes = plan.files.iter().any(Step::is_changed);
+    if has_changes && !args.dry_run {
         if !args.yes {
             ask(context, &plan.files)?;
         }
@@ -196,7 +208,17 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     // Agents and scripts would read a hint that only a person can follow.
     let can_ask = written && !args.remove && settings.permission_prompts().is_none() && output::is_screen();
     let hint = files.iter().flat_map(|step| &step.programs).any(|title| ASKING.contains(title));
-    Ok(View { written, files, missing, unprotected, hint: (hint && can_ask).then_some(PROMPTS) })
+
+    let next_step = match (has_changes, args.dry_run) {
+        _ if args.remove || !missing.is_empty() => None,
+        (true, true) => Some("Next: run this again without --dry-run to write these files."),
+        (true, false) => {
+            Some("Next: commit these files, start your agents as usual, and follow them with `agentcoord status`.")
+        }
+        (false, _) => Some("Already set up. Start your agents as usual, and follow them with `agentcoord status`."),
+    };
+    let was_listed = written && !args.yes;
+    Ok(View { written, files, missing, unprotected, hint: (hint && can_ask).then_some(PROMPTS), was_listed, next_step })
 }
 
 /// Proposes a check and a setup command, except where the person has set their own, which the repository's would replace.

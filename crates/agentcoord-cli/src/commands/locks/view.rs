@@ -198,7 +198,7 @@ impl GrantView {
                 (_, true) => Some("the directory with everything in it".to_owned()),
                 _ => None,
             };
-            let until = lock.deadline.map(|at| format!("ends {}", at.ahead()));
+            let until = lock.deadline.map(|at| format!("expires {}", at.ahead()));
             let facts: Vec<String> = what.into_iter().chain(until).collect();
             add(&mut lines, facts.join(", "), &lock.path);
         }
@@ -291,7 +291,7 @@ fn contended(conflicts: &[Conflict], caller: &str, paths: &[String], roles: &Rol
     CliError::new(Exit::Held, "LOCK_HELD", lines.join("; "))
         .retryable()
         .details(json!({"conflicts": details}))
-        .next("wait until it is free", format!("agentcoord locks wait {} --timeout 10m", words(paths)))
+        .next("wait until it is free", format!("agentcoord locks wait {} --wait 10m", words(paths)))
         .next("wait and lock it", queue(paths))
 }
 
@@ -305,7 +305,7 @@ fn sentence(conflict: &Conflict, caller: &str) -> String {
     if conflict.waiting {
         return format!("{name} ({agent}{intent}) is ahead in the queue for {path}, queued {since}");
     }
-    let until = conflict.deadline_at.map(|at| format!(", ends {}", Stamp(at).ahead())).unwrap_or_default();
+    let until = conflict.deadline_at.map(|at| format!(", expires {}", Stamp(at).ahead())).unwrap_or_default();
     format!("{path} is locked by {name} ({agent}{intent}), taken {since}{until}")
 }
 

@@ -24,8 +24,8 @@ pub(crate) struct Args {
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<String>,
     /// Wait up to this long [default: no limit]
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
-    timeout: Option<Duration>,
+    #[arg(long, alias = "timeout", value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
+    wait: Option<Duration>,
 }
 
 /// Waits until the files are free.
@@ -36,9 +36,9 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let paths = context.lock_paths(&args.paths)?;
     let mut body = WaitLock::new(paths.clone());
-    body.wait = args.timeout.map(duration::millis);
+    body.wait = args.wait.map(duration::millis);
     agentcoord::core::op::Verb::validate(&body)?;
-    context.may_wait(args.timeout.unwrap_or(Duration::MAX));
+    context.may_wait(args.wait.unwrap_or(Duration::MAX));
     // Looked up first, because a wait needs a session, and free files need none.
     if !is_free(context, &paths).await? {
         match owner::maybe(context, Unknown::Register).await? {

@@ -65,8 +65,8 @@ pub(super) fn forms(
         html! {
             form action=(address(opens, row)) data-action=(action.name) data-title=(text::line(title)) data-digest=[digest] {
                 (field)
-                button { (action.name) }
-                @if action.text != Text::None { " " button type="reset" { "back" } }
+                button.danger[is_destructive(action)] { (label(action)) }
+                @if action.text != Text::None { " " button type="reset" { "never mind" } }
                 code { (text::line(&typed(&action.words(row, digest, text)))) }
             }
         }
@@ -77,9 +77,9 @@ pub(super) fn forms(
                 @for action in actions {
                     @match field(action.text, agents) {
                         None => (form(action, &Markup::default())),
-                        // The only action of a row needs no button first.
-                        Some(field) => details open[actions.len() == 1] {
-                            summary { (action.name) " …" }
+                        // A form that's already open invites a click, so only a harmless one may be.
+                        Some(field) => details open[actions.len() == 1 && !is_destructive(action)] {
+                            summary { (label(action)) "…" }
                             (form(action, &field))
                         },
                     }
@@ -89,12 +89,27 @@ pub(super) fn forms(
     }
 }
 
+/// Returns the text of an action's button. On its own, "Cancel" would read as the way to close the form.
+fn label(action: &Action) -> &'static str {
+    match action.name {
+        "cancel" => "cancel task",
+        "end" => "stop agent",
+        "free" => "revoke lock",
+        name => name,
+    }
+}
+
+/// Returns whether an action stops someone's work. Those are the ones that ask for a reason.
+fn is_destructive(action: &Action) -> bool {
+    action.text == Text::Reason
+}
+
 /// Returns the field for the text of an action.
 fn field(text: Text, agents: &[String]) -> Option<Markup> {
     let area = |hint: &str| html! { textarea name="text" required placeholder=(hint) aria-label=(hint) {} };
     match text {
         Text::None => None,
-        Text::Reason => Some(area("Why? Agents read it.")),
+        Text::Reason => Some(area("Reason (the agent will see it)")),
         Text::Message => Some(area("Your message")),
         Text::Agent => Some(html! {
             select name="text" aria-label="Agent" { @for agent in agents { option value=(agent) { (text::line(agent)) } } }

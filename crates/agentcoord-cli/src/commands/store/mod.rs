@@ -12,9 +12,9 @@ super::noun! {
     show;
     /// What to do with the store.
     enum Verb {
-        /// Show the engine in use, the reason, and the state of the other engine
+        /// Show which backend is active and why, and the state of the other one
         Show(show),
-        /// Move the workspace with all its data to Redis or to files, while agents work
+        /// Move the workspace to Redis or SQLite while agents keep working
         Use(switch),
         /// Use the workspace that other clones of this repository have in Redis; for people only
         Join(join),

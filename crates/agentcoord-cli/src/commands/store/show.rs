@@ -4,6 +4,7 @@ use agentcoord::{Connection, RedisNow, Style};
 use serde::Serialize;
 
 use crate::clock::duration;
+use crate::config::backend::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::text::count;
@@ -76,17 +77,17 @@ impl View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let engine = match self.phase {
-            "serving" => self.engine.to_owned(),
-            phase => format!("{} ({phase}: the engine is being switched)", self.engine),
+        let backend = match self.phase {
+            "serving" => display_name(self.engine).to_owned(),
+            phase => format!("{} ({phase}: a switch is in progress)", display_name(self.engine)),
         };
         let degraded = self.degraded.then(|| match &self.reason {
             Some(reason) => format!("yes: {reason}"),
-            None => "yes: Redis is configured, but the local file store is in use".to_owned(),
+            None => "yes: Redis is configured, but SQLite is in use".to_owned(),
         });
         let protected = (self.engine == "redis").then(|| {
             let words = match (self.protected, self.shared) {
-                (true, _) => "yes: if Redis fails, the local file store takes over with all data",
+                (true, _) => "yes: if Redis fails, SQLite takes over with all the data",
                 (false, true) => "no: several hosts may use this workspace, so commands fail while Redis is away",
                 (false, false) => "no: this host does not have all data of Redis",
             };
@@ -104,7 +105,7 @@ impl Render for View {
         );
         let risks: Vec<String> = self.risks.iter().map(|risk| format!("{}; set `{}`", risk.what, risk.fix)).collect();
         page.fields([
-            ("engine", Some(engine)),
+            ("backend", Some(backend)),
             ("namespace", Some(self.namespace.clone())),
             ("epoch", Some(self.epoch.to_string())),
             ("degraded", degraded),

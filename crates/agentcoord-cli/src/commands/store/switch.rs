@@ -4,27 +4,31 @@ use agentcoord::core::engine::EngineKind;
 use agentcoord::{BackendChoice, Connection, Style};
 
 use crate::caller::principal;
+use crate::config::backend::{display_name, is_sqlite};
 use crate::context::Context;
 use crate::context::progress::Progress;
 use crate::error::CliError;
 use crate::output::Fact;
 
-/// Which engine.
+/// The backend to move to.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Agents keep working during the move. A workspace that you moved to files stays there until you move \
-     it back. A workspace on Redis alone (--backend redis) can move only while there is no live session. The next \
-     command finishes or undoes an interrupted move."
+    after_help = "Agents keep working during the move. A workspace that you've moved to SQLite stays there until you move \
+     it back. One that uses Redis without a fallback (--backend redis) can only move while no session is live. If a \
+     move is interrupted, the next command finishes or undoes it."
 )]
 pub(crate) struct Args {
-    /// redis or files
-    #[arg(value_name = "ENGINE", value_parser = engine)]
+    /// redis or sqlite
+    #[arg(value_name = "BACKEND", value_parser = parse_backend)]
     to: EngineKind,
 }
 
-fn engine(word: &str) -> Result<EngineKind, String> {
-    let known = [EngineKind::Redis, EngineKind::Files];
-    known.into_iter().find(|kind| kind.word() == word).ok_or_else(|| "use redis or files".to_owned())
+fn parse_backend(word: &str) -> Result<EngineKind, String> {
+    match word {
+        "redis" => Ok(EngineKind::Redis),
+        _ if is_sqlite(word) => Ok(EngineKind::Files),
+        _ => Err("use redis or sqlite".to_owned()),
+    }
 }
 
 /// Moves the workspace.
@@ -48,10 +52,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     })?;
     let (from, engine, epoch, switched) = (done.from.word(), done.to.word(), done.epoch.0, done.from != done.to);
     let line = if switched {
-        let moved = format!("{} records were moved from {from}", done.records);
-        format!("the workspace now uses {engine}, in epoch {epoch}; {moved}")
+        let moved = format!("{} records were moved from {}", done.records, display_name(from));
+        format!("the workspace now uses {}; {moved}", display_name(engine))
     } else {
-        format!("the workspace already uses {engine}")
+        format!("the workspace already uses {}", display_name(engine))
     };
     let data = [
         ("from", from.into()),

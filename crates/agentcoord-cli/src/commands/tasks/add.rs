@@ -49,8 +49,9 @@ pub(crate) struct Args {
     /// Delay before the first retry [default: 1s]; it doubles with each failure, up to 10m; 0 = no delay
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     backoff: Option<Duration>,
-    /// Lease: a claim expires after this time unless extended
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse_positive, allow_hyphen_values = true)]
+    /// A claim on the task expires after this time unless it's extended
+    #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
+    #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
     /// Data for the agent: text or JSON; @FILE reads a file, - reads stdin
     #[arg(long, value_name = "TEXT|JSON", allow_hyphen_values = true)]

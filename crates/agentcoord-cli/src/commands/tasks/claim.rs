@@ -29,8 +29,9 @@ pub(crate) struct Args {
     /// End the wait as soon as no task is pending or scheduled, and no other agent has claimed one
     #[arg(long, requires = "wait")]
     until_empty: bool,
-    /// Lease: the claim expires after this time unless extended [default: the task's lease, else 1h]
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse_positive, allow_hyphen_values = true)]
+    /// The claim expires after this time unless it's extended [default: the task's --ttl, else 1h]
+    #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
+    #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
 }
 

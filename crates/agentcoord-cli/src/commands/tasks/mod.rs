@@ -17,7 +17,7 @@ pub(crate) mod list;
 pub(crate) mod next;
 mod priority;
 mod progress;
-mod redrive;
+mod retry;
 pub(crate) mod show;
 pub(crate) mod view;
 mod work;
@@ -54,8 +54,8 @@ super::noun! {
         #[command(aliases = ["delete", "remove", "rm"])]
         Cancel(cancel),
         /// Queue a failed, cancelled or dead task again, with a fresh attempt count
-        #[command(aliases = ["retry"])]
-        Redrive(redrive),
+        #[command(aliases = ["redrive"])]
+        Retry(retry),
         /// Show a task with its long texts
         Show(show),
         /// Run a command for each task, until stopped

@@ -37,7 +37,7 @@ code, or a signal: the attempt failed, and the task is retried while it has atte
 stderr of CMD is the reason; the worker prints each failure on stderr. If CMD cannot be started, the task returns to \
 the queue and the worker exits with 126 or 127.
 
-The worker exits with 8 if a task failed without a further retry, else with 0. `agentcoord tasks redrive ID` queues \
+The worker exits with 8 if a task failed without a further retry, else with 0. `agentcoord tasks retry ID` queues \
 such a task again.
 
 After the first SIGINT, SIGTERM or SIGHUP, the worker claims no more tasks and waits for the running commands. The \
@@ -55,8 +55,9 @@ pub(crate) struct Args {
     /// A capability of the command, which tasks may require; repeat for several
     #[arg(long = "capability", value_name = "WORD")]
     capabilities: Vec<String>,
-    /// Maximum time for a task unless extended [default: the task's lease, else no limit]
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse_positive, allow_hyphen_values = true)]
+    /// Each claim expires after this time unless it's extended [default: the task's --ttl, else never]
+    #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
+    #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
     /// Stop after this many tasks
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]

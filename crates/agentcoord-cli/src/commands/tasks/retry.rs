@@ -1,4 +1,4 @@
-//! `tasks redrive`.
+//! `tasks retry`.
 
 use agentcoord::core::task::RedriveTask;
 

@@ -1,0 +1,98 @@
+//! The README's pictures, taken of the real program. `cargo xtask pictures` stores them in `docs/images/`.
+//!
+//! They're made in every run of the browser tests, so that the script behind them can't go stale.
+
+mod recording;
+
+use std::path::Path;
+
+use self::recording::Recording;
+use crate::chromium::Chromium;
+use crate::http::Server;
+use crate::terminal::{Repository, Terminal};
+
+/// Every version of a picture stays in the repository's history.
+const MAX_PICTURE_BYTES: usize = 300_000;
+
+const MIGRATION: &str = "@@ -4 +4 @@\n-  api_key TEXT\n+  api_key_hash TEXT NOT NULL\n";
+
+/// Writes a picture to the directory that `AGENTCOORD_PICTURES` names, if any.
+fn save(name: &str, picture: &[u8]) {
+    assert!(picture.len() < MAX_PICTURE_BYTES, "{name} has {} bytes", picture.len());
+
+    if let Some(directory) = std::env::var_os("AGENTCOORD_PICTURES") {
+        std::fs::write(Path::new(&directory).join(name), picture).unwrap();
+    }
+}
+
+/// Creates a project with a few files and tasks, and returns a terminal in it.
+fn create_project(repository: &Repository, tasks: &[&str]) -> Terminal {
+    let root = repository.root().with_file_name("shop");
+    std::fs::rename(repository.root(), &root).unwrap();
+    for file in ["src/api.py", "src/auth.py", "src/cart.py", "schema.sql"] {
+        std::fs::write(root.join(file), "").unwrap();
+    }
+
+    let terminal = repository.terminal().directory(root).variable("LOGNAME", "ada");
+    for title in tasks {
+        terminal.data(&["tasks", "add", title]);
+    }
+    terminal
+}
+
+#[test]
+fn dashboard() {
+    let repository = Repository::new();
+    let work = [
+        ("amber", "Hash the API keys", "schema.sql"),
+        ("heron", "Add rate limiting to the API", "src/api.py"),
+        ("finch", "Fix the rounding of cart totals", "src/cart.py"),
+    ];
+    let terminal = create_project(&repository, &[work[0].1, work[1].1, work[2].1, "Paginate the order history"]);
+
+    for (name, title, file) in work {
+        terminal.agent(name).data(&["tasks", "claim"]);
+        terminal.agent(name).data(&["locks", "acquire", file, "-m", title]);
+    }
+    terminal.agent("wren").data(&["tasks", "claim"]);
+    let _waiting = terminal.agent("wren").start(&["locks", "acquire", "src/api.py", "--wait", "10m"]);
+    terminal.until(&["status"], |status| status["locks"]["waiting"] == 1);
+    terminal.agent("finch").data(&[
+        "board",
+        "post",
+        "Round each line, or only the total?",
+        "The tests allow either.",
+        "--to",
+        "@human",
+    ]);
+    std::fs::write(terminal.cwd().join("diff"), MIGRATION).unwrap();
+    let request = ["approvals", "request", "migration", "Replace API keys with hashes", "--diff", "@diff"];
+    assert_eq!(terminal.agent("amber").run(&request).exit, 6);
+
+    let mut server = Server::start(&terminal, &[]);
+    let browser = Chromium::open_scaled(&mut server, 1040, 720, 2);
+    browser.click("//li/a[contains(., 'Replace API keys')]");
+    browser.find("//li//pre[contains(., 'api_key_hash')]");
+    browser.find("//tr[contains(., 'wren') and contains(., 'src/api.py')]");
+    browser.script("document.activeElement.blur()");
+
+    save("dashboard.png", &browser.screenshot());
+}
+
+#[test]
+fn terminal() {
+    let repository = Repository::new();
+    let terminal = create_project(&repository, &["Hash the API keys", "Add rate limiting"]);
+    terminal.agent("heron").data(&["tasks", "claim"]);
+    let mut recording = Recording::new(terminal);
+
+    recording.run("agentcoord --as amber locks acquire src/auth.py -m 'Add rate limiting'", 0);
+    recording.run("agentcoord --as heron locks acquire src/auth.py", 4);
+    recording
+        .run("agentcoord --as heron board post 'Can I drop the api_key column?' 'Nothing reads it.' --to @human", 0);
+    recording.run("agentcoord status", 0);
+
+    let svg = recording.to_svg();
+    assert!(svg.contains("is locked by amber"), "{svg}");
+    save("terminal.svg", svg.as_bytes());
+}
