@@ -1,5 +1,9 @@
 from agentcoord import CoordinationClient
 
-with CoordinationClient.session(name="Agent-1", role="Engineer") as coord:
-    with coord.lock_file("backend/main.py", intent="Add /health endpoint"):
-        pass  # Edit the file here.
+with CoordinationClient.session(name="heron") as coord:
+    coord.create_task("Add a /health endpoint")
+
+    while task := coord.claim_task():
+        with coord.lock_file("src/api.py", intent=task.title):
+            pass  # Edit the file here.
+        task.complete()

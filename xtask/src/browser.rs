@@ -1,8 +1,10 @@
-//! `browser`: tests the page of `agentcoord serve` in Chromium.
+//! `browser` tests the dashboard in Chromium. `pictures` uses the same tests to retake the README's pictures.
+
+use std::process::Command;
 
 use anyhow::Result;
 
-use crate::{command, setup};
+use crate::{command, report, setup};
 
 /// Runs the tests; `arguments` go to them.
 pub(crate) fn run(arguments: &[&str]) -> Result<()> {
@@ -16,6 +18,20 @@ pub(crate) fn prepare() -> Result<()> {
 }
 
 pub(crate) fn test(arguments: &[&str]) -> Result<()> {
-    let mut test = command::cargo(&["test", "--workspace", "--test", "browser", "--"]);
-    command::run(test.args(arguments))
+    command::run(cargo_test().args(arguments))
+}
+
+/// Retakes the dashboard screenshot and the terminal recording.
+pub(crate) fn take_pictures() -> Result<()> {
+    prepare()?;
+
+    let directory = command::root().join("docs/images");
+    std::fs::create_dir_all(&directory)?;
+    command::run(cargo_test().arg("pictures::").env("AGENTCOORD_PICTURES", &directory))?;
+    report::line("wrote the pictures in docs/images");
+    Ok(())
+}
+
+fn cargo_test() -> Command {
+    command::cargo(&["test", "--workspace", "--test", "browser", "--"])
 }

@@ -46,6 +46,7 @@ cargo xtask ci STAGE...                runs only these stages
 cargo xtask agents [--all]             drives Claude Code and Codex offline; npm installs them below target/ (0.7 GB);
                                        --all adds Gemini CLI, Copilot CLI and opencode (1.4 GB)
 cargo xtask browser [ARG...]           tests the web page in Chromium; ARGs go to the tests
+cargo xtask pictures                   retakes the README's dashboard screenshot and terminal recording
 cargo xtask setup                      installs redis-server and Chromium if they're missing
 cargo xtask tidy                       the house rules
 cargo xtask lua                        checks the syntax of the Lua scripts
@@ -92,6 +93,7 @@ fn run(arguments: &[String]) -> Result<()> {
         ("agents", []) => agents::run(Which::Fast),
         ("agents", ["--all"]) => agents::run(Which::All),
         ("browser", rest) => browser::run(rest),
+        ("pictures", []) => browser::take_pictures(),
         ("setup", []) => setup::for_tests().and_then(|()| browser::prepare()),
         ("tidy", []) => tidy::run(),
         ("lua", []) => lua::run(),

@@ -103,6 +103,9 @@ mod tests {
         let tree = Tree::read().expect("the repository");
         let text = |path: &str| tree.files().find(|f| f.path == path).expect(path).text.as_str();
         let command = text(".ci/run").lines().find(|line| line.starts_with("cargo")).expect("a command");
-        assert!(text("README.md").contains(&format!("```sh\n{command}\n```")), "README.md lacks `{command}`");
+        assert!(
+            text("README.md").lines().any(|line| line.split('#').next().map(str::trim) == Some(command)),
+            "README.md lacks `{command}`"
+        );
     }
 }

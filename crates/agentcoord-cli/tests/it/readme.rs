@@ -12,9 +12,14 @@ fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap().to_owned()
 }
 
-/// The pages whose console blocks run on both engines.
-const PAGES: [&str; 6] =
-    ["README.md", "docs/coding-agents.md", "docs/tasks.md", "docs/approvals.md", "docs/people.md", "docs/audit.md"];
+/// The guides whose console blocks run on both backends.
+const PAGES: [&str; 5] =
+    ["docs/coding-agents.md", "docs/tasks.md", "docs/approvals.md", "docs/people.md", "docs/audit.md"];
+
+const README: &str = "README.md";
+const TUTORIAL: &str = "docs/tutorial.md";
+/// The address of the server that `docker compose` starts. The tests put their own server in its place.
+const COMPOSE_URL: &str = "redis://127.0.0.1:6379";
 
 /// The guide for several hosts. Its console blocks need a server.
 const HOSTS: &str = "docs/hosts.md";
@@ -68,7 +73,7 @@ fn turns(page: &str) -> Vec<Turn> {
 const MARK: &str = "--- said ---";
 
 /// Runs all commands in one shell, and returns the output of each.
-fn run(turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
+fn run(page: &str, turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
     let dir = tempfile::tempdir().unwrap();
     let repo = dir.path().join("shop");
     let git = Command::new("git").args(["init", "--quiet"]).arg(&repo).status().unwrap();
@@ -76,7 +81,7 @@ fn run(turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
     let typed = |turn: &Turn| match turn.command.as_str() {
         // The command needs a terminal, where it asks a person.
         "agentcoord trust" => "echo y | script -qec 'agentcoord trust' /dev/null | tr -d '\\r'".to_owned(),
-        command => command.to_owned(),
+        command => command.replace(COMPOSE_URL, "$TEST_SERVER"),
     };
     let script: String =
         turns.iter().map(|t| format!("{{ {}\n}} 2>&1; code=$?; echo; echo '{MARK}'$code\n", typed(t))).collect();
@@ -85,7 +90,7 @@ fn run(turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
     let output = Command::new("sh")
         .arg("-c")
         .arg(script)
-        .current_dir(&repo)
+        .current_dir(if page == TUTORIAL { dir.path() } else { &repo })
         .env_clear()
         .env("PATH", path)
         .env("HOME", dir.path())
@@ -110,6 +115,8 @@ fn run(turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
                 said.push(text);
                 current.clear();
             }
+            // `land` only shows its progress if it takes a while.
+            None if line.contains(" in the merge queue for ") => {}
             None => current.push_str(&format!("{line}\n")),
         }
     }
@@ -119,7 +126,7 @@ fn run(turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
 /// Returns a line without the parts that differ between runs or engines.
 fn form(line: &str) -> String {
     let word = |w: &str| {
-        let hex = matches!(w.len(), 8 | 64) && w.bytes().all(|b| b.is_ascii_hexdigit());
+        let hex = matches!(w.len(), 7 | 8 | 64) && w.bytes().all(|b| b.is_ascii_hexdigit());
         let number = w.len() >= 12 && w.bytes().all(|b| b.is_ascii_digit());
         let age = w.len() > 1 && w[..w.len() - 1].bytes().all(|b| b.is_ascii_digit()) && w.ends_with('s');
         match (hex, number, age) {
@@ -129,8 +136,8 @@ fn form(line: &str) -> String {
             _ => w.to_owned(),
         }
     };
-    if line.starts_with("engine  ") {
-        return "engine <engine>".to_owned();
+    if line.starts_with("backend ") {
+        return "backend <backend>".to_owned();
     }
     let mut out = String::new();
     let mut current = String::new();
@@ -164,7 +171,7 @@ fn agrees(written: &str, said: &str) -> bool {
 fn check(page: &str, variables: &[(&str, &str)]) {
     let turns = turns(page);
     assert!(turns.len() > 3, "{page}: no commands were found");
-    let said = run(&turns, variables);
+    let said = run(page, &turns, variables);
     assert_eq!(said.len(), turns.len());
     for (turn, said) in turns.iter().zip(&said) {
         assert!(
@@ -192,9 +199,21 @@ fn console_blocks_say_what_happens_on_redis() {
 }
 
 #[test]
+fn readme_works_for_a_new_user() {
+    let server = RedisServer::start();
+    check(README, &[("TEST_SERVER", &server.url())]);
+}
+
+#[test]
+fn tutorial_works_for_a_new_user() {
+    check(TUTORIAL, &[]);
+}
+
+#[test]
 fn rust_block_is_the_quick_start_example() {
     let example = text("examples/quick_start.rs");
-    let code = example.split_once("\n\n").unwrap().1;
+    let (_, code) = example.split_once("\n\n").unwrap();
+    let (code, _its_test) = code.split_once("#[cfg(test)]").unwrap();
     assert_eq!(blocks("README.md", "rust"), [code.trim_end()]);
 }
 
@@ -206,12 +225,17 @@ fn python_block_is_the_quick_start_example() {
 
 #[test]
 fn shell_blocks_are_known() {
-    // The demo has its own tests, the second command installs this package, and `.ci/run` runs the third one.
-    let known = ["cargo demo", "cargo install --path crates/agentcoord-cli", "cargo xtask test"];
-    assert_eq!(blocks("README.md", "sh"), known);
+    // Running these here would start cargo from a test. The demo has its own tests, `.ci/run` runs the test command,
+    // and the `packages` stage installs from source.
+    let install = "cargo install --locked --path crates/agentcoord-cli";
+    let script = blocks(README, "sh").join("\n");
+    let commands: Vec<_> = script.lines().map(|line| line.split('#').next().unwrap().trim()).collect();
+    assert_eq!(commands, ["cargo demo", "cargo xtask test", install, "docker compose up -d --wait"]);
+    assert_eq!(blocks(TUTORIAL, "sh"), [install]);
+
     // `cargo xtask tidy` checks the compose file.
     assert_eq!(blocks(REDIS, "sh"), ["docker compose up -d --wait"]);
-    for page in &PAGES[1..] {
+    for page in PAGES {
         assert!(blocks(page, "sh").is_empty(), "{page}: use a console block, which is tested");
     }
 }
