@@ -14,7 +14,7 @@ use crate::queue::{Entry, Outcome};
 /// Every holder of the lock has limits of its own, but a person can also take it to pause the queue.
 const MAX_QUEUE_WAIT: Duration = Duration::from_secs(24 * 3_600);
 const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How often a waiting branch looks for a new conflict with the target.
+/// How often a waiting branch asks git whether a person has moved the target. It hears of other landings sooner.
 const CONFLICT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Lands one entry. Its process must hold the entry's [`WorkerLock`](crate::WorkerLock).
@@ -95,16 +95,21 @@ impl<'a> Landing<'a> {
 
     /// Resolves if there's no more point in waiting, so that the agent doesn't hear of it only at the head of the queue.
     async fn watch_while_waiting(&self) -> Result<Option<Outcome>> {
-        let checkout = self.environment.checkout;
+        let Environment { checkout, queue, .. } = self.environment;
         let git = &checkout.git;
         let Entry { branch, tip, target, options, .. } = self.entry;
         let mut seen = Vec::new();
+        let mut deliveries = queue.read()?.deliveries;
 
         loop {
             let started = Instant::now();
             while started.elapsed() < CONFLICT_POLL_INTERVAL {
                 if self.interrupt.is_cancelled() {
                     return Err(LandError::Cancelled);
+                }
+                let known = std::mem::replace(&mut deliveries, queue.read()?.deliveries);
+                if deliveries != known {
+                    break;
                 }
                 tokio::time::sleep(CANCEL_POLL_INTERVAL).await;
             }

@@ -127,7 +127,7 @@ async fn measure(bench: &mut Bench) {
         let measure = async |place: &Place| flow::in_one_checkout(place, agents, against.as_deref());
         bench.rows(&format!("flow-{agents}"), rows, measure).await;
     }
-    let locked = "one at a time, under a lock";
+    let locked = if against.is_some() { "the other program" } else { "one at a time, under a lock" };
     let rows = [
         row(
             "10 agents, worktrees: checks for a landing",
@@ -153,7 +153,7 @@ async fn measure(bench: &mut Bench) {
             "agents resolve conflicts; the peer takes the lines unasked",
         ),
     ];
-    bench.rows("flow-land", rows, async |place: &Place| flow::landing::in_worktrees(place)).await;
+    bench.rows("flow-land", rows, async |place: &Place| flow::landing::in_worktrees(place, against.as_deref())).await;
 
     let edit = row(
         "hook that allows an edit, files",

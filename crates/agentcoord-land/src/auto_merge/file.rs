@@ -53,16 +53,17 @@ pub(crate) fn resolve(
     if ![base, ours, theirs].iter().all(|side| side.mode.is_file()) {
         return Ok(None);
     }
-    for git in attributes {
-        if !["unspecified", "set", "text"].contains(&git.attribute("merge", path)?.as_str()) {
-            return Ok(None);
-        }
-    }
 
     let git = &checkout.git;
     let Some((diff3, marker_size)) = merge_with_markers(checkout, [ours, base, theirs])? else { return Ok(None) };
     let usual = || usual_placement(git, target, path);
     let Some(joined) = keep_both(&path.to_string(), &diff3, marker_size, &usual) else { return Ok(None) };
+
+    for git in attributes {
+        if !["unspecified", "set", "text"].contains(&git.attribute("merge", path)?.as_str()) {
+            return Ok(None);
+        }
+    }
 
     let mode = if ours.mode == base.mode { theirs.mode } else { ours.mode };
     let entry = TreeEntry { path: path.clone(), mode, id: git.write_blob(joined.text.as_bytes())? };

@@ -40,6 +40,7 @@ impl Deliverer<'_> {
         let mut notes = pass.notes;
         let moved = self.move_target(stack, &commits, &mut notes).await;
         queue.update(|state| {
+            state.deliveries += 1;
             for one in stack {
                 let Some(entry) = state.entry_mut(&one.entry.id) else { continue };
                 entry.delivered_by = None;

@@ -12,7 +12,7 @@ use crate::error::{LandError, Result};
 #[derive(Debug)]
 pub(crate) enum Replay {
     Done(Replayed),
-    /// The conflicted files. A conflict over directories may name none.
+    /// The conflicted files, some of which may be auto-mergeable. A conflict over directories may name none.
     Conflict(Vec<RepoPath>),
 }
 
@@ -124,7 +124,8 @@ impl Replayer<'_> {
         Ok(Replay::Done(Replayed { commit: git.write_commit(&commit)?, tree, auto_merged: self.auto_merged }))
     }
 
-    /// Auto-merges the conflicts of a merge onto `head`. Returns the final tree, or the files that need the agent.
+    /// Auto-merges the conflicts of a merge onto `head`. Returns the final tree, or the conflicted files if any of them needs
+    /// the agent.
     fn resolve(&mut self, merged: MergedTree, head: &CommitId) -> Result<Result<TreeId, Vec<RepoPath>>> {
         if merged.has_structural_conflict {
             return Ok(Err(merged.conflicts.into_iter().map(|file| file.path).collect()));
@@ -138,19 +139,12 @@ impl Replayer<'_> {
         let attributes = [self.attributes.git(), branch_attributes.git()];
 
         let mut entries = Vec::new();
-        let mut conflicts = Vec::new();
-        for file in merged.conflicts {
-            match auto_merge::resolve(self.checkout, &attributes, head, &file)? {
-                Some((entry, auto_merge)) => {
-                    entries.push(entry);
-                    auto_merge.add_to(&mut self.auto_merged);
-                }
-                None => conflicts.push(file.path),
-            }
-        }
-
-        if !conflicts.is_empty() {
-            return Ok(Err(conflicts));
+        for file in &merged.conflicts {
+            let Some((entry, auto_merge)) = auto_merge::resolve(self.checkout, &attributes, head, file)? else {
+                return Ok(Err(merged.conflicts.into_iter().map(|file| file.path).collect()));
+            };
+            entries.push(entry);
+            auto_merge.add_to(&mut self.auto_merged);
         }
         Ok(Ok(self.attributes.replace_in_tree(&merged.tree, &entries)?))
     }

@@ -32,6 +32,8 @@ pub(crate) struct State {
     pub(crate) running: Vec<RunningCheck>,
     /// Messages about checkouts that are being detached. They're stored first, so that a kill can't lose them.
     pub(crate) notices: Vec<Notice>,
+    /// Counts the attempts to move a target, so that waiting workers know when to look at theirs.
+    pub(crate) deliveries: u64,
     /// The keys of the checks that passed, oldest first.
     passes: Vec<String>,
 }

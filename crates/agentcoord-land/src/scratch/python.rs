@@ -52,8 +52,10 @@ pub(super) fn shadow_installs<'a>(
     prefixes.extend(search_path(variables, "PATH").iter().filter_map(|bin| bin.parent().map(Path::to_owned)));
     prefixes.extend(provided.flat_map(find_environments));
 
-    let mut packages: Vec<PathBuf> = prefixes.iter().flat_map(|prefix| site_packages(prefix)).collect();
-    packages.extend(ask_interpreter(&relocator.scratch));
+    let managed = list_managed_versions(variables);
+    let mut packages =
+        if managed.is_empty() { ask_interpreter(&relocator.scratch) } else { list_user_sites(variables) };
+    packages.extend(prefixes.iter().chain(&managed).flat_map(|prefix| site_packages(prefix)));
 
     let import_root = |project: PathBuf| if project.join("src").is_dir() { project.join("src") } else { project };
     let mut paths = editable_paths(&packages, relocator);
@@ -73,7 +75,27 @@ fn find_environments(dir: &Path) -> Vec<PathBuf> {
     below.map(walkdir::DirEntry::into_path).filter(|dir| is_environment(dir)).collect()
 }
 
-/// Behind a shim such as pyenv's, only the interpreter knows where its packages are.
+/// Lists the installations of pyenv, asdf or mise, if `python` is one of their shims. Starting a shim to ask which one
+/// it stands for takes a long time, and every other landing would wait for it.
+fn list_managed_versions(variables: &BTreeMap<OsString, OsString>) -> Vec<PathBuf> {
+    let first = search_path(variables, "PATH").into_iter().find(|dir| dir.join("python").exists());
+    let Some(root) = first.as_deref().filter(|dir| dir.ends_with("shims")).and_then(Path::parent) else {
+        return Vec::new();
+    };
+    children(&root.join("versions")).chain(children(&root.join("installs/python"))).collect()
+}
+
+/// Lists the directories that `pip install --user` writes to.
+fn list_user_sites(variables: &BTreeMap<OsString, OsString>) -> Vec<PathBuf> {
+    let mut bases = search_path(variables, "PYTHONUSERBASE");
+    for home in search_path(variables, "HOME") {
+        bases.push(home.join(".local"));
+        bases.extend(children(&home.join("Library/Python")));
+    }
+    bases.iter().flat_map(|base| site_packages(base)).collect()
+}
+
+/// Behind a wrapper script or a link, only the interpreter knows where its packages are.
 fn ask_interpreter(project: &Path) -> Vec<PathBuf> {
     const SCRIPT: &str = "import site; print(*site.getsitepackages(), site.getusersitepackages(), sep='\\n')";
 

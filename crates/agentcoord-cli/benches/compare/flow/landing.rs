@@ -19,8 +19,9 @@ const CHECK: Duration = Duration::from_secs(2);
 
 /// How branches reach main.
 #[derive(Clone, Copy)]
-enum Way {
-    Land,
+enum Way<'a> {
+    /// This program's `land`.
+    Land(&'a str),
     /// One agent at a time rebases, checks and moves main.
     Lock,
 }
@@ -32,15 +33,22 @@ const REBASE: &str = "git rebase --quiet -X theirs main || while test -d \"$(git
 /// The checks for each landed branch, and the median and the longest but 5 % of the times from a ready branch to its place on main.
 type Figures = [f64; 3];
 
-/// Measures `agentcoord land` beside a way that agents find for themselves.
-pub(crate) fn in_worktrees(place: &Place) -> Outcome<[Rounds; 3]> {
+/// Takes the branch's version of each conflicted file. One call for all of them would fail if the branch has deleted one.
+const RESOLVE: &str =
+    "for file in $(git diff --name-only --diff-filter=U); do git checkout --theirs -- $file; done; git add --all";
+
+/// Measures `agentcoord land` beside another program's, or else beside what agents do without it.
+pub(crate) fn in_worktrees(place: &Place, against: Option<&Path>) -> Outcome<[Rounds; 3]> {
+    let own = Way::Land(env!("CARGO_BIN_EXE_agentcoord"));
+    let against = against.map(Path::to_string_lossy);
+    let peer = against.as_deref().map_or(Way::Lock, Way::Land);
     let tasks = history::tasks()?;
     let rounds = thread::scope(|scope| {
         let begin = |round: usize| {
             let first = Random::new(round as u64).below(tasks.len() - AGENTS * BRANCHES);
             let tasks = &tasks[first..first + AGENTS * BRANCHES];
-            [Way::Land, Way::Lock].map(|way| {
-                let root = place.workspace(&format!("{}-{round}", way as u8));
+            [("own", own), ("peer", peer)].map(|(name, way)| {
+                let root = place.workspace(&format!("{name}-{round}"));
                 scope.spawn(move || measure(&root?, way, tasks))
             })
         };
@@ -54,7 +62,7 @@ pub(crate) fn in_worktrees(place: &Place) -> Outcome<[Rounds; 3]> {
     Ok([0, 1, 2].map(|figure| rounds.iter().map(|[land, lock]| [land[figure], lock[figure]]).collect()))
 }
 
-fn measure(root: &Path, way: Way, tasks: &[Task]) -> Outcome<Figures> {
+fn measure(root: &Path, way: Way<'_>, tasks: &[Task]) -> Outcome<Figures> {
     let (main, checks) = (root.join("main.git"), root.join("checks"));
     let before = format!("{}^", tasks.first().ok_or("there is no task")?.commit);
     git(root, &["clone", "--quiet", "--shared", "--bare", REPOSITORY, &main.to_string_lossy()])?;
@@ -85,7 +93,7 @@ fn measure(root: &Path, way: Way, tasks: &[Task]) -> Outcome<Figures> {
 }
 
 /// Works on one branch after another, and returns how many seconds each needed to reach main.
-fn land_all(agent: usize, dir: &Path, checks: &Path, way: Way, tasks: &[&Task]) -> Outcome<Vec<f64>> {
+fn land_all(agent: usize, dir: &Path, checks: &Path, way: Way<'_>, tasks: &[&Task]) -> Outcome<Vec<f64>> {
     let mut random = Random::new(agent as u64);
     let check = format!("echo >> '{}'; sleep {}", checks.display(), CHECK.as_secs());
     let mut times = Vec::new();
@@ -97,7 +105,7 @@ fn land_all(agent: usize, dir: &Path, checks: &Path, way: Way, tasks: &[&Task]) 
         git(dir, &["commit", "--quiet", "--no-verify", "--allow-empty", "--message", &task.title])?;
         let ready = Instant::now();
         match way {
-            Way::Land => while !land(agent, dir, &check)? {},
+            Way::Land(program) => while !land(program, agent, dir, &check)? {},
             Way::Lock => {
                 let script = format!("{REBASE}; {check}; git update-ref refs/heads/main HEAD");
                 let program = env!("CARGO_BIN_EXE_agentcoord");
@@ -110,13 +118,12 @@ fn land_all(agent: usize, dir: &Path, checks: &Path, way: Way, tasks: &[&Task]) 
 }
 
 /// Calls `land`, and resolves a conflict. Returns whether the branch has landed.
-fn land(agent: usize, dir: &Path, check: &str) -> Outcome<bool> {
-    match run(agent, dir, check, &[env!("CARGO_BIN_EXE_agentcoord"), "land"])? {
+fn land(program: &str, agent: usize, dir: &Path, check: &str) -> Outcome<bool> {
+    match run(agent, dir, check, &[program, "land"])? {
         0 => Ok(true),
         6 => Ok(false),
         12 => {
-            // A file can be gone on one side.
-            run(agent, dir, check, &["sh", "-c", "git checkout --theirs .; git add --all"])?;
+            run(agent, dir, check, &["sh", "-c", RESOLVE])?;
             Ok(false)
         }
         exit => Err(format!("agentcoord land: exit code {exit}").into()),

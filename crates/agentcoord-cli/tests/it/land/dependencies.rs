@@ -212,3 +212,18 @@ fn editable_install_behind_a_shim_is_overridden() {
         .expect("ann", 8, "change test.py 'import lib; lib.old()'; PATH=$TOP/shims:$PATH land")
         .assert_mentions(&["AttributeError"]);
 }
+
+#[test]
+fn editable_install_in_a_version_manager_is_overridden() {
+    let project = Project::new(
+        r#"put .gitignore __pycache__; change src/lib.py 'def old(): pass'; branch ann; change src/lib.py 'def renamed(): pass'
+        python3 -m venv --without-pip ../pyenv/versions/3
+        program ../pyenv/shims/python 'exec "$TOP/pyenv/versions/3/bin/python" "$@"'
+        echo "$TOP/ann/src" > "$(echo ../pyenv/versions/3/lib/python*/site-packages)/lib.pth""#,
+    )
+    .with_check("python test.py");
+
+    project
+        .expect("ann", 8, "change test.py 'import lib; lib.old()'; PATH=$TOP/pyenv/shims:$PATH land")
+        .assert_mentions(&["AttributeError"]);
+}
