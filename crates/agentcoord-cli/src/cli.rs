@@ -8,7 +8,7 @@ use crate::commands::Command;
 use crate::config::flags::Global;
 use crate::synonyms;
 
-/// Keep AI agents and people from overwriting, blocking and repeating each other in one code base.
+/// Coordinate AI coding agents and people who work on the same code base.
 #[derive(Debug, Parser)]
 #[command(name = "agentcoord", version, arg_required_else_help = true, max_term_width = 100)]
 #[command(disable_help_subcommand = true)]

@@ -153,7 +153,7 @@ commands! {
         Serve(serve),
         /// Send your inbox to your phone, desktop or a webhook
         Notify(notify),
-        /// Show an agent its own name, locks, tasks and messages
+        /// Show the current agent's name, locks, tasks and messages
         #[command(aliases = ["whoami"])]
         Me(me),
         /// List and manage file locks
@@ -208,7 +208,7 @@ commands! {
         Doctor(doctor),
         /// Write STATUS.md and BOARD.md
         Export(export),
-        /// Watch a team of scripted agents work in a scratch directory
+        /// Run a team of scripted agents in a scratch directory
         Demo(demo),
         /// One agent of the demo
         #[command(hide = true)]
@@ -219,7 +219,7 @@ commands! {
         Trust(trust),
         /// Print a shell completion script
         Completions(completions),
-        /// Show help for a command, or for `agents` or `settings`
+        /// Show help for a command, the guide for agents, or the settings
         Help(help),
         /// Print the version
         Version(version),

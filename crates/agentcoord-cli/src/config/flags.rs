@@ -15,11 +15,11 @@ pub(crate) struct Global {
     /// Act as this agent: a name, an id, or a unique id prefix [env: AGENTCOORD_AGENT]
     #[arg(id = "as", long, value_name = "AGENT", global = true)]
     pub(crate) agent: Option<String>,
-    /// Only write to tasks, the board, approvals or the audit log while this lock is still held; takes the id from
+    /// Refuse to write to tasks, the board, approvals or the audit log if this lock has been lost; takes the id from
     /// `locks acquire -o id` [env: AGENTCOORD_LOCK]
     #[arg(long, value_name = "LOCK", alias = "fence", global = true)]
     pub(crate) under_lock: Option<UnderLock>,
-    /// URL of the Redis server [env: AGENTCOORD_REDIS_URL, REDIS_URL] [default: the one used before]
+    /// URL of the Redis server [env: AGENTCOORD_REDIS_URL, REDIS_URL] [default: the workspace's saved URL]
     #[arg(long, value_name = "URL", global = true)]
     pub(crate) redis_url: Option<String>,
     /// Backend for a new workspace: auto, sqlite, redis or fallback [env: AGENTCOORD_BACKEND] [default: auto]
@@ -28,7 +28,7 @@ pub(crate) struct Global {
     /// The state directory [env: AGENTCOORD_STATE_DIR] [default: agentcoord/ in the git directory]
     #[arg(long, value_name = "DIR", global = true)]
     pub(crate) state_dir: Option<String>,
-    /// The namespace [env: AGENTCOORD_NAMESPACE] [default: the one that the state directory uses]
+    /// Name that separates this project's data from others [env: AGENTCOORD_NAMESPACE] [default: the saved one]
     #[arg(long, value_name = "NAME", global = true)]
     pub(crate) namespace: Option<String>,
     /// Output format: table, json, jsonl or id [env: AGENTCOORD_OUTPUT] [default: table]

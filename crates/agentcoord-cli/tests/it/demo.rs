@@ -69,7 +69,7 @@ fn commands_that_end_the_demo_work_when_pasted() {
 
         let stdout = String::from_utf8(pasted.stdout).unwrap();
         assert_eq!((pasted.status.code(), String::from_utf8(pasted.stderr).unwrap().as_str()), (Some(0), ""));
-        assert!(stdout.contains("Edit 3 of file-3.txt") && stdout.contains("Ready to release"), "{stdout}");
+        assert!(stdout.contains("Edit #3: file-3.txt") && stdout.contains("Ready to release"), "{stdout}");
     }
 }
 

@@ -29,7 +29,7 @@ impl Edit {
     }
 
     pub(super) fn title(&self) -> String {
-        format!("Edit {} of {}", self.number, self.file)
+        format!("Edit #{}: {}", self.number, self.file)
     }
 
     /// Returns the line that the edit adds to its file, up to the agent's name.

@@ -112,7 +112,7 @@ fn list_commands_to_explore(context: &Context, directory: &Path) -> Result<Vec<S
     let would_use_redis = settings.value("redis_url").is_some() || settings.backend != BackendChoice::Auto;
     let backend = if would_use_redis { " --backend sqlite" } else { "" };
 
-    let commands = ["log", "tasks --status completed", "board", "audit"];
+    let commands = ["audit", "board", "tasks --status completed", "log"];
     let commands = commands.map(|command| format!("{program} --state-dir {STATE}{backend} {command}"));
     Ok([format!("cd {}", shell(&directory.display().to_string()))].into_iter().chain(commands).collect())
 }

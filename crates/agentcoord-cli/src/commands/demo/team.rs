@@ -50,7 +50,10 @@ impl<'a> Team<'a> {
 
         let tasks = count(tasks as u64, "task");
         let files = count(team.files().len() as u64, "file");
-        team.tell("plan", format!("{agents} agents, each in its own process, share {tasks} and {files}"));
+        team.tell(
+            "plan",
+            format!("a {PLANNER} queues {tasks} on {files} for {agents} agents, each in its own process"),
+        );
         Ok(team)
     }
 

@@ -19,7 +19,7 @@ const START: &str = "New here? Run `agentcoord demo`, then `agentcoord init` in 
 const EXIT_CODES: &str = "\
 Exit codes:
   0 success, 1 failure, 2 usage, 3 not found, 4 locked by another agent,
-  5 refused, 6 nothing yet, 7 backend unavailable, 8 check failed,
+  5 refused, 6 still waiting, 7 backend unavailable, 8 check failed,
   9 lock or claim lost, 10 outcome unknown, 11 expired or cancelled, 12 conflict";
 
 const EXAMPLES: &str = r#"Examples:

@@ -213,7 +213,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         _ if args.remove || !missing.is_empty() => None,
         (true, true) => Some("Next: run this again without --dry-run to write these files."),
         (true, false) => {
-            Some("Next: commit these files, start your agents as usual, and follow them with `agentcoord status`.")
+            Some("Next: commit the new files, start your agents and trust the hooks, then run `agentcoord status`.")
         }
         (false, _) => Some("Already set up. Start your agents as usual, and follow them with `agentcoord status`."),
     };
