@@ -31,7 +31,7 @@ def test_basic_usage_runs_and_the_command_sees_what_it_did(
     status = run(code.replace("        pass\n", f"        {edit}\n"))
     assert "Agent-1" in status
     assert "Building features" in status
-    assert ("engine  redis" if server == "redis" else "engine  files") in status
+    assert ("backend redis" if server == "redis" else "backend sqlite") in status
     assert "Deployment Complete" in agentcoord("board")
     assert "New features tested and ready" in agentcoord("--json", "audit")
 

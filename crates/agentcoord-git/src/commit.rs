@@ -134,7 +134,7 @@ impl Git {
         Ok(split_identity(&self.command(["var", "GIT_COMMITTER_IDENT"]).run()?)[1].to_vec())
     }
 
-    /// Lists the history of `tip` without that of the `excluded` commits, parents first.
+    /// Lists the commits reachable from `tip` but not from `excluded`, parents first.
     pub fn rev_list<'a>(
         &self,
         tip: &CommitId,

@@ -95,7 +95,7 @@ impl Git {
         Ok(status.into_iter().filter(StatusEntry::is_ignored).map(|entry| entry.path).collect())
     }
 
-    /// Lists the files among `paths` whose changes git is told to overlook, with skip-worktree or assume-unchanged.
+    /// Lists the files among `paths` whose changes git ignores because of skip-worktree or assume-unchanged.
     pub fn overlooked_paths(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
         let listing = self.command(["ls-files", "-v", "-z"]).paths(paths).run()?;
         let overlooked = |record: &[u8]| match record {

@@ -24,7 +24,7 @@ pub struct Request<'a> {
     pub onto: Option<&'a str>,
     /// The remote to push to, if the settings name one.
     pub remote: Option<&'a str>,
-    /// How long to wait for the remote before going on with what we last fetched.
+    /// How long to wait for the remote before continuing with what we last fetched.
     pub max_fetch_time: Duration,
 }
 

@@ -1,4 +1,4 @@
-//! Locks those of several files that are free, or waits for the first one, for `locks acquire --any`.
+//! Locks whichever of several files are free, or waits for the first one, for `locks acquire --any`.
 
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict};
 use agentcoord::core::op::Actor;

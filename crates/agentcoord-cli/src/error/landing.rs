@@ -65,7 +65,7 @@ impl From<LandError> for CliError {
                 .next("undo or remove the rest, then continue", "agentcoord land"),
             LandError::UndoneChangeReturns(_) => refused
                 .next("to drop them, undo them on the branch too", "git revert COMMIT")
-                .next("to land them again, commit them anew", "git reset --soft LAST-MERGED-COMMIT && git commit"),
+                .next("to land them again, put them in a new commit", "git reset --soft LAST-MERGED-COMMIT && git commit"),
             LandError::ConflictWasReset => refused
                 .next("to start over", "git rebase --abort && agentcoord land")
                 .next("to drop that commit", "git rebase --skip && agentcoord land"),

@@ -1,4 +1,4 @@
-//! What the caller decides about a scratch worktree.
+//! The caller's settings for a scratch worktree.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

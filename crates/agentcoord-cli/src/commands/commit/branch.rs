@@ -5,7 +5,7 @@ use agentcoord_git::Checkout;
 use crate::error::CliError;
 use crate::exit::Exit;
 
-/// Returns the full name of the branch that a commit here would go on.
+/// Returns the full name of the branch that a commit here would advance.
 ///
 /// # Errors
 /// `REFUSED` if another operation is in progress, or HEAD is detached.

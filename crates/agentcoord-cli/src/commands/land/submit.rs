@@ -177,8 +177,8 @@ async fn complete_entry(
     Ok(entry)
 }
 
-/// Finds the one task that the agent has claimed, apart from those of the other branches that it thinks are on their
-/// way. This is decided now, because the agent may claim another while it waits.
+/// Finds the one task that the agent has claimed, not counting the tasks of its other queued branches. This is decided
+/// now, because the agent may claim another while it waits.
 async fn find_only_task(
     context: &Context,
     queue: &Queue,

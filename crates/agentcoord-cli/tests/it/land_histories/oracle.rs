@@ -79,7 +79,7 @@ pub(super) fn verify_branches(world: &World) -> Verdict {
     Ok(())
 }
 
-/// The state of a checkout, apart from the inside of its submodule.
+/// The state of a checkout, excluding the contents of its submodule.
 pub(super) struct Snapshot {
     pub(super) commit: String,
     /// The full name of the branch, or `HEAD` if it's detached.

@@ -15,7 +15,7 @@ use super::sandbox::Sandbox;
 pub(super) struct Agent {
     pub(super) branch: String,
     pub(super) checkout: Repo,
-    /// The commits that haven't landed, including those of the branch that this one is stacked on.
+    /// The commits that haven't landed, including the ones from the branch that this one is stacked on.
     pub(super) pending: Vec<Change>,
 }
 

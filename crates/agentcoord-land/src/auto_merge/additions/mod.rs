@@ -85,7 +85,7 @@ pub(crate) fn keep_both(
 /// Returns how many lines the hunk had to move up (at most `room`), and the lines to insert there.
 ///
 /// Git slides an insertion down as far as it can. A test that was added above another one therefore arrives without
-/// its own `#[test]`, and ends with that of the next test.
+/// its own `#[test]`, and ends with the next test's.
 fn resolve_hunk<'a>(
     kind: FileKind,
     hunk: &Hunk<'a>,
