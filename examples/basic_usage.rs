@@ -13,7 +13,10 @@ use serde_json::json;
 
 /// Describes a session in a temporary workspace, so that the example leaves nothing behind.
 fn session(dir: &std::path::Path, role: &str, name: &str) -> SessionBuilder {
-    let builder = CoordinationClient::session(name).role(role).dir(dir).state_dir(dir.join("state"));
+    let builder = CoordinationClient::session(name)
+        .role(role)
+        .dir(dir)
+        .state_dir(dir.join("state"));
     match std::env::args().nth(1) {
         Some(url) => builder.redis_url(url),
         None => builder,
@@ -24,20 +27,30 @@ fn session(dir: &std::path::Path, role: &str, name: &str) -> SessionBuilder {
 #[allow(clippy::print_stdout, reason = "an example prints its results")]
 async fn main() -> Result<()> {
     let scratch = tempfile::tempdir().map_err(|e| agentcoord::Error::backend("no scratch directory", e))?;
-    let coord = session(scratch.path(), "Engineer", "Agent-1").working_on("Building features").await?;
+    let coord = session(scratch.path(), "Engineer", "Agent-1")
+        .working_on("Building features")
+        .await?;
     let other = session(scratch.path(), "Reviewer", "Agent-2").await?;
     let serving = coord.connection().opened().await?.serving.clone();
     println!("engine: {}, epoch {}", serving.engine.word(), serving.epoch);
 
     // A lock on a file: exclusive, with a fencing token, released at the end.
-    let lock = coord.lock_file("backend/main.py").intent("Add /health endpoint").await?;
+    let lock = coord
+        .lock_file("backend/main.py")
+        .intent("Add /health endpoint")
+        .await?;
     println!("Agent-1 holds {} with token {}", lock.paths()[0], lock.token());
     let refused = other.lock_file("backend/main.py").await;
-    println!("Agent-2 is told: {}", refused.err().map_or("nothing".into(), |e| e.to_string()));
+    println!(
+        "Agent-2 is told: {}",
+        refused.err().map_or("nothing".into(), |e| e.to_string())
+    );
     lock.release().await?;
 
     // A task from the queue.
-    other.create_task(NewTask::titled("Add /health endpoint").tag("backend").priority(5)).await?;
+    other
+        .create_task(NewTask::titled("Add /health endpoint").tag("backend").priority(5))
+        .await?;
     if let Some(task) = coord.claim_task("backend").await? {
         println!("Working on: {}", task.title());
         task.complete(json!({"commit": "abc123"})).await?;
@@ -54,7 +67,9 @@ async fn main() -> Result<()> {
 
     // An approval: the agent blocks until a person approves with `agentcoord approve <id>`. Here the program itself
     // casts the vote.
-    let approval = coord.request_approval("deployment", "Deploy backend v2.0 to production").await?;
+    let approval = coord
+        .request_approval("deployment", "Deploy backend v2.0 to production")
+        .await?;
     let asked = approval.look().await?;
     let vote = coord.connection().vote("ada", &asked, Ballot::approve());
     let (decision, voted) = tokio::join!(approval.decision(), vote);
@@ -62,7 +77,9 @@ async fn main() -> Result<()> {
     println!("approved: {}", decision? == Decision::Approved);
 
     // The audit log.
-    coord.log_decision("deployment", "Backend v2.0", "New features tested and ready").await?;
+    coord
+        .log_decision("deployment", "Backend v2.0", "New features tested and ready")
+        .await?;
 
     other.close().await?;
     coord.close().await

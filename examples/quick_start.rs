@@ -20,7 +20,13 @@ async fn main() -> agentcoord::Result<()> {
 #[test]
 fn quick_start_completes_its_task() -> Result<(), Box<dyn std::error::Error>> {
     let project = tempfile::tempdir()?;
-    assert!(std::process::Command::new("git").args(["init", "--quiet"]).arg(project.path()).status()?.success());
+    assert!(
+        std::process::Command::new("git")
+            .args(["init", "--quiet"])
+            .arg(project.path())
+            .status()?
+            .success()
+    );
     std::env::set_current_dir(project.path())?;
 
     main()?;

@@ -6,7 +6,9 @@ use agentcoord::{CoordinationClient, NewTask};
 #[tokio::main]
 async fn main() -> agentcoord::Result<()> {
     let session = CoordinationClient::session("resizer").await?;
-    session.create_task(NewTask::titled("resize logo.png").tag("images")).await?;
+    session
+        .create_task(NewTask::titled("resize logo.png").tag("images"))
+        .await?;
     let worked = session
         .worker("images")
         .concurrency(4)

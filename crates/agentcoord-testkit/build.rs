@@ -7,7 +7,9 @@ use std::{env, fs, io};
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=src/cases");
 
-    let mut files: Vec<_> = fs::read_dir("src/cases")?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
+    let mut files: Vec<_> = fs::read_dir("src/cases")?
+        .map(|entry| Ok(entry?.path()))
+        .collect::<io::Result<_>>()?;
     files.sort();
 
     let mut modules = String::new();
@@ -15,7 +17,9 @@ fn main() -> io::Result<()> {
     for file in files.iter().filter(|file| !file.ends_with("mod.rs")) {
         let noun = file.file_stem().unwrap_or_default().display();
         let source = fs::read_to_string(file)?;
-        let cases = source.lines().filter_map(|line| line.strip_prefix("pub async fn ")?.split('(').next());
+        let cases = source
+            .lines()
+            .filter_map(|line| line.strip_prefix("pub async fn ")?.split('(').next());
         let cases = cases.collect::<Vec<_>>().join(", ");
         let _infallible = writeln!(modules, "boxed_cases!({noun}, {cases},);");
         let _infallible = writeln!(tests, "$crate::cases_of!($harness, {noun}, {cases},);");
@@ -26,5 +30,8 @@ fn main() -> io::Result<()> {
          /// Expands to one test per case for a [`Harness`](crate::harness::Harness), in one module per noun.\n\
          #[macro_export]\nmacro_rules! conformance {{ ($harness:ty) => {{\n{tests}}}; }}\n"
     );
-    fs::write(Path::new(&env::var_os("OUT_DIR").unwrap_or_default()).join("conformance.rs"), list)
+    fs::write(
+        Path::new(&env::var_os("OUT_DIR").unwrap_or_default()).join("conformance.rs"),
+        list,
+    )
 }

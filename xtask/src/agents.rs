@@ -46,7 +46,10 @@ pub(crate) fn meet() -> Result<()> {
     let place = place();
     command::run(&mut command::cargo(&["build", "-p", "agentcoord-cli"]))?;
     fs::create_dir_all(place.join("bin"))?;
-    fs::copy(command::root().join("target/debug/agentcoord"), place.join("bin/agentcoord"))?;
+    fs::copy(
+        command::root().join("target/debug/agentcoord"),
+        place.join("bin/agentcoord"),
+    )?;
     for file in ["model.py", "run.py"] {
         fs::copy(sources().join(file), place.join(file))?;
     }
@@ -88,7 +91,15 @@ fn install(which: Which) -> Result<()> {
     report::line("agents: installing the programs from npm");
     fs::create_dir_all(&place)?;
     let mut npm = Command::new("npm");
-    npm.args(["install", "--silent", "--no-fund", "--no-audit", "--no-package-lock", "--prefix"]).arg(&place);
+    npm.args([
+        "install",
+        "--silent",
+        "--no-fund",
+        "--no-audit",
+        "--no-package-lock",
+        "--prefix",
+    ])
+    .arg(&place);
     if which == Which::Fast {
         npm.arg("--omit=dev");
     }

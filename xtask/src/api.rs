@@ -7,7 +7,12 @@ use anyhow::Result;
 use crate::command;
 
 /// The crates that define types which appear in the API of `agentcoord`.
-const LINKED_CRATES: [&str; 4] = ["agentcoord_core", "agentcoord_fs", "agentcoord_redis", "agentcoord_system"];
+const LINKED_CRATES: [&str; 4] = [
+    "agentcoord_core",
+    "agentcoord_fs",
+    "agentcoord_redis",
+    "agentcoord_system",
+];
 
 pub(crate) fn check() -> Result<()> {
     // Rustdoc only links to crates that have a directory. Cargo deletes each directory while it documents that crate,
@@ -17,7 +22,15 @@ pub(crate) fn check() -> Result<()> {
     }
 
     // With the examples selected, dependencies have the same features as for clippy, so its work is reused.
-    let targets = ["--workspace", "--exclude", "agentcoord-python", "--lib", "--bin", "xtask", "--examples"];
+    let targets = [
+        "--workspace",
+        "--exclude",
+        "agentcoord-python",
+        "--lib",
+        "--bin",
+        "xtask",
+        "--examples",
+    ];
     let mut doc = command::cargo(&["doc", "--no-deps", "--jobs=1"]);
     command::run(doc.args(targets).env("RUSTDOCFLAGS", "-D warnings"))?;
 

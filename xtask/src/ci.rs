@@ -37,13 +37,24 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
 
 impl Plan {
     fn for_tiers(lowest: Tier, highest: Tier) -> Self {
-        let stages = STAGES.iter().filter(|stage| (lowest..=highest).contains(&stage.tier)).collect();
-        Self { stages, may_skip: highest == Tier::Check, tier: Some(highest) }
+        let stages = STAGES
+            .iter()
+            .filter(|stage| (lowest..=highest).contains(&stage.tier))
+            .collect();
+        Self {
+            stages,
+            may_skip: highest == Tier::Check,
+            tier: Some(highest),
+        }
     }
 
     fn from_arguments(arguments: &[&str]) -> Result<Self> {
         // Every stage installs what it needs, so `--setup` changes nothing.
-        let arguments: Vec<&str> = arguments.iter().copied().filter(|argument| *argument != "--setup").collect();
+        let arguments: Vec<&str> = arguments
+            .iter()
+            .copied()
+            .filter(|argument| *argument != "--setup")
+            .collect();
 
         match arguments[..] {
             [] => Ok(Self::for_tiers(Tier::Test, Tier::Check)),
@@ -51,11 +62,18 @@ impl Plan {
             ["--real-agents"] => {
                 let mut plan = Self::for_tiers(Tier::Test, Tier::Check);
                 plan.stages.extend([find_stage("agents")?, find_stage("frameworks")?]);
-                Ok(Self { may_skip: false, ..plan })
+                Ok(Self {
+                    may_skip: false,
+                    ..plan
+                })
             }
             _ => {
                 let stages = arguments.into_iter().map(find_stage).collect::<Result<_>>()?;
-                Ok(Self { stages, may_skip: false, tier: None })
+                Ok(Self {
+                    stages,
+                    may_skip: false,
+                    tier: None,
+                })
             }
         }
     }
@@ -64,14 +82,21 @@ impl Plan {
     fn deferred(&self) -> Vec<&'static Stage> {
         let is_higher = |stage: &&Stage| self.tier.is_some_and(|tier| stage.tier > tier);
         let is_planned = |stage: &Stage| self.stages.iter().any(|planned| planned.name == stage.name);
-        STAGES.iter().filter(is_higher).filter(|stage| !is_planned(stage)).collect()
+        STAGES
+            .iter()
+            .filter(is_higher)
+            .filter(|stage| !is_planned(stage))
+            .collect()
     }
 }
 
 fn find_stage(name: &str) -> Result<&'static Stage> {
     let Some(stage) = STAGES.iter().find(|stage| stage.name == name) else {
         let names: Vec<&str> = STAGES.iter().map(|stage| stage.name).collect();
-        bail!("there is no stage `{name}`; pass `--all` on its own, or any of: {}", names.join(", "));
+        bail!(
+            "there is no stage `{name}`; pass `--all` on its own, or any of: {}",
+            names.join(", ")
+        );
     };
     Ok(stage)
 }
@@ -109,9 +134,18 @@ mod tests {
     use super::*;
     use crate::command;
 
-    static UNAVAILABLE: Stage =
-        Stage { name: "unavailable", tier: Tier::Check, prepare: || bail!("no such tool"), run: || Ok(()) };
-    static BROKEN: Stage = Stage { name: "broken", tier: Tier::Check, prepare: || Ok(()), run: || bail!("a bug") };
+    static UNAVAILABLE: Stage = Stage {
+        name: "unavailable",
+        tier: Tier::Check,
+        prepare: || bail!("no such tool"),
+        run: || Ok(()),
+    };
+    static BROKEN: Stage = Stage {
+        name: "broken",
+        tier: Tier::Check,
+        prepare: || Ok(()),
+        run: || bail!("a bug"),
+    };
 
     fn names(stages: &[&'static Stage]) -> Vec<&'static str> {
         stages.iter().map(|stage| stage.name).collect()
@@ -124,14 +158,25 @@ mod tests {
     /// Runs one stage under the rules of a plan, and returns the result and the summary.
     fn run_under(plan: Plan, stage: &'static Stage) -> (Result<()>, String) {
         let mut summary = Summary::default();
-        let result = run_stages(&Plan { stages: vec![stage], ..plan }, &mut summary);
+        let result = run_stages(
+            &Plan {
+                stages: vec![stage],
+                ..plan
+            },
+            &mut summary,
+        );
         (result, summary.render(&[]))
     }
 
     #[test]
     fn every_tier_runs_each_stage_or_names_it_as_left_for_later() {
         let all: Vec<&str> = STAGES.iter().map(|stage| stage.name).collect();
-        for plan in [Plan::for_tiers(Tier::Test, Tier::Test), plan(&[]), plan(&["--setup"]), plan(&["--all"])] {
+        for plan in [
+            Plan::for_tiers(Tier::Test, Tier::Test),
+            plan(&[]),
+            plan(&["--setup"]),
+            plan(&["--all"]),
+        ] {
             assert_eq!([names(&plan.stages), names(&plan.deferred())].concat(), all);
         }
         assert!(plan(&["--all"]).deferred().is_empty());
@@ -142,9 +187,12 @@ mod tests {
         let (result, summary) = run_under(plan(&[]), &UNAVAILABLE);
         assert!(result.is_ok() && summary.contains("NOT RUN: no such tool"), "{summary}");
 
-        for strict in
-            [plan(&["--all"]), plan(&["--real-agents"]), plan(&["browser"]), Plan::for_tiers(Tier::Test, Tier::Test)]
-        {
+        for strict in [
+            plan(&["--all"]),
+            plan(&["--real-agents"]),
+            plan(&["browser"]),
+            Plan::for_tiers(Tier::Test, Tier::Test),
+        ] {
             let (result, summary) = run_under(strict, &UNAVAILABLE);
             assert!(result.is_err() && summary.contains("FAILED"), "{summary}");
         }
@@ -158,7 +206,10 @@ mod tests {
 
     #[test]
     fn an_unknown_stage_is_refused_with_the_known_ones() {
-        let error = Plan::from_arguments(&["clipy"]).err().expect("no such stage").to_string();
+        let error = Plan::from_arguments(&["clipy"])
+            .err()
+            .expect("no such stage")
+            .to_string();
         assert!(error.contains("`clipy`") && error.contains("clippy"), "{error}");
     }
 

@@ -23,14 +23,22 @@ pub(crate) fn check() -> Result<()> {
     let ir = command::target_dir()?.join("worker.ll");
 
     let mut rustc = command::here("rustc");
-    rustc.args([PROGRAM, "--edition=2024", "--emit=llvm-ir", "-o"]).arg(&ir).arg("-L").arg(deps);
+    rustc
+        .args([PROGRAM, "--edition=2024", "--emit=llvm-ir", "-o"])
+        .arg(&ir)
+        .arg("-L")
+        .arg(deps);
     for name in ["agentcoord", "tokio"] {
-        rustc.arg("--extern").arg(format!("{name}={}", find_library(&messages, name)?.display()));
+        rustc
+            .arg("--extern")
+            .arg(format!("{name}={}", find_library(&messages, name)?.display()));
     }
     command::run(&mut rustc)?;
 
     let lines = fs::read_to_string(&ir)?.lines().count();
-    report::line(&format!("{PROGRAM} compiles to {lines} lines of LLVM IR; the limit is {MAX_IR_LINES}"));
+    report::line(&format!(
+        "{PROGRAM} compiles to {lines} lines of LLVM IR; the limit is {MAX_IR_LINES}"
+    ));
     ensure!(
         lines <= MAX_IR_LINES,
         "too much of the library is compiled in the user's crate; see \"Keeping builds fast\" in CONTRIBUTING.md"
@@ -40,9 +48,15 @@ pub(crate) fn check() -> Result<()> {
 
 /// Finds the rlib of a crate in cargo's JSON messages.
 fn find_library(messages: &str, name: &str) -> Result<PathBuf> {
-    let artifacts = messages.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let artifacts = messages
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok());
     for artifact in artifacts.filter(|artifact| artifact["target"]["name"] == name) {
-        let mut files = artifact["filenames"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let mut files = artifact["filenames"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str);
         if let Some(rlib) = files.find(|file| file.ends_with(".rlib")) {
             return Ok(rlib.into());
         }

@@ -15,7 +15,10 @@ pub(crate) fn root() -> PathBuf {
 pub(crate) fn target_dir() -> Result<PathBuf> {
     let metadata = output(&mut cargo(&["metadata", "--no-deps", "--format-version", "1"]))?;
     let metadata: serde_json::Value = serde_json::from_str(&metadata)?;
-    metadata["target_directory"].as_str().map(PathBuf::from).context("cargo metadata names no target directory")
+    metadata["target_directory"]
+        .as_str()
+        .map(PathBuf::from)
+        .context("cargo metadata names no target directory")
 }
 
 pub(crate) fn is_root() -> Result<bool> {
@@ -38,7 +41,9 @@ pub(crate) fn cargo(arguments: &[&str]) -> Command {
 
 /// Runs a program to its end. An exit status other than zero is an error.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
-    let status = without_package(command).status().with_context(|| format!("cannot run {}", spelled(command)))?;
+    let status = without_package(command)
+        .status()
+        .with_context(|| format!("cannot run {}", spelled(command)))?;
     if !status.success() {
         bail!("{}: {status}", spelled(command));
     }
@@ -47,7 +52,9 @@ pub(crate) fn run(command: &mut Command) -> Result<()> {
 
 /// Runs a program to its end, and returns what it wrote to stdout.
 pub(crate) fn output(command: &mut Command) -> Result<String> {
-    let output = without_package(command).output().with_context(|| format!("cannot run {}", spelled(command)))?;
+    let output = without_package(command)
+        .output()
+        .with_context(|| format!("cannot run {}", spelled(command)))?;
     if !output.status.success() {
         let stderr = String::from_utf8_lossy(&output.stderr);
         bail!("{}: {}: {}", spelled(command), output.status, stderr.trim());
@@ -59,7 +66,10 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
 /// again, and everything above them would be rebuilt.
 fn without_package(command: &mut Command) -> &mut Command {
     for (name, _) in std::env::vars_os() {
-        if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+        if ["CARGO_PKG_", "CARGO_MANIFEST_"]
+            .iter()
+            .any(|prefix| name.to_string_lossy().starts_with(prefix))
+        {
             command.env_remove(name);
         }
     }
@@ -83,7 +93,9 @@ pub(crate) fn installed(program: &str) -> bool {
 }
 
 fn spelled(command: &Command) -> String {
-    let program = Path::new(command.get_program()).file_name().unwrap_or(command.get_program());
+    let program = Path::new(command.get_program())
+        .file_name()
+        .unwrap_or(command.get_program());
     let words = std::iter::once(program).chain(command.get_args());
     words.map(|w| w.to_string_lossy()).collect::<Vec<_>>().join(" ")
 }

@@ -20,7 +20,12 @@ use crate::{report, setup};
 const PROFILE: &str = "AGENTCOORD_PROFILE";
 
 /// Templates of the files that are the same for all platforms, besides the main package of npm.
-const INDEXES: [&str; 4] = ["homebrew/agentcoord.rb", "mcp/server.json", "shell/install.ps1", "shell/install.sh"];
+const INDEXES: [&str; 4] = [
+    "homebrew/agentcoord.rb",
+    "mcp/server.json",
+    "shell/install.ps1",
+    "shell/install.sh",
+];
 
 /// The name of this machine's platform.
 const HERE: &str = "here";
@@ -72,8 +77,18 @@ fn build_as(profile: &str, targets: &[&str]) -> Result<()> {
         let path = platform.path();
         let (folder, program) = path.rsplit_once('/').context("the program is in no folder")?;
         let archive = dist.join(release.archive(platform));
-        command::run(here("tar").arg("-czf").arg(archive).args(["LICENSE", "-C", folder, program]))?;
-        npm_package("platform", &[&path], &[release.values.clone(), platform.values()].concat(), &[])?;
+        command::run(
+            here("tar")
+                .arg("-czf")
+                .arg(archive)
+                .args(["LICENSE", "-C", folder, program]),
+        )?;
+        npm_package(
+            "platform",
+            &[&path],
+            &[release.values.clone(), platform.values()].concat(),
+            &[],
+        )?;
         platform.wheels(&tools, &dist, targets == [HERE])?;
     }
     report::stage("index");
@@ -84,7 +99,12 @@ fn build_as(profile: &str, targets: &[&str]) -> Result<()> {
         fs::write(dist.join(path.file_name().context("a template has no name")?), text)?;
     }
     fs::write(dist.join("SHA256SUMS"), fill("@sha256@  @archive@", &[], &archives))?;
-    npm_package("agentcoord", &["packaging/npm/agentcoord/agentcoord.js", "README.md"], &release.values, &archives)
+    npm_package(
+        "agentcoord",
+        &["packaging/npm/agentcoord/agentcoord.js", "README.md"],
+        &release.values,
+        &archives,
+    )
 }
 
 /// Installs each package of `dist/` that runs here into an empty home directory, and runs it.
@@ -113,5 +133,9 @@ fn npm_package(folder: &str, files: &[&str], values: &[(&str, String)], archives
         let name = Path::new(file).file_name().context("a file has no name")?;
         fs::copy(root.join(file), package.join(name)).with_context(|| format!("cannot copy {file}"))?;
     }
-    command::run(here("npm").args(["pack", "--silent", "--pack-destination", "dist"]).arg(package))
+    command::run(
+        here("npm")
+            .args(["pack", "--silent", "--pack-destination", "dist"])
+            .arg(package),
+    )
 }

@@ -45,7 +45,15 @@ fn install_gh(prefix: &Path) -> Result<()> {
     }
 
     let mut create = Command::new("micromamba");
-    create.args(["create", "--yes", "--quiet", "--override-channels", "-c", "conda-forge", "--prefix"]);
+    create.args([
+        "create",
+        "--yes",
+        "--quiet",
+        "--override-channels",
+        "-c",
+        "conda-forge",
+        "--prefix",
+    ]);
     command::run(create.arg(prefix).arg("gh"))
 }
 
@@ -56,7 +64,10 @@ fn find_prefix() -> Result<PathBuf> {
 
 fn is_recent(gh: &Path) -> bool {
     let mut version = Command::new(gh);
-    version.arg("--version").env("GH_NO_UPDATE_NOTIFIER", "1").env("GH_TELEMETRY", "false");
+    version
+        .arg("--version")
+        .env("GH_NO_UPDATE_NOTIFIER", "1")
+        .env("GH_TELEMETRY", "false");
     command::output(&mut version).is_ok_and(|output| parse_version(&output) >= Some(MIN_VERSION))
 }
 
@@ -71,7 +82,10 @@ mod tests {
 
     #[test]
     fn versions_are_compared_as_numbers() {
-        assert_eq!(parse_version("gh version 2.23.0 (2023-02-27 Debian 2.23.0+dfsg1-1)"), Some(MIN_VERSION));
+        assert_eq!(
+            parse_version("gh version 2.23.0 (2023-02-27 Debian 2.23.0+dfsg1-1)"),
+            Some(MIN_VERSION)
+        );
         assert!(parse_version("gh version 2.102.0") > Some(MIN_VERSION));
         assert!(parse_version("gh version 2.4.0+dfsg1") < Some(MIN_VERSION));
         assert_eq!(parse_version("something else"), None);

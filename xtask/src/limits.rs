@@ -16,8 +16,14 @@ const INTERNAL: &str = "Internal";
 /// Units, the largest first.
 type Units = &'static [(u64, &'static str)];
 
-const TIMES: Units =
-    &[(31_536_000_000, "years"), (86_400_000, "d"), (3_600_000, "h"), (60_000, "min"), (1_000, "s"), (1, "ms")];
+const TIMES: Units = &[
+    (31_536_000_000, "years"),
+    (86_400_000, "d"),
+    (3_600_000, "h"),
+    (60_000, "min"),
+    (1_000, "s"),
+    (1, "ms"),
+];
 const BYTES: Units = &[(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB"), (1, "bytes")];
 
 /// A constant, as the page shows it.
@@ -50,7 +56,10 @@ pub(crate) fn page() -> Result<String> {
 /// For each other line, so that the page lacks no constant.
 fn read(source: &str) -> Result<Vec<Limit>> {
     let (mut limits, mut heading, mut says) = (Vec::new(), "", Vec::new());
-    for line in source.lines().filter(|line| !line.is_empty() && !line.starts_with("//!")) {
+    for line in source
+        .lines()
+        .filter(|line| !line.is_empty() && !line.starts_with("//!"))
+    {
         if let Some(text) = line.strip_prefix("/// ") {
             says.push(text);
         } else if let Some(text) = line.strip_prefix("// ") {
@@ -60,7 +69,11 @@ fn read(source: &str) -> Result<Vec<Limit>> {
                 bail!("{SOURCE}: no constant with a heading, a comment, a value and a known unit: {line}");
             };
             let says = std::mem::take(&mut says).join(" ").trim_end_matches('.').to_owned();
-            limits.push(Limit { heading: heading.to_owned(), says, value });
+            limits.push(Limit {
+                heading: heading.to_owned(),
+                says,
+                value,
+            });
         }
     }
     Ok(limits)
@@ -103,7 +116,11 @@ mod tests {
     fn limits_are_read_with_their_heading_and_unit() {
         let source =
             "//! All.\n\n// Texts\n\n/// Longest text.\n/// In all.\npub const TEXT: usize = 1 << 20; // bytes\n";
-        let limit = Limit { heading: "Texts".into(), says: "Longest text. In all".into(), value: "1 MiB".into() };
+        let limit = Limit {
+            heading: "Texts".into(),
+            says: "Longest text. In all".into(),
+            value: "1 MiB".into(),
+        };
         assert_eq!(read(source).expect("a constant"), [limit]);
         let value = |text: &str| value(&format!("pub const A: u64 = {text}")).expect("a value");
         assert_eq!(value("7 * 24 * 3_600_000; // ms"), "7 d");
@@ -116,7 +133,12 @@ mod tests {
     fn constant_that_cannot_be_read_is_an_error() {
         let good = "// Texts\n/// Longest text.\npub const TEXT: usize = 8;";
         assert!(read(good).is_ok());
-        for (part, wrong) in [("// Texts\n", ""), ("/// Longest text.\n", ""), ("8;", "7 + 1;"), ("8;", "8; // feet")] {
+        for (part, wrong) in [
+            ("// Texts\n", ""),
+            ("/// Longest text.\n", ""),
+            ("8;", "7 + 1;"),
+            ("8;", "8; // feet"),
+        ] {
             assert!(read(&good.replacen(part, wrong, 1)).is_err(), "{part} -> {wrong}");
         }
     }

@@ -16,7 +16,11 @@ pub(crate) fn clippy() -> Result<()> {
     // `--all-targets` leaves out the test targets that `cargo test` doesn't run by default.
     command::run(&mut clippy_command(&["--workspace", "--test", "*"])?)?;
     // This is how `cargo demo` builds the CLI.
-    command::run(&mut clippy_command(&["--package", "agentcoord-cli", "--no-default-features"])?)
+    command::run(&mut clippy_command(&[
+        "--package",
+        "agentcoord-cli",
+        "--no-default-features",
+    ])?)
 }
 
 /// Returns a clippy command that fails on any warning.

@@ -22,7 +22,10 @@ pub(crate) fn prepare() -> Result<()> {
 
 pub(crate) fn check() -> Result<()> {
     let compiler = compiler()?;
-    for script in Tree::read()?.files().filter(|file| file.path.starts_with(FOLDER) && file.path.ends_with(".lua")) {
+    for script in Tree::read()?
+        .files()
+        .filter(|file| file.path.starts_with(FOLDER) && file.path.ends_with(".lua"))
+    {
         command::run(command::here(compiler).args(["-p", &script.path]))?;
     }
     Ok(())
@@ -30,5 +33,8 @@ pub(crate) fn check() -> Result<()> {
 
 fn compiler() -> Result<&'static str> {
     let names = ["luac5.1", "luac-5.1", "luac51"];
-    names.into_iter().find(|name| command::installed(name)).context("luac5.1 is not installed")
+    names
+        .into_iter()
+        .find(|name| command::installed(name))
+        .context("luac5.1 is not installed")
 }

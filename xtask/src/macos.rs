@@ -16,7 +16,15 @@ pub(crate) fn run() -> Result<()> {
 pub(crate) fn test() -> Result<()> {
     // This long test compares what is stored, which does not depend on that code.
     let long = "the_file_and_the_machine_in_memory_hold_the_same";
-    let packages = ["test", "-p", "agentcoord-system", "-p", "agentcoord-fs", "--features", "portable"];
+    let packages = [
+        "test",
+        "-p",
+        "agentcoord-system",
+        "-p",
+        "agentcoord-fs",
+        "--features",
+        "portable",
+    ];
     command::run(&mut command::cargo(&[&packages[..], &["--", "--skip", long]].concat()))
 }
 

@@ -13,7 +13,10 @@ const SOURCE: &str = "python/agentcoord/aio.py";
 
 /// What differs in the client for ordinary code.
 const DIFFERENCES: [(&str, &str); 10] = [
-    ("from ._awaiting import Tool, check, lane, pending, run", "from ._waiting import Tool, check, lane, run"),
+    (
+        "from ._awaiting import Tool, check, lane, pending, run",
+        "from ._waiting import Tool, check, lane, run",
+    ),
     ("    @pending\n", ""),
     ("async def ", "def "),
     ("async with", "with"),
@@ -21,7 +24,10 @@ const DIFFERENCES: [(&str, &str); 10] = [
     ("__aenter__", "__enter__"),
     ("__aexit__", "__exit__"),
     ("threads and event loops", "threads"),
-    ("The client for asyncio. `agentcoord.CoordinationClient`", "The client for ordinary code. `agentcoord.aio`"),
+    (
+        "The client for asyncio. `agentcoord.CoordinationClient`",
+        "The client for ordinary code. `agentcoord.aio`",
+    ),
     (
         "same methods for ordinary code.",
         "same methods for asyncio.\n\nMade from aio.py by `cargo xtask docs`; do not edit.",
@@ -50,7 +56,11 @@ pub(crate) enum Install {
 }
 
 /// The tests of the package.
-pub(crate) const PACKAGE: Suite = Suite { packages: &[], sources: &[], tests: &[] };
+pub(crate) const PACKAGE: Suite = Suite {
+    packages: &[],
+    sources: &[],
+    tests: &[],
+};
 
 /// The tests of the examples with agent frameworks, which are large.
 pub(crate) const FRAMEWORKS: Suite = Suite {
@@ -76,7 +86,10 @@ pub(crate) fn blocking() -> Result<String> {
 /// Returns whether a Python is installed that the package supports.
 pub(crate) fn supported() -> bool {
     let check = "import sys, venv; sys.exit(sys.version_info < (3, 10))";
-    Command::new("python3").args(["-c", check]).output().is_ok_and(|output| output.status.success())
+    Command::new("python3")
+        .args(["-c", check])
+        .output()
+        .is_ok_and(|output| output.status.success())
 }
 
 impl Suite {
@@ -114,10 +127,22 @@ impl Suite {
         report::stage("types");
         command::run(environment.program("mypy").args(self.sources))?;
         let python = environment.0.join("bin/python");
-        command::run(environment.program("pyright").arg("--pythonpath").arg(python).args(self.sources))?;
+        command::run(
+            environment
+                .program("pyright")
+                .arg("--pythonpath")
+                .arg(python)
+                .args(self.sources),
+        )?;
 
         report::stage("pytest");
-        command::run(environment.program("pytest").arg("--quiet").args(self.tests).args(arguments))
+        command::run(
+            environment
+                .program("pytest")
+                .arg("--quiet")
+                .args(self.tests)
+                .args(arguments),
+        )
     }
 }
 
@@ -127,17 +152,43 @@ fn install_wheel() -> Result<()> {
         // The wheel is found as the only file of the folder.
         std::fs::remove_dir_all(&wheels)?;
     }
-    let build = ["wheel", "--quiet", "--no-deps", "--no-build-isolation", ".", "--wheel-dir"];
-    let quick = [("AGENTCOORD_PROFILE", "dev"), ("MATURIN_PEP517_ARGS", "--profile dev --compression-method stored")];
+    let build = [
+        "wheel",
+        "--quiet",
+        "--no-deps",
+        "--no-build-isolation",
+        ".",
+        "--wheel-dir",
+    ];
+    let quick = [
+        ("AGENTCOORD_PROFILE", "dev"),
+        ("MATURIN_PEP517_ARGS", "--profile dev --compression-method stored"),
+    ];
     let environment = environment();
     command::run(environment.program("pip").args(build).arg(&wheels).envs(quick))?;
-    let wheel = std::fs::read_dir(&wheels)?.next().context("pip has built no wheel")??.path();
-    command::run(environment.program("pip").args(["install", "--quiet", "--force-reinstall"]).arg(wheel))
+    let wheel = std::fs::read_dir(&wheels)?
+        .next()
+        .context("pip has built no wheel")??
+        .path();
+    command::run(
+        environment
+            .program("pip")
+            .args(["install", "--quiet", "--force-reinstall"])
+            .arg(wheel),
+    )
 }
 
 fn install_from_workspace() -> Result<()> {
     // The examples bring in the dev-dependencies, so that everything has the same features as in the tests.
-    command::run(&mut command::cargo(&["build", "--workspace", "--profile", "test", "--lib", "--bins", "--examples"]))?;
+    command::run(&mut command::cargo(&[
+        "build",
+        "--workspace",
+        "--profile",
+        "test",
+        "--lib",
+        "--bins",
+        "--examples",
+    ]))?;
     let built = command::target_dir()?.join("debug");
 
     let environment = environment();
@@ -179,6 +230,10 @@ impl Environment {
 
     /// Returns the search path with the programs of the environment.
     pub(crate) fn path(&self) -> String {
-        [self.0.join("bin").display().to_string(), std::env::var("PATH").unwrap_or_default()].join(":")
+        [
+            self.0.join("bin").display().to_string(),
+            std::env::var("PATH").unwrap_or_default(),
+        ]
+        .join(":")
     }
 }

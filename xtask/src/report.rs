@@ -1,5 +1,9 @@
 //! Prints all output of the automation; no other module writes to the terminal.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "this is the module that prints")]
+#![expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "this is the module that prints"
+)]
 
 /// Prints a line of the result.
 pub(crate) fn line(text: &str) {

@@ -94,7 +94,10 @@ fn fetch(directory: &Path) -> Result<()> {
         fs::create_dir_all(directory.join(part))?;
     }
     let sources = directory.join("apt/sources.list");
-    fs::write(&sources, format!("deb [signed-by={KEYRING}] {} {RELEASE} main\n", mirror()?))?;
+    fs::write(
+        &sources,
+        format!("deb [signed-by={KEYRING}] {} {RELEASE} main\n", mirror()?),
+    )?;
     let apt = || {
         let mut apt = Command::new("apt-get");
         apt.current_dir(directory.join("deb")).arg("-qq");
@@ -114,7 +117,12 @@ fn fetch(directory: &Path) -> Result<()> {
     command::output(apt().arg("update"))?;
     command::output(apt().arg("download").args(PACKAGES))?;
     for package in fs::read_dir(directory.join("deb"))? {
-        command::output(Command::new("dpkg").arg("-x").arg(package?.path()).arg(directory.join("root")))?;
+        command::output(
+            Command::new("dpkg")
+                .arg("-x")
+                .arg(package?.path())
+                .arg(directory.join("root")),
+        )?;
     }
     Ok(())
 }
@@ -122,8 +130,12 @@ fn fetch(directory: &Path) -> Result<()> {
 /// Returns the Debian mirror that apt is configured for on this machine.
 fn mirror() -> Result<String> {
     let sites = command::output(Command::new("apt-get").args(["indextargets", "--format", "$(SITE)"]))?;
-    let debian = sites.lines().find(|site| site.trim_end_matches('/').ends_with("/debian"));
-    debian.map(str::to_owned).context("apt is configured for no Debian mirror here")
+    let debian = sites
+        .lines()
+        .find(|site| site.trim_end_matches('/').ends_with("/debian"));
+    debian
+        .map(str::to_owned)
+        .context("apt is configured for no Debian mirror here")
 }
 
 /// Writes wrappers that start each program with the loader and the libraries of its release.

@@ -88,18 +88,28 @@ const MANAGERS: [Manager; 5] = [
 pub(crate) fn for_tests() -> Result<()> {
     let missing: Vec<&str> = TOOLS.into_iter().filter(|tool| !command::installed(tool)).collect();
     if !missing.is_empty() {
-        bail!("the tests need programs that aren't on the PATH; install them and try again: {}", missing.join(", "));
+        bail!(
+            "the tests need programs that aren't on the PATH; install them and try again: {}",
+            missing.join(", ")
+        );
     }
 
     program(SERVER, |manager| manager.server)?;
-    ensure!(command::installed("redis-cli"), "the tests need redis-cli, which normally comes with {SERVER}");
+    ensure!(
+        command::installed("redis-cli"),
+        "the tests need redis-cli, which normally comes with {SERVER}"
+    );
     // A distribution's package can be older than the tests need.
     require_redis()
 }
 
 /// Installs the packages that provide a program, unless it's on the `PATH`.
 pub(crate) fn program(name: &str, packages: Packages) -> Result<()> {
-    if command::installed(name) { Ok(()) } else { install(name, packages) }
+    if command::installed(name) {
+        Ok(())
+    } else {
+        install(name, packages)
+    }
 }
 
 /// Adds the rustup component that provides a program, unless the program already works.
@@ -114,7 +124,10 @@ pub(crate) fn rust_component(component: &str, program: &str) -> Result<()> {
 
 /// Adds Rust's standard library for another platform, to cross-compile from Linux.
 pub(crate) fn rust_target(target: &str) -> Result<()> {
-    ensure!(cfg!(target_os = "linux"), "compiling for {target} is only set up for Linux hosts");
+    ensure!(
+        cfg!(target_os = "linux"),
+        "compiling for {target} is only set up for Linux hosts"
+    );
     command::run(command::here("rustup").args(["target", "add", target]))
         .with_context(|| format!("Rust's standard library for {target} can't be installed"))
 }
@@ -127,7 +140,10 @@ pub(crate) fn require_redis() -> Result<()> {
     let version = command::output(Command::new(SERVER).arg("--version"))?;
     match major(&version) {
         Some(major) if major >= OLDEST => Ok(()),
-        _ => bail!("{SERVER} is too old, version {OLDEST}.0 or newer is needed: {}", version.trim()),
+        _ => bail!(
+            "{SERVER} is too old, version {OLDEST}.0 or newer is needed: {}",
+            version.trim()
+        ),
     }
 }
 
@@ -145,9 +161,17 @@ pub(crate) fn install(name: &str, packages: Packages) -> Result<()> {
         bail!("{} needs root and there is no sudo; {by_hand}", manager.program);
     }
     let manage = |arguments: &[&str]| {
-        let mut words = if root { vec![manager.program] } else { vec!["sudo", manager.program] };
+        let mut words = if root {
+            vec![manager.program]
+        } else {
+            vec!["sudo", manager.program]
+        };
         words.extend(arguments);
-        command::run(Command::new(words[0]).args(&words[1..]).env("DEBIAN_FRONTEND", "noninteractive"))
+        command::run(
+            Command::new(words[0])
+                .args(&words[1..])
+                .env("DEBIAN_FRONTEND", "noninteractive"),
+        )
     };
     if !manager.refresh.is_empty()
         && let Err(error) = manage(manager.refresh)
@@ -169,8 +193,14 @@ mod tests {
 
     #[test]
     fn server_version_is_read_from_what_servers_print() {
-        assert_eq!(major("Redis server v=7.0.15 sha=00000000:0 malloc=jemalloc-5.3.0 bits=64"), Some(7));
-        assert_eq!(major("Valkey server v=8.1.1 sha=00000000:0 malloc=jemalloc-5.3.0 bits=64"), Some(8));
+        assert_eq!(
+            major("Redis server v=7.0.15 sha=00000000:0 malloc=jemalloc-5.3.0 bits=64"),
+            Some(7)
+        );
+        assert_eq!(
+            major("Valkey server v=8.1.1 sha=00000000:0 malloc=jemalloc-5.3.0 bits=64"),
+            Some(8)
+        );
         assert_eq!(major("something else"), None);
     }
 }

@@ -22,8 +22,14 @@ const SOAKS: [Soak; 6] = [
             ("--seed", "AGENTCOORD_DIFFERENTIAL_SEED", 1),
         ],
         tests: &[
-            ("agentcoord-fs", "conformance::the_file_and_the_machine_in_memory_hold_the_same"),
-            ("agentcoord-redis", "conformance::the_scripts_and_the_machine_are_one_meaning"),
+            (
+                "agentcoord-fs",
+                "conformance::the_file_and_the_machine_in_memory_hold_the_same",
+            ),
+            (
+                "agentcoord-redis",
+                "conformance::the_scripts_and_the_machine_are_one_meaning",
+            ),
         ],
     },
     Soak {
@@ -46,8 +52,14 @@ const SOAKS: [Soak; 6] = [
             ("--seed", "AGENTCOORD_SOAK_SEED", 1),
         ],
         tests: &[
-            ("agentcoord", "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_files"),
-            ("agentcoord", "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_redis"),
+            (
+                "agentcoord",
+                "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_files",
+            ),
+            (
+                "agentcoord",
+                "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_redis",
+            ),
         ],
     },
     Soak {
@@ -59,36 +71,66 @@ const SOAKS: [Soak; 6] = [
         ],
         tests: &[
             ("agentcoord", "races::locks::locks_survive_outages_of_redis"),
-            ("agentcoord", "races::tasks::every_task_is_completed_once_when_redis_fails"),
-            ("agentcoord", "races::locks::locks_of_several_hosts_survive_outages_of_redis"),
-            ("agentcoord", "races::tasks::every_task_of_several_hosts_is_completed_once_when_redis_fails"),
+            (
+                "agentcoord",
+                "races::tasks::every_task_is_completed_once_when_redis_fails",
+            ),
+            (
+                "agentcoord",
+                "races::locks::locks_of_several_hosts_survive_outages_of_redis",
+            ),
+            (
+                "agentcoord",
+                "races::tasks::every_task_of_several_hosts_is_completed_once_when_redis_fails",
+            ),
         ],
     },
     Soak {
         name: "model",
-        options: &[("--states", "AGENTCOORD_SOAK_STATES", 10_000_000), ("--seed", "AGENTCOORD_SOAK_SEED", 1)],
-        tests: &[("agentcoord-testkit", "failover_model::scenarios::more_of_everything_holds_as_far_as_one_likes")],
+        options: &[
+            ("--states", "AGENTCOORD_SOAK_STATES", 10_000_000),
+            ("--seed", "AGENTCOORD_SOAK_SEED", 1),
+        ],
+        tests: &[(
+            "agentcoord-testkit",
+            "failover_model::scenarios::more_of_everything_holds_as_far_as_one_likes",
+        )],
     },
     Soak {
         name: "lock-model",
-        options: &[("--states", "AGENTCOORD_SOAK_STATES", 1_000_000), ("--seed", "AGENTCOORD_SOAK_SEED", 1)],
+        options: &[
+            ("--states", "AGENTCOORD_SOAK_STATES", 1_000_000),
+            ("--seed", "AGENTCOORD_SOAK_SEED", 1),
+        ],
         tests: &[("agentcoord-testkit", "lock_model::a_family_as_far_as_there_is_time")],
     },
 ];
 
 pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     let names = SOAKS.map(|soak| soak.name).join(", ");
-    let (name, options) = arguments.split_first().with_context(|| format!("which soak? There are: {names}"))?;
-    let soak = SOAKS.into_iter().find(|soak| soak.name == *name).with_context(|| format!("there are: {names}"))?;
+    let (name, options) = arguments
+        .split_first()
+        .with_context(|| format!("which soak? There are: {names}"))?;
+    let soak = SOAKS
+        .into_iter()
+        .find(|soak| soak.name == *name)
+        .with_context(|| format!("there are: {names}"))?;
     let settings = soak.settings(options)?;
     setup::require_redis()?;
     for (package, test) in soak.tests {
-        let words: Vec<String> = settings.iter().map(|(option, _, value)| format!("{option} {value}")).collect();
+        let words: Vec<String> = settings
+            .iter()
+            .map(|(option, _, value)| format!("{option} {value}"))
+            .collect();
         report::stage(&format!("{test} {}", words.join(" ")));
         let mut cargo = command::cargo(&["test", "--quiet", "--package", package, "--test", "it", "--"]);
         cargo.args([test, "--exact", "--nocapture"]);
         cargo.envs([test::FULL_SIZE]);
-        cargo.envs(settings.iter().map(|(_, variable, value)| (variable, value.to_string())));
+        cargo.envs(
+            settings
+                .iter()
+                .map(|(_, variable, value)| (variable, value.to_string())),
+        );
         command::run(&mut cargo)?;
     }
     Ok(())
@@ -100,7 +142,9 @@ impl Soak {
         let mut settings = self.options.to_vec();
         for pair in arguments.chunks(2) {
             let setting = settings.iter_mut().find(|(option, ..)| *option == pair[0]);
-            let Some(setting) = setting else { bail!("soak {} knows no {}", self.name, pair[0]) };
+            let Some(setting) = setting else {
+                bail!("soak {} knows no {}", self.name, pair[0])
+            };
             let value = pair.get(1).and_then(|v| v.replace('_', "").parse().ok());
             setting.2 = value.with_context(|| format!("{} is followed by a number", pair[0]))?;
         }
@@ -116,8 +160,13 @@ mod tests {
     #[test]
     fn options_are_read_and_unknown_ones_refused() {
         let [differential, ..] = SOAKS;
-        let settings = differential.settings(&["--seed", "7", "--operations", "20_000"]).expect("known options");
-        assert_eq!(settings.iter().map(|(.., value)| *value).collect::<Vec<_>>(), [20_000, 7]);
+        let settings = differential
+            .settings(&["--seed", "7", "--operations", "20_000"])
+            .expect("known options");
+        assert_eq!(
+            settings.iter().map(|(.., value)| *value).collect::<Vec<_>>(),
+            [20_000, 7]
+        );
         for wrong in [&["--seed"][..], &["--seed", "x"], &["--seconds", "1"]] {
             assert!(differential.settings(wrong).is_err(), "{wrong:?}");
         }
@@ -126,7 +175,10 @@ mod tests {
     #[test]
     fn tests_and_variables_of_the_soaks_exist() {
         let tree = Tree::read().expect("the repository");
-        let has = |text: &str| tree.rust().any(|f| !f.path.starts_with("xtask/") && f.text.contains(text));
+        let has = |text: &str| {
+            tree.rust()
+                .any(|f| !f.path.starts_with("xtask/") && f.text.contains(text))
+        };
         for soak in SOAKS {
             for (_, test) in soak.tests {
                 let name = test.rsplit("::").next().expect("a name");

@@ -39,7 +39,11 @@ pub(crate) fn models() -> Result<()> {
 
 /// Runs everything but the models at full size, on every supported Redis and Valkey version.
 pub(crate) fn on_all_servers() -> Result<()> {
-    command::run(runner(&["--skip", MODELS])?.envs([FULL_SIZE]).env(servers::VARIABLE, servers::list()?))
+    command::run(
+        runner(&["--skip", MODELS])?
+            .envs([FULL_SIZE])
+            .env(servers::VARIABLE, servers::list()?),
+    )
 }
 
 /// Runs the tests that need root or user namespaces.
@@ -65,7 +69,15 @@ fn runner(filters: &[&str]) -> Result<Command> {
     let mut runner = if command::installed("cargo-nextest") {
         command::cargo(&["nextest", "run", "--workspace", "--no-fail-fast", &threads, "--"])
     } else {
-        command::cargo(&["test", "--workspace", "--tests", "--no-fail-fast", "--", "--quiet", &threads])
+        command::cargo(&[
+            "test",
+            "--workspace",
+            "--tests",
+            "--no-fail-fast",
+            "--",
+            "--quiet",
+            &threads,
+        ])
     };
     runner.args(filters);
     Ok(runner)
@@ -78,8 +90,14 @@ fn raise_open_file_limit() -> Result<()> {
     let limit = getrlimit(Resource::Nofile);
     let wanted = limit.maximum.map_or(OPEN_FILES, |maximum| maximum.min(OPEN_FILES));
     if limit.current.is_some_and(|current| current < wanted) {
-        setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit })
-            .context("can't raise the limit on open files")?;
+        setrlimit(
+            Resource::Nofile,
+            Rlimit {
+                current: Some(wanted),
+                ..limit
+            },
+        )
+        .context("can't raise the limit on open files")?;
     }
     Ok(())
 }

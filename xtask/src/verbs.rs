@@ -55,7 +55,9 @@ fn parts(folder: &std::path::Path) -> Result<Vec<String>> {
     if !folder.is_dir() {
         return Ok(Vec::new());
     }
-    fs::read_dir(folder)?.map(|entry| Ok(fs::read_to_string(entry?.path())?)).collect()
+    fs::read_dir(folder)?
+        .map(|entry| Ok(fs::read_to_string(entry?.path())?))
+        .collect()
 }
 
 /// Parses lines `noun/verb: Request,` into (request, noun/verb).
@@ -95,7 +97,10 @@ mod tests {
     fn verbs_are_read_from_the_table_with_their_documentation() {
         let table = "$then! {\n    agent/register: Register,\n    agent/tick: Tick (allow_oom),\n}";
         let pair = |request: &str, name: &str| (request.to_owned(), name.to_owned());
-        assert_eq!(pairs(table), [pair("Register", "agent/register"), pair("Tick", "agent/tick")]);
+        assert_eq!(
+            pairs(table),
+            [pair("Register", "agent/register"), pair("Tick", "agent/tick")]
+        );
         let source = "/// Of something else.\npub struct Other;\n/// Says hello.\n/// More.\n///\n/// # Behavior\n#[derive(Debug)]\npub \
                       struct Register {";
         assert_eq!(documentation(source, "Register").as_deref(), Some("Says hello."));
@@ -106,7 +111,11 @@ mod tests {
     #[test]
     fn every_verb_of_core_is_found() {
         let verbs = all().expect("core's sources");
-        assert!(verbs.iter().any(|v| v.name == "lock/acquire" && v.request == "AcquireLock"));
+        assert!(
+            verbs
+                .iter()
+                .any(|v| v.name == "lock/acquire" && v.request == "AcquireLock")
+        );
         assert!(verbs.iter().any(|v| v.name == "task/start" && v.noun() == "task"));
     }
 }

@@ -53,11 +53,29 @@ pub(crate) fn test() -> Result<()> {
     fs::write(folder.join("random.c"), RANDOM)?;
     let library = ["-shared", "-o", "bcryptprimitives.dll", "random.c", "-ladvapi32"];
     command::run(here(COMPILER).args(library).current_dir(&folder))?;
-    let engine = ["test", "--target", TARGET, "--package", "agentcoord-system", "--package", "agentcoord-fs"];
-    let mut program = vec!["test", "--target", TARGET, "--package", "agentcoord-cli", "--test", "everywhere"];
+    let engine = [
+        "test",
+        "--target",
+        TARGET,
+        "--package",
+        "agentcoord-system",
+        "--package",
+        "agentcoord-fs",
+    ];
+    let mut program = vec![
+        "test",
+        "--target",
+        TARGET,
+        "--package",
+        "agentcoord-cli",
+        "--test",
+        "everywhere",
+    ];
     let tools = std::env::var(TOOLS).unwrap_or_default();
     if tools.is_empty() {
-        report::note(&format!("not run under Wine: the tests `with_tools`, because {TOOLS} is not set"));
+        report::note(&format!(
+            "not run under Wine: the tests `with_tools`, because {TOOLS} is not set"
+        ));
         program.extend(["--", "--skip", "with_tools::"]);
     }
     for tests in [&engine[..], &program] {

@@ -35,10 +35,14 @@ impl Cli {
     pub(crate) fn read(words: &[OsString]) -> Result<Self, clap::Error> {
         let all = Self::command();
         let is_word = |name: &str| words.iter().any(|word| word == name);
-        let named = all.get_subcommands().filter(|c| is_word(c.get_name()) || c.get_all_aliases().any(is_word));
+        let named = all
+            .get_subcommands()
+            .filter(|c| is_word(c.get_name()) || c.get_all_aliases().any(is_word));
         let line = clap::Command::new("agentcoord").disable_help_subcommand(true);
         let line = line.args(all.get_arguments()).subcommands(named);
-        let read = line.try_get_matches_from(words).and_then(|mut matches| Self::from_arg_matches_mut(&mut matches));
+        let read = line
+            .try_get_matches_from(words)
+            .and_then(|mut matches| Self::from_arg_matches_mut(&mut matches));
         // Only all commands together have the right errors and the help.
         read.or_else(|_| Self::try_parse_from(words))
     }
@@ -50,7 +54,9 @@ mod tests {
 
     #[test]
     fn help_lists_every_visible_command_once() {
-        let help = crate::commands::help::texts(Cli::command()).render_long_help().to_string();
+        let help = crate::commands::help::texts(Cli::command())
+            .render_long_help()
+            .to_string();
 
         for command in Cli::command().get_subcommands() {
             let listings = help.matches(&format!("\n  {}  ", command.get_name())).count();

@@ -12,7 +12,10 @@
 //! - [`clock`], [`error`], [`exit`], [`environment`], [`memo`], [`suggest`]
 
 // Commands that are left out use some of the rest.
-#![cfg_attr(not(all(feature = "mcp", feature = "notify", feature = "serve", feature = "top")), allow(dead_code))]
+#![cfg_attr(
+    not(all(feature = "mcp", feature = "notify", feature = "serve", feature = "top")),
+    allow(dead_code)
+)]
 
 mod caller;
 mod cli;
@@ -108,7 +111,9 @@ fn refuse_usage(error: clap::Error, words: &[OsString]) -> Exit {
     let again = commands::help::texts(Cli::command())
         .try_get_matches_from(words.iter().map(|word| output::text::line(word)))
         .err();
-    let mut error = again.filter(|again| again.use_stderr() == error.use_stderr()).unwrap_or(error);
+    let mut error = again
+        .filter(|again| again.use_stderr() == error.use_stderr())
+        .unwrap_or(error);
     if !error.use_stderr() {
         return output::print(&error.to_string());
     }
@@ -123,8 +128,12 @@ fn refuse_usage(error: clap::Error, words: &[OsString]) -> Exit {
             output::complain(&error.to_string());
             Exit::Invalid
         }
-        format @ (Format::Json | Format::Jsonl) => {
-            output::fail(&CliError { next: tip.into_iter().collect(), ..CliError::usage(&error) }, format)
-        }
+        format @ (Format::Json | Format::Jsonl) => output::fail(
+            &CliError {
+                next: tip.into_iter().collect(),
+                ..CliError::usage(&error)
+            },
+            format,
+        ),
     }
 }

@@ -14,7 +14,9 @@ pub(crate) fn read<K: Default + DeserializeOwned>(path: &Path) -> K {
 
 /// Reads a note, changes it, and writes it if it is different then. Other processes wait meanwhile, so `change` must be short.
 pub(crate) fn change<K: Default + Serialize + DeserializeOwned, T>(path: &Path, change: impl FnOnce(&mut K) -> T) -> T {
-    let Ok(mut note) = Note::open(path) else { return change(&mut K::default()) };
+    let Ok(mut note) = Note::open(path) else {
+        return change(&mut K::default());
+    };
     let text = note.read().unwrap_or_default();
     let mut known = serde_json::from_str(&text).unwrap_or_default();
     let answer = change(&mut known);

@@ -22,7 +22,10 @@ pub(crate) const SHELL: &str = "shell";
 /// Gemini CLI replaces `$PATH` in its settings by a value that can have spaces. It does not know `${PATH-}`, which means the
 /// same to `sh`.
 pub(crate) fn finding() -> String {
-    format!("PATH=${{PATH-}}:{}; command -v agentcoord >/dev/null", FOLDERS.join(":"))
+    format!(
+        "PATH=${{PATH-}}:{}; command -v agentcoord >/dev/null",
+        FOLDERS.join(":")
+    )
 }
 
 #[derive(Debug)]
@@ -164,7 +167,11 @@ pub(crate) struct Switch {
 #[derive(Debug)]
 pub(crate) enum Servers {
     /// A file of JSON: its possible names, the key of the object with the servers, and the value for a server.
-    Json { files: &'static [&'static str], key: &'static str, server: &'static str },
+    Json {
+        files: &'static [&'static str],
+        key: &'static str,
+        server: &'static str,
+    },
     /// A file of TOML, with a table for each server.
     Toml { file: &'static str },
 }
@@ -199,11 +206,18 @@ impl Program {
     /// Returns the program with this name, or the one that shares its configuration with a program of this name.
     pub(crate) fn named(name: &str) -> Option<&'static Self> {
         let is_guest = |program: &&Self| program.guests.iter().any(|(_, word)| *word == Some(name));
-        PROGRAMS.iter().find(|program| program.name == name).or_else(|| PROGRAMS.iter().find(is_guest))
+        PROGRAMS
+            .iter()
+            .find(|program| program.name == name)
+            .or_else(|| PROGRAMS.iter().find(is_guest))
     }
 
     pub(crate) fn names() -> String {
-        PROGRAMS.iter().map(|program| program.name).collect::<Vec<_>>().join(", ")
+        PROGRAMS
+            .iter()
+            .map(|program| program.name)
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 
     pub(crate) fn call(&self) -> String {
@@ -225,7 +239,10 @@ impl Program {
             _ => "",
         };
         let call = self.bare_call(word);
-        format!("sh -c '{} && {call} || {{ {refusal}cat <&3 >/dev/null 2>&1 & }} 3<&0'", finding())
+        format!(
+            "sh -c '{} && {call} || {{ {refusal}cat <&3 >/dev/null 2>&1 & }} 3<&0'",
+            finding()
+        )
     }
 
     /// Returns the same for every shell of Windows, which need not have `sh`.
@@ -239,8 +256,14 @@ impl Program {
     /// The two read `\''` differently. For `sh` it opens a quote, which hides the part for PowerShell. PowerShell runs that
     /// part, and takes the rest for a comment.
     pub(crate) fn line_for_either(&self, word: &str) -> String {
-        let powershell = format!("if (Get-Command agentcoord -ErrorAction Ignore) {{ {} }}", self.bare_call(word));
-        format!(r"echo \\'' | Out-Null; {powershell}; exit 0 #' >/dev/null; {}", self.command_line(word))
+        let powershell = format!(
+            "if (Get-Command agentcoord -ErrorAction Ignore) {{ {} }}",
+            self.bare_call(word)
+        );
+        format!(
+            r"echo \\'' | Out-Null; {powershell}; exit 0 #' >/dev/null; {}",
+            self.command_line(word)
+        )
     }
 
     /// Returns whether its hooks run through `sh` on this system.
@@ -258,16 +281,27 @@ impl Program {
             Form::ExitCode => "[ $? -ne 2 ] || exit 2",
             _ => "exit 0",
         };
-        format!("command -v agentcoord >/dev/null 2>&1 || exit 0; {} || {otherwise}", self.call())
+        format!(
+            "command -v agentcoord >/dev/null 2>&1 || exit 0; {} || {otherwise}",
+            self.call()
+        )
     }
 
     /// Returns an event in the program's form, for a check of its hooks.
     pub(crate) fn sample(&self, cwd: &str) -> Value {
-        let Fields { event, session, cwd: place, .. } = &self.fields;
+        let Fields {
+            event,
+            session,
+            cwd: place,
+            ..
+        } = &self.fields;
         let mut sample = json!({});
         for (pointers, text) in [(event, self.events[0].0), (session, "check"), (place, cwd)] {
             // An index makes an object of a null, so the objects on the way are created.
-            *pointers[0].split('/').skip(1).fold(&mut sample, |value, part| &mut value[part]) = json!(text);
+            *pointers[0]
+                .split('/')
+                .skip(1)
+                .fold(&mut sample, |value, part| &mut value[part]) = json!(text);
         }
         sample
     }
@@ -280,13 +314,20 @@ impl Program {
     }
 
     pub(crate) fn moment(&self, event: &str) -> Option<Moment> {
-        self.events.iter().find(|(name, _)| *name == event).map(|(_, moment)| *moment)
+        self.events
+            .iter()
+            .find(|(name, _)| *name == event)
+            .map(|(_, moment)| *moment)
     }
 
     /// Returns what a tool of this program or of a guest does. Copilot CLI calls its shell `Bash`, whichever it is.
     pub(crate) fn tool(&self, sender: &str, tool: &str) -> Option<Tool> {
         let (_, tool) = self.tools.iter().find(|(name, _)| *name == tool)?;
-        Some(if *tool == Tool::Sh && sender != self.word { Tool::Shell } else { *tool })
+        Some(if *tool == Tool::Sh && sender != self.word {
+            Tool::Shell
+        } else {
+            *tool
+        })
     }
 
     /// Returns whether a tool asks the user something that no hook can answer.

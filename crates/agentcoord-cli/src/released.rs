@@ -15,18 +15,36 @@ fn all_of(command: &Command, parents: &[String]) -> Vec<String> {
     // Clap gives each command the options that all of them have.
     let is_own = |argument: &&Arg| parents.is_empty() || !argument.is_global_set() && argument.get_id() != "help";
     let arguments = Vec::from_iter(command.get_arguments().filter(is_own).flat_map(all_of_argument));
-    let own = names.iter().flat_map(|name| arguments.iter().map(move |argument| format!("{name} {argument}")));
-    own.chain(command.get_subcommands().flat_map(|verb| all_of(verb, &names))).chain(names.clone()).collect()
+    let own = names
+        .iter()
+        .flat_map(|name| arguments.iter().map(move |argument| format!("{name} {argument}")));
+    own.chain(command.get_subcommands().flat_map(|verb| all_of(verb, &names)))
+        .chain(names.clone())
+        .collect()
 }
 
 /// Returns an option under all its names, or the place of an argument without a name; and the words that it takes.
 fn all_of_argument(argument: &Arg) -> Vec<String> {
-    let long = argument.get_long().into_iter().chain(argument.get_all_aliases().into_iter().flatten());
-    let short = argument.get_short().into_iter().chain(argument.get_all_short_aliases().into_iter().flatten());
+    let long = argument
+        .get_long()
+        .into_iter()
+        .chain(argument.get_all_aliases().into_iter().flatten());
+    let short = argument
+        .get_short()
+        .into_iter()
+        .chain(argument.get_all_short_aliases().into_iter().flatten());
     let place = argument.get_index().map(|index| format!("argument {index}"));
-    let names = long.map(|name| format!("--{name}")).chain(short.map(|name| format!("-{name}"))).chain(place);
+    let names = long
+        .map(|name| format!("--{name}"))
+        .chain(short.map(|name| format!("-{name}")))
+        .chain(place);
     let takes_values = argument.get_action().takes_values();
-    let mut words = Vec::from_iter(argument.get_possible_values().iter().map(|word| word.get_name().to_owned()));
+    let mut words = Vec::from_iter(
+        argument
+            .get_possible_values()
+            .iter()
+            .map(|word| word.get_name().to_owned()),
+    );
     if takes_values && words.is_empty() {
         words.push("VALUE".to_owned());
     }

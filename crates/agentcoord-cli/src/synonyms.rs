@@ -12,50 +12,107 @@ use crate::suggest;
 
 /// Words that are no commands, with what they may be meant for and the command for it.
 const TIPS: &[(&[&str], &str, &str)] = &[
-    (&["kill", "stop", "evict", "end"], "to end an agent", "agentcoord agents evict NAME --kill -m REASON"),
     (
-        &["agents kill", "agents stop", "agents rm", "agents delete", "agents remove", "agents end"],
+        &["kill", "stop", "evict", "end"],
         "to end an agent",
         "agentcoord agents evict NAME --kill -m REASON",
     ),
-    (&["send", "mail", "msg"], "to write to an agent", "agentcoord message NAME TEXT"),
-    (&["post", "ask"], "to write to the board", "agentcoord board post TITLE TEXT"),
-    (&["reply", "answer"], "to answer a message", "agentcoord board reply ID TEXT"),
+    (
+        &[
+            "agents kill",
+            "agents stop",
+            "agents rm",
+            "agents delete",
+            "agents remove",
+            "agents end",
+        ],
+        "to end an agent",
+        "agentcoord agents evict NAME --kill -m REASON",
+    ),
+    (
+        &["send", "mail", "msg"],
+        "to write to an agent",
+        "agentcoord message NAME TEXT",
+    ),
+    (
+        &["post", "ask"],
+        "to write to the board",
+        "agentcoord board post TITLE TEXT",
+    ),
+    (
+        &["reply", "answer"],
+        "to answer a message",
+        "agentcoord board reply ID TEXT",
+    ),
     (&["read", "messages"], "to read your messages", "agentcoord board read"),
     (&["acquire", "take"], "to lock files", "agentcoord lock PATH"),
     (&["release", "free"], "to release files", "agentcoord unlock PATH"),
-    (&["add", "new", "create", "todo"], "to add a task", "agentcoord tasks add TITLE"),
-    (&["import", "plan"], "to add the tasks of a plan", "agentcoord tasks import FILE"),
+    (
+        &["add", "new", "create", "todo"],
+        "to add a task",
+        "agentcoord tasks add TITLE",
+    ),
+    (
+        &["import", "plan"],
+        "to add the tasks of a plan",
+        "agentcoord tasks import FILE",
+    ),
     (&["claim", "next", "start"], "to claim a task", "agentcoord tasks claim"),
-    (&["done", "complete", "finish"], "to complete a task", "agentcoord tasks done ID"),
-    (&["cancel", "delete", "rm", "remove"], "to cancel a task", "agentcoord tasks cancel ID"),
-    (&["retry", "redrive"], "to queue a task again", "agentcoord tasks retry ID"),
+    (
+        &["done", "complete", "finish"],
+        "to complete a task",
+        "agentcoord tasks done ID",
+    ),
+    (
+        &["cancel", "delete", "rm", "remove"],
+        "to cancel a task",
+        "agentcoord tasks cancel ID",
+    ),
+    (
+        &["retry", "redrive"],
+        "to queue a task again",
+        "agentcoord tasks retry ID",
+    ),
     (&["merge"], "to bring your branch onto main", "agentcoord land"),
     (&["install", "setup"], "to set up the hooks", "agentcoord init"),
 ];
 
 /// Commands for which another noun has the verb.
-const SHORT: &[(&str, [&str; 2])] =
-    &[("unlock", ["locks", "release"]), ("message", ["agents", "tell"]), ("tell", ["agents", "tell"])];
+const SHORT: &[(&str, [&str; 2])] = &[
+    ("unlock", ["locks", "release"]),
+    ("message", ["agents", "tell"]),
+    ("tell", ["agents", "tell"]),
+];
 
 /// Returns the whole command line for a short form, such as `lock PATH`. After `lock`, a verb stays a verb.
 pub(crate) fn spelled_out(mut words: Vec<OsString>, commands: impl Fn() -> Command) -> Vec<OsString> {
     // Most command lines have none of these words, and to declare the commands takes time.
-    if !words.iter().any(|word| word == "lock" || SHORT.iter().any(|(short, _)| word == short)) {
+    if !words
+        .iter()
+        .any(|word| word == "lock" || SHORT.iter().any(|(short, _)| word == short))
+    {
         return words;
     }
     let mut commands = commands();
-    let Some(at) = command_at(&commands, &words) else { return words };
+    let Some(at) = command_at(&commands, &words) else {
+        return words;
+    };
     if let Some((_, whole)) = SHORT.iter().find(|(short, _)| words[at] == *short) {
         words.splice(at..=at, whole.map(OsString::from));
         return words;
     }
     // `lock` alone lists the locks.
     let has_path = words[at + 1..].iter().any(|word| !is_option(word));
-    let Some(next) = words.get(at + 1).filter(|_| has_path && words[at] == "lock") else { return words };
+    let Some(next) = words.get(at + 1).filter(|_| has_path && words[at] == "lock") else {
+        return words;
+    };
     commands.build();
     let locks = commands.find_subcommand("locks").cloned().unwrap_or_default();
-    let is_path = if is_option(next) { takes(&locks, next) } else { !is_verb(&locks, next) };
+    let is_path = if is_option(next) {
+        takes(&locks, next)
+    } else {
+        !is_verb(&locks, next)
+    };
     if is_path {
         words.insert(at + 1, "acquire".into());
     }
@@ -79,8 +136,11 @@ fn command_at(commands: &Command, words: &[OsString]) -> Option<usize> {
 }
 
 fn is_named(arg: &Arg, option: &str) -> bool {
-    arg.get_long().is_some_and(|long| option.strip_prefix("--") == Some(long))
-        || arg.get_short().is_some_and(|short| option.strip_prefix('-') == Some(&short.to_string()))
+    arg.get_long()
+        .is_some_and(|long| option.strip_prefix("--") == Some(long))
+        || arg
+            .get_short()
+            .is_some_and(|short| option.strip_prefix('-') == Some(&short.to_string()))
 }
 
 /// Returns whether a word is a verb, or a slip in one.
@@ -94,7 +154,10 @@ fn is_verb(locks: &Command, word: &OsStr) -> bool {
 fn takes(locks: &Command, option: &OsStr) -> bool {
     let option = option.to_string_lossy();
     let name = option.split('=').next().unwrap_or_default();
-    let mut own = locks.find_subcommand("acquire").into_iter().flat_map(Command::get_arguments);
+    let mut own = locks
+        .find_subcommand("acquire")
+        .into_iter()
+        .flat_map(Command::get_arguments);
     own.any(|arg| !arg.is_global_set() && is_named(arg, name))
 }
 
@@ -110,11 +173,17 @@ pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
         _ => None,
     };
     if let Some(word) = value(ContextKind::InvalidSubcommand) {
-        let noun = words.iter().position(|typed| typed == word).and_then(|at| words.get(at.checked_sub(1)?));
+        let noun = words
+            .iter()
+            .position(|typed| typed == word)
+            .and_then(|at| words.get(at.checked_sub(1)?));
         let noun = noun.map(String::as_str).unwrap_or_default();
         let has_slip = error.get(ContextKind::SuggestedSubcommand).is_some();
         if noun == "locks" && (is_path(OsStr::new(word)) || !has_slip) {
-            return Some(Next::new("to see who has it", format!("agentcoord locks show {}", shell(word))));
+            return Some(Next::new(
+                "to see who has it",
+                format!("agentcoord locks show {}", shell(word)),
+            ));
         }
         let both = format!("{noun} {word}");
         let known = TIPS.iter().find(|(typed, ..)| typed.contains(&both.as_str()));
@@ -125,18 +194,31 @@ pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
     let second = value(ContextKind::InvalidArg).filter(|word| !word.starts_with('-'))?;
     let at = words.iter().position(|word| word == second)?;
     let is_option = |word: &&String| word.starts_with('-');
-    let end = words[at..].iter().position(|word| is_option(&word)).map_or(words.len(), |length| at + length);
+    let end = words[at..]
+        .iter()
+        .position(|word| is_option(&word))
+        .map_or(words.len(), |length| at + length);
     let has = |verb: &str| words[..at].iter().any(|word| word == verb);
     if has("post") || has("reply") {
-        let command = if has("post") { "board post \"TITLE\" \"TEXT\"" } else { "board reply ID \"TEXT\"" };
-        return Some(Next::new("put each text in straight quotes", format!("agentcoord {command}")));
+        let command = if has("post") {
+            "board post \"TITLE\" \"TEXT\""
+        } else {
+            "board reply ID \"TEXT\""
+        };
+        return Some(Next::new(
+            "put each text in straight quotes",
+            format!("agentcoord {command}"),
+        ));
     }
     let is_title = at > 2 && words[at - 2] == "add";
     is_title.then(|| {
         let text = words[at - 1..end].join(" ");
         let text = text.trim_matches(|c| "“”„‟«»‘’‚\"'".contains(c));
         let rest: String = words[end..].iter().map(|word| format!(" {}", shell(word))).collect();
-        Next::new("put the title in straight quotes", format!("agentcoord tasks add \"{text}\"{rest}"))
+        Next::new(
+            "put the title in straight quotes",
+            format!("agentcoord tasks add \"{text}\"{rest}"),
+        )
     })
 }
 
@@ -168,7 +250,10 @@ mod tests {
         ];
         for (typed, expected) in cases {
             let words = |line: &str| -> Vec<OsString> {
-                std::iter::once("agentcoord").chain(line.split(' ')).map(OsString::from).collect()
+                std::iter::once("agentcoord")
+                    .chain(line.split(' '))
+                    .map(OsString::from)
+                    .collect()
             };
             assert_eq!(spelled_out(words(typed), Cli::command), words(expected), "{typed}");
         }

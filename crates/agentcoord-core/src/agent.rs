@@ -410,12 +410,21 @@ impl Suspect {
     /// Suspects an agent that had no heartbeat or made no progress for `threshold` milliseconds.
     #[must_use]
     pub fn of(agent: &Agent, threshold: u64) -> Option<Self> {
-        let suspect = |verdict, evidence| Some(Self { agent: agent.clone(), verdict, evidence });
+        let suspect = |verdict, evidence| {
+            Some(Self {
+                agent: agent.clone(),
+                verdict,
+                evidence,
+            })
+        };
         let seconds = |ms: u64| format!("{} s", ms / 1_000);
         let process = agent.kind == SessionKind::Process;
         let quiet = matches!(agent.state, AgentState::Silent | AgentState::Gone) || agent.heartbeat_age >= threshold;
         if process && quiet {
-            return suspect(Suspicion::Silent, format!("no heartbeat for {}", seconds(agent.heartbeat_age)));
+            return suspect(
+                Suspicion::Silent,
+                format!("no heartbeat for {}", seconds(agent.heartbeat_age)),
+            );
         }
         // Without locks and tasks, an agent has nothing to hang on, and no other waits for it.
         let nowhere = agent.locks.len() + agent.tasks == 0;
@@ -423,7 +432,10 @@ impl Suspect {
         if excused || agent.progress_age < threshold {
             return None;
         }
-        suspect(Suspicion::Stuck, format!("no progress for {}", seconds(agent.progress_age)))
+        suspect(
+            Suspicion::Stuck,
+            format!("no progress for {}", seconds(agent.progress_age)),
+        )
     }
 }
 
@@ -434,7 +446,11 @@ impl Agent {
     pub fn stuck_after(mut self, threshold: u64) -> Self {
         // Both hold something, and wait for nothing.
         if matches!(self.state, AgentState::Active | AgentState::Stuck) {
-            self.state = if self.progress_age >= threshold { AgentState::Stuck } else { AgentState::Active };
+            self.state = if self.progress_age >= threshold {
+                AgentState::Stuck
+            } else {
+                AgentState::Active
+            };
         }
         self
     }

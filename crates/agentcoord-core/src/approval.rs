@@ -155,10 +155,16 @@ impl Verb for RequestApproval {
         check::range("quorum", self.quorum.into(), 1, limits::VOTERS as u64)?;
         check::range("rejections", self.rejections.into(), 1, limits::VOTERS as u64)?;
         check::count("eligible", &self.eligible, limits::VOTERS)?;
-        self.eligible.iter().try_for_each(|name| check::person("eligible", name))?;
+        self.eligible
+            .iter()
+            .try_for_each(|name| check::person("eligible", name))?;
         // Such a request could never be approved.
         if !self.eligible.is_empty() && (self.quorum as usize) > self.eligible.len() {
-            return Err(Error::invalid("quorum", self.quorum.to_string(), "at most the number of eligible people"));
+            return Err(Error::invalid(
+                "quorum",
+                self.quorum.to_string(),
+                "at most the number of eligible people",
+            ));
         }
         check::duration("timeout", Some(self.expires_in))?;
         check::line_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
@@ -320,9 +326,21 @@ impl ApprovalDetail {
     /// the request.
     #[must_use]
     pub fn digest(&self) -> String {
-        let ApprovalRecord { action_type, description, quorum, rejections, eligible, .. } = &self.approval.record;
+        let ApprovalRecord {
+            action_type,
+            description,
+            quorum,
+            rejections,
+            eligible,
+            ..
+        } = &self.approval.record;
         let policy = (*quorum, *rejections, eligible.as_slice());
-        digest((action_type, description), self.payload.as_deref(), self.diff.as_deref(), policy)
+        digest(
+            (action_type, description),
+            self.payload.as_deref(),
+            self.diff.as_deref(),
+            policy,
+        )
     }
 }
 

@@ -79,7 +79,11 @@ impl Verb for SealAudit {
         let digits = label::LABEL_DIGITS * self.count() as usize;
         if self.labels.len() != digits || !self.labels.bytes().all(chain::is_digit) {
             let given = format!("{} digits", self.labels.len());
-            return Err(Error::invalid("labels", given, format!("{digits} lower-case hex digits")));
+            return Err(Error::invalid(
+                "labels",
+                given,
+                format!("{digits} lower-case hex digits"),
+            ));
         }
         Ok(())
     }

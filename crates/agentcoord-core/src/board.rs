@@ -140,7 +140,11 @@ impl Verb for OpenThread {
         check::note_opt("link", self.link.as_deref(), limits::PATH_BYTES)?;
         address::validate(&self.to)?;
         if self.text.is_none() && !self.to.is_empty() {
-            return Err(Error::invalid("to", self.to.join(", "), "no addressee without a message"));
+            return Err(Error::invalid(
+                "to",
+                self.to.join(", "),
+                "no addressee without a message",
+            ));
         }
         key(self.key.as_deref(), &self.digest)?;
         message(self.text.as_deref())
@@ -229,7 +233,10 @@ fn message(text: Option<&str>) -> Result<()> {
 }
 
 fn message_blob(id: Option<&Id>, text: Option<&str>) -> Vec<Blob> {
-    id.zip(text).map(|(id, text)| Blob::new("message", id, "text", text.as_bytes())).into_iter().collect()
+    id.zip(text)
+        .map(|(id, text)| Blob::new("message", id, "text", text.as_bytes()))
+        .into_iter()
+        .collect()
 }
 
 fn digest(content: &impl std::fmt::Debug) -> String {
@@ -280,7 +287,11 @@ impl UpdateThread {
     /// Makes a request that moves a thread to another state and changes nothing else.
     #[must_use]
     pub fn to(thread: impl Into<String>, status: ThreadStatus) -> Self {
-        Self { thread: thread.into(), status: Some(status), ..Self::default() }
+        Self {
+            thread: thread.into(),
+            status: Some(status),
+            ..Self::default()
+        }
     }
 }
 

@@ -8,7 +8,10 @@ use crate::limits;
 /// blanks.
 pub(crate) fn name(field: &'static str, text: &str) -> Result<()> {
     if text.is_empty() || text.len() > limits::NAME_BYTES || text.trim() != text || text.chars().any(char::is_control) {
-        let allowed = format!("1 to {} bytes, no control characters, no blanks around it", limits::NAME_BYTES);
+        let allowed = format!(
+            "1 to {} bytes, no control characters, no blanks around it",
+            limits::NAME_BYTES
+        );
         return Err(Error::invalid(field, text, allowed));
     }
     if text.chars().any(is_invisible) {
@@ -22,8 +25,16 @@ pub(crate) fn name(field: &'static str, text: &str) -> Result<()> {
 pub(crate) fn person(field: &'static str, text: &str) -> Result<()> {
     name(field, text)?;
     match text.split_once(':') {
-        Some((kind, _)) if ["human", "agent"].iter().any(|known| kind.trim().eq_ignore_ascii_case(known)) => {
-            Err(Error::invalid(field, text, "a person's name alone, without `human:` before it"))
+        Some((kind, _))
+            if ["human", "agent"]
+                .iter()
+                .any(|known| kind.trim().eq_ignore_ascii_case(known)) =>
+        {
+            Err(Error::invalid(
+                field,
+                text,
+                "a person's name alone, without `human:` before it",
+            ))
         }
         _ => Ok(()),
     }
@@ -32,7 +43,11 @@ pub(crate) fn person(field: &'static str, text: &str) -> Result<()> {
 /// Checks that a list has at most `most` items.
 pub(crate) fn count(field: &'static str, list: &[String], most: usize) -> Result<()> {
     if list.len() > most {
-        return Err(Error::invalid(field, format!("{} of them", list.len()), format!("at most {most}")));
+        return Err(Error::invalid(
+            field,
+            format!("{} of them", list.len()),
+            format!("at most {most}"),
+        ));
     }
     Ok(())
 }
@@ -58,7 +73,11 @@ pub(crate) fn line_opt(field: &'static str, text: Option<&str>, most: usize) -> 
 /// Checks a text that may be empty and may have several lines.
 pub(crate) fn note(field: &'static str, text: &str, most: usize) -> Result<()> {
     if text.len() > most {
-        return Err(Error::invalid(field, format!("{} bytes", text.len()), format!("at most {most} bytes")));
+        return Err(Error::invalid(
+            field,
+            format!("{} bytes", text.len()),
+            format!("at most {most} bytes"),
+        ));
     }
     if text.contains('\0') {
         return Err(Error::invalid(field, text, "text without NUL"));
@@ -72,9 +91,11 @@ pub(crate) fn note_opt(field: &'static str, text: Option<&str>, most: usize) -> 
 
 pub(crate) fn blob(field: &'static str, bytes: Option<&[u8]>) -> Result<()> {
     match bytes {
-        Some(b) if b.len() > limits::BLOB_BYTES => {
-            Err(Error::invalid(field, format!("{} bytes", b.len()), format!("at most {} bytes", limits::BLOB_BYTES)))
-        }
+        Some(b) if b.len() > limits::BLOB_BYTES => Err(Error::invalid(
+            field,
+            format!("{} bytes", b.len()),
+            format!("at most {} bytes", limits::BLOB_BYTES),
+        )),
         _ => Ok(()),
     }
 }
@@ -82,9 +103,11 @@ pub(crate) fn blob(field: &'static str, bytes: Option<&[u8]>) -> Result<()> {
 /// Checks a duration in milliseconds: more than zero, and at most ten years.
 pub(crate) fn duration(field: &'static str, ms: Option<u64>) -> Result<()> {
     match ms {
-        Some(ms) if ms == 0 || ms > limits::DURATION => {
-            Err(Error::invalid(field, format!("{ms} ms"), "more than zero and at most ten years"))
-        }
+        Some(ms) if ms == 0 || ms > limits::DURATION => Err(Error::invalid(
+            field,
+            format!("{ms} ms"),
+            "more than zero and at most ten years",
+        )),
         _ => Ok(()),
     }
 }

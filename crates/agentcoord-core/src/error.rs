@@ -73,7 +73,10 @@ pub struct Waits {
 }
 
 fn describe_cycle(cycle: &[Waits]) -> String {
-    let mut words: Vec<String> = cycle.iter().map(|w| format!("{} waits for {}", w.name, w.path)).collect();
+    let mut words: Vec<String> = cycle
+        .iter()
+        .map(|w| format!("{} waits for {}", w.name, w.path))
+        .collect();
     if let Some(first) = cycle.first() {
         words.push(format!("which {} holds", first.name));
     }
@@ -216,7 +219,11 @@ pub enum Error {
 impl Error {
     /// Makes an [`Error::Invalid`], with the given value shortened to fit a line.
     pub fn invalid(field: &'static str, given: impl AsRef<str>, allowed: impl Into<String>) -> Self {
-        Self::Invalid { field, given: shorten(given.as_ref()), allowed: allowed.into() }
+        Self::Invalid {
+            field,
+            given: shorten(given.as_ref()),
+            allowed: allowed.into(),
+        }
     }
 
     /// Makes an [`Error::NotFound`]. `id` is what the caller has typed.
@@ -226,17 +233,26 @@ impl Error {
 
     /// Makes an [`Error::Unavailable`] without a cause. Only for operations that surely did not happen.
     pub fn unavailable(reason: impl Into<String>) -> Self {
-        Self::Unavailable { reason: reason.into(), source: None }
+        Self::Unavailable {
+            reason: reason.into(),
+            source: None,
+        }
     }
 
     /// Makes an [`Error::Corrupt`] with its cause. `key` names table and key of the record.
     pub fn corrupt(key: impl Into<String>, source: impl Into<BoxError>) -> Self {
-        Self::Corrupt { key: key.into(), source: Some(source.into()) }
+        Self::Corrupt {
+            key: key.into(),
+            source: Some(source.into()),
+        }
     }
 
     /// Makes an [`Error::Backend`] with its cause.
     pub fn backend(reason: impl Into<String>, source: impl Into<BoxError>) -> Self {
-        Self::Backend { reason: reason.into(), source: Some(source.into()) }
+        Self::Backend {
+            reason: reason.into(),
+            source: Some(source.into()),
+        }
     }
 
     /// Tells whether the operation was refused, did not happen, or may have happened.
@@ -381,7 +397,10 @@ words! {
 impl Policy {
     /// Refuses, and names what broke the rule.
     pub(crate) fn about(self, what: &str) -> Refusal {
-        Refusal::Policy { policy: self, about: Some(what.to_owned()) }
+        Refusal::Policy {
+            policy: self,
+            about: Some(what.to_owned()),
+        }
     }
 
     /// Explains the rule in a sentence, for people and agents.
@@ -421,13 +440,40 @@ impl From<Refusal> for Error {
     fn from(refusal: Refusal) -> Self {
         match refusal {
             Refusal::NotFound { noun, id } => Self::NotFound { noun, id },
-            Refusal::Held { noun, id, holder } => Self::Held { noun, id, holder: Some(holder) },
-            Refusal::WrongState { noun, id, actual, expected } => Self::WrongState { noun, id, actual, expected },
+            Refusal::Held { noun, id, holder } => Self::Held {
+                noun,
+                id,
+                holder: Some(holder),
+            },
+            Refusal::WrongState {
+                noun,
+                id,
+                actual,
+                expected,
+            } => Self::WrongState {
+                noun,
+                id,
+                actual,
+                expected,
+            },
             Refusal::Policy { policy, about } => {
                 let about = about.map(|what| format!(": `{what}`")).unwrap_or_default();
-                Self::Refused { policy: policy.word(), reason: format!("{}{about}", policy.reason()) }
+                Self::Refused {
+                    policy: policy.word(),
+                    reason: format!("{}{about}", policy.reason()),
+                }
             }
-            Refusal::Stale { noun, id, owner, current } => Self::Stale { noun, id, owner, current },
+            Refusal::Stale {
+                noun,
+                id,
+                owner,
+                current,
+            } => Self::Stale {
+                noun,
+                id,
+                owner,
+                current,
+            },
             Refusal::TooOld { request } => Self::TooOld { request },
             Refusal::Reused { request } => Self::Refused {
                 policy: "request_reused",

@@ -62,7 +62,9 @@ impl Earlier {
     /// # Errors
     /// `Corrupt`.
     pub fn csn(&self) -> Result<Csn> {
-        self.state.as_ref().map_or(Ok(Csn(0)), |state| Ok(first::State::decode(state)?.csn()))
+        self.state
+            .as_ref()
+            .map_or(Ok(Csn(0)), |state| Ok(first::State::decode(state)?.csn()))
     }
 
     /// Applies events that follow the last one, and returns their texts. `blobs` has those that are known, by name.
@@ -80,7 +82,12 @@ impl Earlier {
                     self.records.insert((table, key), record.into_vec());
                 }
             }
-            let known = |name| blobs.get(&name).map(|bytes| Blob { name, bytes: bytes.clone() });
+            let known = |name| {
+                blobs.get(&name).map(|bytes| Blob {
+                    name,
+                    bytes: bytes.clone(),
+                })
+            };
             texts.stored.extend(event.texts.into_iter().filter_map(known));
             texts.gone.extend(event.gone);
             self.state = Some(logged.state.clone());
@@ -93,9 +100,15 @@ impl Earlier {
     /// # Errors
     /// `Corrupt` when a record is unreadable, with its key.
     pub fn upgrade(self) -> Result<Snapshot> {
-        let Some(state) = &self.state else { return Ok(Snapshot::default()) };
+        let Some(state) = &self.state else {
+            return Ok(Snapshot::default());
+        };
         let state = first::State::decode(state)?;
         let (state, records) = first::upgrade(state, self.records)?;
-        Ok(Snapshot { state, records, blobs: Vec::new() })
+        Ok(Snapshot {
+            state,
+            records,
+            blobs: Vec::new(),
+        })
     }
 }

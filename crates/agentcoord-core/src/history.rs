@@ -21,7 +21,10 @@ pub struct PruneHistory {
 
 impl Default for PruneHistory {
     fn default() -> Self {
-        Self { older_than: limits::RETENTION, keep: limits::RETAINED }
+        Self {
+            older_than: limits::RETENTION,
+            keep: limits::RETAINED,
+        }
     }
 }
 

@@ -71,9 +71,17 @@ pub(crate) fn is_filler(c: char) -> bool {
 impl IdPrefix {
     /// Checks and normalises a typed id; `field` names it in the error.
     pub fn parse(field: &'static str, typed: &str) -> Result<Self> {
-        let digits: String = typed.chars().filter(|c| !is_filler(*c)).map(|c| c.to_ascii_lowercase()).collect();
+        let digits: String = typed
+            .chars()
+            .filter(|c| !is_filler(*c))
+            .map(|c| c.to_ascii_lowercase())
+            .collect();
         if digits.is_empty() || digits.len() > 32 || !digits.bytes().all(|b| b.is_ascii_hexdigit()) {
-            return Err(Error::invalid(field, typed, "an id as `agentcoord` lists it, such as 3223e425"));
+            return Err(Error::invalid(
+                field,
+                typed,
+                "an id as `agentcoord` lists it, such as 3223e425",
+            ));
         }
         Ok(Self(digits))
     }

@@ -21,12 +21,29 @@ mod tests {
 
     #[test]
     fn visible_text_has_no_invisible_characters() {
-        for text in
-            ["src/main.rs", "Jürgen", "日本語", "⚠\u{fe0f}", "naïve (λ → 0) — “ok”", "한국어", "עברית", "\u{a0}"]
-        {
+        for text in [
+            "src/main.rs",
+            "Jürgen",
+            "日本語",
+            "⚠\u{fe0f}",
+            "naïve (λ → 0) — “ok”",
+            "한국어",
+            "עברית",
+            "\u{a0}",
+        ] {
             assert!(!text.chars().any(is_invisible), "{text}");
         }
-        for c in ['\n', '\u{1b}', '\u{9b}', '\u{ad}', '\u{200b}', '\u{202e}', '\u{2066}', '\u{2028}', '\u{e0041}'] {
+        for c in [
+            '\n',
+            '\u{1b}',
+            '\u{9b}',
+            '\u{ad}',
+            '\u{200b}',
+            '\u{202e}',
+            '\u{2066}',
+            '\u{2028}',
+            '\u{e0041}',
+        ] {
             assert!(is_invisible(c), "{}", c.escape_unicode());
         }
     }

@@ -137,7 +137,11 @@ impl Verb for AcquireLock {
         // The rules compare the checkouts of holders only, so such a request must not become a waiter.
         if self.checkout.is_some() && self.wait != Some(0) {
             let given = self.wait.map_or_else(|| "no limit".to_owned(), |wait| wait.to_string());
-            return Err(Error::invalid("wait", given, "0 for an automatic lock, which never waits"));
+            return Err(Error::invalid(
+                "wait",
+                given,
+                "0 for an automatic lock, which never waits",
+            ));
         }
         check::range("wait", self.wait.unwrap_or(0), 0, limits::DURATION)
     }
@@ -257,14 +261,46 @@ impl WaitLock {
 }
 
 impl From<AcquireLock> for WaitLock {
-    fn from(AcquireLock { paths, mode, lane, intent, wait, ttl: _, checkout: _ }: AcquireLock) -> Self {
-        Self { paths, mode, lane, intent, wait }
+    fn from(
+        AcquireLock {
+            paths,
+            mode,
+            lane,
+            intent,
+            wait,
+            ttl: _,
+            checkout: _,
+        }: AcquireLock,
+    ) -> Self {
+        Self {
+            paths,
+            mode,
+            lane,
+            intent,
+            wait,
+        }
     }
 }
 
 impl From<WaitLock> for AcquireLock {
-    fn from(WaitLock { paths, mode, lane, intent, wait }: WaitLock) -> Self {
-        Self { paths, mode, lane, intent, wait, ttl: None, checkout: None }
+    fn from(
+        WaitLock {
+            paths,
+            mode,
+            lane,
+            intent,
+            wait,
+        }: WaitLock,
+    ) -> Self {
+        Self {
+            paths,
+            mode,
+            lane,
+            intent,
+            wait,
+            ttl: None,
+            checkout: None,
+        }
     }
 }
 

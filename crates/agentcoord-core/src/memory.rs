@@ -100,7 +100,9 @@ pub struct MemoryEngine {
 
 impl std::fmt::Debug for MemoryEngine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("MemoryEngine").field("epoch", &self.epoch).finish_non_exhaustive()
+        f.debug_struct("MemoryEngine")
+            .field("epoch", &self.epoch)
+            .finish_non_exhaustive()
     }
 }
 
@@ -108,7 +110,12 @@ impl MemoryEngine {
     /// Makes an empty engine, which serves calls of this epoch only.
     #[must_use]
     pub fn new(epoch: Epoch, clock: Arc<dyn Clock>, on_wake: OnWake) -> Self {
-        Self { rows: Arc::default(), clock, epoch, on_wake: Arc::new(on_wake) }
+        Self {
+            rows: Arc::default(),
+            clock,
+            epoch,
+            on_wake: Arc::new(on_wake),
+        }
     }
 
     /// Copies everything that is stored, for comparisons.
@@ -149,7 +156,10 @@ impl Engine for MemoryEngine {
 
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
         let rows = self.rows();
-        Ok(keys.iter().map(|key| rows.records.get(&(table, key.clone())).cloned()).collect())
+        Ok(keys
+            .iter()
+            .map(|key| rows.records.get(&(table, key.clone())).cloned())
+            .collect())
     }
 
     async fn blobs(&self, names: &[String]) -> Result<Vec<Option<Vec<u8>>>> {

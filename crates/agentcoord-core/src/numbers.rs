@@ -91,7 +91,11 @@ mod tests {
         assert_eq!(first.next(Epoch(7)), Some(Token(first.0 + 1)));
         assert_eq!(first.next(Epoch(8)), Some(Token::first(Epoch(8))));
         let beyond = Token(Token::first(Epoch(9)).0 + 3);
-        assert_eq!(beyond.next(Epoch(8)), Some(Token(beyond.0 + 1)), "an epoch with many tokens runs into the next");
+        assert_eq!(
+            beyond.next(Epoch(8)),
+            Some(Token(beyond.0 + 1)),
+            "an epoch with many tokens runs into the next"
+        );
     }
 
     #[test]
@@ -109,7 +113,11 @@ mod tests {
     #[test]
     fn time_alone_never_uses_up_the_tokens() {
         let (mut token, epoch) = (Token::first(Epoch(7)), Epoch(7));
-        assert_eq!(token.after(u64::MAX), token.after(TOKEN_LEAP), "a clock that was wrong by ages");
+        assert_eq!(
+            token.after(u64::MAX),
+            token.after(TOKEN_LEAP),
+            "a clock that was wrong by ages"
+        );
         for _ in 0..100 {
             let next = token.after(u64::MAX).next(epoch).expect("there are tokens left");
             assert!(next > token);

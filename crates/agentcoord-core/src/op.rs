@@ -83,12 +83,18 @@ pub struct Blob {
 impl Blob {
     /// Makes the blob of one field of one record. Blobs are immutable, so other bytes need another name.
     pub fn new(noun: &str, id: &Id, field: &str, bytes: impl Into<Vec<u8>>) -> Self {
-        Self { name: Self::name(noun, id, field), bytes: bytes.into() }
+        Self {
+            name: Self::name(noun, id, field),
+            bytes: bytes.into(),
+        }
     }
 
     /// Makes the blobs of those fields of one record that have a text.
     pub(crate) fn of_texts<const N: usize>(noun: &str, id: &Id, fields: [(&str, &Option<String>); N]) -> Vec<Self> {
-        fields.into_iter().filter_map(|(field, text)| Some(Self::new(noun, id, field, text.as_deref()?))).collect()
+        fields
+            .into_iter()
+            .filter_map(|(field, text)| Some(Self::new(noun, id, field, text.as_deref()?)))
+            .collect()
     }
 
     /// Names the blob of a field, as `noun/id/field`.

@@ -63,7 +63,9 @@ impl Lane {
         let (task, token) = self.0.split('/').next()?.split_once(':')?;
         let token = token.parse().ok()?;
         // A lane that a program names begins with a dot, so no name passes for a claim.
-        task.bytes().all(|byte| byte.is_ascii_hexdigit()).then_some((task, Token(token)))
+        task.bytes()
+            .all(|byte| byte.is_ascii_hexdigit())
+            .then_some((task, Token(token)))
     }
 }
 
@@ -78,7 +80,10 @@ pub struct Owner {
 
 impl From<Id> for Owner {
     fn from(session: Id) -> Self {
-        Self { session, lane: Lane::default() }
+        Self {
+            session,
+            lane: Lane::default(),
+        }
     }
 }
 
@@ -98,7 +103,10 @@ impl FromStr for Owner {
         if !is_lane || lane.chars().any(char::is_control) {
             return Err(refuse());
         }
-        Ok(Self { session: session.parse().map_err(|_| refuse())?, lane: Lane(lane.to_owned()) })
+        Ok(Self {
+            session: session.parse().map_err(|_| refuse())?,
+            lane: Lane(lane.to_owned()),
+        })
     }
 }
 
@@ -114,7 +122,8 @@ pub(crate) fn lane_of(path: &str) -> &str {
 
 /// Lists the sessions in a path, without claims, lanes and guards.
 pub(crate) fn sessions(path: &str) -> impl Iterator<Item = &str> {
-    path.split('/').filter(|part| part.len() == 32 && !part.contains([':', '.', '#']))
+    path.split('/')
+        .filter(|part| part.len() == 32 && !part.contains([':', '.', '#']))
 }
 
 #[cfg(test)]
@@ -134,20 +143,38 @@ mod tests {
 
     #[test]
     fn text_of_an_owner_names_it_again() {
-        for lane in
-            [Lane::default(), Lane::of_claim("3225ab01", Token(77)), Lane::named("indexer").expect("a name").guard(2)]
-        {
-            let owner = Owner { session: SESSION.parse().expect("an id"), lane };
+        for lane in [
+            Lane::default(),
+            Lane::of_claim("3225ab01", Token(77)),
+            Lane::named("indexer").expect("a name").guard(2),
+        ] {
+            let owner = Owner {
+                session: SESSION.parse().expect("an id"),
+                lane,
+            };
             assert_eq!(owner.to_string().parse::<Owner>().expect("its text"), owner);
         }
-        for text in ["", "x/", SESSION, "3f9a/", &format!("{SESSION}//"), &format!("{SESSION}/a")] {
-            assert!(matches!(text.parse::<Owner>(), Err(Error::Invalid { field: "owner", .. })), "{text}");
+        for text in [
+            "",
+            "x/",
+            SESSION,
+            "3f9a/",
+            &format!("{SESSION}//"),
+            &format!("{SESSION}/a"),
+        ] {
+            assert!(
+                matches!(text.parse::<Owner>(), Err(Error::Invalid { field: "owner", .. })),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn only_the_lane_of_a_claim_names_a_claim() {
-        assert_eq!(Lane::of_claim("3225ab01", Token(77)).guard(1).claim(), Some(("3225ab01", Token(77))));
+        assert_eq!(
+            Lane::of_claim("3225ab01", Token(77)).guard(1).claim(),
+            Some(("3225ab01", Token(77)))
+        );
         assert_eq!(Lane::named("ab:77").expect("a name").claim(), None);
         assert!(matches!(Lane::named("a/b"), Err(Error::Invalid { field: "lane", .. })));
     }

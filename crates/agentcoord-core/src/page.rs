@@ -45,7 +45,9 @@ pub(crate) fn entry_of(cursor: &str) -> Result<Entry> {
         let known = match first {
             ':' => Some(vec![0]),
             '+' => digit(ZEROS_BASE).map(|zeros| vec![b'0'; zeros as usize]),
-            '%' => digit(16).zip(digit(16)).map(|(high, low)| vec![(high * 16 + low) as u8]),
+            '%' => digit(16)
+                .zip(digit(16))
+                .map(|(high, low)| vec![(high * 16 + low) as u8]),
             other => (other.is_ascii_alphanumeric() || "-_".contains(other)).then(|| vec![other as u8]),
         };
         bytes.extend(known.ok_or_else(|| Error::invalid("cursor", cursor, "the cursor of an earlier page"))?);
@@ -62,7 +64,10 @@ mod tests {
     fn cursor_is_short_and_names_its_place() {
         let place = index::status("completed", &format!("2{}", pad(412)), "84b05625");
         assert_eq!(cursor(&place), "status:completed:2+d412:84b05625");
-        for entry in [place, Entry::of(&["tagged", "a b/\u{e4}+~:%", &"0".repeat(80), "00", ""])] {
+        for entry in [
+            place,
+            Entry::of(&["tagged", "a b/\u{e4}+~:%", &"0".repeat(80), "00", ""]),
+        ] {
             assert_eq!(entry_of(&cursor(&entry)).expect("readable"), entry);
         }
         for bad in ["+", "~c", "%2", "a b", "é"] {

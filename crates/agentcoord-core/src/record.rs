@@ -102,7 +102,10 @@ impl State {
     pub fn advance(&mut self, reading: &Reading, epoch: Epoch) {
         // A store that was set back may have lost all tokens of the last epoch. So time counts from the first one of
         // it.
-        self.token = self.token.max(Token::first(self.clock.epoch)).after(self.clock.passed(reading));
+        self.token = self
+            .token
+            .max(Token::first(self.clock.epoch))
+            .after(self.clock.passed(reading));
         self.clock = self.clock.at(reading, epoch);
     }
 }

@@ -80,7 +80,10 @@ pub fn continuation<T>(last: Csn, found: BTreeMap<Csn, T>) -> std::result::Resul
             continue;
         }
         if csn.0 != next {
-            return Err(Gap { from: Csn(next), to: Csn(csn.0 - 1) });
+            return Err(Gap {
+                from: Csn(next),
+                to: Csn(csn.0 - 1),
+            });
         }
         events.push(event);
         next += 1;
@@ -104,7 +107,10 @@ pub fn apply(
     // An event has only the records that its step has changed. After a gap, the others would stay old, and nothing
     // would show it.
     if event.csn.0 != last.0 + 1 || state.csn != event.csn {
-        return Err(Error::corrupt(format!("event {}", event.csn), format!("the replica ends with {last}")));
+        return Err(Error::corrupt(
+            format!("event {}", event.csn),
+            format!("the replica ends with {last}"),
+        ));
     }
     for image in &event.images {
         // The counters come with the state, so only index entries are derived here.
@@ -131,7 +137,10 @@ pub fn apply(
     }
     for name in &event.texts {
         if let Some(bytes) = blob(name)? {
-            rows.put_blob(&Blob { name: name.clone(), bytes })?;
+            rows.put_blob(&Blob {
+                name: name.clone(),
+                bytes,
+            })?;
         }
     }
     for name in &event.gone {
@@ -151,6 +160,12 @@ mod tests {
         let found = |csns: &[u64]| csns.iter().map(|n| (Csn(*n), *n)).collect::<BTreeMap<_, _>>();
         assert_eq!(continuation(Csn(2), found(&[1, 2, 3, 4])), Ok(vec![3, 4]));
         assert_eq!(continuation(Csn(2), found(&[1])), Ok(Vec::new()));
-        assert_eq!(continuation(Csn(2), found(&[3, 6])), Err(Gap { from: Csn(4), to: Csn(5) }));
+        assert_eq!(
+            continuation(Csn(2), found(&[3, 6])),
+            Err(Gap {
+                from: Csn(4),
+                to: Csn(5)
+            })
+        );
     }
 }

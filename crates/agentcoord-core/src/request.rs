@@ -122,8 +122,19 @@ mod tests {
 
     #[test]
     fn answer_in_a_replay_slot_is_stored_as_a_string() {
-        for (length, head) in [(0, 0xd9), (3, 0xd9), (255, 0xd9), (256, 0xda), (65_535, 0xda), (65_536, 0xdb)] {
-            let slot = RingRecord { request: RequestNo(9), digest: "d".repeat(16), answer: vec![0xff; length] };
+        for (length, head) in [
+            (0, 0xd9),
+            (3, 0xd9),
+            (255, 0xd9),
+            (256, 0xda),
+            (65_535, 0xda),
+            (65_536, 0xdb),
+        ] {
+            let slot = RingRecord {
+                request: RequestNo(9),
+                digest: "d".repeat(16),
+                answer: vec![0xff; length],
+            };
             let stored = slot.stored().expect("encodes");
             assert_eq!(stored[1 + 1 + 17], head, "{length}");
             assert_eq!(crate::op::decode::<RingRecord>(&stored, "slot").expect("decodes"), slot);

@@ -107,7 +107,11 @@ pub fn library() -> &'static Library {
     LIBRARY.get_or_init(|| {
         // The shapes fill a table of the prelude, and the rules read records with them.
         let [order, prelude, rules @ ..] = SHARED;
-        let mut source = format!("#!lua name={UNNAMED}\n{order}{prelude}{}{}", shapes::text(), rules.concat());
+        let mut source = format!(
+            "#!lua name={UNNAMED}\n{order}{prelude}{}{}",
+            shapes::text(),
+            rules.concat()
+        );
         for script in ALL {
             let function = script.function_in(UNNAMED);
             let flags = if script.allow_oom { "'allow-oom'" } else { "" };
@@ -121,7 +125,10 @@ pub fn library() -> &'static Library {
         }
         // The digest covers the flags as well. A server that has the same texts with other flags loads them anew.
         let name = format!("agentcoord_{}", &crate::op::sha256(source.as_bytes())[..12]);
-        Library { source: source.replace(UNNAMED, &name), name }
+        Library {
+            source: source.replace(UNNAMED, &name),
+            name,
+        }
     })
 }
 
@@ -198,11 +205,17 @@ mod tests {
     fn files() -> Vec<String> {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("lua");
         let mut names = Vec::new();
-        for noun in std::fs::read_dir(&root).expect("lua/").map(|e| e.expect("an entry").path()) {
+        for noun in std::fs::read_dir(&root)
+            .expect("lua/")
+            .map(|e| e.expect("an entry").path())
+        {
             if !noun.is_dir() || noun.ends_with("namespace") {
                 continue;
             }
-            for file in std::fs::read_dir(&noun).expect("a noun").map(|e| e.expect("an entry").path()) {
+            for file in std::fs::read_dir(&noun)
+                .expect("a noun")
+                .map(|e| e.expect("an entry").path())
+            {
                 let relative = file.strip_prefix(&root).expect("below lua/").with_extension("");
                 names.push(relative.to_str().expect("ASCII").to_owned());
             }
@@ -212,12 +225,20 @@ mod tests {
 
     /// The fields that the header line `-- op {a, b}` lists.
     fn header_fields(script: &Script) -> Vec<&'static str> {
-        let line = script.body.lines().find_map(|line| line.strip_prefix("-- op {")).expect("a line `-- op {..}`");
-        line.trim_end_matches('}').split(", ").filter(|f| !f.is_empty()).collect()
+        let line = script
+            .body
+            .lines()
+            .find_map(|line| line.strip_prefix("-- op {"))
+            .expect("a line `-- op {..}`");
+        line.trim_end_matches('}')
+            .split(", ")
+            .filter(|f| !f.is_empty())
+            .collect()
     }
 
     fn identifiers(text: &str) -> impl Iterator<Item = &str> {
-        text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|w| !w.is_empty())
+        text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
+            .filter(|w| !w.is_empty())
     }
 
     #[test]
@@ -236,7 +257,10 @@ mod tests {
             let script = Script::of(name).expect(name);
             assert_eq!(header_fields(script), fields, "{name}");
             for (at, _) in script.body.match_indices("op.") {
-                let word_before = script.body[..at].chars().next_back().is_some_and(|c| c.is_ascii_alphanumeric());
+                let word_before = script.body[..at]
+                    .chars()
+                    .next_back()
+                    .is_some_and(|c| c.is_ascii_alphanumeric());
                 let used = identifiers(&script.body[at + 3..]).next().unwrap_or_default();
                 assert!(word_before || fields.contains(&used), "{name} uses op.{used}");
             }
@@ -246,8 +270,16 @@ mod tests {
     #[test]
     fn every_header_says_what_the_script_does_and_returns() {
         for script in ALL {
-            assert!(script.body.starts_with(&format!("-- {}: ", script.name)), "{}", script.name);
-            assert!(script.body.lines().any(|l| l.starts_with("-- returns ")), "{}", script.name);
+            assert!(
+                script.body.starts_with(&format!("-- {}: ", script.name)),
+                "{}",
+                script.name
+            );
+            assert!(
+                script.body.lines().any(|l| l.starts_with("-- returns ")),
+                "{}",
+                script.name
+            );
         }
     }
 
@@ -255,7 +287,11 @@ mod tests {
     fn bodies_take_keys_and_arguments_by_name_only() {
         for text in ALL.iter().map(|s| s.body).chain(SHARED.into_iter().skip(OF_FRAME)) {
             for forbidden in ["KEYS", "ARGV", "redis.call", "redis.pcall", "cjson", "tostring"] {
-                assert!(!text.contains(forbidden), "{forbidden} in {}", text.lines().next().unwrap_or_default());
+                assert!(
+                    !text.contains(forbidden),
+                    "{forbidden} in {}",
+                    text.lines().next().unwrap_or_default()
+                );
             }
         }
         let outside = [FOUND, RAISE, CLOSE, OPEN, RETIRE, REMOVE, PROBE, MARK];
@@ -271,7 +307,10 @@ mod tests {
         for text in SHARED {
             for call in ["redis.call('", "redis.pcall('", "ask('", "call_many('"] {
                 for (at, _) in text.match_indices(call) {
-                    let command = identifiers(&text[at + call.len()..]).next().unwrap_or_default().to_lowercase();
+                    let command = identifiers(&text[at + call.len()..])
+                        .next()
+                        .unwrap_or_default()
+                        .to_lowercase();
                     assert!(PROBE.contains(&format!("{{'{command}'")), "{command}");
                 }
             }
@@ -284,7 +323,11 @@ mod tests {
         assert!(source.is_ascii());
         assert!(source.starts_with(&format!("#!lua name={}\n", library().name)));
         for script in ALL {
-            let flags = if script.allow_oom { "flags = {'allow-oom'}" } else { "flags = {}" };
+            let flags = if script.allow_oom {
+                "flags = {'allow-oom'}"
+            } else {
+                "flags = {}"
+            };
             let registered = format!("{{function_name = '{}', {flags},", script.function());
             assert_eq!(source.matches(&registered).count(), 1, "{}", script.name);
         }
@@ -339,7 +382,10 @@ mod tests {
             ("TOKEN_LEAP", crate::ids::TOKEN_LEAP),
             ("TOKENS_OF_TIME", crate::ids::TOKENS_OF_TIME),
         ] {
-            assert!(library().source.contains(&format!("\nlocal {name} = {value}\n")), "{name}");
+            assert!(
+                library().source.contains(&format!("\nlocal {name} = {value}\n")),
+                "{name}"
+            );
         }
     }
 
@@ -353,24 +399,52 @@ mod tests {
     fn arrays_have_the_fields_of_their_records_in_order() {
         let counts = fields_of::<record::Counts>();
         assert_eq!(words_between("local function counters(", ")"), counts);
-        let packed = words_between("            counts.blocked", "}").join(" ").replace("counts ", "");
+        let packed = words_between("            counts.blocked", "}")
+            .join(" ")
+            .replace("counts ", "");
         assert_eq!(packed, counts[1..].join(" "));
         let hot: Vec<String> = Table::ALL
             .into_iter()
             .filter(|table| table.is_hot())
             .map(|table| format!("{} = true", table.name()))
             .collect();
-        assert!(library().source.contains(&format!("\nlocal HOT_TABLES = {{{}}}\n", hot.join(", "))), "{hot:?}");
+        assert!(
+            library()
+                .source
+                .contains(&format!("\nlocal HOT_TABLES = {{{}}}\n", hot.join(", "))),
+            "{hot:?}"
+        );
         for table in Table::ALL {
-            assert_eq!(library().source.matches(&format!("\nshapes.{} = ", table.name())).count(), 1, "{table:?}");
+            assert_eq!(
+                library()
+                    .source
+                    .matches(&format!("\nshapes.{} = ", table.name()))
+                    .count(),
+                1,
+                "{table:?}"
+            );
         }
         let state = fields_of::<record::State>().join(", ");
-        assert!(library().source.contains(&format!("local {state} = unpack(unpack_table(bytes, HOT))")), "{state}");
+        assert!(
+            library()
+                .source
+                .contains(&format!("local {state} = unpack(unpack_table(bytes, HOT))")),
+            "{state}"
+        );
         let clock = format!("clock.{}", fields_of::<time::LeaseClock>().join(", clock."));
-        assert!(library().source.contains(&format!("\n        {{{clock}}},\n")), "{clock}");
-        let event = ["csn", "at", "client", "request", "actor", "verb", "wakes", "images", "texts", "gone"];
+        assert!(
+            library().source.contains(&format!("\n        {{{clock}}},\n")),
+            "{clock}"
+        );
+        let event = [
+            "csn", "at", "client", "request", "actor", "verb", "wakes", "images", "texts", "gone",
+        ];
         assert_eq!(fields_of::<record::Event>(), event, "append_event lists these");
-        assert_eq!(fields_of::<record::Image>(), ["table", "key", "record"], "commit lists these");
+        assert_eq!(
+            fields_of::<record::Image>(),
+            ["table", "key", "record"],
+            "commit lists these"
+        );
     }
 
     /// A check of the text, not a parser: it knows declarations, and assignments that stand outside of braces.
@@ -384,7 +458,10 @@ mod tests {
                 let inside = depth;
                 depth += line.matches('{').count() as i32 - line.matches('}').count() as i32;
                 let statement = line.trim();
-                if let Some(rest) = statement.strip_prefix("local function ").or(statement.strip_prefix("local ")) {
+                if let Some(rest) = statement
+                    .strip_prefix("local function ")
+                    .or(statement.strip_prefix("local "))
+                {
                     declared.extend(identifiers(rest.split(" = ").next().unwrap_or_default()));
                     continue;
                 }
@@ -397,8 +474,12 @@ mod tests {
                 if let Some((_, parameters)) = statement.split_once("function(") {
                     declared.extend(identifiers(parameters.split(')').next().unwrap_or_default()));
                 }
-                let Some((target, _)) = statement.split_once(" = ") else { continue };
-                let plain = target.split(", ").all(|t| t.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'));
+                let Some((target, _)) = statement.split_once(" = ") else {
+                    continue;
+                };
+                let plain = target
+                    .split(", ")
+                    .all(|t| t.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'));
                 if inside == 0 && plain {
                     for name in target.split(", ") {
                         assert!(declared.contains(name), "global {name} in `{statement}`");

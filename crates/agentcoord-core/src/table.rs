@@ -176,7 +176,9 @@ impl Entry {
     /// Splits an entry into its parts; none when it is no UTF-8.
     #[must_use]
     pub fn parts(&self) -> Vec<&str> {
-        std::str::from_utf8(&self.0).map(|s| s.split('\0').collect()).unwrap_or_default()
+        std::str::from_utf8(&self.0)
+            .map(|s| s.split('\0').collect())
+            .unwrap_or_default()
     }
 
     /// Finds the last part: by convention the key of the record.
@@ -239,7 +241,11 @@ pub fn words(list: &[String]) -> String {
 /// Splits what [`words`] has joined.
 #[must_use]
 pub fn unwords(part: &str) -> Vec<&str> {
-    if part.is_empty() { Vec::new() } else { part.split('\x1f').collect() }
+    if part.is_empty() {
+        Vec::new()
+    } else {
+        part.split('\x1f').collect()
+    }
 }
 
 #[cfg(test)]

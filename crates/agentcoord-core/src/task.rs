@@ -44,7 +44,11 @@ fn sorted(field: &'static str, words: &[String]) -> Result<()> {
     if words.is_sorted_by(|a, b| a < b) {
         return Ok(());
     }
-    Err(Error::invalid(field, words.join(", "), "sorted words without duplicates, as the constructors make them"))
+    Err(Error::invalid(
+        field,
+        words.join(", "),
+        "sorted words without duplicates, as the constructors make them",
+    ))
 }
 
 macro_rules! claim_verb {
@@ -127,7 +131,13 @@ impl CompleteTask {
     /// Makes the completion of a claimed task. The result is JSON text.
     #[must_use]
     pub fn new(key: String, id: Id, token: Token, result: Option<String>) -> Self {
-        Self { key, id, token, has_result: result.is_some(), result }
+        Self {
+            key,
+            id,
+            token,
+            has_result: result.is_some(),
+            result,
+        }
     }
 }
 

@@ -93,14 +93,26 @@ impl LeaseClock {
         let (same_boot, same_epoch) = (self.boot_id == reading.boot_id, self.epoch == epoch);
         let step = if same_epoch { self.passed(reading) } else { 0 };
         let now = self.now + step;
-        let gap = if same_epoch && same_boot { WALL_STEP_LIMIT } else { WALL_GAP_LIMIT };
+        let gap = if same_epoch && same_boot {
+            WALL_STEP_LIMIT
+        } else {
+            WALL_GAP_LIMIT
+        };
         Self {
             now,
             wall: reading.wall,
             boot_id: reading.boot_id.clone(),
             // With an older reading, the next step would count the time since then twice.
-            boot: if same_boot { self.boot.max(reading.boot) } else { reading.boot },
-            sure: if self.sure == 0 { reading.wall } else { reading.wall.min(self.sure + step + gap) },
+            boot: if same_boot {
+                self.boot.max(reading.boot)
+            } else {
+                reading.boot
+            },
+            sure: if self.sure == 0 {
+                reading.wall
+            } else {
+                reading.wall.min(self.sure + step + gap)
+            },
             epoch,
             reconnect_until: if same_epoch || self.epoch == Epoch(0) {
                 self.reconnect_until
@@ -149,7 +161,12 @@ mod tests {
     }
 
     fn reading(wall: u64, boot_id: &str, boot: u64) -> Reading {
-        Reading { wall, own_wall: wall, boot_id: boot_id.into(), boot }
+        Reading {
+            wall,
+            own_wall: wall,
+            boot_id: boot_id.into(),
+            boot,
+        }
     }
 
     #[test]
@@ -161,7 +178,18 @@ mod tests {
     #[test]
     fn lease_time_between_hosts_runs_at_true_speed_as_far_as_two_clocks_agree() {
         let hour = 3_600_000;
-        let at = |wall, own_wall| clock().at(&Reading { own_wall, ..reading(wall, "b", 9) }, EPOCH).now - 1_000;
+        let at = |wall, own_wall| {
+            clock()
+                .at(
+                    &Reading {
+                        own_wall,
+                        ..reading(wall, "b", 9)
+                    },
+                    EPOCH,
+                )
+                .now
+                - 1_000
+        };
         let was = clock().wall;
         assert_eq!(at(was + 700, was + 700), 700);
         assert_eq!(at(was + hour, was + hour), hour, "hosts that call once an hour");

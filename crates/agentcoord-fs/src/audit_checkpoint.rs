@@ -25,7 +25,9 @@ impl AuditCheckpoint {
     /// Names the checkpoint of a namespace, and opens no file.
     #[must_use]
     pub fn of(namespace: &Namespace) -> Self {
-        Self { path: namespace.files().audit_head.clone() }
+        Self {
+            path: namespace.files().audit_head.clone(),
+        }
     }
 
     /// Returns the path of the file, which need not exist.
@@ -52,7 +54,9 @@ impl AuditCheckpoint {
             return Ok(false);
         }
         let lines: String = thinned(heads).iter().map(|head| format!("{head}\n")).collect();
-        let written = file.write_all_at(lines.as_bytes(), 0).and_then(|()| file.set_len(lines.len() as u64));
+        let written = file
+            .write_all_at(lines.as_bytes(), 0)
+            .and_then(|()| file.set_len(lines.len() as u64));
         written.map_err(Fault::io("write", &self.path))?;
         Ok(true)
     }
@@ -106,7 +110,13 @@ mod tests {
     fn few_heads_tell_where_any_lost_part_began() {
         let mut heads: Vec<Head> = Vec::new();
         for seq in 1..=5_000 {
-            heads.insert(0, Head { seq, hash: Head::START.hash });
+            heads.insert(
+                0,
+                Head {
+                    seq,
+                    hash: Head::START.hash,
+                },
+            );
             heads = thinned(heads);
         }
         assert!(heads.len() < 30, "{}", heads.len());

@@ -29,7 +29,10 @@ impl FsFeed {
     /// Returns the event log of an engine on this namespace.
     #[must_use]
     pub fn new(namespace: &Namespace, engine: Arc<dyn Engine>) -> Self {
-        Self { namespace: namespace.clone(), engine }
+        Self {
+            namespace: namespace.clone(),
+            engine,
+        }
     }
 }
 
@@ -40,7 +43,11 @@ impl Feed for FsFeed {
         // First, because commits write to the feed only while it is followed.
         let followed = signals::follow(files)?;
         let changes = Changes::of(&files.feed).map_err(Fault::io("watch", &files.feed))?;
-        Ok(Box::new(FsFollower { engine: Arc::clone(&self.engine), changes, _followed: followed }))
+        Ok(Box::new(FsFollower {
+            engine: Arc::clone(&self.engine),
+            changes,
+            _followed: followed,
+        }))
     }
 }
 

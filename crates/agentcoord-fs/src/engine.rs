@@ -36,7 +36,13 @@ impl FsEngine {
     /// with `Fenced`, and so are all steps while this engine does not serve.
     #[must_use]
     pub fn new(namespace: &Namespace, epoch: Epoch, clock: Arc<dyn Clock>, durability: Durability) -> Self {
-        Self { namespace: namespace.clone(), epoch, clock, durability, writer: OnceLock::new() }
+        Self {
+            namespace: namespace.clone(),
+            epoch,
+            clock,
+            durability,
+            writer: OnceLock::new(),
+        }
     }
 
     /// Returns the durability of an acknowledged write.

@@ -13,14 +13,25 @@ use rusqlite::ffi::SQLITE_IOERR_SHMSIZE;
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Fault {
     #[error("cannot {doing}")]
-    Sqlite { doing: &'static str, source: Arc<rusqlite::Error> },
+    Sqlite {
+        doing: &'static str,
+        source: Arc<rusqlite::Error>,
+    },
     #[error("cannot {doing} {}", path.display())]
-    Io { doing: &'static str, path: PathBuf, source: Arc<io::Error> },
+    Io {
+        doing: &'static str,
+        path: PathBuf,
+        source: Arc<io::Error>,
+    },
     #[error(
         "{what} has been busy for {} s{}; if it hangs, end it and try again", waited.as_secs(),
         pid.map(|p| format!(": process {p} is using it")).unwrap_or_default()
     )]
-    Stuck { what: &'static str, pid: Option<u32>, waited: std::time::Duration },
+    Stuck {
+        what: &'static str,
+        pid: Option<u32>,
+        waited: std::time::Duration,
+    },
     #[error("the state directory {} was removed or replaced while this process used it; start again", path.display())]
     Removed { path: PathBuf },
     #[error(
@@ -55,7 +66,10 @@ pub fn is_disk_full(error: &Error) -> bool {
 pub(crate) fn on_disk_of(directory: &Path) -> impl Fn(Error) -> Error {
     move |error| match error {
         Error::Unavailable { reason, source } if source.as_ref().is_some_and(|cause| cause.is::<DiskFull>()) => {
-            Error::Unavailable { reason: format!("{reason}; free some space for {}", directory.display()), source }
+            Error::Unavailable {
+                reason: format!("{reason}; free some space for {}", directory.display()),
+                source,
+            }
         }
         error => error,
     }
@@ -63,12 +77,19 @@ pub(crate) fn on_disk_of(directory: &Path) -> impl Fn(Error) -> Error {
 
 impl Fault {
     pub(crate) fn sqlite(doing: &'static str) -> impl FnOnce(rusqlite::Error) -> Self {
-        move |e| Self::Sqlite { doing, source: Arc::new(e) }
+        move |e| Self::Sqlite {
+            doing,
+            source: Arc::new(e),
+        }
     }
 
     pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
-        move |e| Self::Io { doing, path, source: Arc::new(e) }
+        move |e| Self::Io {
+            doing,
+            path,
+            source: Arc::new(e),
+        }
     }
 
     pub(crate) fn is_disk_full(&self) -> bool {
@@ -76,7 +97,9 @@ impl Fault {
             // SQLite reports a full disk as an I/O error when it makes the index of the write-ahead log.
             Self::Sqlite { source, .. } => {
                 source.sqlite_error_code() == Some(ErrorCode::DiskFull)
-                    || source.sqlite_error().is_some_and(|error| error.extended_code == SQLITE_IOERR_SHMSIZE)
+                    || source
+                        .sqlite_error()
+                        .is_some_and(|error| error.extended_code == SQLITE_IOERR_SHMSIZE)
             }
             Self::Io { source, .. } => matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded),
             _ => false,
@@ -88,7 +111,10 @@ impl Fault {
     pub(crate) fn at_commit(self, request: RequestNo) -> Error {
         match &self {
             Self::Sqlite { source, .. } if source.sqlite_error_code() == Some(ErrorCode::SystemIoFailure) => {
-                Error::OutcomeUnknown { request, source: Some(Box::new(self)) }
+                Error::OutcomeUnknown {
+                    request,
+                    source: Some(Box::new(self)),
+                }
             }
             _ => self.into(),
         }
@@ -98,9 +124,15 @@ impl Fault {
 impl From<Fault> for Error {
     fn from(fault: Fault) -> Self {
         let reason = fault.to_string();
-        let unavailable = |reason: String, fault: Fault| Error::Unavailable { reason, source: Some(Box::new(fault)) };
+        let unavailable = |reason: String, fault: Fault| Error::Unavailable {
+            reason,
+            source: Some(Box::new(fault)),
+        };
         if fault.is_disk_full() {
-            return Error::Unavailable { reason: format!("{reason}: {DiskFull}"), source: Some(Box::new(DiskFull)) };
+            return Error::Unavailable {
+                reason: format!("{reason}: {DiskFull}"),
+                source: Some(Box::new(DiskFull)),
+            };
         }
         match &fault {
             Fault::Sqlite { source, .. } => match source.sqlite_error_code() {
@@ -111,7 +143,10 @@ impl From<Fault> for Error {
                 },
             },
             Fault::Io { source, .. } => unavailable(format!("{reason}: {source}"), fault),
-            Fault::Link { .. } | Fault::Shared { .. } => Error::Refused { policy: "state_directory", reason },
+            Fault::Link { .. } | Fault::Shared { .. } => Error::Refused {
+                policy: "state_directory",
+                reason,
+            },
             Fault::Stuck { .. } | Fault::Removed { .. } | Fault::NoMode | Fault::NotCommitted { .. } => {
                 unavailable(reason, fault)
             }

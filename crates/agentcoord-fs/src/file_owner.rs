@@ -42,7 +42,11 @@ pub(crate) fn hand_over(path: &Path) -> std::io::Result<()> {
     let Some(caller) = sudo_caller() else { return Ok(()) };
     let directory = path.parent().unwrap_or(path).metadata()?;
     let is_new = owner(&path.symlink_metadata()?) == user();
-    if is_new && owner(&directory) == caller { give(path, &directory) } else { Ok(()) }
+    if is_new && owner(&directory) == caller {
+        give(path, &directory)
+    } else {
+        Ok(())
+    }
 }
 
 /// Returns whether git's `safe.directory` names a directory.
@@ -61,14 +65,18 @@ pub(crate) fn is_shared(dir: &Path, meta: &Metadata) -> bool {
 /// of a repository. The working directory `/` keeps repositories out.
 fn safe_directories() -> Vec<String> {
     let mut git = Command::new("git");
-    git.args(["config", "--type=path", "--get-all", "safe.directory"]).current_dir("/");
+    git.args(["config", "--type=path", "--get-all", "safe.directory"])
+        .current_dir("/");
     // Git hooks run with a repository in these variables.
     for name in ["GIT_DIR", "GIT_COMMON_DIR", "GIT_WORK_TREE", "GIT_CONFIG"] {
         git.env_remove(name);
     }
     git.stdin(Stdio::null()).stderr(Stdio::null());
     let output = git.output().map(|output| output.stdout).unwrap_or_default();
-    String::from_utf8_lossy(&output).lines().map(ToOwned::to_owned).collect()
+    String::from_utf8_lossy(&output)
+        .lines()
+        .map(ToOwned::to_owned)
+        .collect()
 }
 
 /// Returns whether a list names a directory, by git's rules: an empty value cancels all values before it, `*` is every
@@ -90,13 +98,22 @@ mod tests {
     #[test]
     fn safe_directories_are_those_that_git_accepts() {
         let names = |safe: &[&str], dir: &str| {
-            names(&safe.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>(), Path::new(dir))
+            names(
+                &safe.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>(),
+                Path::new(dir),
+            )
         };
         assert!(names(&["/nowhere/repo"], "/nowhere/repo"));
         assert!(names(&["/nowhere/*"], "/nowhere/repo"));
         assert!(names(&["*"], "/nowhere"));
-        assert!(!names(&["/nowhere"], "/nowhere/repo"), "another user may have planted a repository below");
-        assert!(!names(&["*", ""], "/nowhere"), "an empty value takes back those before it");
+        assert!(
+            !names(&["/nowhere"], "/nowhere/repo"),
+            "another user may have planted a repository below"
+        );
+        assert!(
+            !names(&["*", ""], "/nowhere"),
+            "an empty value takes back those before it"
+        );
         assert!(!names(&[], "/nowhere"));
     }
 }

@@ -65,7 +65,8 @@ pub(crate) fn purged(namespace: &Path, id: &Id) -> PathBuf {
 
 /// Returns whether a path is one of [`purged`].
 pub(crate) fn is_purged(path: &Path) -> bool {
-    path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(PURGED))
+    path.file_name()
+        .is_some_and(|name| name.to_string_lossy().starts_with(PURGED))
 }
 
 /// Returns the file that is written to after a commit that concerns the tickets of a client. Clients share 256 files, so a

@@ -44,11 +44,19 @@ impl Namespace {
     pub fn open(state_dir: &StateDir, name: &str) -> Result<Self> {
         let files = Files::of(layout::namespace(state_dir.path(), name)?);
         // A symbolic link in place of one of these directories would redirect all files below it.
-        [&files.directory, &files.sessions, &files.journals].into_iter().try_for_each(|dir| open::directory(dir))?;
+        [&files.directory, &files.sessions, &files.journals]
+            .into_iter()
+            .try_for_each(|dir| open::directory(dir))?;
         let mode = ModeFile::open(&files.mode)?;
         let mode_lock = FairFileLock::new("the mode lock", vec![files.mode_lock.clone()]);
         let database = Arc::new(Database::open(&files)?);
-        let inner = Inner { name: name.to_owned(), files, mode, mode_lock, database };
+        let inner = Inner {
+            name: name.to_owned(),
+            files,
+            mode,
+            mode_lock,
+            database,
+        };
         Ok(Self { inner: Arc::new(inner) })
     }
 
@@ -86,7 +94,11 @@ impl Namespace {
     /// Returns the mode row; none before an engine was chosen.
     pub fn row(&self) -> Result<Option<ModeRow>> {
         self.database().still_there()?;
-        if self.database().exists()? { self.database().reader()?.mode() } else { Ok(None) }
+        if self.database().exists()? {
+            self.database().reader()?.mode()
+        } else {
+            Ok(None)
+        }
     }
 
     /// Returns the last event of the files: of the state when the files serve, of the replica when Redis serves.
@@ -120,7 +132,8 @@ impl Namespace {
     /// nothing.
     pub fn write_snapshot(&self, snapshot: Snapshot) -> Result<()> {
         self.database().create()?;
-        self.database().write_durably("load the snapshot", |txn| snapshot::write(txn, snapshot))
+        self.database()
+            .write_durably("load the snapshot", |txn| snapshot::write(txn, snapshot))
     }
 
     /// Empties the files, because the state that they lag behind is lost. Keeps a copy of what they have. The caller

@@ -34,7 +34,10 @@ impl Note {
         if let Some(dir) = path.parent() {
             open::directory(dir)?;
         }
-        Ok(Self { file: file_lock::lock(path)?, path: path.to_owned() })
+        Ok(Self {
+            file: file_lock::lock(path)?,
+            path: path.to_owned(),
+        })
     }
 
     /// Returns the text. A new note is empty, and so is one that is no text.
@@ -44,7 +47,10 @@ impl Note {
     pub fn read(&mut self) -> Result<String> {
         // Into an empty vector, the first reads would have 32 bytes each.
         let mut bytes = Vec::with_capacity(USUAL);
-        let read = self.file.rewind().and_then(|()| (&self.file).take(MOST).read_to_end(&mut bytes));
+        let read = self
+            .file
+            .rewind()
+            .and_then(|()| (&self.file).take(MOST).read_to_end(&mut bytes));
         read.map_err(Fault::io("read", &self.path))?;
         Ok(String::from_utf8(bytes).unwrap_or_default())
     }
@@ -77,7 +83,9 @@ pub fn is_open(path: &Path) -> bool {
 /// Returns the notes in a directory; none when it does not exist.
 #[must_use]
 pub fn all(dir: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = std::fs::read_dir(dir) else { return Vec::new() };
+    let Ok(entries) = std::fs::read_dir(dir) else {
+        return Vec::new();
+    };
     entries.filter_map(|entry| Some(entry.ok()?.path())).collect()
 }
 

@@ -20,7 +20,9 @@ pub(crate) fn file(path: &Path) -> Result<File, Fault> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false);
     let opened = files::open_itself(&mut options, path).and_then(regular);
-    opened.and_then(|file| file_owner::hand_over(path).map(|()| file)).map_err(|e| fault(path, e))
+    opened
+        .and_then(|file| file_owner::hand_over(path).map(|()| file))
+        .map_err(|e| fault(path, e))
 }
 
 /// Opens a file for reading; none when it does not exist.
@@ -89,7 +91,9 @@ pub(crate) fn create_directory(path: &Path) -> IoResult<()> {
 pub(crate) fn directory(path: &Path) -> Result<(), Fault> {
     let meta = match path.symlink_metadata() {
         Ok(meta) if meta.is_dir() => meta,
-        _ => create_directory(path).and_then(|()| path.symlink_metadata()).map_err(Fault::io("create", path))?,
+        _ => create_directory(path)
+            .and_then(|()| path.symlink_metadata())
+            .map_err(Fault::io("create", path))?,
     };
     if !meta.is_dir() {
         return Err(Fault::Link { path: path.to_owned() });
@@ -136,11 +140,18 @@ pub(crate) fn is_one_directory(one: &Path, other: &Path) -> bool {
 /// # Errors
 /// When the file is not a regular file, so that a pipe or a device never blocks, or when it has more bytes than `most`.
 pub fn read_named(path: &Path, most: u64) -> IoResult<Vec<u8>> {
-    limited(regular(files::open_followed(OpenOptions::new().read(true), path)?)?, most)
+    limited(
+        regular(files::open_followed(OpenOptions::new().read(true), path)?)?,
+        most,
+    )
 }
 
 fn regular(file: File) -> IoResult<File> {
-    if file.metadata()?.is_file() { Ok(file) } else { Err(Error::other("it is not a regular file")) }
+    if file.metadata()?.is_file() {
+        Ok(file)
+    } else {
+        Err(Error::other("it is not a regular file"))
+    }
 }
 
 fn limited(file: File, most: u64) -> IoResult<Vec<u8>> {
@@ -153,7 +164,11 @@ fn limited(file: File, most: u64) -> IoResult<Vec<u8>> {
 }
 
 fn fault(path: &Path, error: Error) -> Fault {
-    if files::is_link_refused(&error) { Fault::Link { path: path.to_owned() } } else { Fault::io("open", path)(error) }
+    if files::is_link_refused(&error) {
+        Fault::Link { path: path.to_owned() }
+    } else {
+        Fault::io("open", path)(error)
+    }
 }
 
 #[cfg(test)]

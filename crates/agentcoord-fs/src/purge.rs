@@ -23,10 +23,20 @@ pub fn purge(lock: &ModeLock, serves: bool) -> Result<()> {
     let namespace = lock.namespace();
     // No process can write until the directory is renamed; the next writer then finds that it is gone.
     let turn = namespace.database().turn()?;
-    let sessions = if serves { namespace.database().reader()?.state()?.counts.sessions } else { 0 };
+    let sessions = if serves {
+        namespace.database().reader()?.state()?.counts.sessions
+    } else {
+        0
+    };
     if sessions > 0 {
-        let reason = format!("namespace {} has {sessions} live sessions; end them first", namespace.name());
-        return Err(Error::Refused { policy: "sessions_live", reason });
+        let reason = format!(
+            "namespace {} has {sessions} live sessions; end them first",
+            namespace.name()
+        );
+        return Err(Error::Refused {
+            policy: "sessions_live",
+            reason,
+        });
     }
     remove(namespace.directory(), turn)
 }
@@ -50,7 +60,10 @@ fn remove(dir: &Path, guard: impl Sized) -> Result<()> {
     sync_directory(all).map_err(Fault::io("write", all))?;
     delete(&purged)?;
     // Leftovers of purges that were interrupted.
-    open::entries(all)?.iter().filter(|path| layout::is_purged(path)).try_for_each(|left| delete(left))
+    open::entries(all)?
+        .iter()
+        .filter(|path| layout::is_purged(path))
+        .try_for_each(|left| delete(left))
 }
 
 fn delete(dir: &Path) -> Result<()> {

@@ -28,13 +28,17 @@ impl LeaderLock {
 
     /// Waits until no other process is the leader, and takes the lock.
     pub fn take(namespace: &Namespace) -> Result<Self> {
-        Ok(Self { _file: file_lock::lock(Self::path(namespace))? })
+        Ok(Self {
+            _file: file_lock::lock(Self::path(namespace))?,
+        })
     }
 
     /// Takes the lock if it is free; does not wait.
     #[must_use]
     pub fn take_if_free(namespace: &Namespace) -> Option<Self> {
-        Some(Self { _file: file_lock::lock_if_free(Self::path(namespace)).ok()?? })
+        Some(Self {
+            _file: file_lock::lock_if_free(Self::path(namespace)).ok()??,
+        })
     }
 }
 
@@ -59,7 +63,10 @@ impl SessionLock {
         open::directory(&namespace.files().sessions)?;
         let path = path(namespace, session);
         // Other processes take this lock only for a moment, to test it.
-        Ok(Self { _file: file_lock::lock(&path)?, path })
+        Ok(Self {
+            _file: file_lock::lock(&path)?,
+            path,
+        })
     }
 }
 
@@ -67,7 +74,10 @@ impl SessionLock {
 #[must_use]
 pub fn locked_sessions(namespace: &Namespace) -> Vec<Id> {
     let files = open::entries(&namespace.files().sessions).unwrap_or_default();
-    files.iter().filter_map(|path| path.file_name()?.to_str()?.parse().ok()).collect()
+    files
+        .iter()
+        .filter_map(|path| path.file_name()?.to_str()?.parse().ok())
+        .collect()
 }
 
 /// Returns whether the process that holds a session lives, according to its lock; `Unknown` when there is no lock here.

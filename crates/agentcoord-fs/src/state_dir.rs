@@ -89,8 +89,13 @@ impl StateDir {
     /// random name.
     pub fn own_namespace(&self, first: Option<&str>) -> Result<String> {
         let file = layout::own_namespace(&self.path);
-        let read =
-            || Ok::<_, Fault>(open::text(&file)?.map(|text| text.trim().to_owned()).filter(|name| !name.is_empty()));
+        let read = || {
+            Ok::<_, Fault>(
+                open::text(&file)?
+                    .map(|text| text.trim().to_owned())
+                    .filter(|name| !name.is_empty()),
+            )
+        };
         if let Some(name) = read()? {
             return Ok(name);
         }
@@ -118,8 +123,12 @@ impl StateDir {
     /// `Unavailable` when they cannot be listed.
     pub fn namespaces(&self) -> Result<Vec<String>> {
         let paths = open::entries(&layout::namespaces(&self.path))?;
-        let names = paths.iter().filter_map(|path| path.file_name()?.to_str().map(ToOwned::to_owned));
-        let mut names: Vec<String> = names.filter(|name| layout::namespace(&self.path, name).is_ok()).collect();
+        let names = paths
+            .iter()
+            .filter_map(|path| path.file_name()?.to_str().map(ToOwned::to_owned));
+        let mut names: Vec<String> = names
+            .filter(|name| layout::namespace(&self.path, name).is_ok())
+            .collect();
         names.sort();
         Ok(names)
     }

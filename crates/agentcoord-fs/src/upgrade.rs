@@ -47,11 +47,20 @@ pub fn upgrade(namespace: &Namespace) -> Result<()> {
     if !namespace.database().reader()?.is_earlier()? {
         return Ok(());
     }
-    tracing::warn!(namespace = namespace.name(), "converting the workspace from the format of an earlier version");
+    tracing::warn!(
+        namespace = namespace.name(),
+        "converting the workspace from the format of an earlier version"
+    );
     let mut conn = namespace.database().connect(Durability::Power)?;
-    copies::write(&conn, &namespace.files().earlier_database, "copy the database before its conversion")?;
+    copies::write(
+        &conn,
+        &namespace.files().earlier_database,
+        "copy the database before its conversion",
+    )?;
     failpoint::reached("upgrade/copied");
-    let txn = conn.transaction_with_behavior(TransactionBehavior::Immediate).map_err(Fault::sqlite(CONVERT))?;
+    let txn = conn
+        .transaction_with_behavior(TransactionBehavior::Immediate)
+        .map_err(Fault::sqlite(CONVERT))?;
     convert(namespace, &txn)?;
     failpoint::reached("upgrade/converted");
     txn.commit().map_err(Fault::sqlite(CONVERT))?;
@@ -64,7 +73,11 @@ pub fn upgrade(namespace: &Namespace) -> Result<()> {
 /// # Errors
 /// `Unavailable` when one cannot be deleted.
 pub fn forget_earlier(namespace: &Namespace) -> Result<bool> {
-    let Files { earlier_database, lost_database, .. } = namespace.files();
+    let Files {
+        earlier_database,
+        lost_database,
+        ..
+    } = namespace.files();
     Ok(copies::delete(earlier_database)? | copies::delete(lost_database)?)
 }
 
@@ -78,10 +91,13 @@ fn convert(namespace: &Namespace, txn: &Transaction<'_>) -> Result<()> {
     let snapshot = earlier.upgrade()?;
     let kept = statements::KEPT_TABLES.map(statements::kept_table);
     kept.iter().try_for_each(|(aside, _)| run(aside))?;
-    tables.iter().try_for_each(|name| run(&statements::earlier_table(name).1))?;
+    tables
+        .iter()
+        .try_for_each(|name| run(&statements::earlier_table(name).1))?;
     schema::create_tables(txn).map_err(Fault::sqlite(CONVERT))?;
     run(statements::ADVISE)?;
-    txn.pragma_update(None, "user_version", SCHEMA_AFTER_FIRST).map_err(Fault::sqlite(CONVERT))?;
+    txn.pragma_update(None, "user_version", SCHEMA_AFTER_FIRST)
+        .map_err(Fault::sqlite(CONVERT))?;
     snapshot::write(txn, snapshot)?;
     kept.iter().try_for_each(|(_, back)| run(back))?;
     let Some((row, texts)) = next else { return Ok(()) };
@@ -95,7 +111,9 @@ fn convert(namespace: &Namespace, txn: &Transaction<'_>) -> Result<()> {
 fn read(txn: &Transaction<'_>) -> Result<(Earlier, Vec<String>)> {
     let query = || {
         let mut names = txn.prepare(statements::EARLIER_TABLES)?;
-        let names: Vec<String> = names.query_map([], |row| row.get(0))?.collect::<rusqlite::Result<_>>()?;
+        let names: Vec<String> = names
+            .query_map([], |row| row.get(0))?
+            .collect::<rusqlite::Result<_>>()?;
         let mut records = BTreeMap::new();
         for table in names.iter().filter(|name| !statements::is_beside_records(name)) {
             let mut pairs = txn.prepare(&statements::earlier_table(table).0)?;
@@ -116,8 +134,16 @@ fn next(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(M
     if row.instance.is_some() && namespace.redis_url()?.is_none() {
         namespace.keep_redis_url(FIRST_URL)?;
     }
-    let epoch = epoch_at((SystemClock::new().read().wall / 1000).saturating_sub(FIRST_EPOCH), Some(row.epoch));
-    let files = |row: ModeRow| ModeRow { epoch, engine: ModeEngine::Files, phase: Phase::Serving, ..row };
+    let epoch = epoch_at(
+        (SystemClock::new().read().wall / 1000).saturating_sub(FIRST_EPOCH),
+        Some(row.epoch),
+    );
+    let files = |row: ModeRow| ModeRow {
+        epoch,
+        engine: ModeEngine::Files,
+        phase: Phase::Serving,
+        ..row
+    };
     let journaled = match row.begin_failover("", REASON) {
         // Processes of the earlier release acknowledge nothing more once they see this word.
         Some(preparing) => {
@@ -131,13 +157,24 @@ fn next(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(M
         return match replica::continuation(earlier.csn()?, found.events) {
             Ok(events) => {
                 let texts = earlier.apply(&events, &found.blobs)?;
-                let row = ModeRow { reported_by: None, reason: Some(REASON.to_owned()), ..row };
+                let row = ModeRow {
+                    reported_by: None,
+                    reason: Some(REASON.to_owned()),
+                    ..row
+                };
                 Ok((files(row), texts))
             }
             // Redis may have what is missing here.
             Err(gap) => {
                 tracing::warn!(%gap, "the files lack changes, so the workspace is copied from Redis");
-                Ok((ModeRow { replica_complete: false, run_id: None, ..row }, Texts::default()))
+                Ok((
+                    ModeRow {
+                        replica_complete: false,
+                        run_id: None,
+                        ..row
+                    },
+                    Texts::default(),
+                ))
             }
         };
     }

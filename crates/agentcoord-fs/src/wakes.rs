@@ -48,7 +48,11 @@ impl FsWakes {
     #[must_use]
     pub fn new(namespace: &Namespace, sink: WakeSink) -> Self {
         let subscriber = Subscriber::new(namespace.database().file(), sink);
-        Self { namespace: namespace.clone(), subscriber, thread: Mutex::default() }
+        Self {
+            namespace: namespace.clone(),
+            subscriber,
+            thread: Mutex::default(),
+        }
     }
 
     /// Returns the file that tells of all subscribed channels. Most processes wait only for their own tickets. If they all
@@ -65,11 +69,19 @@ impl FsWakes {
     fn start(&self) -> Result<Sender<Listener>> {
         let reader = self.namespace.open_reader()?;
         let seen = Csn(reader.bounds()?.1);
-        let mut delivery = Delivery { reader, seen, subscriber: Arc::clone(&self.subscriber) };
+        let mut delivery = Delivery {
+            reader,
+            seen,
+            subscriber: Arc::clone(&self.subscriber),
+        };
         let (next, listeners) = channel();
         let run = move || listeners.into_iter().for_each(|listener| delivery.run(listener));
         let thread = std::thread::Builder::new().name("agentcoord-wakes".into());
-        drop(thread.spawn(run).map_err(Fault::io("start a thread that watches", self.namespace.directory()))?);
+        drop(
+            thread
+                .spawn(run)
+                .map_err(Fault::io("start a thread that watches", self.namespace.directory()))?,
+        );
         Ok(next)
     }
 }
@@ -115,7 +127,11 @@ impl Delivery {
         loop {
             self.deliver();
             // Without a subscription, a lost notification does no harm.
-            let longest = if self.subscriber.channels.lock().is_empty() { None } else { Some(SAFETY) };
+            let longest = if self.subscriber.channels.lock().is_empty() {
+                None
+            } else {
+                Some(SAFETY)
+            };
             match listener.wait(longest) {
                 None => return,
                 Some(Noticed::Writes) => {}
@@ -136,7 +152,9 @@ impl Delivery {
             }
         };
         self.seen = csn;
-        let Some(topics) = topics else { return self.subscriber.wake(Wake::Everything) };
+        let Some(topics) = topics else {
+            return self.subscriber.wake(Wake::Everything);
+        };
         for topic in topics {
             self.subscriber.deliver(&topic);
         }

@@ -21,14 +21,22 @@ pub fn checkout_roots(common_dir: &Path) -> Vec<PathBuf> {
     let main = common_dir.parent().filter(|_| has_main).map(Path::to_owned);
 
     // Most repositories have no linked worktrees, and one that was deleted has no root.
-    let linked = std::fs::read_dir(common_dir.join("worktrees")).into_iter().flatten().flatten();
-    main.into_iter().chain(linked.filter_map(|entry| real(&recorded_root(&entry.path())?).ok())).collect()
+    let linked = std::fs::read_dir(common_dir.join("worktrees"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    main.into_iter()
+        .chain(linked.filter_map(|entry| real(&recorded_root(&entry.path())?).ok()))
+        .collect()
 }
 
 /// Reads where a linked worktree was last seen.
 fn recorded_root(git_dir: &Path) -> Option<PathBuf> {
     let dot_git = std::fs::read(git_dir.join("gitdir")).ok()?;
-    git_dir.join(path_of(dot_git.trim_ascii_end())).parent().map(Path::to_owned)
+    git_dir
+        .join(path_of(dot_git.trim_ascii_end()))
+        .parent()
+        .map(Path::to_owned)
 }
 
 /// One copy of a repository's files.
@@ -60,13 +68,30 @@ pub struct Worktree {
 impl Checkout {
     /// Finds the checkout that contains a directory.
     pub fn discover(dir: &Path) -> Result<Self> {
-        let query = ["rev-parse", "--path-format=absolute", "--show-toplevel", "--git-dir", "--git-common-dir"];
+        let query = [
+            "rev-parse",
+            "--path-format=absolute",
+            "--show-toplevel",
+            "--git-dir",
+            "--git-common-dir",
+        ];
         let output = Git::at(dir).command(query).args(["--git-path", "hooks"]).run()?;
 
-        let paths: Vec<PathBuf> = output.trim_ascii_end().split(|byte| *byte == b'\n').map(path_of).collect();
+        let paths: Vec<PathBuf> = output
+            .trim_ascii_end()
+            .split(|byte| *byte == b'\n')
+            .map(path_of)
+            .collect();
         let [root, git_dir, common_dir, hooks_dir] = paths.try_into().map_err(|_| GitError::unexpected(&output))?;
         let root = real(&root).map_err(GitError::io("find", &root))?;
-        Ok(Self { git: Git::at(&root), root, git_dir, common_dir, hooks_dir, was_opened: true })
+        Ok(Self {
+            git: Git::at(&root),
+            root,
+            git_dir,
+            common_dir,
+            hooks_dir,
+            was_opened: true,
+        })
     }
 
     /// Opens the checkout whose root is exactly `root`. Returns `None` if it's been deleted.
@@ -75,7 +100,9 @@ impl Checkout {
         if !root.join(".git").exists() {
             return None;
         }
-        Self::discover(root).ok().filter(|checkout| real(root).is_ok_and(|root| root == checkout.root))
+        Self::discover(root)
+            .ok()
+            .filter(|checkout| real(root).is_ok_and(|root| root == checkout.root))
     }
 
     /// Opens the repository's main worktree, unless it's bare or keeps its git directory elsewhere.
@@ -89,7 +116,10 @@ impl Checkout {
 
         for line in split_nul(&self.git.command(["worktree", "list", "--porcelain", "-z"]).run()?) {
             if let Some(root) = line.strip_prefix(b"worktree ") {
-                worktrees.push(Worktree { root: path_of(root), head_ref: None });
+                worktrees.push(Worktree {
+                    root: path_of(root),
+                    head_ref: None,
+                });
             } else if let (Some(name), Some(worktree)) = (line.strip_prefix(b"branch "), worktrees.last_mut()) {
                 worktree.head_ref = Some(String::from_utf8_lossy(name).into_owned());
             }
@@ -102,12 +132,21 @@ impl Checkout {
     /// This includes those whose files we can't find; see [`is_reachable`](Self::is_reachable).
     pub fn checkouts_of(&self, branch: &str) -> Result<Vec<Self>> {
         let name = Some(branch_ref(branch));
-        let worktrees = self.worktrees()?.into_iter().filter(|worktree| worktree.head_ref == name);
+        let worktrees = self
+            .worktrees()?
+            .into_iter()
+            .filter(|worktree| worktree.head_ref == name);
 
         let open = |Worktree { root, .. }| {
             // For a submodule, git lists the git directory in place of the main worktree.
-            let found = if root.join("HEAD").exists() { Self::discover(&root).ok() } else { None };
-            Self::open(&root).or(found).unwrap_or_else(|| self.unreachable_checkout(root))
+            let found = if root.join("HEAD").exists() {
+                Self::discover(&root).ok()
+            } else {
+                None
+            };
+            Self::open(&root)
+                .or(found)
+                .unwrap_or_else(|| self.unreachable_checkout(root))
         };
         Ok(worktrees.map(open).collect())
     }
@@ -134,26 +173,45 @@ impl Checkout {
         };
         let git_dir = self.linked_git_dirs().find(is_its);
         let git_dir = git_dir.unwrap_or_else(|| self.common_dir.clone());
-        let git = Git::at(&git_dir).with_env("GIT_DIR", &git_dir).with_env("GIT_WORK_TREE", &git_dir);
-        Self { git, root, git_dir, was_opened: false, ..self.clone() }
+        let git = Git::at(&git_dir)
+            .with_env("GIT_DIR", &git_dir)
+            .with_env("GIT_WORK_TREE", &git_dir);
+        Self {
+            git,
+            root,
+            git_dir,
+            was_opened: false,
+            ..self.clone()
+        }
     }
 
     /// Lists the git directories of the linked worktrees, of which most repositories have none.
     pub fn linked_git_dirs(&self) -> impl Iterator<Item = PathBuf> + use<> {
-        std::fs::read_dir(self.common_dir.join("worktrees")).into_iter().flatten().flatten().map(|entry| entry.path())
+        std::fs::read_dir(self.common_dir.join("worktrees"))
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path())
     }
 
     /// Finds the worktree in which a rebase is about to move a branch. HEAD is detached there in the meantime.
     pub fn find_rebase_of(&self, branch: &str) -> Option<PathBuf> {
         let name = branch_ref(branch);
         let is_rebasing = |git_dir: &PathBuf| {
-            let files = ["rebase-merge/head-name", "rebase-apply/head-name", "rebase-merge/update-refs"];
+            let files = [
+                "rebase-merge/head-name",
+                "rebase-apply/head-name",
+                "rebase-merge/update-refs",
+            ];
             // These files exist only during a rebase.
             let mut contents = files.iter().filter_map(|file| std::fs::read(git_dir.join(file)).ok());
             contents.any(|text| text.split(|byte| *byte == b'\n').any(|line| line == name.as_bytes()))
         };
 
-        let git_dir = self.linked_git_dirs().chain([self.common_dir.clone()]).find(is_rebasing)?;
+        let git_dir = self
+            .linked_git_dirs()
+            .chain([self.common_dir.clone()])
+            .find(is_rebasing)?;
         recorded_root(&git_dir).or_else(|| git_dir.parent().map(Path::to_owned))
     }
 
@@ -165,7 +223,10 @@ impl Checkout {
             let is_ref = uses_reftable && ["CHERRY_PICK_HEAD", "REVERT_HEAD"].contains(&marker);
             self.git_dir.join(marker).exists() || is_ref && matches!(self.git.find_commit(marker), Ok(Some(_)))
         };
-        Operation::MARKERS.iter().find(|(marker, _)| exists(marker)).map(|(_, operation)| *operation)
+        Operation::MARKERS
+            .iter()
+            .find(|(marker, _)| exists(marker))
+            .map(|(_, operation)| *operation)
     }
 
     /// Returns whether a commit here would run a hook, counting only hook files whose text `counts` accepts.
@@ -180,7 +241,11 @@ impl Checkout {
         }
 
         // Hooks can also be defined in the configuration.
-        Ok(self.git.command(["config", "--get-regexp", r"^hook\."]).run_optional()?.is_some())
+        Ok(self
+            .git
+            .command(["config", "--get-regexp", r"^hook\."])
+            .run_optional()?
+            .is_some())
     }
 
     /// Lists the files among `paths` whose changes git won't see, because they're ignored or marked as unchanged.
@@ -188,7 +253,9 @@ impl Checkout {
         if paths.is_empty() {
             return Ok(Vec::new());
         }
-        let ignored = self.git.command(["ls-files", "--others", "--ignored", "--exclude-standard", "-z"]);
+        let ignored = self
+            .git
+            .command(["ls-files", "--others", "--ignored", "--exclude-standard", "-z"]);
         Ok([ignored.paths(paths).list_paths()?, self.git.overlooked_paths(paths)?].concat())
     }
 

@@ -60,7 +60,10 @@ pub struct Interrupt {
 impl Interrupt {
     /// Gives each operation `time_limit`, and stops it early once `is_cancelled` returns true.
     pub fn new(time_limit: Duration, is_cancelled: impl Fn() -> bool + Send + Sync + 'static) -> Self {
-        Self { time_limit, is_cancelled: Arc::new(is_cancelled) }
+        Self {
+            time_limit,
+            is_cancelled: Arc::new(is_cancelled),
+        }
     }
 
     /// Gives each operation `time_limit`, with no way to cancel it.
@@ -70,7 +73,10 @@ impl Interrupt {
 
     /// Returns a copy with a time limit of at most `limit`.
     pub fn at_most(&self, limit: Duration) -> Self {
-        Self { time_limit: self.time_limit.min(limit), ..self.clone() }
+        Self {
+            time_limit: self.time_limit.min(limit),
+            ..self.clone()
+        }
     }
 
     /// Returns a copy that ignores a cancel for a moment, for a step that's better finished than undone.
@@ -88,7 +94,9 @@ impl Interrupt {
 
 impl fmt::Debug for Interrupt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Interrupt").field("time_limit", &self.time_limit).finish_non_exhaustive()
+        f.debug_struct("Interrupt")
+            .field("time_limit", &self.time_limit)
+            .finish_non_exhaustive()
     }
 }
 
@@ -106,12 +114,21 @@ impl Git {
     /// Runs git in `dir`, on the repository that contains it.
     pub fn at(dir: impl Into<PathBuf>) -> Self {
         let dir = dir.into();
-        Self { dir, variables: Vec::new(), settings: Vec::new(), keeps_location: false, has_own_process_group: false }
+        Self {
+            dir,
+            variables: Vec::new(),
+            settings: Vec::new(),
+            keeps_location: false,
+            has_own_process_group: false,
+        }
     }
 
     /// Runs git as a git hook would, where the environment names the index of the commit being made.
     pub fn inside_hook(dir: impl Into<PathBuf>) -> Self {
-        Self { keeps_location: true, ..Self::at(dir) }
+        Self {
+            keeps_location: true,
+            ..Self::at(dir)
+        }
     }
 
     /// Returns a copy that sets an environment variable.
@@ -124,7 +141,8 @@ impl Git {
     /// Returns a copy that overrides settings, each given as `name=value`.
     pub fn with_config(&self, settings: &[&str]) -> Self {
         let mut git = self.clone();
-        git.settings.extend(settings.iter().flat_map(|setting| ["-c", setting]).map(OsString::from));
+        git.settings
+            .extend(settings.iter().flat_map(|setting| ["-c", setting]).map(OsString::from));
         git
     }
 
@@ -149,7 +167,10 @@ impl Git {
     /// Returns a copy that Ctrl-C and other signals to our process group don't reach. Use it for steps that would
     /// leave lock files or half-written files behind, and never for one that may prompt on the terminal.
     pub fn in_own_process_group(&self) -> Self {
-        Self { has_own_process_group: true, ..self.clone() }
+        Self {
+            has_own_process_group: true,
+            ..self.clone()
+        }
     }
 
     /// Starts to build a call, such as `git.command(["rev-parse", "HEAD"])`.
@@ -160,7 +181,10 @@ impl Git {
 
         // `-C` gives a clearer error than a missing working directory would.
         command.command.current_dir(".").arg("-C").arg(&self.dir);
-        command.command.args(["-c", "log.showSignature=false", "-c", "color.ui=false"]).args(&self.settings);
+        command
+            .command
+            .args(["-c", "log.showSignature=false", "-c", "color.ui=false"])
+            .args(&self.settings);
         command.args(args)
     }
 
@@ -178,8 +202,19 @@ impl Git {
             signals::apart(&mut command);
         }
 
-        let name = std::iter::once(program).chain(args.iter().copied().take(2)).collect::<Vec<_>>().join(" ");
-        GitCommand { command, program, name, input: None, interrupt: None, is_guarded: false }.args(args)
+        let name = std::iter::once(program)
+            .chain(args.iter().copied().take(2))
+            .collect::<Vec<_>>()
+            .join(" ");
+        GitCommand {
+            command,
+            program,
+            name,
+            input: None,
+            interrupt: None,
+            is_guarded: false,
+        }
+        .args(args)
     }
 
     /// Returns a command for any program that should work on this repository rather than the caller's.
@@ -211,7 +246,13 @@ impl Git {
         if !self.is_enabled("commit.gpgSign")? {
             return Ok(Vec::new());
         }
-        self.command(["config", "-z", "--get-regexp", r"^(commit\.gpgsign|gpg\..*|user\.(signingkey|email))$"]).run()
+        self.command([
+            "config",
+            "-z",
+            "--get-regexp",
+            r"^(commit\.gpgsign|gpg\..*|user\.(signingkey|email))$",
+        ])
+        .run()
     }
 }
 
@@ -317,9 +358,16 @@ impl GitCommand {
     }
 
     fn run_with_pipes(&mut self) -> io::Result<Output> {
-        let Some(input) = &self.input else { return self.command.stdin(Stdio::null()).output() };
+        let Some(input) = &self.input else {
+            return self.command.stdin(Stdio::null()).output();
+        };
 
-        let mut child = self.command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        let mut child = self
+            .command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()?;
         let stdin = child.stdin.take();
         std::thread::scope(|scope| {
             // If git stops reading early, its exit status says why.
@@ -340,11 +388,16 @@ impl GitCommand {
             }
             if interrupt.is_cancelled() {
                 stop(&mut child);
-                return Err(GitError::Interrupted { command: self.name.clone() });
+                return Err(GitError::Interrupted {
+                    command: self.name.clone(),
+                });
             }
             if started.elapsed() >= interrupt.time_limit {
                 stop(&mut child);
-                return Err(GitError::TimedOut { command: self.name.clone(), limit: interrupt.time_limit });
+                return Err(GitError::TimedOut {
+                    command: self.name.clone(),
+                    limit: interrupt.time_limit,
+                });
             }
             std::thread::sleep(POLL_INTERVAL);
         };
@@ -356,10 +409,16 @@ impl GitCommand {
 
         let read = |mut file: File| {
             let mut bytes = Vec::new();
-            file.rewind().and_then(|()| file.read_to_end(&mut bytes)).map_err(|error| self.spawn_error(error))?;
+            file.rewind()
+                .and_then(|()| file.read_to_end(&mut bytes))
+                .map_err(|error| self.spawn_error(error))?;
             Ok::<_, GitError>(bytes)
         };
-        Ok(Output { status, stdout: read(stdout)?, stderr: read(stderr)? })
+        Ok(Output {
+            status,
+            stdout: read(stdout)?,
+            stderr: read(stderr)?,
+        })
     }
 
     fn spawn_with_files(&mut self) -> io::Result<(Child, [File; 2])> {
@@ -369,7 +428,12 @@ impl GitCommand {
 
         let stdout = tempfile::tempfile()?;
         let stderr = tempfile::tempfile()?;
-        let child = self.command.stdin(stdin).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
+        let child = self
+            .command
+            .stdin(stdin)
+            .stdout(stdout.try_clone()?)
+            .stderr(stderr.try_clone()?)
+            .spawn()?;
         Ok((child, [stdout, stderr]))
     }
 
@@ -385,8 +449,14 @@ impl GitCommand {
 
         // Hooks print their findings on stdout.
         let stdout = &output.stdout[output.stdout.len().saturating_sub(MAX_STDOUT)..];
-        let message = String::from_utf8_lossy(&[stdout, &output.stderr].concat()).trim().to_owned();
-        GitError::Failed { command: self.name, status: output.status, message }
+        let message = String::from_utf8_lossy(&[stdout, &output.stderr].concat())
+            .trim()
+            .to_owned();
+        GitError::Failed {
+            command: self.name,
+            status: output.status,
+            message,
+        }
     }
 }
 

@@ -31,7 +31,15 @@ impl Commit {
     pub fn synthetic(tree: TreeId, parents: Vec<CommitId>, message: &str) -> Self {
         let nobody = b"agentcoord <agentcoord> 0 +0000".to_vec();
         let message = format!("{message}\n").into_bytes();
-        Self { tree, parents, message, is_signed: false, author: nobody.clone(), committer: nobody, encoding: None }
+        Self {
+            tree,
+            parents,
+            message,
+            is_signed: false,
+            author: nobody.clone(),
+            committer: nobody,
+            encoding: None,
+        }
     }
 
     /// Replaces the message with UTF-8 text.
@@ -51,9 +59,14 @@ impl Commit {
     }
 
     fn parse(object: &[u8]) -> Result<Self> {
-        let end = object.windows(2).position(|pair| pair == b"\n\n").unwrap_or(object.len());
+        let end = object
+            .windows(2)
+            .position(|pair| pair == b"\n\n")
+            .unwrap_or(object.len());
         let values = |name: &'static [u8]| {
-            object[..end].split(|byte| *byte == b'\n').filter_map(move |line| line.strip_prefix(name))
+            object[..end]
+                .split(|byte| *byte == b'\n')
+                .filter_map(move |line| line.strip_prefix(name))
         };
         let required = |name| values(name).next().ok_or_else(|| GitError::unexpected(object));
 
@@ -74,8 +87,10 @@ impl Commit {
         headers.extend([("author", &self.author[..]), ("committer", &self.committer[..])]);
         headers.extend(self.encoding.as_deref().map(|encoding| ("encoding", encoding)));
 
-        let mut object: Vec<u8> =
-            headers.into_iter().flat_map(|(name, value)| [name.as_bytes(), b" ", value, b"\n"].concat()).collect();
+        let mut object: Vec<u8> = headers
+            .into_iter()
+            .flat_map(|(name, value)| [name.as_bytes(), b" ", value, b"\n"].concat())
+            .collect();
         object.push(b'\n');
         object.extend(&self.message);
         object
@@ -116,11 +131,19 @@ impl Git {
         let mut git = self.with_config(&[&format!("i18n.commitEncoding={encoding}")]);
 
         for (identity, variables) in [
-            (&commit.author, ["GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_AUTHOR_DATE"]),
-            (&commit.committer, ["GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL", "GIT_COMMITTER_DATE"]),
+            (
+                &commit.author,
+                ["GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_AUTHOR_DATE"],
+            ),
+            (
+                &commit.committer,
+                ["GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL", "GIT_COMMITTER_DATE"],
+            ),
         ] {
             let [name, email, date] = split_identity(identity);
-            git = git.with_env(variables[0], os_string(name)).with_env(variables[1], os_string(email));
+            git = git
+                .with_env(variables[0], os_string(name))
+                .with_env(variables[1], os_string(email));
             git = git.with_env(variables[2], os_string(&[b"@", date].concat()));
         }
 
@@ -141,11 +164,21 @@ impl Git {
         excluded: impl IntoIterator<Item = &'a CommitId>,
     ) -> Result<Vec<Revision>> {
         let range: String = excluded.into_iter().map(|commit| format!("^{commit}\n")).collect();
-        let list = self.command(["rev-list", "--reverse", "--topo-order", "--parents", tip.as_str(), "--stdin"]);
+        let list = self.command([
+            "rev-list",
+            "--reverse",
+            "--topo-order",
+            "--parents",
+            tip.as_str(),
+            "--stdin",
+        ]);
 
         let revision = |line: &str| {
             let mut ids = line.split(' ').map(CommitId::parse).collect::<Result<Vec<_>>>()?;
-            Ok(Revision { id: ids.remove(0), parents: ids })
+            Ok(Revision {
+                id: ids.remove(0),
+                parents: ids,
+            })
         };
         list.stdin(range).text()?.lines().map(revision).collect()
     }
@@ -153,13 +186,25 @@ impl Git {
     /// Returns the messages of some commits as UTF-8, in the given order.
     pub fn messages<'a>(&self, commits: impl IntoIterator<Item = &'a CommitId>) -> Result<String> {
         let ids: String = commits.into_iter().map(|commit| format!("{commit}\n")).collect();
-        let options = ["rev-list", "--no-walk=unsorted", "--no-commit-header", "--encoding=UTF-8", "--format=%B"];
+        let options = [
+            "rev-list",
+            "--no-walk=unsorted",
+            "--no-commit-header",
+            "--encoding=UTF-8",
+            "--format=%B",
+        ];
         self.command(options).arg("--stdin").stdin(ids).text()
     }
 
     /// Describes the last commit in the history of `tip` that changed a path, as `id subject (author)`.
     pub fn describe_last_change(&self, tip: &CommitId, path: &RepoPath) -> Result<String> {
-        let options = ["rev-list", "-1", "--no-commit-header", "--encoding=UTF-8", "--format=%h %s (%an)"];
+        let options = [
+            "rev-list",
+            "-1",
+            "--no-commit-header",
+            "--encoding=UTF-8",
+            "--format=%h %s (%an)",
+        ];
         self.command(options).arg(tip).paths([path]).text()
     }
 }
@@ -170,8 +215,10 @@ mod tests {
 
     #[test]
     fn rewriting_a_commit_drops_only_its_signature() {
-        let start =
-            format!("tree {0}\nparent {0}\nauthor A <a@b> 1 +0100\ncommitter C <c@d> 2 +0000\n", "a".repeat(40));
+        let start = format!(
+            "tree {0}\nparent {0}\nauthor A <a@b> 1 +0100\ncommitter C <c@d> 2 +0000\n",
+            "a".repeat(40)
+        );
         let rest = b"encoding ISO-8859-1\n\n#42 caf\xe9\n\nparent in the message\n";
         let signed = [start.as_bytes(), b"gpgsig BEGIN\n parent x\n \n END\n", rest].concat();
 

@@ -16,7 +16,11 @@ pub enum GitError {
     NotInstalled { program: &'static str },
 
     #[error("{command} failed ({status}): {message}")]
-    Failed { command: String, status: ExitStatus, message: String },
+    Failed {
+        command: String,
+        status: ExitStatus,
+        message: String,
+    },
 
     #[error("git is blocked by the lock file {}; another git is running, or one has crashed", .0.display())]
     Locked(PathBuf),
@@ -31,13 +35,21 @@ pub enum GitError {
     UnexpectedOutput(String),
 
     #[error("could not {action} {}: {source}", path.display())]
-    Io { action: &'static str, path: PathBuf, source: io::Error },
+    Io {
+        action: &'static str,
+        path: PathBuf,
+        source: io::Error,
+    },
 }
 
 impl GitError {
     /// Returns a function for `map_err` that says what was being done to which file.
     pub fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
-        move |source| Self::Io { action, path: path.to_owned(), source }
+        move |source| Self::Io {
+            action,
+            path: path.to_owned(),
+            source,
+        }
     }
 
     pub(crate) fn unexpected(output: &[u8]) -> Self {

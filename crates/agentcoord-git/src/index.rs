@@ -25,10 +25,19 @@ pub(crate) fn parse_stages<'a>(records: impl Iterator<Item = &'a [u8]>) -> Resul
 
     for record in records {
         let ([mode, id, stage], path) = split_record(record)?;
-        let entry = Some(TreeEntry { path: path.clone(), mode: Mode::parse(mode)?, id: ObjectId::parse(id)? });
+        let entry = Some(TreeEntry {
+            path: path.clone(),
+            mode: Mode::parse(mode)?,
+            id: ObjectId::parse(id)?,
+        });
 
         let known = files.pop_if(|file| file.path == path);
-        let mut file = known.unwrap_or(UnmergedFile { path, base: None, ours: None, theirs: None });
+        let mut file = known.unwrap_or(UnmergedFile {
+            path,
+            base: None,
+            ours: None,
+            theirs: None,
+        });
         match stage {
             b"1" => file.base = entry,
             b"2" => file.ours = entry,
@@ -77,13 +86,20 @@ impl Git {
     pub fn status(&self, options: &[&str], paths: &[RepoPath]) -> Result<Vec<StatusEntry>> {
         // Otherwise git would lock the index to refresh it, and another agent's commit could fail.
         let git = self.with_env("GIT_OPTIONAL_LOCKS", "0");
-        let status = git.command(["status", "--porcelain=v1", "-z", "--no-renames", "--untracked-files=normal"]);
+        let status = git.command([
+            "status",
+            "--porcelain=v1",
+            "-z",
+            "--no-renames",
+            "--untracked-files=normal",
+        ]);
         let output = status.args(options).paths(paths).run()?;
 
         let entry = |record: &[u8]| match record {
-            [staged, unstaged, b' ', path @ ..] => {
-                Ok(StatusEntry { path: RepoPath::new(path), code: [*staged, *unstaged] })
-            }
+            [staged, unstaged, b' ', path @ ..] => Ok(StatusEntry {
+                path: RepoPath::new(path),
+                code: [*staged, *unstaged],
+            }),
             _ => Err(GitError::unexpected(record)),
         };
         split_nul(&output).map(entry).collect()
@@ -92,7 +108,11 @@ impl Git {
     /// Lists the ignored files and directories. A directory that's ignored as a whole is one entry.
     pub fn ignored_paths(&self) -> Result<Vec<RepoPath>> {
         let status = self.status(&["--ignored=matching", "--ignore-submodules=all"], &[])?;
-        Ok(status.into_iter().filter(StatusEntry::is_ignored).map(|entry| entry.path).collect())
+        Ok(status
+            .into_iter()
+            .filter(StatusEntry::is_ignored)
+            .map(|entry| entry.path)
+            .collect())
     }
 
     /// Lists the files among `paths` whose changes git ignores because of skip-worktree or assume-unchanged.
@@ -112,22 +132,39 @@ impl Git {
         }
 
         // Git refuses paths it can't find. Those that `git rm` removed are already staged.
-        let found = self.command(["ls-files", "--cached", "--others", "-z"]).paths(paths).list_paths()?;
-        if found.is_empty() { Ok(()) } else { self.command(["add", "--all"]).paths(&found).run().map(drop) }
+        let found = self
+            .command(["ls-files", "--cached", "--others", "-z"])
+            .paths(paths)
+            .list_paths()?;
+        if found.is_empty() {
+            Ok(())
+        } else {
+            self.command(["add", "--all"]).paths(&found).run().map(drop)
+        }
     }
 
     /// Puts entries into the index, replacing any conflict at their paths.
     pub fn set_index_entries(&self, entries: &[TreeEntry]) -> Result<()> {
         let record = |entry: &TreeEntry| {
-            [format!("{} {}\t", entry.mode.octal(), entry.id).as_bytes(), entry.path.as_bytes(), b"\0"].concat()
+            [
+                format!("{} {}\t", entry.mode.octal(), entry.id).as_bytes(),
+                entry.path.as_bytes(),
+                b"\0",
+            ]
+            .concat()
         };
         let records: Vec<u8> = entries.iter().flat_map(record).collect();
-        self.command(["update-index", "-z", "--index-info"]).stdin(records).run().map(drop)
+        self.command(["update-index", "-z", "--index-info"])
+            .stdin(records)
+            .run()
+            .map(drop)
     }
 
     /// Updates the index's record of file times, so that a file that was only touched doesn't count as changed.
     pub fn refresh_index(&self) -> Result<()> {
-        self.command(["update-index", "-q", "--unmerged", "--refresh"]).run_optional().map(drop)
+        self.command(["update-index", "-q", "--unmerged", "--refresh"])
+            .run_optional()
+            .map(drop)
     }
 
     /// Stores the index as a tree.

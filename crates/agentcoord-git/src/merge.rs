@@ -54,8 +54,15 @@ impl Attributes {
         let root = dir.path().join("tree");
         std::fs::create_dir(&root).map_err(GitError::io("create", &root))?;
 
-        let listing = checkout.git.command(["diff-tree", "-r", "-z", "--name-only"]).arg(checkout.git.empty_tree()?);
-        for path in listing.arg(&tree).args(["--", ":(top,glob)**/.gitattributes"]).list_paths()? {
+        let listing = checkout
+            .git
+            .command(["diff-tree", "-r", "-z", "--name-only"])
+            .arg(checkout.git.empty_tree()?);
+        for path in listing
+            .arg(&tree)
+            .args(["--", ":(top,glob)**/.gitattributes"])
+            .list_paths()?
+        {
             // A tree can hold any name, and only a checkout would reject these.
             if path.parents().any(|parent| parent.file_name() == "..") {
                 continue;
@@ -63,12 +70,19 @@ impl Attributes {
             let content = checkout.git.read_file(&tree, &path)?.unwrap_or_default();
             let file = path.under(&root);
             let written = std::fs::create_dir_all(file.parent().unwrap_or(&root));
-            written.and_then(|()| std::fs::write(&file, content)).map_err(GitError::io("write", &file))?;
+            written
+                .and_then(|()| std::fs::write(&file, content))
+                .map_err(GitError::io("write", &file))?;
         }
 
-        let git = Git::at(&root).with_env("GIT_DIR", &checkout.git_dir).with_env("GIT_WORK_TREE", &root);
+        let git = Git::at(&root)
+            .with_env("GIT_DIR", &checkout.git_dir)
+            .with_env("GIT_WORK_TREE", &root);
         let git = git.with_index(&dir.path().join("index")).with_config(&MERGE_SETTINGS);
-        Ok(Self { git: git.with_config(&["core.fsmonitor=false", "core.sparseCheckout=false"]), dir })
+        Ok(Self {
+            git: git.with_config(&["core.fsmonitor=false", "core.sparseCheckout=false"]),
+            dir,
+        })
     }
 
     /// Returns a git that sees these attributes.
@@ -78,7 +92,10 @@ impl Attributes {
 
     /// Merges two commits, starting from their common ancestors.
     pub fn merge(&self, ours: &CommitId, theirs: &CommitId) -> Result<MergedTree> {
-        let merge = self.git.command(["merge-tree", "--write-tree", "--messages", "-z"]).args([ours, theirs]);
+        let merge = self
+            .git
+            .command(["merge-tree", "--write-tree", "--messages", "-z"])
+            .args([ours, theirs]);
         let output = merge.run_accepting(|code| code <= 1)?;
 
         // The tree comes first, then the conflicted files, an empty record, and the messages.
@@ -92,7 +109,11 @@ impl Attributes {
             record.starts_with(b"CONFLICT") && !record.contains(&b':') && record != b"CONFLICT (contents)"
         };
         let has_structural_conflict = !output.status.success() && (conflicts.is_empty() || records.any(is_structural));
-        Ok(MergedTree { tree, conflicts, has_structural_conflict })
+        Ok(MergedTree {
+            tree,
+            conflicts,
+            has_structural_conflict,
+        })
     }
 
     /// Applies the difference between `base` and `theirs` to the tree `ours`, as a cherry-pick does.
@@ -114,7 +135,10 @@ impl Attributes {
 impl Git {
     /// Returns the value of an attribute for a path: `set`, `unset`, `unspecified`, or the text it's set to.
     pub fn attribute(&self, name: &str, path: &RepoPath) -> Result<String> {
-        let output = self.command(["check-attr", "-z", name, "--"]).arg(path_of(path.as_bytes())).run()?;
+        let output = self
+            .command(["check-attr", "-z", name, "--"])
+            .arg(path_of(path.as_bytes()))
+            .run()?;
         Ok(String::from_utf8_lossy(split_nul(&output).nth(2).unwrap_or_default()).into_owned())
     }
 }

@@ -32,7 +32,11 @@ impl RepoPath {
 
     /// Appends a relative path.
     pub fn join(&self, below: impl AsRef<[u8]>) -> Self {
-        if self.0.is_empty() { Self::new(below) } else { Self::new([&self.0[..], b"/", below.as_ref()].concat()) }
+        if self.0.is_empty() {
+            Self::new(below)
+        } else {
+            Self::new([&self.0[..], b"/", below.as_ref()].concat())
+        }
     }
 
     /// Returns the last component, lossily converted for matching against known names.
@@ -51,7 +55,10 @@ impl RepoPath {
         if directory.0.is_empty() {
             return Some(self.clone());
         }
-        self.0.strip_prefix(directory.as_bytes())?.strip_prefix(b"/").map(Self::new)
+        self.0
+            .strip_prefix(directory.as_bytes())?
+            .strip_prefix(b"/")
+            .map(Self::new)
     }
 
     /// Returns whether this path is `other`, or inside it.
@@ -155,6 +162,9 @@ mod tests {
         assert!(path.starts_with(&RepoPath::new("src/lib/")));
         assert!(path.starts_with(&RepoPath::default()));
         assert!(!path.starts_with(&RepoPath::new("src/li")));
-        assert_eq!(path.parents().collect::<Vec<_>>(), ["src", "src/lib"].map(RepoPath::new));
+        assert_eq!(
+            path.parents().collect::<Vec<_>>(),
+            ["src", "src/lib"].map(RepoPath::new)
+        );
     }
 }

@@ -18,12 +18,18 @@ impl Git {
 
     /// Resolves a revision that must exist.
     pub fn resolve(&self, revision: &str) -> Result<CommitId> {
-        CommitId::parse(self.command(["rev-parse", "--verify", &format!("{revision}^{{commit}}")]).run()?)
+        CommitId::parse(
+            self.command(["rev-parse", "--verify", &format!("{revision}^{{commit}}")])
+                .run()?,
+        )
     }
 
     /// Returns the tree of a commit.
     pub fn tree_of(&self, commit: &CommitId) -> Result<TreeId> {
-        TreeId::parse(self.command(["rev-parse", "--verify", &format!("{commit}^{{tree}}")]).run()?)
+        TreeId::parse(
+            self.command(["rev-parse", "--verify", &format!("{commit}^{{tree}}")])
+                .run()?,
+        )
     }
 
     /// Returns the shortest unambiguous form of an id, as git would print it.
@@ -33,14 +39,18 @@ impl Git {
 
     /// Returns the ref that a symbolic ref points to, or `None` if it isn't symbolic.
     pub fn symbolic_ref(&self, name: &str) -> Result<Option<String>> {
-        let Some(target) = self.command(["symbolic-ref", "--quiet", name]).run_optional()? else { return Ok(None) };
+        let Some(target) = self.command(["symbolic-ref", "--quiet", name]).run_optional()? else {
+            return Ok(None);
+        };
         let target = String::from_utf8(target).map_err(|error| GitError::unexpected(error.as_bytes()))?;
         Ok(Some(target.trim_end_matches('\n').to_owned()))
     }
 
     /// Returns the name of the branch that's checked out, or `None` if HEAD is detached.
     pub fn current_branch(&self) -> Result<Option<String>> {
-        Ok(self.symbolic_ref("HEAD")?.and_then(|name| name.strip_prefix("refs/heads/").map(str::to_owned)))
+        Ok(self
+            .symbolic_ref("HEAD")?
+            .and_then(|name| name.strip_prefix("refs/heads/").map(str::to_owned)))
     }
 
     /// Returns whether `ancestor` is `descendant`, or in its history.
@@ -48,17 +58,29 @@ impl Git {
         if ancestor == descendant {
             return Ok(true);
         }
-        Ok(self.command(["merge-base", "--is-ancestor"]).args([ancestor, descendant]).run_optional()?.is_some())
+        Ok(self
+            .command(["merge-base", "--is-ancestor"])
+            .args([ancestor, descendant])
+            .run_optional()?
+            .is_some())
     }
 
     /// Returns the newest commit that two histories share.
     pub fn merge_base(&self, one: &CommitId, other: &CommitId) -> Result<Option<CommitId>> {
-        self.command(["merge-base"]).args([one, other]).run_optional()?.map(CommitId::parse).transpose()
+        self.command(["merge-base"])
+            .args([one, other])
+            .run_optional()?
+            .map(CommitId::parse)
+            .transpose()
     }
 
     /// Moves a ref to `new`, and fails unless it's at `expected`.
     pub fn compare_and_swap(&self, name: &str, expected: &CommitId, new: &CommitId, reason: &str) -> Result<()> {
-        self.in_own_process_group().command(["update-ref", "-m", reason, name]).args([new, expected]).run().map(drop)
+        self.in_own_process_group()
+            .command(["update-ref", "-m", reason, name])
+            .args([new, expected])
+            .run()
+            .map(drop)
     }
 
     /// Sets or deletes several refs in one transaction.
@@ -71,7 +93,12 @@ impl Git {
         if script.is_empty() {
             return Ok(());
         }
-        self.in_own_process_group().without_hooks().command(["update-ref", "--stdin"]).stdin(script).run().map(drop)
+        self.in_own_process_group()
+            .without_hooks()
+            .command(["update-ref", "--stdin"])
+            .stdin(script)
+            .run()
+            .map(drop)
     }
 
     /// Lists the full names of the refs below a prefix.
@@ -82,7 +109,9 @@ impl Git {
 
     /// Lists the values a ref has had, newest first, each with git's reason for the change.
     pub fn reflog(&self, name: &str) -> Result<Vec<(CommitId, String)>> {
-        let log = self.command(["log", "--walk-reflogs", "--format=%H %gs", name, "--"]).text()?;
+        let log = self
+            .command(["log", "--walk-reflogs", "--format=%H %gs", name, "--"])
+            .text()?;
         let entry = |line: &str| {
             let (commit, reason) = line.split_once(' ').unwrap_or((line, ""));
             Ok((CommitId::parse(commit)?, reason.to_owned()))

@@ -81,7 +81,12 @@ impl ScratchWorktree {
 
     /// Deletes the unused worktrees of a pool that's no longer needed.
     pub fn retire_pool(pool: &Path) {
-        for git_dir in std::fs::read_dir(pool).into_iter().flatten().flatten().map(|entry| entry.path()) {
+        for git_dir in std::fs::read_dir(pool)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path())
+        {
             if std::fs::remove_file(git_dir.join(FREE_FILE)).is_ok() {
                 // The files go when the next worktree is created. Whatever is left is harmless.
                 drop(std::fs::remove_dir_all(git_dir));
@@ -100,9 +105,12 @@ impl ScratchWorktree {
         match root {
             // A sandbox may not let us write to a worktree that was created outside it.
             Some(root) if files::check_writable(&root).is_err() => None,
-            Some(root) if std::fs::remove_file(git_dir.join(FREE_FILE)).is_ok() => {
-                Some(Self { git: Git::at(&root), root, git_dir: git_dir.to_owned(), _lock: lock })
-            }
+            Some(root) if std::fs::remove_file(git_dir.join(FREE_FILE)).is_ok() => Some(Self {
+                git: Git::at(&root),
+                root,
+                git_dir: git_dir.to_owned(),
+                _lock: lock,
+            }),
             _ => {
                 // Without its git directory, a git that's still running there can't commit. If this fails, the next
                 // user tries again.
@@ -144,7 +152,12 @@ impl ScratchWorktree {
         std::fs::write(root.join(".git"), line("gitdir: ", &git_dir))?;
         files::write_pointer(&root, &git_dir.join(ROOT_POINTER))?;
 
-        Ok(Self { git: Git::at(&root), root, git_dir, _lock: lock })
+        Ok(Self {
+            git: Git::at(&root),
+            root,
+            git_dir,
+            _lock: lock,
+        })
     }
 }
 
@@ -164,7 +177,10 @@ fn delete_in_background(roots: &[PathBuf]) {
         return;
     }
 
-    let renamed: Vec<PathBuf> = roots.iter().map(|root| root.with_extension(DELETED_EXTENSION)).collect();
+    let renamed: Vec<PathBuf> = roots
+        .iter()
+        .map(|root| root.with_extension(DELETED_EXTENSION))
+        .collect();
     for (root, new_name) in roots.iter().zip(&renamed) {
         drop(std::fs::rename(root, new_name));
     }
@@ -172,7 +188,13 @@ fn delete_in_background(roots: &[PathBuf]) {
     let mut shell = Command::new("sh");
     shell.args(["-c", r#"rm -rf -- "$@" &"#, "sh"]).args(&renamed);
     signals::in_background(signals::apart(&mut shell));
-    if shell.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status().is_err() {
+    if shell
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .status()
+        .is_err()
+    {
         renamed.iter().for_each(|root| drop(std::fs::remove_dir_all(root)));
     }
 }

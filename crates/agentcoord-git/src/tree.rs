@@ -59,7 +59,10 @@ pub struct TreeEntry {
 
 /// Splits a record of the form `a b c<TAB>path`, which `ls-tree`, `ls-files` and `merge-tree` all print.
 pub(crate) fn split_record(record: &[u8]) -> Result<([&[u8]; 3], RepoPath)> {
-    let tab = record.iter().position(|byte| *byte == b'\t').ok_or_else(|| GitError::unexpected(record))?;
+    let tab = record
+        .iter()
+        .position(|byte| *byte == b'\t')
+        .ok_or_else(|| GitError::unexpected(record))?;
     let fields: Vec<&[u8]> = record[..tab].split(|byte| *byte == b' ').collect();
     let fields = fields.try_into().map_err(|_| GitError::unexpected(record))?;
     Ok((fields, RepoPath::new(&record[tab + 1..])))
@@ -70,7 +73,11 @@ impl Git {
     pub fn list_tree(&self, tree: impl AsRef<OsStr>) -> Result<Vec<TreeEntry>> {
         let entry = |record| {
             let ([mode, _, id], path) = split_record(record)?;
-            Ok(TreeEntry { path, mode: Mode::parse(mode)?, id: ObjectId::parse(id)? })
+            Ok(TreeEntry {
+                path,
+                mode: Mode::parse(mode)?,
+                id: ObjectId::parse(id)?,
+            })
         };
         let listing = self.command(["ls-tree", "-r", "-z", "--full-tree"]).arg(tree).run()?;
         split_nul(&listing).map(entry).collect()
@@ -78,8 +85,15 @@ impl Git {
 
     /// Finds what a tree or commit has at a path.
     pub fn find_object(&self, tree: impl AsRef<OsStr>, path: &RepoPath) -> Result<Option<ObjectId>> {
-        let listing = self.command(["ls-tree", "-z", "--full-tree"]).arg(tree).paths([path]).run()?;
-        split_nul(&listing).next().map(|record| ObjectId::parse(split_record(record)?.0[2])).transpose()
+        let listing = self
+            .command(["ls-tree", "-z", "--full-tree"])
+            .arg(tree)
+            .paths([path])
+            .run()?;
+        split_nul(&listing)
+            .next()
+            .map(|record| ObjectId::parse(split_record(record)?.0[2]))
+            .transpose()
     }
 
     /// Reads a blob as it's stored, without filters.
@@ -94,7 +108,11 @@ impl Git {
 
     /// Stores a blob as it is, without filters.
     pub fn write_blob(&self, content: &[u8]) -> Result<ObjectId> {
-        ObjectId::parse(self.command(["hash-object", "-w", "--no-filters", "--stdin"]).stdin(content).run()?)
+        ObjectId::parse(
+            self.command(["hash-object", "-w", "--no-filters", "--stdin"])
+                .stdin(content)
+                .run()?,
+        )
     }
 
     /// Lists the files that differ between two trees or commits. A renamed file appears under both names.
@@ -105,8 +123,11 @@ impl Git {
     /// Lists the files that any of these commits changes. Merges are left out.
     pub fn paths_touched_by<'a>(&self, commits: impl IntoIterator<Item = &'a CommitId>) -> Result<Vec<RepoPath>> {
         let ids: String = commits.into_iter().map(|commit| format!("{commit}\n")).collect();
-        let mut paths =
-            self.command(DIFF_NAMES).args(["--root", "--no-commit-id", "--stdin"]).stdin(ids).list_paths()?;
+        let mut paths = self
+            .command(DIFF_NAMES)
+            .args(["--root", "--no-commit-id", "--stdin"])
+            .stdin(ids)
+            .list_paths()?;
         paths.sort();
         paths.dedup();
         Ok(paths)
@@ -118,4 +139,11 @@ impl Git {
     }
 }
 
-const DIFF_NAMES: [&str; 6] = ["diff-tree", "-r", "-z", "--name-only", "--no-renames", "--ignore-submodules=none"];
+const DIFF_NAMES: [&str; 6] = [
+    "diff-tree",
+    "-r",
+    "-z",
+    "--name-only",
+    "--no-renames",
+    "--ignore-submodules=none",
+];

@@ -22,7 +22,10 @@ pub struct Conflict {
 
 /// Returns whether merges can be tried in a checkout, which takes a commit and git 2.38 or newer.
 pub fn is_possible(root: &Path) -> bool {
-    Git::at(root).command(["merge-tree", "--write-tree", "HEAD", "HEAD"]).run().is_ok()
+    Git::at(root)
+        .command(["merge-tree", "--write-tree", "HEAD", "HEAD"])
+        .run()
+        .is_ok()
 }
 
 /// Lists the files among `paths` that have conflicting changes in two checkouts.
@@ -42,7 +45,11 @@ pub fn find_conflicts(roots: [&Path; 2], paths: &[RepoPath]) -> Result<Vec<Confl
     let snapshot = |checkout: Checkout| -> Result<_> {
         let git = checkout.git.with_env("GIT_OBJECT_DIRECTORY", objects.path());
         let git = git.with_env("GIT_ALTERNATE_OBJECT_DIRECTORIES", checkout.common_dir.join("objects"));
-        let tree = Checkout { git: git.clone(), ..checkout }.tree_with(&paths)?;
+        let tree = Checkout {
+            git: git.clone(),
+            ..checkout
+        }
+        .tree_with(&paths)?;
         let commit = git.write_commit(&Commit::synthetic(tree, vec![git.resolve("HEAD")?], "Trial merge"))?;
         Ok((commit, git))
     };
@@ -62,11 +69,20 @@ pub fn find_conflicts(roots: [&Path; 2], paths: &[RepoPath]) -> Result<Vec<Confl
         let merged = String::from_utf8_lossy(&merged);
         let lines = [0, 1].map(|side| {
             let text = std::fs::read(path.under(roots[side])).unwrap_or_default();
-            lines(&merged, [ours.as_str(), theirs.as_str()], side, &String::from_utf8_lossy(&text))
+            lines(
+                &merged,
+                [ours.as_str(), theirs.as_str()],
+                side,
+                &String::from_utf8_lossy(&text),
+            )
         });
         Conflict { path, lines }
     };
-    Ok(records.map(RepoPath::new).filter(|path| paths.contains(path)).map(locate).collect())
+    Ok(records
+        .map(RepoPath::new)
+        .filter(|path| paths.contains(path))
+        .map(locate)
+        .collect())
 }
 
 /// Returns where the conflicting lines of a side stand in its own file. `merged` has them between markers with the names of the
@@ -81,10 +97,16 @@ fn lines(merged: &str, commits: [&str; 2], side: usize, own: &str) -> Vec<String
             Some(0) if line == "=======" => inside = Some(1),
             Some(1) if line.starts_with(">>>>>>> ") && line.contains(commits[1]) => {
                 let part = &std::mem::take(&mut parts)[side];
-                let found = own[after..].windows(part.len().max(1)).position(|lines| lines == part.as_slice());
+                let found = own[after..]
+                    .windows(part.len().max(1))
+                    .position(|lines| lines == part.as_slice());
                 if let Some(start) = found.map(|at| after + at + 1) {
                     after = start + part.len() - 1;
-                    places.push(if start == after { start.to_string() } else { format!("{start}-{after}") });
+                    places.push(if start == after {
+                        start.to_string()
+                    } else {
+                        format!("{start}-{after}")
+                    });
                 }
                 inside = None;
             }
@@ -103,7 +125,11 @@ mod tests {
     fn conflicting_lines_are_those_of_the_own_file() {
         let merged = "new\na\n<<<<<<< 1\nx\ny\n=======\n>>>>>>> 2\nb\n<<<<<<< 1\nx\n=======\nz\n>>>>>>> 2\n";
         assert_eq!(lines(merged, ["1", "2"], 0, "a\nx\ny\nb\nx\n"), ["2-3", "5"]);
-        assert_eq!(lines(merged, ["1", "2"], 1, "new\na\nb\nz\n"), ["4"], "it has deleted the others");
+        assert_eq!(
+            lines(merged, ["1", "2"], 1, "new\na\nb\nz\n"),
+            ["4"],
+            "it has deleted the others"
+        );
         assert!(lines("binary", ["1", "2"], 0, "").is_empty());
     }
 }

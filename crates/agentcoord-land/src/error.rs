@@ -19,7 +19,11 @@ pub enum LandError {
     Coordination(#[from] agentcoord::Error),
 
     #[error("could not {action} {}: {source}", path.display())]
-    Io { action: &'static str, path: PathBuf, source: io::Error },
+    Io {
+        action: &'static str,
+        path: PathBuf,
+        source: io::Error,
+    },
 
     #[error("{} is damaged: {source}", path.display())]
     DamagedState { path: PathBuf, source: serde_json::Error },
@@ -70,7 +74,11 @@ pub enum LandError {
     UnrelatedHistory,
 
     #[error("a {operation} is in progress on {branch} in {}", root.display())]
-    TargetBusy { branch: String, root: PathBuf, operation: Operation },
+    TargetBusy {
+        branch: String,
+        root: PathBuf,
+        operation: Operation,
+    },
 
     #[error("could not update {}, or restore all of its files afterwards: {source}", root.display())]
     PartlyUpdated { root: PathBuf, source: GitError },
@@ -85,10 +93,18 @@ pub enum LandError {
     Diverged { branch: String, remote: String },
 
     #[error("{branch} contains {}, which has been removed from {remote}/{branch}", commit.short())]
-    RemovedFromRemote { branch: String, remote: String, commit: CommitId },
+    RemovedFromRemote {
+        branch: String,
+        remote: String,
+        commit: CommitId,
+    },
 
     #[error("could not push {branch} to {remote}: {message}")]
-    PushRejected { branch: String, remote: String, message: String },
+    PushRejected {
+        branch: String,
+        remote: String,
+        message: String,
+    },
 
     #[error("lost contact with {remote} during the push, so the branch may or may not have landed: {source}")]
     PushUnconfirmed { remote: String, source: Box<LandError> },
@@ -106,7 +122,11 @@ pub enum LandError {
     UnpublishedSubmodule { path: RepoPath, commit: String },
 
     #[error("{path} can't be copied for the check, because {reason}")]
-    NeedsSetup { path: RepoPath, reason: &'static str, suggestion: String },
+    NeedsSetup {
+        path: RepoPath,
+        reason: &'static str,
+        suggestion: String,
+    },
 }
 
 impl LandError {
@@ -117,7 +137,11 @@ impl LandError {
 
     /// Returns a function for `map_err` that says what was being done to which file.
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
-        move |source| Self::Io { action, path: path.to_owned(), source }
+        move |source| Self::Io {
+            action,
+            path: path.to_owned(),
+            source,
+        }
     }
 }
 
@@ -125,7 +149,12 @@ impl LandError {
 pub(crate) fn list(paths: &[RepoPath]) -> String {
     const MAX_SHOWN: usize = 10;
 
-    let shown = paths.iter().take(MAX_SHOWN).map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let shown = paths
+        .iter()
+        .take(MAX_SHOWN)
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(", ");
     match paths.len().saturating_sub(MAX_SHOWN) {
         0 => shown,
         more => format!("{shown} and {more} more"),

@@ -12,9 +12,10 @@ use crate::error::{LandError, Result};
 /// Reads a state file. Only a missing file is `None`; one that can't be read or parsed is an error.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
     match std::fs::read(path) {
-        Ok(json) => {
-            serde_json::from_slice(&json).map_err(|source| LandError::DamagedState { path: path.into(), source })
-        }
+        Ok(json) => serde_json::from_slice(&json).map_err(|source| LandError::DamagedState {
+            path: path.into(),
+            source,
+        }),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(LandError::io("read", path)(error)),
     }

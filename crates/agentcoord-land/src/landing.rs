@@ -28,7 +28,11 @@ impl<'a> Landing<'a> {
     /// Prepares to land an entry. [`Queue::request_cancel`](crate::Queue::request_cancel) stops it, from any process.
     pub fn new(environment: Environment<'a>, entry: &'a Entry) -> Self {
         let marker = environment.queue.cancel_marker(&entry.branch);
-        Self { environment, entry, interrupt: Interrupt::new(environment.time_limit, move || marker.exists()) }
+        Self {
+            environment,
+            entry,
+            interrupt: Interrupt::new(environment.time_limit, move || marker.exists()),
+        }
     }
 
     /// Lands the entry, and returns the outcome for the caller to store with [`Queue::finish`](crate::Queue::finish).
@@ -85,8 +89,13 @@ impl<'a> Landing<'a> {
             early = self.watch_while_waiting() => return early,
         };
 
-        let result =
-            Head { environment: self.environment, lock: &lock, interrupt: &self.interrupt }.land(self.entry).await;
+        let result = Head {
+            environment: self.environment,
+            lock: &lock,
+            interrupt: &self.interrupt,
+        }
+        .land(self.entry)
+        .await;
         if let Err(error) = lock.release().await {
             tracing::info!("the queue's lock was no longer held: {error}");
         }
@@ -97,7 +106,13 @@ impl<'a> Landing<'a> {
     async fn watch_while_waiting(&self) -> Result<Option<Outcome>> {
         let Environment { checkout, queue, .. } = self.environment;
         let git = &checkout.git;
-        let Entry { branch, tip, target, options, .. } = self.entry;
+        let Entry {
+            branch,
+            tip,
+            target,
+            options,
+            ..
+        } = self.entry;
         let mut seen = Vec::new();
         let mut deliveries = queue.read()?.deliveries;
 
@@ -125,8 +140,13 @@ impl<'a> Landing<'a> {
             }
             // The local and the remote branch can disagree for a moment. The head of the queue reports it if that lasts.
             let Ok(state) = target.state(git) else { continue };
-            let series =
-                Series::find(git, &LandedCommits::load(git)?, tip, &state.base, target.upstream(git)?.as_ref())?;
+            let series = Series::find(
+                git,
+                &LandedCommits::load(git)?,
+                tip,
+                &state.base,
+                target.upstream(git)?.as_ref(),
+            )?;
             if let Replay::Conflict(paths) = replay(checkout, &series, branch, options.is_squashed)? {
                 return Ok(Some(Outcome::Conflict(paths)));
             }
@@ -143,7 +163,11 @@ impl<'a> Landing<'a> {
             // Reading under the lock orders this after any delivery that hasn't seen the marker.
             let deliverer = queue.update(|state| {
                 let branch = state.entry_mut(&self.entry.id)?.delivered_by.clone()?;
-                state.entries.iter().find(|entry| entry.branch == branch && entry.id != self.entry.id).cloned()
+                state
+                    .entries
+                    .iter()
+                    .find(|entry| entry.branch == branch && entry.id != self.entry.id)
+                    .cloned()
             })?;
             if !deliverer.is_some_and(|entry| queue.is_active(&entry)) {
                 return Ok(());
@@ -176,33 +200,52 @@ impl<'a> Landing<'a> {
     fn review(&self, landed: &CommitId) -> Result<Vec<String>> {
         let git = &self.environment.checkout.git;
         let tip = &self.entry.tip;
-        let mut differing = if tip == landed { Vec::new() } else { git.changed_paths(tip, landed)? };
+        let mut differing = if tip == landed {
+            Vec::new()
+        } else {
+            git.changed_paths(tip, landed)?
+        };
         if differing.is_empty() {
             return Ok(Vec::new());
         }
 
         let mut notes = Vec::new();
         if git.find_object(landed, &RepoPath::new(".gitmodules"))?.is_some() {
-            let submodules = git.list_tree(landed)?.into_iter().filter(|entry| entry.mode == Mode::Submodule);
-            let moved: Vec<RepoPath> =
-                submodules.map(|entry| entry.path).filter(|path| differing.contains(path)).collect();
+            let submodules = git
+                .list_tree(landed)?
+                .into_iter()
+                .filter(|entry| entry.mode == Mode::Submodule);
+            let moved: Vec<RepoPath> = submodules
+                .map(|entry| entry.path)
+                .filter(|path| differing.contains(path))
+                .collect();
             if !moved.is_empty() {
-                notes.push(format!("these submodules have moved, so run `git submodule update`: {}", list(&moved)));
+                notes.push(format!(
+                    "these submodules have moved, so run `git submodule update`: {}",
+                    list(&moved)
+                ));
             }
         }
 
         let own = self.changed_paths(landed)?;
         differing.retain(|path| own.contains(path));
-        notes.extend(warn_of_moved_entries(git, &differing, [&self.start_of_branch(landed)?, tip, landed]));
+        notes.extend(warn_of_moved_entries(
+            git,
+            &differing,
+            [&self.start_of_branch(landed)?, tip, landed],
+        ));
         Ok(notes)
     }
 
     fn start_of_branch(&self, landed: &CommitId) -> Result<CommitId> {
         match &self.entry.start {
             Some(start) => Ok(start.clone()),
-            None => {
-                self.environment.checkout.git.merge_base(&self.entry.tip, landed)?.ok_or(LandError::UnrelatedHistory)
-            }
+            None => self
+                .environment
+                .checkout
+                .git
+                .merge_base(&self.entry.tip, landed)?
+                .ok_or(LandError::UnrelatedHistory),
         }
     }
 }

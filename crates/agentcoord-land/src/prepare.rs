@@ -88,7 +88,10 @@ pub fn prepare(
             return Ok(Prepared::Interrupted(Box::new(earlier)));
         }
         request.options.inherit(&earlier.options);
-        earlier.auto_merged.into_iter().for_each(|file| file.add_to(&mut auto_merged));
+        earlier
+            .auto_merged
+            .into_iter()
+            .for_each(|file| file.add_to(&mut auto_merged));
     }
 
     let target = request.target(git)?;
@@ -103,7 +106,13 @@ pub fn prepare(
         let base = target.state(git)?.base;
         let tip = git.resolve("HEAD")?;
         record_later_merges(git, &target, [&base, &tip], interrupt)?;
-        let series = Series::find(git, &LandedCommits::load(git)?, &tip, &base, target.upstream(git)?.as_ref())?;
+        let series = Series::find(
+            git,
+            &LandedCommits::load(git)?,
+            &tip,
+            &base,
+            target.upstream(git)?.as_ref(),
+        )?;
 
         match replay(checkout, &series, &branch, request.options.is_squashed)? {
             Replay::Done(replayed) if replayed.commit == base => {
@@ -115,7 +124,11 @@ pub fn prepare(
                 Record::remove(checkout)?;
 
                 let mut entry = Entry::new(branch, tip, target, request.options, checkout.root.clone());
-                entry.commits = if entry.options.is_squashed { 1 } else { series.commits.len() };
+                entry.commits = if entry.options.is_squashed {
+                    1
+                } else {
+                    series.commits.len()
+                };
                 entry.start = series.start(git)?;
                 entry.auto_merged = auto_merged;
                 entry.has_resolved_conflict = record.is_some();
@@ -145,7 +158,11 @@ fn conclude_empty(git: &Git, queue: &Queue, branch: String, series: &Series) -> 
                 return Err(LandError::UndoesQueuedBranch(entry.branch));
             }
         } else if matches!(entry.outcome, Some(Outcome::Error(_))) && entry.find_landed(git)?.is_some() {
-            return Ok(Prepared::Interrupted(Box::new(Entry { outcome: None, is_reported: false, ..entry })));
+            return Ok(Prepared::Interrupted(Box::new(Entry {
+                outcome: None,
+                is_reported: false,
+                ..entry
+            })));
         } else if is_unfinished(&entry) {
             queue.remove(&branch)?;
         }
@@ -177,18 +194,40 @@ fn ensure_committed(checkout: &Checkout) -> Result<()> {
             uncommitted.push(entry.path);
         }
     }
-    if uncommitted.is_empty() { Ok(()) } else { Err(LandError::Uncommitted(uncommitted)) }
+    if uncommitted.is_empty() {
+        Ok(())
+    } else {
+        Err(LandError::Uncommitted(uncommitted))
+    }
 }
 
 /// Returns whether a path is a clean submodule that's still at a commit from the branch's past. Git doesn't update
 /// submodules when a branch moves, and committing that "change" would undo someone's upgrade.
 fn is_outdated_submodule(checkout: &Checkout, path: &RepoPath) -> Result<bool> {
-    let Some(submodule) = Checkout::open(&path.under(&checkout.root)) else { return Ok(false) };
-    let Some(head) = submodule.git.find_commit("HEAD")? else { return Ok(false) };
+    let Some(submodule) = Checkout::open(&path.under(&checkout.root)) else {
+        return Ok(false);
+    };
+    let Some(head) = submodule.git.find_commit("HEAD")? else {
+        return Ok(false);
+    };
     if !submodule.git.status(&["--ignore-submodules=all"], &[])?.is_empty() {
         return Ok(false);
     }
 
-    let search = ["log", "-1", "--format=%H", "--no-patch", "--no-follow", "--ignore-submodules=none", "HEAD"];
-    Ok(!checkout.git.command(search).arg(format!("--find-object={head}")).paths([path]).text()?.is_empty())
+    let search = [
+        "log",
+        "-1",
+        "--format=%H",
+        "--no-patch",
+        "--no-follow",
+        "--ignore-submodules=none",
+        "HEAD",
+    ];
+    Ok(!checkout
+        .git
+        .command(search)
+        .arg(format!("--find-object={head}"))
+        .paths([path])
+        .text()?
+        .is_empty())
 }

@@ -103,11 +103,20 @@ impl Target {
     pub(crate) fn fetch(&self, git: &Git, interrupt: &Interrupt) -> Result<()> {
         let Some(remote) = self.remote() else { return Ok(()) };
         let refspec = format!("+{}:{}", branch_ref(&self.branch), self.tracking_ref(remote));
-        let options = ["--quiet", "--no-tags", "--no-prune", "--no-recurse-submodules", "--no-write-fetch-head"];
+        let options = [
+            "--quiet",
+            "--no-tags",
+            "--no-prune",
+            "--no-recurse-submodules",
+            "--no-write-fetch-head",
+        ];
 
         let mut attempt = 1;
         loop {
-            let fetch = git.command(["fetch", "--no-auto-maintenance"]).args(options).args(["--", remote, &refspec]);
+            let fetch = git
+                .command(["fetch", "--no-auto-maintenance"])
+                .args(options)
+                .args(["--", remote, &refspec]);
             match fetch.until(interrupt).run() {
                 // Git exits with 1 when another agent's fetch has updated the same ref first.
                 Err(GitError::Failed { status, .. }) if status.code() == Some(1) && attempt < FETCH_ATTEMPTS => {}
@@ -122,16 +131,29 @@ impl Target {
     /// Reads where the target is, as of the last fetch.
     pub(crate) fn state(&self, git: &Git) -> Result<TargetState> {
         let local = git.resolve(&branch_ref(&self.branch))?;
-        let Some(name) = self.remote() else { return Ok(TargetState { base: local.clone(), local, remote: None }) };
+        let Some(name) = self.remote() else {
+            return Ok(TargetState {
+                base: local.clone(),
+                local,
+                remote: None,
+            });
+        };
 
         let remote = git.resolve(&self.tracking_ref(name))?;
         if git.is_ancestor(&local, &remote)? {
-            return Ok(TargetState { local, base: remote.clone(), remote: Some(remote) });
+            return Ok(TargetState {
+                local,
+                base: remote.clone(),
+                remote: Some(remote),
+            });
         }
 
         let branch = self.branch.clone();
         if !git.is_ancestor(&remote, &local)? {
-            return Err(LandError::Diverged { branch, remote: name.to_owned() });
+            return Err(LandError::Diverged {
+                branch,
+                remote: name.to_owned(),
+            });
         }
 
         // The local branch also looks ahead after someone has force-pushed commits away, and we mustn't bring them back.
@@ -139,9 +161,17 @@ impl Target {
         if let Some(commit) = fork_point.run_optional()?.map(CommitId::parse).transpose()?
             && !git.is_ancestor(&commit, &remote)?
         {
-            return Err(LandError::RemovedFromRemote { branch, remote: name.to_owned(), commit });
+            return Err(LandError::RemovedFromRemote {
+                branch,
+                remote: name.to_owned(),
+                commit,
+            });
         }
-        Ok(TargetState { base: local.clone(), local, remote: Some(remote) })
+        Ok(TargetState {
+            base: local.clone(),
+            local,
+            remote: Some(remote),
+        })
     }
 
     pub(crate) fn tracking_ref(&self, remote: &str) -> String {

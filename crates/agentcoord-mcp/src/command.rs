@@ -13,12 +13,16 @@ impl Command {
     /// Begins a command with its verb, such as `locks acquire`.
     #[must_use]
     pub fn new(verb: &str) -> Self {
-        Self { words: verb.split(' ').map(str::to_owned).collect(), input: None }
+        Self {
+            words: verb.split(' ').map(str::to_owned).collect(),
+            input: None,
+        }
     }
 
     /// Adds an option once for each of its values, which may be none. A value can begin with a dash.
     pub(crate) fn option(mut self, name: &str, values: impl IntoIterator<Item: std::fmt::Display>) -> Self {
-        self.words.extend(values.into_iter().map(|value| format!("--{name}={value}")));
+        self.words
+            .extend(values.into_iter().map(|value| format!("--{name}={value}")));
         self
     }
 

@@ -46,7 +46,11 @@ async fn accept_clients(
     // Each request names its agent in its address, so there is no session that a restart could lose.
     config = config.with_legacy_session_mode(false).with_json_response(true);
     config.allowed_hosts.extend(host);
-    let server = move || Ok(Server { runner: Arc::clone(&runner) });
+    let server = move || {
+        Ok(Server {
+            runner: Arc::clone(&runner),
+        })
+    };
     let service = StreamableHttpService::new(server, Arc::new(NeverSessionManager::default()), config);
     let expected: Arc<str> = format!("Bearer {token}").into();
     loop {
@@ -55,7 +59,11 @@ async fn accept_clients(
         let answer = service_fn(move |request: Request<Incoming>| {
             let (service, expected) = (service.clone(), Arc::clone(&expected));
             async move {
-                let given = request.headers().get(AUTHORIZATION).map(|value| value.as_bytes()).unwrap_or_default();
+                let given = request
+                    .headers()
+                    .get(AUTHORIZATION)
+                    .map(|value| value.as_bytes())
+                    .unwrap_or_default();
                 // Before anything else reads the request.
                 if !is_same(given, expected.as_bytes()) {
                     let mut refusal = Response::new(Full::from("the token is missing or wrong\n").boxed());
@@ -67,7 +75,11 @@ async fn accept_clients(
         });
         tokio::spawn(async move {
             // A client that goes away is no failure.
-            drop(hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), answer).await);
+            drop(
+                hyper::server::conn::http1::Builder::new()
+                    .serve_connection(TokioIo::new(stream), answer)
+                    .await,
+            );
         });
     }
 }

@@ -87,7 +87,11 @@ pub async fn serve(runner: impl Runner) -> Result<(), Box<dyn std::error::Error 
 
 #[boxed]
 async fn serve_stdio(runner: Arc<dyn DynRunner>) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let server = Server { runner: Arc::clone(&runner) }.serve(rmcp::transport::stdio()).await?;
+    let server = Server {
+        runner: Arc::clone(&runner),
+    }
+    .serve(rmcp::transport::stdio())
+    .await?;
     let ended = server.waiting().await;
     // Also after an error: the agent has gone in either case, and its locks must become free.
     runner.end().await;
@@ -120,12 +124,20 @@ impl ServerHandler for Server {
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
         let Some(tool) = Entry::named(&request.name) else {
-            return Err(ErrorData::invalid_params(format!("there is no tool `{}`", request.name), None));
+            return Err(ErrorData::invalid_params(
+                format!("there is no tool `{}`", request.name),
+                None,
+            ));
         };
         let commands = match tool.commands(request.arguments) {
             Ok(commands) => commands,
             // No error of the protocol, which clients may hide: the model must read the reason to correct its call.
-            Err(reason) => return Ok(answer(Output { text: format!("{}: {reason}", tool.name), is_error: true })),
+            Err(reason) => {
+                return Ok(answer(Output {
+                    text: format!("{}: {reason}", tool.name),
+                    is_error: true,
+                }));
+            }
         };
         let caller = match context.extensions.get::<Parts>() {
             Some(request) => Caller::Name(request.uri.path().trim_matches('/').to_owned()),
@@ -141,7 +153,11 @@ impl ServerHandler for Server {
 
 fn answer(output: Output) -> CallToolResponse {
     let content = vec![ContentBlock::text(output.text)];
-    let result = if output.is_error { CallToolResult::error(content) } else { CallToolResult::success(content) };
+    let result = if output.is_error {
+        CallToolResult::error(content)
+    } else {
+        CallToolResult::success(content)
+    };
     result.into()
 }
 

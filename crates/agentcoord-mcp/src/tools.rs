@@ -59,7 +59,12 @@ pub(crate) static TOOLS: [Entry; 14] = [
 ];
 
 const fn entry<T: Arguments>(name: &'static str, kind: Kind) -> Entry {
-    Entry { name, kind, describe: schema::<T>, read: read::<T> }
+    Entry {
+        name,
+        kind,
+        describe: schema::<T>,
+        read: read::<T>,
+    }
 }
 
 impl Entry {
@@ -80,13 +85,23 @@ impl Entry {
     pub(crate) fn tool(&self) -> Tool {
         let mut schema = (self.describe)();
         let description = schema.as_object_mut().and_then(|schema| schema.remove("description"));
-        let description = description.as_ref().and_then(Value::as_str).unwrap_or_default().to_owned();
+        let description = description
+            .as_ref()
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .to_owned();
         let schema: JsonObject = serde_json::from_value(schema).unwrap_or_default();
         // Codex runs a tool without asking only if all of this is said.
         let annotations = match self.kind {
             Kind::Reads => ToolAnnotations::new().read_only(true).open_world(false),
-            Kind::Writes => ToolAnnotations::new().read_only(false).destructive(false).open_world(false),
-            Kind::Runs => ToolAnnotations::new().read_only(false).destructive(true).open_world(true),
+            Kind::Writes => ToolAnnotations::new()
+                .read_only(false)
+                .destructive(false)
+                .open_world(false),
+            Kind::Runs => ToolAnnotations::new()
+                .read_only(false)
+                .destructive(true)
+                .open_world(true),
         };
         let tool = Tool::new(self.name, description, schema).with_annotations(annotations);
         if !FIRST.contains(&self.name) {
@@ -100,10 +115,12 @@ impl Entry {
 
 fn read<T: Arguments>(arguments: JsonObject) -> Result<Vec<Command>, String> {
     let arguments: Result<T, _> = serde_path_to_error::deserialize(Value::Object(arguments));
-    arguments.map(T::commands).map_err(|error| match error.path().to_string().as_str() {
-        "." => error.into_inner().to_string(),
-        path => format!("{path}: {}", error.inner()),
-    })
+    arguments
+        .map(T::commands)
+        .map_err(|error| match error.path().to_string().as_str() {
+            "." => error.into_inner().to_string(),
+            path => format!("{path}: {}", error.inner()),
+        })
 }
 
 /// Returns the schema of some arguments, without what a model does not need: each word costs tokens in every conversation.
@@ -119,7 +136,14 @@ fn schema<T: JsonSchema>() -> Value {
 
 fn shorten(schema: &mut Value) {
     let Some(object) = schema.as_object_mut() else { return };
-    for key in ["title", "format", "minimum", "maximum", "default", "additionalProperties"] {
+    for key in [
+        "title",
+        "format",
+        "minimum",
+        "maximum",
+        "default",
+        "additionalProperties",
+    ] {
         object.remove(key);
     }
     // Lines of a comment in the code.
@@ -168,7 +192,11 @@ struct AgentUpdate {
 
 impl Arguments for AgentUpdate {
     fn commands(self) -> Vec<Command> {
-        vec![Command::new("agents update").option("working-on", self.working_on).seconds("busy-for", self.busy_for_s)]
+        vec![
+            Command::new("agents update")
+                .option("working-on", self.working_on)
+                .seconds("busy-for", self.busy_for_s),
+        ]
     }
 }
 
@@ -211,7 +239,11 @@ struct LockRelease {
 impl Arguments for LockRelease {
     fn commands(self) -> Vec<Command> {
         let command = Command::new("locks release");
-        vec![if self.paths.is_empty() { command.switch("all", true) } else { command.operands(self.paths) }]
+        vec![if self.paths.is_empty() {
+            command.switch("all", true)
+        } else {
+            command.operands(self.paths)
+        }]
     }
 }
 
@@ -237,7 +269,9 @@ impl Arguments for TaskCreate {
     fn commands(self) -> Vec<Command> {
         let command = Command::new("tasks add").input("description", self.description);
         let command = command.option("priority", self.priority).option("tag", self.tags);
-        let command = command.option("depends-on", self.depends_on).option("touches", self.touches);
+        let command = command
+            .option("depends-on", self.depends_on)
+            .option("touches", self.touches);
         vec![command.operands([self.title])]
     }
 }
@@ -256,7 +290,9 @@ struct TaskClaim {
 
 impl Arguments for TaskClaim {
     fn commands(self) -> Vec<Command> {
-        let command = Command::new("tasks claim").option("tag", self.tags).seconds("wait", at_most(self.wait_s));
+        let command = Command::new("tasks claim")
+            .option("tag", self.tags)
+            .seconds("wait", at_most(self.wait_s));
         vec![command.operands(self.task)]
     }
 }
@@ -312,7 +348,9 @@ struct TaskList {
 
 impl Arguments for TaskList {
     fn commands(self) -> Vec<Command> {
-        let command = Command::new("tasks list").option("status", self.status).option("tag", self.tags);
+        let command = Command::new("tasks list")
+            .option("status", self.status)
+            .option("tag", self.tags);
         vec![command.option("cursor", self.cursor)]
     }
 }
@@ -335,7 +373,10 @@ impl Arguments for BoardPost {
     fn commands(self) -> Vec<Command> {
         let (command, first) = match self.thread {
             Some(thread) => (Command::new("board reply"), thread),
-            None => (Command::new("board post"), self.title.unwrap_or_else(|| title(&self.message))),
+            None => (
+                Command::new("board post"),
+                self.title.unwrap_or_else(|| title(&self.message)),
+            ),
         };
         let mut command = command.option("to", self.to).operands([first, "-".to_owned()]);
         command.input = Some(self.message);
@@ -376,7 +417,10 @@ struct ApprovalRequest {
 impl Arguments for ApprovalRequest {
     fn commands(self) -> Vec<Command> {
         // People read a diff in colours, and any other payload as it is.
-        let is_diff = self.payload.as_ref().is_some_and(|text| text.starts_with("diff ") || text.starts_with("--- "));
+        let is_diff = self
+            .payload
+            .as_ref()
+            .is_some_and(|text| text.starts_with("diff ") || text.starts_with("--- "));
         let command = Command::new("approvals request").input(if is_diff { "diff" } else { "payload" }, self.payload);
         vec![command.operands([self.r#type, self.description])]
     }
@@ -395,7 +439,11 @@ impl Arguments for ApprovalWait {
     fn commands(self) -> Vec<Command> {
         // Without a time, the command waits for the decision, and the client would give up the call.
         let wait = at_most(self.wait_s.or(Some(0)));
-        vec![Command::new("approvals wait").seconds("timeout", wait).operands([self.approval])]
+        vec![
+            Command::new("approvals wait")
+                .seconds("timeout", wait)
+                .operands([self.approval]),
+        ]
     }
 }
 
@@ -442,13 +490,25 @@ struct Land {
 impl Arguments for Land {
     fn commands(self) -> Vec<Command> {
         // A landing goes on without its command, so the model can call the tool again.
-        vec![Command::new("land").switch("squash", self.squash).switch("next", self.next).seconds("wait", Some(WAIT))]
+        vec![
+            Command::new("land")
+                .switch("squash", self.squash)
+                .switch("next", self.next)
+                .seconds("wait", Some(WAIT)),
+        ]
     }
 }
 
 /// Returns the first line of a message as the title of its thread.
 fn title(message: &str) -> String {
-    message.trim().lines().next().unwrap_or_default().chars().take(80).collect()
+    message
+        .trim()
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .chars()
+        .take(80)
+        .collect()
 }
 
 #[cfg(test)]
@@ -458,13 +518,18 @@ mod tests {
     use super::*;
 
     fn commands(tool: &str, arguments: Value) -> Result<Vec<Command>, String> {
-        Entry::named(tool).expect("a tool").commands(arguments.as_object().cloned())
+        Entry::named(tool)
+            .expect("a tool")
+            .commands(arguments.as_object().cloned())
     }
 
     #[test]
     fn values_cannot_become_options() {
-        let mut found =
-            commands("lock_acquire", json!({"paths": ["--all"], "intent": "--x", "wait_s": 90})).expect("valid");
+        let mut found = commands(
+            "lock_acquire",
+            json!({"paths": ["--all"], "intent": "--x", "wait_s": 90}),
+        )
+        .expect("valid");
         let words = found.pop().expect("a command").words;
         assert_eq!(words, ["locks", "acquire", "--intent=--x", "--wait=50s", "--", "--all"]);
     }
@@ -472,10 +537,19 @@ mod tests {
     #[test]
     fn wrong_arguments_are_refused_by_name() {
         for (arguments, expected) in [
-            (json!({"paths": "a.rs", "intent": "x"}), "paths: invalid type: string \"a.rs\", expected a sequence"),
+            (
+                json!({"paths": "a.rs", "intent": "x"}),
+                "paths: invalid type: string \"a.rs\", expected a sequence",
+            ),
             (json!({"paths": []}), "missing field `intent`"),
-            (json!({"path": []}), "unknown field `path`, expected one of `paths`, `intent`"),
-            (json!({"paths": [], "intent": "x", "wait_s": -1}), "wait_s: invalid value: integer `-1`"),
+            (
+                json!({"path": []}),
+                "unknown field `path`, expected one of `paths`, `intent`",
+            ),
+            (
+                json!({"paths": [], "intent": "x", "wait_s": -1}),
+                "wait_s: invalid value: integer `-1`",
+            ),
         ] {
             let error = commands("lock_acquire", arguments).expect_err("refused");
             assert!(error.contains(expected), "{error}");

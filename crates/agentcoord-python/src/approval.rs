@@ -19,7 +19,10 @@ pub(crate) struct Approval {
 
 impl Approval {
     pub(crate) fn new(approval: agentcoord::Approval) -> Self {
-        Self { id: approval.id().to_owned(), approval: Owned::new(Arc::new(approval)) }
+        Self {
+            id: approval.id().to_owned(),
+            approval: Owned::new(Arc::new(approval)),
+        }
     }
 }
 
@@ -38,7 +41,11 @@ impl Approval {
                 Decision::Pending => return Ok(("pending", None, None)),
             };
             let vote = approval.look().await?.deciding_vote().cloned();
-            Ok((word, vote.as_ref().map(|vote| vote.by.clone()), vote.and_then(|vote| vote.note)))
+            Ok((
+                word,
+                vote.as_ref().map(|vote| vote.by.clone()),
+                vote.and_then(|vote| vote.note),
+            ))
         }))
     }
 }

@@ -43,7 +43,10 @@ impl Call {
             };
             Box::new(convert) as Outcome
         });
-        Self { work: Mutex::new(Some(Owned::new(work))), running: Mutex::default() }
+        Self {
+            work: Mutex::new(Some(Owned::new(work))),
+            running: Mutex::default(),
+        }
     }
 
     fn take(&self) -> PyResult<Work> {

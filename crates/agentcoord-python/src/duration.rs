@@ -6,7 +6,11 @@ use agentcoord::{Error, Result};
 
 /// Returns how long to wait; infinity is without limit.
 pub(crate) fn patience(wait: f64) -> Result<Duration> {
-    if wait == f64::INFINITY { Ok(Duration::MAX) } else { seconds("wait", wait) }
+    if wait == f64::INFINITY {
+        Ok(Duration::MAX)
+    } else {
+        seconds("wait", wait)
+    }
 }
 
 pub(crate) fn seconds(field: &'static str, value: f64) -> Result<Duration> {

@@ -27,7 +27,9 @@ impl Failure {
     /// Adds the holder to a refused lock, for the fields of the exception.
     pub(crate) async fn of_lock(error: Error, client: &CoordinationClient) -> Self {
         let holder = match &error {
-            Error::Held { noun: Noun::Lock, id, .. } => holder(client, id).await.ok().flatten(),
+            Error::Held {
+                noun: Noun::Lock, id, ..
+            } => holder(client, id).await.ok().flatten(),
             _ => None,
         };
         Self { error, holder }
@@ -39,22 +41,35 @@ impl Failure {
         let fields = |fields: &[(&str, Option<&str>)]| fields.into_py_dict(py);
         let noun = |noun: &Noun| noun.to_string();
         match &error {
-            Error::Held { noun: Noun::Lock, id, .. } => held(py, id, holder.as_ref()),
+            Error::Held {
+                noun: Noun::Lock, id, ..
+            } => held(py, id, holder.as_ref()),
             Error::Deadlock { .. } => exception(py, "Deadlock", &text, fields(&[])),
-            Error::Stale { noun: Noun::Session, .. } => ended(py, "the session has ended"),
-            Error::Stale { noun: of, id, owner, .. } => {
+            Error::Stale {
+                noun: Noun::Session, ..
+            } => ended(py, "the session has ended"),
+            Error::Stale {
+                noun: of, id, owner, ..
+            } => {
                 let fields = fields(&[("noun", Some(&noun(of))), ("id", Some(id)), ("owner", owner.as_deref())]);
                 exception(py, "LeaseLost", &text, fields)
             }
             Error::Invalid { field, given, allowed } => {
                 // The quotes belong to the message.
                 let given = given.trim_matches('`');
-                let fields = fields(&[("field", Some(field)), ("given", Some(given)), ("allowed", Some(allowed))]);
+                let fields = fields(&[
+                    ("field", Some(field)),
+                    ("given", Some(given)),
+                    ("allowed", Some(allowed)),
+                ]);
                 exception(py, "InvalidInput", &text, fields)
             }
-            Error::NotFound { noun: of, id } => {
-                exception(py, "NotFound", &text, fields(&[("noun", Some(&noun(of))), ("id", Some(id))]))
-            }
+            Error::NotFound { noun: of, id } => exception(
+                py,
+                "NotFound",
+                &text,
+                fields(&[("noun", Some(&noun(of))), ("id", Some(id))]),
+            ),
             Error::Refused { policy, .. } => exception(py, "Refused", &text, fields(&[("rule", Some(policy))])),
             Error::Ambiguous { .. } => exception(py, "Refused", &text, fields(&[("rule", Some("ambiguous"))])),
             Error::WrongState { .. } => exception(py, "Refused", &text, fields(&[("rule", Some("wrong_state"))])),
@@ -81,7 +96,10 @@ pub(crate) fn forked(py: Python<'_>, parent: u32) -> PyErr {
 
 /// Returns the exception for a lock that another owner has.
 fn held(py: Python<'_>, path: &str, holder: Option<&Lock>) -> PyErr {
-    let (name, intent) = (holder.map(|lock| lock.name.as_str()), holder.and_then(|lock| lock.intent.as_deref()));
+    let (name, intent) = (
+        holder.map(|lock| lock.name.as_str()),
+        holder.and_then(|lock| lock.intent.as_deref()),
+    );
     let why = intent.map(|why| format!(" (\"{why}\")")).unwrap_or_default();
     let text = format!(
         "{path} is locked by {}{why}; go on with other work and try again, or pass wait=SECONDS to wait for it",

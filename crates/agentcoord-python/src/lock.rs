@@ -103,7 +103,11 @@ impl Lock {
         Self {
             token: lock.token().0,
             paths: paths.iter().map(ToString::to_string).collect(),
-            held: Owned::new(Held { client, guard: Arc::new(Mutex::new(Some(lock))), paths }),
+            held: Owned::new(Held {
+                client,
+                guard: Arc::new(Mutex::new(Some(lock))),
+                paths,
+            }),
         }
     }
 }
@@ -123,7 +127,12 @@ impl Lock {
 
     /// Sets the deadline to `ttl` seconds from now.
     fn renew(&self, py: Python<'_>, ttl: f64) -> PyResult<Call> {
-        let released = Error::Stale { noun: Noun::Lock, id: self.paths.join(", "), owner: None, current: None };
+        let released = Error::Stale {
+            noun: Noun::Lock,
+            id: self.paths.join(", "),
+            owner: None,
+            current: None,
+        };
         let guard = Arc::clone(&self.held.get(py)?.guard);
         Ok(Call::new(async move {
             match guard.lock().await.as_mut() {
@@ -138,7 +147,9 @@ impl Lock {
         let held = self.held.get(py)?;
         let (client, paths, guard) = (held.client.clone(), held.paths.clone(), Arc::clone(&held.guard));
         Ok(Call::new(async move {
-            let Some(token) = guard.lock().await.as_ref().map(FileLock::token) else { return Ok(false) };
+            let Some(token) = guard.lock().await.as_ref().map(FileLock::token) else {
+                return Ok(false);
+            };
             let store = client.store().await?;
             for path in &paths {
                 if !store.locks().verify(path, token).await?.current {

@@ -31,8 +31,14 @@ impl Write for Line {
 
 /// Begins to collect warnings.
 pub(crate) fn collect() {
-    let lines = tracing_subscriber::fmt().with_max_level(LevelFilter::WARN).with_writer(|| Line);
-    let lines = lines.with_ansi(false).with_level(false).with_target(false).without_time();
+    let lines = tracing_subscriber::fmt()
+        .with_max_level(LevelFilter::WARN)
+        .with_writer(|| Line);
+    let lines = lines
+        .with_ansi(false)
+        .with_level(false)
+        .with_target(false)
+        .without_time();
     // It fails when the module is loaded again; the first one stays.
     drop(lines.try_init());
 }

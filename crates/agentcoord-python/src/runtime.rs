@@ -32,7 +32,11 @@ impl Process {
     /// This process was forked from one that uses AgentCoord.
     pub(crate) fn current(py: Python<'_>) -> PyResult<&'static Self> {
         let process = FIRST.get_or_try_init(py, Self::start)?;
-        if process.id == std::process::id() { Ok(process) } else { Err(forked(py, process.id)) }
+        if process.id == std::process::id() {
+            Ok(process)
+        } else {
+            Err(forked(py, process.id))
+        }
     }
 
     fn start() -> PyResult<Self> {
@@ -42,7 +46,11 @@ impl Process {
             .enable_all()
             .build()
             .map_err(|e| PyRuntimeError::new_err(format!("agentcoord cannot start its threads: {e}")))?;
-        Ok(Self { id: std::process::id(), runtime, ends: RwLock::new(false) })
+        Ok(Self {
+            id: std::process::id(),
+            runtime,
+            ends: RwLock::new(false),
+        })
     }
 }
 
@@ -65,7 +73,10 @@ pub(crate) struct Owned<T> {
 
 impl<T> Owned<T> {
     pub(crate) fn new(value: T) -> Self {
-        Self { process: std::process::id(), value: Some(value) }
+        Self {
+            process: std::process::id(),
+            value: Some(value),
+        }
     }
 
     /// Returns the value.
@@ -73,12 +84,19 @@ impl<T> Owned<T> {
     /// # Errors
     /// This process was forked from the owner.
     pub(crate) fn get(&self, py: Python<'_>) -> PyResult<&T> {
-        self.value.as_ref().filter(|_| self.process == std::process::id()).ok_or_else(|| forked(py, self.process))
+        self.value
+            .as_ref()
+            .filter(|_| self.process == std::process::id())
+            .ok_or_else(|| forked(py, self.process))
     }
 
     /// Takes the value out; none in another process.
     pub(crate) fn into_inner(mut self) -> Option<T> {
-        if self.process == std::process::id() { self.value.take() } else { None }
+        if self.process == std::process::id() {
+            self.value.take()
+        } else {
+            None
+        }
     }
 }
 

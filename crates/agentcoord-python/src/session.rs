@@ -39,8 +39,13 @@ pub(crate) fn open(
             "sqlite" | "files" => BackendChoice::Files,
             _ => return Err(Error::invalid("backend", backend, "auto, sqlite, redis, fallback").into()),
         };
-        let mut builder = CoordinationClient::session(name).role(role).backend(backend).dir(directory);
-        builder = capabilities.into_iter().fold(builder, |builder, capability| builder.capability(capability));
+        let mut builder = CoordinationClient::session(name)
+            .role(role)
+            .backend(backend)
+            .dir(directory);
+        builder = capabilities
+            .into_iter()
+            .fold(builder, |builder, capability| builder.capability(capability));
         if let Some(what) = working_on {
             builder = builder.working_on(what);
         }
@@ -56,7 +61,9 @@ pub(crate) fn open(
         if let Some(dir) = state_home {
             builder = builder.state_home(dir);
         }
-        Ok(Session { client: Owned::new(builder.await?) })
+        Ok(Session {
+            client: Owned::new(builder.await?),
+        })
     })
 }
 
@@ -111,7 +118,14 @@ impl Session {
     ) -> PyResult<Call> {
         let client = self.client(py)?;
         let within = within.map(|within| within.open(py)).transpose()?;
-        let terms = Terms { paths, intent, wait, ttl, shared, lane };
+        let terms = Terms {
+            paths,
+            intent,
+            wait,
+            ttl,
+            shared,
+            lane,
+        };
         Ok(Call::new(Lock::acquire(client, terms, within)))
     }
 
@@ -133,8 +147,16 @@ impl Session {
         Ok(Call::new(async move {
             let priority = u8::try_from(priority)
                 .map_err(|_| Error::invalid("priority", priority.to_string(), "a whole number from 1 to 5"))?;
-            let task =
-                NewTask { description, tags, priority, payload, depends_on, touches, key, ..NewTask::titled(title) };
+            let task = NewTask {
+                description,
+                tags,
+                priority,
+                payload,
+                depends_on,
+                touches,
+                key,
+                ..NewTask::titled(title)
+            };
             Ok(client.create_task(task).await?.key)
         }))
     }
@@ -164,7 +186,9 @@ impl Session {
     ) -> PyResult<Call> {
         let client = self.client(py)?;
         Ok(Call::new(async move {
-            let mut thread = client.post_thread(title, message).priority(ThreadPriority::parse(&priority)?);
+            let mut thread = client
+                .post_thread(title, message)
+                .priority(ThreadPriority::parse(&priority)?);
             thread = tags.into_iter().fold(thread, |thread, tag| thread.tag(tag));
             thread = to.iter().fold(thread, |thread, addressee| thread.to(addressee));
             Ok(thread.await?.thread)
@@ -175,7 +199,9 @@ impl Session {
     fn reply(&self, py: Python<'_>, thread: String, message: String, to: Vec<String>) -> PyResult<Call> {
         let client = self.client(py)?;
         Ok(Call::new(async move {
-            let reply = to.iter().fold(client.reply(thread, message), |reply, addressee| reply.to(addressee));
+            let reply = to
+                .iter()
+                .fold(client.reply(thread, message), |reply, addressee| reply.to(addressee));
             reply.await?;
             Ok(())
         }))
@@ -191,7 +217,9 @@ impl Session {
 
     fn mark_read(&self, py: Python<'_>, up_to: u64) -> PyResult<Call> {
         let client = self.client(py)?;
-        Ok(Call::new(async move { Ok(client.run(ReadInbox { up_to }).await.map(drop)?) }))
+        Ok(Call::new(async move {
+            Ok(client.run(ReadInbox { up_to }).await.map(drop)?)
+        }))
     }
 
     #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
@@ -228,7 +256,9 @@ impl Session {
 
     fn log_decision(&self, py: Python<'_>, decision_type: String, context: String, reason: String) -> PyResult<Call> {
         let client = self.client(py)?;
-        Ok(Call::new(async move { Ok(client.log_decision(decision_type, context, reason).await?) }))
+        Ok(Call::new(async move {
+            Ok(client.log_decision(decision_type, context, reason).await?)
+        }))
     }
 }
 

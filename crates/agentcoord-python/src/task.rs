@@ -47,7 +47,10 @@ impl Task {
             tags: detail.task.tags.clone(),
             priority: detail.task.priority,
             attempt: task.attempt(),
-            claim: Owned::new(Claim { client, task: Arc::new(task) }),
+            claim: Owned::new(Claim {
+                client,
+                task: Arc::new(task),
+            }),
         }
     }
 
@@ -70,7 +73,11 @@ impl Task {
 
     fn fail(&self, py: Python<'_>, reason: String, retry: bool) -> PyResult<Call> {
         let task = self.claimed(py)?;
-        let reason = if retry { Reason::retry(reason) } else { Reason::fatal(reason) };
+        let reason = if retry {
+            Reason::retry(reason)
+        } else {
+            Reason::fatal(reason)
+        };
         Ok(Call::new(async move { Ok(task.fail(reason).await.map(drop)?) }))
     }
 
@@ -86,6 +93,8 @@ impl Task {
 
     fn extend(&self, py: Python<'_>, lease: f64) -> PyResult<Call> {
         let task = self.claimed(py)?;
-        Ok(Call::new(async move { Ok(task.extend(seconds("lease", lease)?).await?) }))
+        Ok(Call::new(
+            async move { Ok(task.extend(seconds("lease", lease)?).await?) },
+        ))
     }
 }

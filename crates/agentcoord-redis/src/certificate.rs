@@ -27,7 +27,10 @@ impl ServerCertVerifier for OrAuthority {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, TlsError> {
-        match self.issued.verify_server_cert(shown, intermediates, name, ocsp_response, now) {
+        match self
+            .issued
+            .verify_server_cert(shown, intermediates, name, ocsp_response, now)
+        {
             // All other faults still count, such as a past date.
             Err(TlsError::InvalidCertificate(fault))
                 if is_for_others(&fault) && self.authorities.iter().any(|authority| authority == shown) =>
@@ -63,12 +66,16 @@ impl ServerCertVerifier for OrAuthority {
 
 /// Returns whether a certificate is refused only because it is for other uses or names.
 fn is_for_others(fault: &CertificateError) -> bool {
-    matches!(fault, CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. })
-        || matches!(cause(fault), Some(webpki::Error::CaUsedAsEndEntity))
+    matches!(
+        fault,
+        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. }
+    ) || matches!(cause(fault), Some(webpki::Error::CaUsedAsEndEntity))
 }
 
 fn cause(fault: &CertificateError) -> Option<&webpki::Error> {
-    let CertificateError::Other(other) = fault else { return None };
+    let CertificateError::Other(other) = fault else {
+        return None;
+    };
     other.0.downcast_ref()
 }
 

@@ -62,14 +62,25 @@ impl RedisFeed {
         // The configuration of this client knows only the first 256 databases.
         if server.database() != 0 {
             let select = CustomCommand::new_static("SELECT", None, false);
-            client.custom::<(), _>(select, vec![server.database()]).await.map_err(unavailable)?;
+            client
+                .custom::<(), _>(select, vec![server.database()])
+                .await
+                .map_err(unavailable)?;
         }
-        Ok(RedisFollower { engine, client, connection, growth: None })
+        Ok(RedisFollower {
+            engine,
+            client,
+            connection,
+            growth: None,
+        })
     }
 }
 
 fn unavailable(error: fred::error::Error) -> Error {
-    Error::Unavailable { reason: "the connection that waits for events broke".to_owned(), source: Some(error.into()) }
+    Error::Unavailable {
+        reason: "the connection that waits for events broke".to_owned(),
+        source: Some(error.into()),
+    }
 }
 
 #[async_trait]
@@ -90,7 +101,9 @@ pub struct RedisFollower {
 
 impl std::fmt::Debug for RedisFollower {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("RedisFollower").field("engine", &self.engine).finish_non_exhaustive()
+        f.debug_struct("RedisFollower")
+            .field("engine", &self.engine)
+            .finish_non_exhaustive()
     }
 }
 
@@ -119,7 +132,9 @@ impl RedisFollower {
                 // Only tells that there are events. They are read over the other connection, which checks the epoch.
                 let grown = client.xread::<fred::types::Value, _, _>(Some(1), Some(block), events, after.to_string());
                 // Without an answer in time, the next read finds out whether the server is there.
-                tokio::time::timeout(deadline, grown).await.map_or(Ok(()), |grown| grown.map(drop).map_err(unavailable))
+                tokio::time::timeout(deadline, grown)
+                    .await
+                    .map_or(Ok(()), |grown| grown.map(drop).map_err(unavailable))
             })
         });
         let grown = growth.await;

@@ -55,21 +55,29 @@ impl RedisUrl {
             None => Self::of_server(text)?,
         };
         url.ok_or_else(|| {
-            let forms = if text.contains('@') { format!("{FORMS}; {ENCODED}") } else { FORMS.to_owned() };
+            let forms = if text.contains('@') {
+                format!("{FORMS}; {ENCODED}")
+            } else {
+                FORMS.to_owned()
+            };
             Error::invalid("redis url", redacted(text), forms)
         })
     }
 
     /// Reads the URL of one server; returns none for another form.
     fn of_server(text: &str) -> Result<Option<Self>> {
-        let Some(mut url) = redis::parse_redis_url(text) else { return Ok(None) };
+        let Some(mut url) = redis::parse_redis_url(text) else {
+            return Ok(None);
+        };
         let has_tls = matches!(url.scheme(), "rediss" | "valkeys");
         let certificates = has_tls.then(|| Certificates::of(&url)).transpose()?;
         // This crate encrypts the connection itself.
         if has_tls && url.set_scheme("redis").is_err() {
             return Ok(None);
         }
-        let Ok(info) = url.clone().into_connection_info() else { return Ok(None) };
+        let Ok(info) = url.clone().into_connection_info() else {
+            return Ok(None);
+        };
         // RESP3 notifies a client that its connection is closed, before the client sends anything.
         let settings = info.redis_settings().clone().set_protocol(ProtocolVersion::RESP3);
         let info = info.set_redis_settings(settings);
@@ -83,13 +91,24 @@ impl RedisUrl {
             _ if db == 0 => format!("unix://{}", url.path()),
             _ => format!("unix://{}?db={db}", url.path()),
         };
-        let namespace = url.query_pairs().find(|(key, _)| key == "namespace").map(|(_, name)| name.into_owned());
-        Ok(Some(Self { info, certificates, sentinels: None, namespace, shown }))
+        let namespace = url
+            .query_pairs()
+            .find(|(key, _)| key == "namespace")
+            .map(|(_, name)| name.into_owned());
+        Ok(Some(Self {
+            info,
+            certificates,
+            sentinels: None,
+            namespace,
+            shown,
+        }))
     }
 
     /// Reads the part of a URL that follows `redis+sentinel://`; returns none for another form.
     fn of_sentinels(scheme: &str, rest: &str) -> Result<Option<Self>> {
-        let Some((authority, path)) = rest.split_once('/') else { return Ok(None) };
+        let Some((authority, path)) = rest.split_once('/') else {
+            return Ok(None);
+        };
         let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         let (primary, db) = path.split_once('/').unwrap_or((path, ""));
@@ -98,17 +117,37 @@ impl RedisUrl {
             let has_port = host.rsplit(']').next().is_some_and(|end| end.contains(':'));
             let port = if has_port { "" } else { SENTINEL_PORT };
             let text = format!("{scheme}://{login}@{host}{port}/{db}?{query}");
-            let Some(sentinel) = Self::of_server(&text)? else { return Ok(None) };
+            let Some(sentinel) = Self::of_server(&text)? else {
+                return Ok(None);
+            };
             all.push(sentinel);
         }
-        let Some(first) = all.first().filter(|_| !primary.is_empty() && !primary.contains('@')).cloned() else {
+        let Some(first) = all
+            .first()
+            .filter(|_| !primary.is_empty() && !primary.contains('@'))
+            .cloned()
+        else {
             return Ok(None);
         };
         let addresses: Vec<String> = all.iter().map(|url| address(url.server().0, url.server().1)).collect();
         // The path and the files are the same for all.
-        let after = first.shown.split_once("://").and_then(|(_, shown)| shown.strip_prefix(&addresses[0]));
-        let shown = format!("{scheme}+sentinel://{}/{primary}{}", addresses.join(","), after.unwrap_or_default());
-        Ok(Some(Self { sentinels: Some(Sentinels { all, primary: primary.to_owned() }), shown, ..first }))
+        let after = first
+            .shown
+            .split_once("://")
+            .and_then(|(_, shown)| shown.strip_prefix(&addresses[0]));
+        let shown = format!(
+            "{scheme}+sentinel://{}/{primary}{}",
+            addresses.join(","),
+            after.unwrap_or_default()
+        );
+        Ok(Some(Self {
+            sentinels: Some(Sentinels {
+                all,
+                primary: primary.to_owned(),
+            }),
+            shown,
+            ..first
+        }))
     }
 
     /// Returns the URL of another server that is reached in the same way.
@@ -117,18 +156,28 @@ impl RedisUrl {
         let host = if host.is_empty() { self.server().0 } else { host };
         let info = self.info.clone().set_addr(ConnectionAddr::Tcp(host.to_owned(), port));
         let shown = format!("{}://{}", scheme(self.certificates.is_some()), address(host, port));
-        Self { info, sentinels: None, shown, ..self.clone() }
+        Self {
+            info,
+            sentinels: None,
+            shown,
+            ..self.clone()
+        }
     }
 
     /// Returns the URL without user, password and database.
     pub(crate) fn without_login(&self) -> Self {
         let settings = RedisConnectionInfo::default().set_protocol(ProtocolVersion::RESP3);
-        Self { info: self.info.clone().set_redis_settings(settings), ..self.clone() }
+        Self {
+            info: self.info.clone().set_redis_settings(settings),
+            ..self.clone()
+        }
     }
 
     /// Returns the sentinels, and the name of their primary; none for the address of a server.
     pub(crate) fn sentinels(&self) -> Option<(Vec<Self>, &str)> {
-        self.sentinels.as_ref().map(|sentinels| (sentinels.all.clone(), sentinels.primary.as_str()))
+        self.sentinels
+            .as_ref()
+            .map(|sentinels| (sentinels.all.clone(), sentinels.primary.as_str()))
     }
 
     /// Returns whether this is the address of the server, in contrast to that of its sentinels.
@@ -180,7 +229,9 @@ impl RedisUrl {
             (_, (host, port)) => {
                 let name = address.is_some().then(|| host.to_owned());
                 let host = address.map_or_else(|| host.to_owned(), |address| address.to_string());
-                ServerConfig::Centralized { server: Server::new_with_tls(host, port, name) }
+                ServerConfig::Centralized {
+                    server: Server::new_with_tls(host, port, name),
+                }
             }
         };
         let tls = self.certificates.as_ref().map(Certificates::load).transpose()?;
@@ -202,7 +253,10 @@ impl RedisUrl {
 /// port.
 fn is_cut_login(url: &Url) -> bool {
     let in_query = url.query_pairs().any(|(name, _)| name.contains('@'));
-    in_query || [url.path(), url.fragment().unwrap_or_default()].iter().any(|part| part.contains('@'))
+    in_query
+        || [url.path(), url.fragment().unwrap_or_default()]
+            .iter()
+            .any(|part| part.contains('@'))
 }
 
 fn scheme(has_tls: bool) -> &'static str {
@@ -210,14 +264,22 @@ fn scheme(has_tls: bool) -> &'static str {
 }
 
 fn address(host: &str, port: u16) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+    if host.contains(':') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
+    }
 }
 
 /// Returns the query of a URL with the names of certificate files only.
 fn files(url: &Url) -> String {
     let is_file = |part: &&str| PARAMETERS.iter().any(|name| part.split('=').next() == Some(name));
     let files: Vec<&str> = url.query().unwrap_or_default().split('&').filter(is_file).collect();
-    if files.is_empty() { String::new() } else { format!("?{}", files.join("&")) }
+    if files.is_empty() {
+        String::new()
+    } else {
+        format!("?{}", files.join("&"))
+    }
 }
 
 impl fmt::Display for RedisUrl {
@@ -254,7 +316,10 @@ pub struct Deadlines {
 
 impl Default for Deadlines {
     fn default() -> Self {
-        Self { connect: Duration::from_secs(1), call: Duration::from_secs(2) }
+        Self {
+            connect: Duration::from_secs(1),
+            call: Duration::from_secs(2),
+        }
     }
 }
 
@@ -267,7 +332,11 @@ mod tests {
         let url = RedisUrl::parse("redis://ann:s3cret@example.org:7000/2").expect("a URL");
         assert_eq!(url.to_string(), "redis://example.org:7000/2");
         assert!(!format!("{url:?}").contains("s3cret"));
-        for text in ["http://ann:s3cret@example.org", "redis://:s3cret", "redis+sentinel://:s3cret@one"] {
+        for text in [
+            "http://ann:s3cret@example.org",
+            "redis://:s3cret",
+            "redis+sentinel://:s3cret@one",
+        ] {
             let error = RedisUrl::parse(text).expect_err("no URL of a server");
             assert!(!format!("{error} {error:?}").contains("s3cret"), "{error}");
         }
@@ -278,26 +347,44 @@ mod tests {
         let url = RedisUrl::parse("redis://ann:s3cret@example.org:7000/2").expect("a URL");
         let fred = url.for_blocking_calls(None).expect("a configuration");
         assert_eq!(fred.server, ServerConfig::new_centralized("example.org", 7000));
-        let found = url.for_blocking_calls(Some(IpAddr::from([10, 0, 0, 7]))).expect("a configuration");
-        assert_eq!(found.server.hosts(), [Server::new_with_tls("10.0.0.7", 7000, Some("example.org".to_owned()))]);
-        assert_eq!((fred.username.as_deref(), fred.password.as_deref()), (Some("ann"), Some("s3cret")));
+        let found = url
+            .for_blocking_calls(Some(IpAddr::from([10, 0, 0, 7])))
+            .expect("a configuration");
+        assert_eq!(
+            found.server.hosts(),
+            [Server::new_with_tls("10.0.0.7", 7000, Some("example.org".to_owned()))]
+        );
+        assert_eq!(
+            (fred.username.as_deref(), fred.password.as_deref()),
+            (Some("ann"), Some("s3cret"))
+        );
         assert_eq!((url.for_commands().redis_settings().db(), url.database()), (2, 2));
     }
 
     #[test]
     fn password_that_must_be_encoded_is_refused_with_the_way_to_write_it() {
         for password in ["s3/cret", "s3#cret", "s3?cret", "63/79", "63#79", "63?79"] {
-            for text in
-                [format!("redis://ann:{password}@example.org"), format!("redis+sentinel://ann:{password}@one/main")]
-            {
+            for text in [
+                format!("redis://ann:{password}@example.org"),
+                format!("redis+sentinel://ann:{password}@one/main"),
+            ] {
                 let error = RedisUrl::parse(&text).expect_err(&text).to_string();
-                assert!(error.contains("write / as %2F, # as %23, ? as %3F and % as %25"), "{error}");
-                assert!(!error.contains("s3") && !error.contains("cret") && !error.contains("63"), "{error}");
+                assert!(
+                    error.contains("write / as %2F, # as %23, ? as %3F and % as %25"),
+                    "{error}"
+                );
+                assert!(
+                    !error.contains("s3") && !error.contains("cret") && !error.contains("63"),
+                    "{error}"
+                );
             }
         }
         let url = RedisUrl::parse("redis://:a%2Fb%23c%25d%3Fe@example.org").expect("a URL");
         assert_eq!(url.for_commands().redis_settings().password(), Some("a/b#c%d?e"));
-        for text in ["unix:///home/ann@work/redis.sock", "rediss://example.org/0?cacert=/home/ann@work/ca.pem"] {
+        for text in [
+            "unix:///home/ann@work/redis.sock",
+            "rediss://example.org/0?cacert=/home/ann@work/ca.pem",
+        ] {
             assert!(RedisUrl::parse(text).is_ok(), "{text}");
         }
     }
@@ -306,7 +393,10 @@ mod tests {
     fn url_may_name_the_namespace_and_is_shown_without_it() {
         for (url, shown) in [
             ("rediss://example.org/2?namespace=shop", "rediss://example.org:6379/2"),
-            ("unix:///run/redis.sock?db=3&namespace=shop", "unix:///run/redis.sock?db=3"),
+            (
+                "unix:///run/redis.sock?db=3&namespace=shop",
+                "unix:///run/redis.sock?db=3",
+            ),
         ] {
             let url = RedisUrl::parse(url).expect("a URL");
             assert_eq!((url.namespace(), url.to_string().as_str()), (Some("shop"), shown));
@@ -352,10 +442,28 @@ mod tests {
 
     #[test]
     fn sockets_and_tls_are_accepted_and_other_schemes_are_not() {
-        assert_eq!(RedisUrl::parse("unix:///run/redis.sock").expect("a socket").to_string(), "unix:///run/redis.sock");
-        assert_eq!(RedisUrl::parse("rediss://example.org").expect("TLS").to_string(), "rediss://example.org:6379");
-        let wrong = ["", "localhost:6379", "http://localhost", "redis://", "rediss://a?cacert=b", "rediss://a?key=/b"];
-        let wrong_hosts = ["redis://a,b", "redis://a:1,b:2", "redis+sentinel://a", "redis+sentinel://a,,b/main"];
+        assert_eq!(
+            RedisUrl::parse("unix:///run/redis.sock").expect("a socket").to_string(),
+            "unix:///run/redis.sock"
+        );
+        assert_eq!(
+            RedisUrl::parse("rediss://example.org").expect("TLS").to_string(),
+            "rediss://example.org:6379"
+        );
+        let wrong = [
+            "",
+            "localhost:6379",
+            "http://localhost",
+            "redis://",
+            "rediss://a?cacert=b",
+            "rediss://a?key=/b",
+        ];
+        let wrong_hosts = [
+            "redis://a,b",
+            "redis://a:1,b:2",
+            "redis+sentinel://a",
+            "redis+sentinel://a,,b/main",
+        ];
         for text in wrong.into_iter().chain(wrong_hosts) {
             assert!(matches!(RedisUrl::parse(text), Err(Error::Invalid { .. })), "{text:?}");
         }

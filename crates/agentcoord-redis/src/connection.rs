@@ -46,7 +46,10 @@ impl Admission {
             return refuse("does not have this namespace: its data was lost, or this is another server".to_owned());
         };
         if meta.schema > SCHEMA_AFTER_FIRST {
-            return refuse(format!("has data of a newer version (schema {}): upgrade agentcoord", meta.schema));
+            return refuse(format!(
+                "has data of a newer version (schema {}): upgrade agentcoord",
+                meta.schema
+            ));
         }
         if meta.instance != self.instance || meta.generation != self.generation || meta.owner != self.owner {
             return refuse("has another namespace of this name: check the URL and the namespace".to_owned());
@@ -85,29 +88,47 @@ pub(crate) struct Connection {
 
 impl std::fmt::Debug for Connection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Connection").field("url", &self.url).field("admission", &self.admission).finish_non_exhaustive()
+        f.debug_struct("Connection")
+            .field("url", &self.url)
+            .field("admission", &self.admission)
+            .finish_non_exhaustive()
     }
 }
 
 impl Connection {
     pub(crate) fn new(url: RedisUrl, keys: Keys, admission: Admission, deadlines: Deadlines) -> Self {
         let (link, node, channels) = (Mutex::default(), Mutex::default(), Channels::default());
-        Self { url, keys, admission, deadlines, link, node, channels }
+        Self {
+            url,
+            keys,
+            admission,
+            deadlines,
+            link,
+            node,
+            channels,
+        }
     }
 
     pub(crate) fn waking(self, sink: WakeSink) -> Self {
-        Self { channels: Channels::new(sink), ..self }
+        Self {
+            channels: Channels::new(sink),
+            ..self
+        }
     }
 
     /// Returns the address of the server to which the last connection was opened.
     pub(crate) fn server(&self) -> RedisUrl {
         let link = self.link.lock();
-        link.get().map_or_else(|| self.url.clone(), |link| link.live.server.clone())
+        link.get()
+            .map_or_else(|| self.url.clone(), |link| link.live.server.clone())
     }
 
     pub(crate) fn risks(&self) -> Vec<Risk> {
         let link = self.link.lock();
-        link.get().and_then(|link| link.admitted.get()).cloned().unwrap_or_default()
+        link.get()
+            .and_then(|link| link.admitted.get())
+            .cloned()
+            .unwrap_or_default()
     }
 
     pub(crate) fn deadlines(&self) -> Deadlines {
@@ -162,7 +183,9 @@ impl Connection {
         loop {
             let link = self.link().await.map_err(|fault| self.unconnected(fault))?;
             let (admitted, result) = tokio::join!(self.admission_of(&link), exchange(link.live.clone()));
-            let Err(fault) = admitted else { return Ok((link.live, result)) };
+            let Err(fault) = admitted else {
+                return Ok((link.live, result));
+            };
             // The next call connects anew, and may find another primary.
             link.live.give_up();
             let Some(node) = link.live.other_node(&fault).filter(|_| referrals < REFERRALS) else {
@@ -187,7 +210,10 @@ impl Connection {
             // For one connection only, because the cluster may move the keys again.
             let node = self.node.lock().take();
             let live = open(&self.url, node.as_ref(), self.deadlines, self.channels.sink()).await?;
-            Ok(Link { live, admitted: Arc::default() })
+            Ok(Link {
+                live,
+                admitted: Arc::default(),
+            })
         };
         link.get_or_try_init(connect).await.cloned()
     }
@@ -253,7 +279,11 @@ impl Connection {
     /// writes.
     async fn probe(&self, live: &Live) -> Result<(), Fault> {
         let mut command = redis::cmd("EVAL");
-        command.arg(script::PROBE).arg(5).arg(&self.keys.of_script()).arg(self.keys.wake_prefix());
+        command
+            .arg(script::PROBE)
+            .arg(5)
+            .arg(&self.keys.of_script())
+            .arg(self.keys.wake_prefix());
         let mut forbidden: Vec<String> = live.look(&command).await?;
         if let Some(at) = forbidden.iter().position(|c| c == "publish") {
             forbidden.remove(at);

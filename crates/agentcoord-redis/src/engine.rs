@@ -32,7 +32,9 @@ pub struct RedisEngine {
 
 impl std::fmt::Debug for RedisEngine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("RedisEngine").field("connection", &self.connection).finish_non_exhaustive()
+        f.debug_struct("RedisEngine")
+            .field("connection", &self.connection)
+            .finish_non_exhaustive()
     }
 }
 
@@ -52,13 +54,21 @@ impl RedisEngine {
         let keys = Keys::new(namespace, &admission.generation)?;
         let connection = Connection::new(url, keys.clone(), admission, deadlines);
         // Scripts remember which events they have sent over a link, so each engine has an id of its own.
-        Ok(Self { connection, keys, clock, link: Id::random().as_str()[..12].to_owned() })
+        Ok(Self {
+            connection,
+            keys,
+            clock,
+            link: Id::random().as_str()[..12].to_owned(),
+        })
     }
 
     /// Sets where the wake-ups go. They arrive over the connection of the commands.
     #[must_use]
     pub fn waking(self, sink: WakeSink) -> Self {
-        Self { connection: self.connection.waking(sink), ..self }
+        Self {
+            connection: self.connection.waking(sink),
+            ..self
+        }
     }
 
     /// Connects and checks that the server is the one that `admission` describes.
@@ -88,12 +98,22 @@ impl RedisEngine {
         let mut command = redis::cmd("FCALL");
         command.arg(script.function()).arg(5).arg(&self.keys.of_script());
         command.arg(call.epoch.0).arg(&self.connection.admission().instance);
-        command.arg(call.client.as_str()).arg(call.request.0).arg(&call.digest).arg(actor).arg(actor_name);
+        command
+            .arg(call.client.as_str())
+            .arg(call.request.0)
+            .arg(&call.digest)
+            .arg(actor)
+            .arg(actor_name);
         command.arg(&reading.boot_id).arg(reading.boot).arg(reading.own_wall);
         command.arg(self.keys.wake_prefix()).arg(call.verb);
         let fence = call.fence.map(|token| token.to_string());
-        command.arg(u8::from(call.again)).arg(&call.body).arg(fence.unwrap_or_default());
-        command.arg(known.map(|csn| csn.to_string()).unwrap_or_default()).arg(link);
+        command
+            .arg(u8::from(call.again))
+            .arg(&call.body)
+            .arg(fence.unwrap_or_default());
+        command
+            .arg(known.map(|csn| csn.to_string()).unwrap_or_default())
+            .arg(link);
         for blob in &call.blobs {
             command.arg(&blob.name).arg(&blob.bytes);
         }
@@ -143,8 +163,9 @@ impl RedisEngine {
         let script = Script::of(call.verb)
             .ok_or_else(|| Error::unavailable(format!("this version knows no verb {}", call.verb)))?;
         let answer = self.run(script, call, known, link).await;
-        let (answer, log) =
-            answer.and_then(log_reader::answer).map_err(|fault| fault.of_step(call.epoch, call.request))?;
+        let (answer, log) = answer
+            .and_then(log_reader::answer)
+            .map_err(|fault| fault.of_step(call.epoch, call.request))?;
         if let Some((after, events)) = log {
             return Ok(Stepped::Done(WithLog { answer, after, events }));
         }
@@ -159,7 +180,11 @@ impl RedisEngine {
         if answer.starts_with(BEHIND) {
             return Ok(Stepped::Behind);
         }
-        Ok(Stepped::Done(WithLog { answer, after: known.unwrap_or_default(), events: Vec::new() }))
+        Ok(Stepped::Done(WithLog {
+            answer,
+            after: known.unwrap_or_default(),
+            events: Vec::new(),
+        }))
     }
 
     fn read_error(&self) -> impl Fn(Fault) -> Error {
@@ -188,7 +213,11 @@ impl RedisEngine {
         let meta = redis::from_redis_value(values.pop().unwrap_or(Value::Nil)).map_err(malformed)?;
         self.check(meta)?;
         let answer = redis::from_redis_value(Value::Array(values)).map_err(malformed)?;
-        Ok(WithLog { answer, after: known.unwrap_or_default(), events })
+        Ok(WithLog {
+            answer,
+            after: known.unwrap_or_default(),
+            events,
+        })
     }
 
     /// Fails when the data were read from another epoch or instance.
@@ -201,14 +230,21 @@ impl RedisEngine {
             lost: false,
         };
         let is_same = found.epoch == admission.epoch.0 && found.instance == admission.instance && !found.closed;
-        if is_same { Ok(()) } else { Err(fence(&found, &admission.instance)) }
+        if is_same {
+            Ok(())
+        } else {
+            Err(fence(&found, &admission.instance))
+        }
     }
 
     /// Reads string keys. Uses GET, because MGET treats a key of another type as absent.
     #[boxed]
     async fn strings(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
         if names.is_empty() {
-            return Ok(WithLog { after: known.unwrap_or_default(), ..WithLog::default() });
+            return Ok(WithLog {
+                after: known.unwrap_or_default(),
+                ..WithLog::default()
+            });
         }
         let mut pipe = Pipeline::with_capacity(names.len() + 1);
         for name in names {
@@ -235,7 +271,10 @@ impl RedisEngine {
             return self.strings(&names, known).await;
         }
         if keys.is_empty() {
-            return Ok(WithLog { after: known.unwrap_or_default(), ..WithLog::default() });
+            return Ok(WithLog {
+                after: known.unwrap_or_default(),
+                ..WithLog::default()
+            });
         }
         let fields: Vec<String> = keys.iter().map(|key| Keys::field(table, key)).collect();
         let mut pipe = redis::pipe();
@@ -260,10 +299,17 @@ impl RedisEngine {
         // Redis includes a bound after `[`, and excludes one after `(`.
         let bound = |mark: u8, bytes: &[u8]| [&[mark], bytes].concat();
         let mut pipe = redis::pipe();
-        pipe.cmd("ZRANGEBYLEX").arg(self.keys.index()).arg(bound(b'[', &range.from)).arg(bound(b'(', &range.to));
+        pipe.cmd("ZRANGEBYLEX")
+            .arg(self.keys.index())
+            .arg(bound(b'[', &range.from))
+            .arg(bound(b'(', &range.to));
         pipe.arg("LIMIT").arg(0).arg(limit);
         let WithLog { answer, after, events } = self.one::<Vec<Vec<u8>>>(pipe, known).await?;
-        Ok(WithLog { answer: answer.into_iter().map(Entry).collect(), after, events })
+        Ok(WithLog {
+            answer: answer.into_iter().map(Entry).collect(),
+            after,
+            events,
+        })
     }
 
     /// Does the same as [`Engine::state`], and returns the events after `known`.
@@ -272,7 +318,9 @@ impl RedisEngine {
     /// As [`Engine::state`].
     pub async fn state_with_log(&self, known: Option<Csn>) -> Result<WithLog<(State, Reading)>> {
         let mut pipe = redis::pipe();
-        pipe.hget(self.keys.meta(), FREEZE_WALL).hget(self.keys.hot(), STATE).cmd("TIME");
+        pipe.hget(self.keys.meta(), FREEZE_WALL)
+            .hget(self.keys.hot(), STATE)
+            .cmd("TIME");
         type Answer = (Option<u64>, Option<Vec<u8>>, (u64, u64));
         let WithLog { answer, after, events } = self.read::<Answer>(pipe, known).await.map_err(self.read_error())?;
         let (frozen, state, (seconds, micros)) = answer;
@@ -281,7 +329,17 @@ impl RedisEngine {
             None => State::default(),
         };
         let wall = frozen.unwrap_or(seconds * 1_000 + micros / 1_000);
-        Ok(WithLog { answer: (state, Reading { wall, ..self.clock.read() }), after, events })
+        Ok(WithLog {
+            answer: (
+                state,
+                Reading {
+                    wall,
+                    ..self.clock.read()
+                },
+            ),
+            after,
+            events,
+        })
     }
 
     /// Returns at most `limit` events after a number, with the state that a replica needs.
@@ -298,7 +356,11 @@ impl RedisEngine {
     /// Runs a read of one command.
     async fn one<T: FromRedisValue>(&self, pipe: Pipeline, known: Option<Csn>) -> Result<WithLog<T>> {
         let reply = self.read::<(T,)>(pipe, known).await.map_err(self.read_error())?;
-        Ok(WithLog { answer: reply.answer.0, after: reply.after, events: reply.events })
+        Ok(WithLog {
+            answer: reply.answer.0,
+            after: reply.after,
+            events: reply.events,
+        })
     }
 }
 
@@ -387,10 +449,16 @@ impl Engine for RedisEngine {
 #[async_trait]
 impl Wakes for RedisEngine {
     async fn subscribe(&self, channel: &Channel) -> Result<()> {
-        self.connection.subscribe(self.keys.channel(channel)).await.map_err(self.read_error())
+        self.connection
+            .subscribe(self.keys.channel(channel))
+            .await
+            .map_err(self.read_error())
     }
 
     async fn unsubscribe(&self, channel: &Channel) -> Result<()> {
-        self.connection.unsubscribe(&self.keys.channel(channel)).await.map_err(self.read_error())
+        self.connection
+            .unsubscribe(&self.keys.channel(channel))
+            .await
+            .map_err(self.read_error())
     }
 }

@@ -62,16 +62,25 @@ pub(crate) const SERVER: &str = "redis_server";
 impl Fault {
     /// Returns the fault of a server that lacks what agentcoord needs.
     pub(crate) fn wrong_server(reason: impl Display) -> Self {
-        Self::Unusable { policy: SERVER, reason: format!("{reason}; Redis 7.0, Valkey, or newer is needed") }
+        Self::Unusable {
+            policy: SERVER,
+            reason: format!("{reason}; Redis 7.0, Valkey, or newer is needed"),
+        }
     }
 
     pub(crate) fn tls(reason: String) -> Self {
-        Self::Unusable { policy: "redis_tls", reason }
+        Self::Unusable {
+            policy: "redis_tls",
+            reason,
+        }
     }
 
     /// Returns the fault of an address at which something else is found.
     pub(crate) fn wrong_address(reason: String) -> Self {
-        Self::Unusable { policy: "redis_address", reason }
+        Self::Unusable {
+            policy: "redis_address",
+            reason,
+        }
     }
 
     /// Returns the fault of a user that the server does not admit, or that may not do what agents do.
@@ -85,10 +94,16 @@ impl Fault {
             return Self::tls(format!("{url} {reason}"));
         }
         let detail = error.detail().unwrap_or_default();
-        let unusable = |policy, reason: &str| Self::Unusable { policy, reason: format!("{url} {reason}") };
+        let unusable = |policy, reason: &str| Self::Unusable {
+            policy,
+            reason: format!("{url} {reason}"),
+        };
         let advice = match (error.kind(), error.code()) {
             (_, Some("NOAUTH")) => {
-                return unusable(LOGIN, "needs a password; put it into the URL: redis://:PASSWORD@HOST:PORT");
+                return unusable(
+                    LOGIN,
+                    "needs a password; put it into the URL: redis://:PASSWORD@HOST:PORT",
+                );
             }
             (ErrorKind::AuthenticationFailed, _) | (_, Some("WRONGPASS")) => {
                 let reason = "does not accept the user and password of the URL; a `%` in them is written as %25";
@@ -117,18 +132,30 @@ impl Fault {
 
     /// Converts the error of a failed call over an open connection.
     pub(crate) fn calling(error: RedisError) -> Self {
-        let first = error.clone().into_server_errors().and_then(|errors| errors.first().cloned());
+        let first = error
+            .clone()
+            .into_server_errors()
+            .and_then(|errors| errors.first().cloned());
         let (code, detail) = match (&first, error.code()) {
-            (Some((_, server)), _) => (server.code().to_owned(), server.details().unwrap_or_default().to_owned()),
+            (Some((_, server)), _) => (
+                server.code().to_owned(),
+                server.details().unwrap_or_default().to_owned(),
+            ),
             (None, Some(code)) => (code.to_owned(), error.detail().unwrap_or_default().to_owned()),
             (None, None) => return Self::Lost("the connection broke".to_owned(), Some(error.into())),
         };
         match code.as_str() {
-            code if REFUSALS.contains(&code) => Self::Refused { code: code.to_owned(), detail },
-            "NOPERM" | "NOAUTH" => {
-                Self::login(format!("this Redis user needs the permissions that docs/redis.md lists ({code} {detail})"))
-            }
-            "WRONGTYPE" | "CORRUPT" => Self::Corrupt { key: key_in(&detail), detail },
+            code if REFUSALS.contains(&code) => Self::Refused {
+                code: code.to_owned(),
+                detail,
+            },
+            "NOPERM" | "NOAUTH" => Self::login(format!(
+                "this Redis user needs the permissions that docs/redis.md lists ({code} {detail})"
+            )),
+            "WRONGTYPE" | "CORRUPT" => Self::Corrupt {
+                key: key_in(&detail),
+                detail,
+            },
             _ if detail.starts_with("unknown command") => {
                 let command = detail.split(',').next().unwrap_or_default();
                 Self::wrong_server(format!("the server answers: {command}"))
@@ -139,12 +166,18 @@ impl Fault {
 
     /// Returns whether the connection was refused, so nothing listens at the address.
     pub(crate) fn is_connection_refused(&self) -> bool {
-        let Self::Unconnected(_, Some(source)) = self else { return false };
-        source.downcast_ref::<RedisError>().is_some_and(RedisError::is_connection_refusal)
+        let Self::Unconnected(_, Some(source)) = self else {
+            return false;
+        };
+        source
+            .downcast_ref::<RedisError>()
+            .is_some_and(RedisError::is_connection_refusal)
     }
 
     pub(crate) fn moved_to(&self) -> Option<(&str, u16)> {
-        let Self::Refused { code, detail } = self else { return None };
+        let Self::Refused { code, detail } = self else {
+            return None;
+        };
         let (_, address) = detail.split_once(' ').filter(|_| code == "MOVED")?;
         let (host, port) = address.rsplit_once(':')?;
         Some((host, port.parse().ok()?))
@@ -162,9 +195,10 @@ impl Fault {
     /// Converts the fault of a read into a public error.
     pub(crate) fn of_read(self, epoch: Epoch) -> Error {
         match self {
-            Self::Lost(reason, source) => {
-                Error::Unavailable { reason: format!("Redis did not answer: {reason}"), source }
-            }
+            Self::Lost(reason, source) => Error::Unavailable {
+                reason: format!("Redis did not answer: {reason}"),
+                source,
+            },
             other => other.known(epoch),
         }
     }
@@ -177,9 +211,10 @@ impl Fault {
     /// Converts the fault of a mutation into a public error.
     pub(crate) fn of_step(self, epoch: Epoch, request: RequestNo) -> Error {
         match self {
-            Self::Lost(reason, source) => {
-                Error::OutcomeUnknown { request, source: Some(source.unwrap_or_else(|| reason.into())) }
-            }
+            Self::Lost(reason, source) => Error::OutcomeUnknown {
+                request,
+                source: Some(source.unwrap_or_else(|| reason.into())),
+            },
             other => other.known(epoch),
         }
     }
@@ -246,7 +281,10 @@ mod tests {
             let error = value.extract_error().expect_err("a refusal");
             Fault::connecting(&"redis://localhost", error)
         };
-        assert!(matches!(refused(b"-ERR max number of clients reached\r\n"), Fault::Unconnected(..)));
+        assert!(matches!(
+            refused(b"-ERR max number of clients reached\r\n"),
+            Fault::Unconnected(..)
+        ));
         assert!(matches!(refused(b"-ERR unknown command\r\n"), Fault::Unusable { .. }));
     }
 }

@@ -45,7 +45,11 @@ impl FailbackWriter {
         let keys = Keys::new(namespace, &generation.to_string())?;
         let (_, live) =
             call_server::<Value>(url, redis::cmd("HSET").arg(keys.hot()).arg(BEGUN).arg(1), deadlines).await?;
-        Ok(Self { keys, namespace: namespace.to_owned(), live })
+        Ok(Self {
+            keys,
+            namespace: namespace.to_owned(),
+            live,
+        })
     }
 
     /// Writes records that do not exist there yet.
@@ -68,8 +72,10 @@ impl FailbackWriter {
     /// # Errors
     /// As [`FailbackWriter::records`].
     pub async fn changes(&self, changes: &[Change]) -> Result<()> {
-        let last: BTreeMap<(Table, &str), Option<&Vec<u8>>> =
-            changes.iter().map(|(table, key, bytes)| ((*table, key.as_str()), bytes.as_ref())).collect();
+        let last: BTreeMap<(Table, &str), Option<&Vec<u8>>> = changes
+            .iter()
+            .map(|(table, key, bytes)| ((*table, key.as_str()), bytes.as_ref()))
+            .collect();
         // The index entries of the earlier content have to go, and only that content tells them.
         let mut reads = redis::pipe();
         for (table, key) in last.keys() {
@@ -79,8 +85,11 @@ impl FailbackWriter {
                 reads.get(self.keys.record(*table, key));
             }
         }
-        let before: Vec<Option<Vec<u8>>> =
-            if last.is_empty() { Vec::new() } else { self.live.page(&reads).await.map_err(Fault::without_epoch)? };
+        let before: Vec<Option<Vec<u8>>> = if last.is_empty() {
+            Vec::new()
+        } else {
+            self.live.page(&reads).await.map_err(Fault::without_epoch)?
+        };
         let (mut pipe, mut entered, mut removed) = (redis::pipe(), BTreeSet::new(), BTreeSet::new());
         for (((table, key), after), before) in last.into_iter().zip(before) {
             if let Some(before) = before {
@@ -139,7 +148,12 @@ impl FailbackWriter {
         let mut pipe = redis::pipe();
         for event in events {
             let bytes = encode_compact(event)?;
-            pipe.cmd("XADD").arg(self.keys.events()).arg(format!("{}-0", event.csn)).arg(EVENT).arg(bytes).ignore();
+            pipe.cmd("XADD")
+                .arg(self.keys.events())
+                .arg(format!("{}-0", event.csn))
+                .arg(EVENT)
+                .arg(bytes)
+                .ignore();
         }
         self.send(&pipe).await
     }
@@ -162,7 +176,11 @@ impl FailbackWriter {
     /// `Unavailable`: some keys may be left. Errors of `are_left_over`.
     pub async fn forget_others(&self, are_left_over: impl Fn() -> Result<bool>) -> Result<()> {
         let is_meant = |key: &str| self.keys.is_of_another_generation(key);
-        sweep(&self.live, all(&self.namespace)?, is_meant, || async { are_left_over() }).await.map(drop)
+        sweep(&self.live, all(&self.namespace)?, is_meant, || async {
+            are_left_over()
+        })
+        .await
+        .map(drop)
     }
 
     /// Deletes everything that was written, when this generation will not be opened.
@@ -170,7 +188,9 @@ impl FailbackWriter {
     /// # Errors
     /// `Unavailable`: some keys may be left.
     pub async fn forget(&self) -> Result<()> {
-        sweep(&self.live, self.keys.pattern(), |_| true, || async { Ok(true) }).await.map(drop)
+        sweep(&self.live, self.keys.pattern(), |_| true, || async { Ok(true) })
+            .await
+            .map(drop)
     }
 
     fn put(&self, pipe: &mut Pipeline, table: Table, key: &str, bytes: &[u8]) {
@@ -193,6 +213,10 @@ impl FailbackWriter {
         if pipe.is_empty() {
             return Ok(());
         }
-        self.live.page::<Value>(pipe).await.map(drop).map_err(Fault::without_epoch)
+        self.live
+            .page::<Value>(pipe)
+            .await
+            .map(drop)
+            .map_err(Fault::without_epoch)
     }
 }

@@ -28,7 +28,11 @@ pub(crate) enum Stored {
 fn key(namespace: &str, name: &str) -> Result<String> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     if namespace.is_empty() || namespace.len() > 128 || !namespace.chars().all(plain) {
-        return Err(Error::invalid("namespace", namespace, "1 to 128 letters, digits, dots, hyphens and underscores"));
+        return Err(Error::invalid(
+            "namespace",
+            namespace,
+            "1 to 128 letters, digits, dots, hyphens and underscores",
+        ));
     }
     Ok(format!("ac:{{{namespace}}}:{name}"))
 }
@@ -69,7 +73,10 @@ pub(crate) fn all(namespace: &str) -> Result<String> {
 
 impl Keys {
     pub(crate) fn new(namespace: &str, generation: &str) -> Result<Self> {
-        Ok(Self { prefix: key(namespace, "")?, root: key(namespace, generation)? })
+        Ok(Self {
+            prefix: key(namespace, "")?,
+            root: key(namespace, generation)?,
+        })
     }
 
     pub(crate) fn meta(&self) -> String {
@@ -110,7 +117,9 @@ impl Keys {
     /// Returns whether a key of the namespace belongs to another generation. Keys without a generation do not.
     pub(crate) fn is_of_another_generation(&self, key: &str) -> bool {
         let rest = key.strip_prefix(&self.prefix);
-        let generation = rest.and_then(|rest| rest.split_once(':')).map(|(generation, _)| generation);
+        let generation = rest
+            .and_then(|rest| rest.split_once(':'))
+            .map(|(generation, _)| generation);
         let is_generation = generation.is_some_and(|g| !g.is_empty() && g.bytes().all(|b| b.is_ascii_digit()));
         is_generation && !key.starts_with(&format!("{}:", self.root))
     }
@@ -165,7 +174,11 @@ mod tests {
     #[test]
     fn all_keys_carry_the_hash_tag() {
         let keys = Keys::new("shop", "1").expect("a namespace");
-        for key in keys.of_script().into_iter().chain([keys.record(Table::Lock, "7"), keys.blob("task/x/payload")]) {
+        for key in keys
+            .of_script()
+            .into_iter()
+            .chain([keys.record(Table::Lock, "7"), keys.blob("task/x/payload")])
+        {
             assert!(key.starts_with("ac:{shop}:"), "{key}");
         }
     }
@@ -174,10 +187,19 @@ mod tests {
     fn keys_are_read_back_as_they_were_written() {
         let keys = Keys::new("shop", "1").expect("a namespace");
         let record = keys.record(Table::Key, "task/a:b");
-        assert_eq!(keys.parse(&record), Some(Stored::Record("key".to_owned(), "task/a:b".to_owned())));
-        assert_eq!(keys.parse(&keys.blob("task/x/payload")), Some(Stored::Blob("task/x/payload".to_owned())));
+        assert_eq!(
+            keys.parse(&record),
+            Some(Stored::Record("key".to_owned(), "task/a:b".to_owned()))
+        );
+        assert_eq!(
+            keys.parse(&keys.blob("task/x/payload")),
+            Some(Stored::Blob("task/x/payload".to_owned()))
+        );
         assert_eq!(keys.parse(&keys.hot()), None);
-        assert_eq!(Keys::parse_field(&Keys::field(Table::Ring, "c/7")), Some(("ring".to_owned(), "c/7".to_owned())));
+        assert_eq!(
+            Keys::parse_field(&Keys::field(Table::Ring, "c/7")),
+            Some(("ring".to_owned(), "c/7".to_owned()))
+        );
         assert_eq!(Keys::parse_field(STATE), None);
     }
 
@@ -187,7 +209,12 @@ mod tests {
         let other = Keys::new("shop", "1").expect("a namespace");
         assert!(keys.is_of_another_generation(&other.hot()));
         assert!(other.is_of_another_generation(&keys.index()));
-        for kept in [keys.hot(), keys.meta(), probe("shop").expect("a name"), "ac:{shop2}:1:hot".to_owned()] {
+        for kept in [
+            keys.hot(),
+            keys.meta(),
+            probe("shop").expect("a name"),
+            "ac:{shop2}:1:hot".to_owned(),
+        ] {
             assert!(!keys.is_of_another_generation(&kept), "{kept}");
         }
     }
@@ -195,7 +222,10 @@ mod tests {
     #[test]
     fn a_namespace_cannot_break_out_of_its_hash_tag() {
         for name in ["", "a}b", "a{b", "a:b", "a b", "a\0b"] {
-            assert!(matches!(Keys::new(name, "1"), Err(Error::Invalid { field: "namespace", .. })), "{name:?}");
+            assert!(
+                matches!(Keys::new(name, "1"), Err(Error::Invalid { field: "namespace", .. })),
+                "{name:?}"
+            );
         }
     }
 }

@@ -12,7 +12,12 @@ pub(crate) const PAGE: usize = 256;
 
 /// Adds a read of the log after a number to a pipeline.
 pub(crate) fn add_read(pipe: &mut Pipeline, keys: &Keys, after: Csn, limit: usize) {
-    pipe.cmd("XRANGE").arg(keys.events()).arg(format!("{}-0", after.0 + 1)).arg("+").arg("COUNT").arg(limit);
+    pipe.cmd("XRANGE")
+        .arg(keys.events())
+        .arg(format!("{}-0", after.0 + 1))
+        .arg("+")
+        .arg("COUNT")
+        .arg(limit);
 }
 
 pub(crate) fn entries(value: Value) -> Result<Vec<Logged>, Fault> {
@@ -22,8 +27,15 @@ pub(crate) fn entries(value: Value) -> Result<Vec<Logged>, Fault> {
 }
 
 fn logged((id, fields): (String, Vec<(String, Vec<u8>)>)) -> Result<Logged, Fault> {
-    let bad = |what: &str| Fault::Corrupt { key: format!("event {id}"), detail: what.to_owned() };
-    let csn = id.split('-').next().and_then(|n| n.parse().ok()).ok_or_else(|| bad("its number is unreadable"))?;
+    let bad = |what: &str| Fault::Corrupt {
+        key: format!("event {id}"),
+        detail: what.to_owned(),
+    };
+    let csn = id
+        .split('-')
+        .next()
+        .and_then(|n| n.parse().ok())
+        .ok_or_else(|| bad("its number is unreadable"))?;
     let (mut event, mut state) = (None, Vec::new());
     for (name, bytes) in fields {
         match name.as_str() {
@@ -32,7 +44,11 @@ fn logged((id, fields): (String, Vec<(String, Vec<u8>)>)) -> Result<Logged, Faul
             _ => {}
         }
     }
-    Ok(Logged { csn: Csn(csn), event: event.ok_or_else(|| bad("it has no body"))?, state })
+    Ok(Logged {
+        csn: Csn(csn),
+        event: event.ok_or_else(|| bad("it has no body"))?,
+        state,
+    })
 }
 
 /// Events that were returned with an answer, and the number before them.
@@ -41,7 +57,9 @@ type Tail = (Csn, Vec<Logged>);
 /// Decodes the answer of a script, and the events that were returned with it.
 pub(crate) fn answer(value: Value) -> Result<(Vec<u8>, Option<Tail>), Fault> {
     let read = |value| from_redis_value::<Vec<u8>>(value).map_err(|e| Fault::calling(e.into()));
-    let Value::Array(values) = value else { return Ok((read(value)?, None)) };
+    let Value::Array(values) = value else {
+        return Ok((read(value)?, None));
+    };
     let mut values = values.into_iter();
     let answer = read(values.next().unwrap_or(Value::Nil))?;
     let after: u64 = from_redis_value(values.next().unwrap_or(Value::Nil)).map_err(|e| Fault::calling(e.into()))?;
@@ -49,7 +67,11 @@ pub(crate) fn answer(value: Value) -> Result<(Vec<u8>, Option<Tail>), Fault> {
     while let (Some(event), Some(state)) = (values.next(), values.next()) {
         // The script sends no numbers, because these events have no gap.
         csn += 1;
-        events.push(Logged { csn: Csn(csn), event: read(event)?, state: read(state)? });
+        events.push(Logged {
+            csn: Csn(csn),
+            event: read(event)?,
+            state: read(state)?,
+        });
     }
     Ok((answer, Some((Csn(after), events))))
 }

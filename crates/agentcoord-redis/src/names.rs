@@ -19,8 +19,13 @@ pub fn by_system(host: &str) -> Vec<IpAddr> {
     if !needs_system(host) {
         return Vec::new();
     }
-    let found = Command::new("getent").args(["ahosts", "--", host]).stdin(Stdio::null()).output();
-    found.map(|found| addresses_in(&String::from_utf8_lossy(&found.stdout))).unwrap_or_default()
+    let found = Command::new("getent")
+        .args(["ahosts", "--", host])
+        .stdin(Stdio::null())
+        .output();
+    found
+        .map(|found| addresses_in(&String::from_utf8_lossy(&found.stdout)))
+        .unwrap_or_default()
 }
 
 fn needs_system(host: &str) -> bool {
@@ -31,7 +36,9 @@ fn needs_system(host: &str) -> bool {
 /// each.
 fn addresses_in(printed: &str) -> Vec<IpAddr> {
     let streams = printed.lines().filter(|line| line.contains("STREAM"));
-    streams.filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect()
+    streams
+        .filter_map(|line| line.split_whitespace().next()?.parse().ok())
+        .collect()
 }
 
 /// Connects to a server.
@@ -67,14 +74,19 @@ impl AsyncDNSResolver for Names {
 async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let found = if needs_system(host) {
         let host = host.to_owned();
-        tokio::task::spawn_blocking(move || by_system(&host)).await.unwrap_or_default()
+        tokio::task::spawn_blocking(move || by_system(&host))
+            .await
+            .unwrap_or_default()
     } else {
         Vec::new()
     };
     if found.is_empty() {
         return Ok(lookup_host((host, port)).await?.collect());
     }
-    Ok(found.into_iter().map(|address| SocketAddr::new(address, port)).collect())
+    Ok(found
+        .into_iter()
+        .map(|address| SocketAddr::new(address, port))
+        .collect())
 }
 
 #[cfg(test)]
@@ -84,7 +96,10 @@ mod tests {
     #[test]
     fn each_address_is_read_once_from_what_getent_prints() {
         let printed = "::1 STREAM nas.local\n::1 DGRAM\nfe80::1%eth0 STREAM\n192.168.1.7 STREAM\n192.168.1.7 RAW\n";
-        assert_eq!(addresses_in(printed), [IpAddr::from([0, 0, 0, 0, 0, 0, 0, 1]), IpAddr::from([192, 168, 1, 7])]);
+        assert_eq!(
+            addresses_in(printed),
+            [IpAddr::from([0, 0, 0, 0, 0, 0, 0, 1]), IpAddr::from([192, 168, 1, 7])]
+        );
         assert!(addresses_in("").is_empty());
     }
 }

@@ -57,7 +57,10 @@ impl ServerInfo {
             run: meta.run.clone(),
             generation: meta.generation.parse().unwrap_or(1),
         });
-        Found { run_id: self.run_id.clone(), meta }
+        Found {
+            run_id: self.run_id.clone(),
+            meta,
+        }
     }
 }
 
@@ -89,7 +92,15 @@ impl Meta {
         owner: impl Into<String>,
     ) -> Self {
         let (instance, generation, owner) = (instance.into(), generation.into(), owner.into());
-        Self { epoch, instance, generation, owner, schema: SCHEMA, closed: false, run: String::new() }
+        Self {
+            epoch,
+            instance,
+            generation,
+            owner,
+            schema: SCHEMA,
+            closed: false,
+            run: String::new(),
+        }
     }
 
     /// Reads the fields in the order of [`keys::META_FIELDS`]; returns none when all of them are empty.
@@ -99,7 +110,10 @@ impl Meta {
         if fields.iter().all(|f| f.as_deref().unwrap_or_default().is_empty()) {
             return Ok(None);
         }
-        let bad = |what: &str| Fault::Corrupt { key: key.to_owned(), detail: format!("field {what} is unreadable") };
+        let bad = |what: &str| Fault::Corrupt {
+            key: key.to_owned(),
+            detail: format!("field {what} is unreadable"),
+        };
         Ok(Some(Self {
             epoch: Epoch(field(0).parse().map_err(|_| bad("epoch"))?),
             instance: field(1),
@@ -179,7 +193,11 @@ pub async fn probe_server(url: &RedisUrl, namespace: &str, deadlines: Deadlines)
 fn replica(url: &RedisUrl) -> ProbeResult {
     let error = Error::unavailable(format!("{url} is a replica: use the address of the primary"));
     // Sentinels name the new primary before it is one.
-    if url.sentinels().is_some() { ProbeResult::Away(error) } else { ProbeResult::Replica(error) }
+    if url.sentinels().is_some() {
+        ProbeResult::Away(error)
+    } else {
+        ProbeResult::Replica(error)
+    }
 }
 
 /// Reads the state of a server and a namespace, without changing anything.
@@ -189,7 +207,9 @@ fn replica(url: &RedisUrl) -> ProbeResult {
 pub async fn server_info(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<ServerInfo> {
     let meta = &keys::meta(namespace)?;
     let exchange = |live| async move { inspect(&live, meta).await };
-    with_server(url, deadlines, exchange).await.map_err(Fault::without_epoch)
+    with_server(url, deadlines, exchange)
+        .await
+        .map_err(Fault::without_epoch)
 }
 
 /// Does the work of [`server_info`] over an open connection.
@@ -204,11 +224,20 @@ pub(crate) async fn inspect(live: &Live, meta: &str) -> Result<ServerInfo, Fault
     }
     pipe.ignore_errors();
     type Info = RedisResult<String>;
-    type Answers = (HashMap<String, Value>, RedisResult<Vec<Option<String>>>, Info, Info, Info, Info);
+    type Answers = (
+        HashMap<String, Value>,
+        RedisResult<Vec<Option<String>>>,
+        Info,
+        Info,
+        Info,
+        Info,
+    );
     let (hello, fields, server, memory, persistence, replication): Answers =
         in_time(live.deadlines.connect, pipe.query_async(&mut connection)).await?;
     let fact = |name: &str| {
-        let value = hello.get(name).and_then(|value| String::from_redis_value_ref(value).ok());
+        let value = hello
+            .get(name)
+            .and_then(|value| String::from_redis_value_ref(value).ok());
         value.unwrap_or_default()
     };
     let (name, version) = (fact("server"), fact("version"));
@@ -228,18 +257,35 @@ pub(crate) async fn inspect(live: &Live, meta: &str) -> Result<ServerInfo, Fault
         return Err(Fault::wrong_address(format!("{url} is a sentinel: use {form}")));
     }
     let fields = fields.map_err(|error| match Fault::calling(error) {
-        Fault::Corrupt { detail, .. } => Fault::Corrupt { key: meta.to_owned(), detail },
+        Fault::Corrupt { detail, .. } => Fault::Corrupt {
+            key: meta.to_owned(),
+            detail,
+        },
         other => other,
     })?;
     // Some services hide both. The trial write of [`probe_server`] then decides about the role.
-    let role = if ["replica", "slave"].contains(&fact("role").as_str()) { Role::Replica } else { Role::Primary };
+    let role = if ["replica", "slave"].contains(&fact("role").as_str()) {
+        Role::Replica
+    } else {
+        Role::Primary
+    };
     let server = server.unwrap_or_default();
     let run_id = match server.lines().find_map(|line| line.strip_prefix("run_id:")) {
         None if role == Role::Primary => marked_run(live, meta).await?,
         run_id => run_id.unwrap_or_default().trim().to_owned(),
     };
-    let settings: String = [memory, persistence, replication].into_iter().flatten().chain([server]).collect();
-    Ok(ServerInfo { run_id, role, version, risks: Risk::of(&settings), meta: Meta::from_fields(meta, &fields)? })
+    let settings: String = [memory, persistence, replication]
+        .into_iter()
+        .flatten()
+        .chain([server])
+        .collect();
+    Ok(ServerInfo {
+        run_id,
+        role,
+        version,
+        risks: Risk::of(&settings),
+        meta: Meta::from_fields(meta, &fields)?,
+    })
 }
 
 /// Returns a name for the run of a server that hides its own: the hash of a script in its cache. A restart empties the
@@ -265,16 +311,21 @@ async fn marked_run(live: &Live, meta: &str) -> Result<String, Fault> {
 async fn try_write(live: &Live, probe: &str, version: &str) -> Result<(), Fault> {
     let mut pipe = redis::pipe();
     // With a time to live, so that nothing has to delete the key.
-    pipe.cmd("SET").arg(probe).arg(1).arg("PX").arg(PROBE_TTL.as_millis() as u64);
+    pipe.cmd("SET")
+        .arg(probe)
+        .arg(1)
+        .arg("PX")
+        .arg(PROBE_TTL.as_millis() as u64);
     pipe.cmd("FCALL").arg("none").arg(1).arg(probe).ignore_errors();
     let mut connection = live.connection.clone();
     let answers = in_time(live.deadlines.connect, pipe.query_async(&mut connection)).await?;
     let (written, called): (RedisResult<()>, RedisResult<()>) = answers;
     written.map_err(Fault::calling)?;
     match called.map_err(Fault::calling) {
-        Err(Fault::Unusable { policy: SERVER, .. }) => {
-            Err(Fault::wrong_server(format!("{} is {version} without functions", live.server)))
-        }
+        Err(Fault::Unusable { policy: SERVER, .. }) => Err(Fault::wrong_server(format!(
+            "{} is {version} without functions",
+            live.server
+        ))),
         Err(fault @ Fault::Unusable { .. }) => Err(fault),
         _ => Ok(()),
     }
@@ -286,9 +337,32 @@ async fn try_write(live: &Live, probe: &str, version: &str) -> Result<(), Fault>
 /// # Errors
 /// `Unavailable` when it did not happen, or when no answer came. Repeating the call is harmless.
 pub async fn found(url: &RedisUrl, namespace: &str, wanted: &Meta, deadlines: Deadlines) -> Result<Meta> {
-    let Meta { epoch, instance, generation, owner, schema, run, .. } = wanted;
-    let arguments = [&epoch.to_string(), instance, generation, owner, &schema.to_string(), run];
-    eval(url, script::FOUND, &[keys::meta(namespace)?], &arguments, None, deadlines).await
+    let Meta {
+        epoch,
+        instance,
+        generation,
+        owner,
+        schema,
+        run,
+        ..
+    } = wanted;
+    let arguments = [
+        &epoch.to_string(),
+        instance,
+        generation,
+        owner,
+        &schema.to_string(),
+        run,
+    ];
+    eval(
+        url,
+        script::FOUND,
+        &[keys::meta(namespace)?],
+        &arguments,
+        None,
+        deadlines,
+    )
+    .await
 }
 
 /// Raises the epoch of a namespace, and changes its generation and owner, if the namespace is still as it was `seen`,
@@ -297,9 +371,30 @@ pub async fn found(url: &RedisUrl, namespace: &str, wanted: &Meta, deadlines: De
 /// # Errors
 /// `Unavailable` when it did not happen, or when no answer came. Repeating the call is harmless.
 pub async fn raise(url: &RedisUrl, namespace: &str, seen: &Meta, wanted: &Meta, deadlines: Deadlines) -> Result<Meta> {
-    let Meta { epoch, generation, owner, run, .. } = wanted;
-    let arguments = [&seen.instance, &seen.epoch.to_string(), &epoch.to_string(), generation, owner, run];
-    eval(url, script::RAISE, &[keys::meta(namespace)?], &arguments, Some(run), deadlines).await
+    let Meta {
+        epoch,
+        generation,
+        owner,
+        run,
+        ..
+    } = wanted;
+    let arguments = [
+        &seen.instance,
+        &seen.epoch.to_string(),
+        &epoch.to_string(),
+        generation,
+        owner,
+        run,
+    ];
+    eval(
+        url,
+        script::RAISE,
+        &[keys::meta(namespace)?],
+        &arguments,
+        Some(run),
+        deadlines,
+    )
+    .await
 }
 
 /// Closes a namespace, so that no step runs in it, if it is empty or was left by this owner in an earlier epoch.
@@ -308,9 +403,29 @@ pub async fn raise(url: &RedisUrl, namespace: &str, seen: &Meta, wanted: &Meta, 
 /// # Errors
 /// `Unavailable` when it did not happen, or when no answer came.
 pub async fn close(url: &RedisUrl, namespace: &str, wanted: &Meta, attempt: u64, deadlines: Deadlines) -> Result<Meta> {
-    let Meta { epoch, instance, owner, schema, .. } = wanted;
-    let arguments = [&epoch.to_string(), instance, owner, &schema.to_string(), &attempt.to_string()];
-    eval(url, script::CLOSE, &[keys::meta(namespace)?], &arguments, None, deadlines).await
+    let Meta {
+        epoch,
+        instance,
+        owner,
+        schema,
+        ..
+    } = wanted;
+    let arguments = [
+        &epoch.to_string(),
+        instance,
+        owner,
+        &schema.to_string(),
+        &attempt.to_string(),
+    ];
+    eval(
+        url,
+        script::CLOSE,
+        &[keys::meta(namespace)?],
+        &arguments,
+        None,
+        deadlines,
+    )
+    .await
 }
 
 /// Opens a generation for steps. This needs a namespace that this attempt has closed, the same run of the server, and a
@@ -326,10 +441,26 @@ pub async fn reopen(
     attempt: u64,
     deadlines: Deadlines,
 ) -> Result<Meta> {
-    let Meta { epoch, generation, run, .. } = wanted;
-    let arguments = [&epoch.to_string(), &attempt.to_string(), generation, run, &BEGUN.to_owned()];
+    let Meta {
+        epoch, generation, run, ..
+    } = wanted;
+    let arguments = [
+        &epoch.to_string(),
+        &attempt.to_string(),
+        generation,
+        run,
+        &BEGUN.to_owned(),
+    ];
     let keys = Keys::new(namespace, generation)?;
-    eval(url, script::OPEN, &[keys.meta(), keys.hot()], &arguments, Some(run), deadlines).await
+    eval(
+        url,
+        script::OPEN,
+        &[keys.meta(), keys.hot()],
+        &arguments,
+        Some(run),
+        deadlines,
+    )
+    .await
 }
 
 /// Runs a script that takes the key of the meta record first and returns the record. With `run`, only in that run of the
@@ -356,10 +487,13 @@ async fn eval(
             }
         }
         // Not a function, because the server may not have the library yet.
-        let fields: Vec<Option<String>> =
-            live.call(redis::cmd("EVAL").arg(script).arg(keys.len()).arg(keys).arg(arguments)).await?;
+        let fields: Vec<Option<String>> = live
+            .call(redis::cmd("EVAL").arg(script).arg(keys.len()).arg(keys).arg(arguments))
+            .await?;
         Meta::from_fields(meta, &fields)
     };
-    let found = with_server(url, deadlines, exchange).await.map_err(Fault::without_epoch)?;
+    let found = with_server(url, deadlines, exchange)
+        .await
+        .map_err(Fault::without_epoch)?;
     found.ok_or_else(|| Error::unavailable(format!("{meta} does not exist on {url}")))
 }

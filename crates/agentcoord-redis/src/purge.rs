@@ -35,12 +35,22 @@ pub async fn retire(url: &RedisUrl, namespace: &str, seen: &Meta, copy: bool, de
     let attempt = |live: Live| async move {
         let bytes: Option<Vec<u8>> = live.call(redis::cmd("HGET").arg(keys.hot()).arg(STATE)).await?;
         let bytes = bytes.unwrap_or_default();
-        let sessions = if bytes.is_empty() || copy { 0 } else { sessions(keys, &bytes)? };
+        let sessions = if bytes.is_empty() || copy {
+            0
+        } else {
+            sessions(keys, &bytes)?
+        };
         if sessions > 0 {
             return Ok(Closing::Lived(sessions));
         }
         let mut command = redis::cmd("EVAL");
-        command.arg(script::RETIRE).arg(4).arg(keys.meta()).arg(keys.hot()).arg(keys.index()).arg(keys.events());
+        command
+            .arg(script::RETIRE)
+            .arg(4)
+            .arg(keys.meta())
+            .arg(keys.hot())
+            .arg(keys.index())
+            .arg(keys.events());
         // The script compares the state, because a session may have begun since it was read.
         command.arg(&seen.instance).arg(u8::from(copy)).arg(bytes);
         let gone: i64 = live.call(&command).await?;
@@ -51,7 +61,10 @@ pub async fn retire(url: &RedisUrl, namespace: &str, seen: &Meta, copy: bool, de
 
 fn sessions(keys: &Keys, bytes: &[u8]) -> Result<i64, Fault> {
     let state: Result<State> = decode(bytes, "the shared state");
-    let corrupt = |error: agentcoord_core::Error| Fault::Corrupt { key: keys.hot(), detail: error.to_string() };
+    let corrupt = |error: agentcoord_core::Error| Fault::Corrupt {
+        key: keys.hot(),
+        detail: error.to_string(),
+    };
     Ok(state.map_err(corrupt)?.counts.sessions)
 }
 
@@ -89,7 +102,10 @@ pub(crate) async fn sweep<F: Future<Output = Result<bool>>>(
             break;
         }
         // Unlike DEL, this frees the memory in the background, so that other clients do not wait.
-        gone += live.call::<u64>(redis::cmd("UNLINK").arg(names)).await.map_err(Fault::without_epoch)?;
+        gone += live
+            .call::<u64>(redis::cmd("UNLINK").arg(names))
+            .await
+            .map_err(Fault::without_epoch)?;
     }
     Ok(gone)
 }

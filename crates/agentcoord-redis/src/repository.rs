@@ -28,15 +28,27 @@ impl Founder {
     }
 
     fn spell(&self) -> String {
-        let Self { namespace, host, machine, boot } = self;
+        let Self {
+            namespace,
+            host,
+            machine,
+            boot,
+        } = self;
         // Blanks separate the fields.
-        [namespace, host, machine, boot].map(|word| word.replace(char::is_whitespace, "_")).join(" ")
+        [namespace, host, machine, boot]
+            .map(|word| word.replace(char::is_whitespace, "_"))
+            .join(" ")
     }
 
     fn parse(text: &str) -> Self {
         let mut words = text.split(' ').map(ToOwned::to_owned);
         let mut word = || words.next().unwrap_or_default();
-        Self { namespace: word(), host: word(), machine: word(), boot: word() }
+        Self {
+            namespace: word(),
+            host: word(),
+            machine: word(),
+            boot: word(),
+        }
     }
 }
 
@@ -64,7 +76,13 @@ pub async fn repository_of(
     own: Option<&str>,
     deadlines: Deadlines,
 ) -> Result<Option<String>> {
-    first(url, keys::repository_of(namespace)?, own.map(ToOwned::to_owned), deadlines).await
+    first(
+        url,
+        keys::repository_of(namespace)?,
+        own.map(ToOwned::to_owned),
+        deadlines,
+    )
+    .await
 }
 
 /// Returns the text of a key, and writes it when there is none.
@@ -87,9 +105,29 @@ mod tests {
     #[test]
     fn founder_survives_its_spelling_and_knows_its_machine() {
         let word = ToOwned::to_owned;
-        let here = Founder { namespace: "a1".into(), host: "my host".into(), machine: String::new(), boot: word("b") };
-        assert_eq!(Founder::parse(&here.spell()), Founder { host: word("my_host"), ..here.clone() });
-        assert!(here.is_beside(&Founder { machine: word("m"), ..here.clone() }));
-        assert!(!here.is_beside(&Founder { boot: word("c"), ..here.clone() }), "no machine has no id");
+        let here = Founder {
+            namespace: "a1".into(),
+            host: "my host".into(),
+            machine: String::new(),
+            boot: word("b"),
+        };
+        assert_eq!(
+            Founder::parse(&here.spell()),
+            Founder {
+                host: word("my_host"),
+                ..here.clone()
+            }
+        );
+        assert!(here.is_beside(&Founder {
+            machine: word("m"),
+            ..here.clone()
+        }));
+        assert!(
+            !here.is_beside(&Founder {
+                boot: word("c"),
+                ..here.clone()
+            }),
+            "no machine has no id"
+        );
     }
 }

@@ -26,8 +26,15 @@ impl Risk {
         let has_replicas = info.contains("connected_slaves:") && !has("connected_slaves:0");
         // The server reports this number only with the setting.
         let splits = has_replicas && !info.contains("min_slaves_good_slaves:") && !is_memory_db;
-        let risks = [(evicts, Self::Evicts), (is_unsaved, Self::Unsaved), (splits, Self::Splits)];
-        risks.into_iter().filter_map(|(is_there, risk)| is_there.then_some(risk)).collect()
+        let risks = [
+            (evicts, Self::Evicts),
+            (is_unsaved, Self::Unsaved),
+            (splits, Self::Splits),
+        ];
+        risks
+            .into_iter()
+            .filter_map(|(is_there, risk)| is_there.then_some(risk))
+            .collect()
     }
 
     /// Returns the setting that ends the risk.
@@ -60,13 +67,19 @@ mod tests {
     #[test]
     fn only_settings_that_lose_changes_are_risks() {
         for (info, risks) in [
-            ("maxmemory:100\r\nmaxmemory_policy:allkeys-lru\r\naof_enabled:0\r\n", &[Risk::Evicts, Risk::Unsaved][..]),
+            (
+                "maxmemory:100\r\nmaxmemory_policy:allkeys-lru\r\naof_enabled:0\r\n",
+                &[Risk::Evicts, Risk::Unsaved][..],
+            ),
             ("maxmemory:0\r\nmaxmemory_policy:allkeys-lru\r\naof_enabled:1\r\n", &[]),
             ("maxmemory:100\r\nmaxmemory_policy:volatile-lru\r\n", &[]),
             ("connected_slaves:2\r\n", &[Risk::Splits]),
             ("connected_slaves:2\r\nmin_slaves_good_slaves:1\r\n", &[]),
             ("connected_slaves:0\r\n", &[]),
-            ("os:Amazon ElastiCache\r\naof_enabled:0\r\nconnected_slaves:1\r\n", &[Risk::Splits]),
+            (
+                "os:Amazon ElastiCache\r\naof_enabled:0\r\nconnected_slaves:1\r\n",
+                &[Risk::Splits],
+            ),
             ("os:Amazon MemoryDB\r\naof_enabled:0\r\nconnected_slaves:1\r\n", &[]),
             ("", &[]),
         ] {

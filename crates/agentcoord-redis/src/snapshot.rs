@@ -33,7 +33,10 @@ pub async fn read_snapshot(
 ) -> Result<Snapshot> {
     let keys = &Keys::new(namespace, generation)?;
     let read = |live: Live| async move { read_all(&live, keys).await };
-    with_server(url, deadlines, read).await.map_err(Fault::without_epoch)?.into_snapshot()
+    with_server(url, deadlines, read)
+        .await
+        .map_err(Fault::without_epoch)?
+        .into_snapshot()
 }
 
 #[derive(Default)]
@@ -48,18 +51,34 @@ impl Raw {
         let Self { state, records, blobs } = self;
         let snapshot = match state {
             // A part of the generation was flushed or deleted.
-            None if !records.is_empty() => return Err(Error::Corrupt { key: "shared state".to_owned(), source: None }),
+            None if !records.is_empty() => {
+                return Err(Error::Corrupt {
+                    key: "shared state".to_owned(),
+                    source: None,
+                });
+            }
             None => Snapshot::default(),
-            Some(state) if formats::is_earlier(&state) => Earlier { state: Some(state), records }.upgrade()?,
+            Some(state) if formats::is_earlier(&state) => Earlier {
+                state: Some(state),
+                records,
+            }
+            .upgrade()?,
             Some(state) => {
                 let known = |((table, key), bytes): ((String, String), Vec<u8>)| {
                     Some((Table::parse(&table)?, key, ByteBuf::from(bytes)))
                 };
                 let records = records.into_iter().filter_map(known).collect();
-                Snapshot { state: decode(&state, "shared state")?, records, ..Snapshot::default() }
+                Snapshot {
+                    state: decode(&state, "shared state")?,
+                    records,
+                    ..Snapshot::default()
+                }
             }
         };
-        Ok(Snapshot { blobs: blobs.into_iter().map(|(name, bytes)| (name, bytes.into())).collect(), ..snapshot })
+        Ok(Snapshot {
+            blobs: blobs.into_iter().map(|(name, bytes)| (name, bytes.into())).collect(),
+            ..snapshot
+        })
     }
 }
 
@@ -76,8 +95,10 @@ async fn read_all(live: &Live, keys: &Keys) -> Result<Raw, Fault> {
     }
     let mut cursor = Cursor::over(keys.pattern());
     while let Some(names) = cursor.next(live).await? {
-        let stored: Vec<(String, Stored)> =
-            names.into_iter().filter_map(|name| keys.parse(&name).map(|stored| (name, stored))).collect();
+        let stored: Vec<(String, Stored)> = names
+            .into_iter()
+            .filter_map(|name| keys.parse(&name).map(|stored| (name, stored)))
+            .collect();
         if stored.is_empty() {
             continue;
         }

@@ -39,20 +39,36 @@ impl Certificates {
     /// Reads the parameters of a URL.
     pub(crate) fn of(url: &Url) -> Result<Self> {
         let [authorities, cert, key] = PARAMETERS.map(|name| {
-            let path = url.query_pairs().find(|(given, _)| given == name).map(|(_, path)| path.into_owned());
+            let path = url
+                .query_pairs()
+                .find(|(given, _)| given == name)
+                .map(|(_, path)| path.into_owned());
             // The URL is remembered, and later commands run in other directories.
             let absolute = |path: String| match Path::new(&path) {
                 file if file.is_absolute() => Ok(file.to_owned()),
-                _ => Err(Error::invalid("certificate file in the redis url", path, "an absolute path")),
+                _ => Err(Error::invalid(
+                    "certificate file in the redis url",
+                    path,
+                    "an absolute path",
+                )),
             };
             path.map(absolute).transpose()
         });
         let own = match (cert?, key?) {
             (Some(cert), Some(key)) => Some((cert, key)),
             (None, None) => None,
-            _ => return Err(Error::invalid("redis url", "only one of `cert` and `key`", "both, or none")),
+            _ => {
+                return Err(Error::invalid(
+                    "redis url",
+                    "only one of `cert` and `key`",
+                    "both, or none",
+                ));
+            }
         };
-        Ok(Self { authorities: authorities?, own })
+        Ok(Self {
+            authorities: authorities?,
+            own,
+        })
     }
 
     /// Reads the files.
@@ -70,14 +86,18 @@ impl Certificates {
                 }
                 let issued = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
                 let issued = issued.map_err(|error| wrong(&error))?;
-                config.dangerous().with_custom_certificate_verifier(Arc::new(OrAuthority { issued, authorities }))
+                config
+                    .dangerous()
+                    .with_custom_certificate_verifier(Arc::new(OrAuthority { issued, authorities }))
             }
             None => config.with_root_certificates(Arc::clone(&SYSTEM)),
         };
         match &self.own {
             Some((cert, key)) => {
                 let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable(key, &error))?;
-                config.with_client_auth_cert(chain(cert)?, secret).map_err(|error| wrong(&error))
+                config
+                    .with_client_auth_cert(chain(cert)?, secret)
+                    .map_err(|error| wrong(&error))
             }
             None => Ok(config.with_no_client_auth()),
         }
@@ -98,5 +118,8 @@ fn unreadable(file: &Path, error: &pem::Error) -> Fault {
         pem::Error::NoItemsFound => "it has none in PEM format".to_owned(),
         other => other.to_string(),
     };
-    Fault::tls(format!("{}, which the Redis URL names for TLS, cannot be read: {reason}", file.display()))
+    Fault::tls(format!(
+        "{}, which the Redis URL names for TLS, cannot be read: {reason}",
+        file.display()
+    ))
 }

@@ -48,7 +48,9 @@ pub async fn is_earlier(url: &RedisUrl, namespace: &str, meta: &Meta, deadlines:
 /// `Unavailable` when another host converts it, or when Redis has changed meanwhile; `Corrupt` when a record cannot be
 /// read. The old state is unchanged then.
 pub async fn upgrade(url: &RedisUrl, namespace: &str, server: &ServerInfo, deadlines: Deadlines) -> Result<Meta> {
-    let Some(seen) = &server.meta else { return Err(Error::unavailable("the namespace is gone")) };
+    let Some(seen) = &server.meta else {
+        return Err(Error::unavailable("the namespace is gone"));
+    };
     let turn = Turn::take(url, namespace, deadlines).await?;
     let converted = convert(url, namespace, &server.run_id, seen, &turn).await;
     turn.end().await;
@@ -58,7 +60,10 @@ pub async fn upgrade(url: &RedisUrl, namespace: &str, server: &ServerInfo, deadl
 #[boxed]
 async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, seen: &Meta, turn: &Turn) -> Result<Meta> {
     let deadlines = turn.live.deadlines;
-    tracing::warn!(namespace, "converting the workspace in Redis from the format of an earlier version");
+    tracing::warn!(
+        namespace,
+        "converting the workspace in Redis from the format of an earlier version"
+    );
     let generation = new_generation();
     let wanted = Meta {
         epoch: next_epoch(seen.epoch),
@@ -79,13 +84,23 @@ async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, seen: &Meta, tur
     let mut snapshot = read_snapshot(url, namespace, &seen.generation, deadlines).await?;
     snapshot.derive()?;
     let writer = FailbackWriter::begin(url, namespace, generation, deadlines).await?;
-    for page in snapshot.records.chunk_by(|a, b| a.0 == b.0).flat_map(|table| table.chunks(PAGE)) {
-        let records: Vec<_> = page.iter().map(|(_, key, bytes)| (key.clone(), bytes.to_vec())).collect();
+    for page in snapshot
+        .records
+        .chunk_by(|a, b| a.0 == b.0)
+        .flat_map(|table| table.chunks(PAGE))
+    {
+        let records: Vec<_> = page
+            .iter()
+            .map(|(_, key, bytes)| (key.clone(), bytes.to_vec()))
+            .collect();
         writer.records(page[0].0, &records).await?;
         turn.renew().await?;
     }
     for page in snapshot.blobs.chunks(TEXTS) {
-        let texts: Vec<_> = page.iter().map(|(name, bytes)| (name.clone(), bytes.to_vec())).collect();
+        let texts: Vec<_> = page
+            .iter()
+            .map(|(name, bytes)| (name.clone(), bytes.to_vec()))
+            .collect();
         writer.blobs(&texts).await?;
         turn.renew().await?;
     }
@@ -114,7 +129,9 @@ pub async fn forget_earlier(url: &RedisUrl, namespace: &str, deadlines: Deadline
 #[boxed]
 async fn delete_invalid(url: &RedisUrl, namespace: &str, turn: &Turn) -> Result<bool> {
     let meta = server_info(url, namespace, turn.live.deadlines).await?.meta;
-    let Some(meta) = meta.filter(|meta| !meta.closed) else { return Ok(false) };
+    let Some(meta) = meta.filter(|meta| !meta.closed) else {
+        return Ok(false);
+    };
     let valid = Keys::new(namespace, &meta.generation)?;
     let is_invalid = |key: &str| valid.is_of_another_generation(key);
     let renewed = || async { turn.renew().await.map(|()| true) };
@@ -139,7 +156,11 @@ impl Turn {
     }
 
     async fn renew(&self) -> Result<()> {
-        self.live.call::<Value>(&Self::set(&self.key)).await.map(drop).map_err(Fault::without_epoch)
+        self.live
+            .call::<Value>(&Self::set(&self.key))
+            .await
+            .map(drop)
+            .map_err(Fault::without_epoch)
     }
 
     async fn end(self) {
@@ -148,6 +169,11 @@ impl Turn {
     }
 
     fn set(key: &str) -> Cmd {
-        redis::cmd("SET").arg(key).arg(1).arg("PX").arg(SILENCE.as_millis() as u64).take()
+        redis::cmd("SET")
+            .arg(key)
+            .arg(1)
+            .arg("PX")
+            .arg(SILENCE.as_millis() as u64)
+            .take()
     }
 }

@@ -21,7 +21,10 @@ pub(crate) struct Channels {
 
 impl Channels {
     pub(crate) fn new(sink: WakeSink) -> Self {
-        Self { sink: Some(sink), names: Mutex::default() }
+        Self {
+            sink: Some(sink),
+            names: Mutex::default(),
+        }
     }
 
     pub(crate) fn sink(&self) -> Option<WakeSink> {
@@ -59,7 +62,11 @@ pub(crate) struct Receiver {
 
 impl Receiver {
     pub(crate) fn new(sink: Option<WakeSink>, has_ended: Arc<AtomicBool>) -> Self {
-        Self { sink, is_subscribed: AtomicBool::new(false), has_ended }
+        Self {
+            sink,
+            is_subscribed: AtomicBool::new(false),
+            has_ended,
+        }
     }
 }
 

@@ -100,7 +100,11 @@ where
     loop {
         let live = open(url, node.as_ref(), deadlines, None).await?;
         let answer = exchange(live.clone()).await;
-        node = answer.as_ref().err().and_then(|fault| live.other_node(fault)).filter(|_| referrals < REFERRALS);
+        node = answer
+            .as_ref()
+            .err()
+            .and_then(|fault| live.other_node(fault))
+            .filter(|_| referrals < REFERRALS);
         if node.is_none() {
             return answer;
         }
@@ -116,12 +120,16 @@ pub(crate) async fn call_server<T: FromRedisValue>(
     deadlines: Deadlines,
 ) -> Result<(T, Live), Error> {
     let exchange = |live: Live| async move { Ok((live.call(command).await?, live)) };
-    with_server(url, deadlines, exchange).await.map_err(Fault::without_epoch)
+    with_server(url, deadlines, exchange)
+        .await
+        .map_err(Fault::without_epoch)
 }
 
 /// Returns the address of the primary. Asks all sentinels at once, because some may be away.
 async fn primary(url: &RedisUrl, deadlines: Deadlines) -> Result<RedisUrl, Fault> {
-    let Some((sentinels, name)) = url.sentinels() else { return Ok(url.clone()) };
+    let Some((sentinels, name)) = url.sentinels() else {
+        return Ok(url.clone());
+    };
     let mut asked = JoinSet::new();
     for sentinel in sentinels {
         asked.spawn(ask_sentinel(sentinel, name.to_owned(), deadlines));
@@ -148,7 +156,9 @@ async fn ask_sentinel(sentinel: RedisUrl, name: String, deadlines: Deadlines) ->
     command.arg("GET-MASTER-ADDR-BY-NAME").arg(&name);
     match live.look(&command).await {
         Ok(Some(address)) => Ok(address),
-        Ok(None) => Err(Fault::wrong_address(format!("the sentinel {sentinel} knows no primary named {name}"))),
+        Ok(None) => Err(Fault::wrong_address(format!(
+            "the sentinel {sentinel} knows no primary named {name}"
+        ))),
         Err(Fault::Unusable { .. }) => Err(Fault::wrong_address(format!("{sentinel} is not a sentinel"))),
         Err(fault) => Err(fault),
     }
@@ -201,7 +211,12 @@ async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -
             }
         }
     };
-    Ok(Live { connection, server: url.clone(), deadlines, broken })
+    Ok(Live {
+        connection,
+        server: url.clone(),
+        deadlines,
+        broken,
+    })
 }
 
 async fn open_encrypted(
@@ -231,6 +246,9 @@ pub(crate) async fn in_time<T>(
 ) -> Result<T, Fault> {
     match tokio::time::timeout(deadline, answer).await {
         Ok(answer) => answer.map_err(Fault::calling),
-        Err(elapsed) => Err(Fault::Lost(format!("no answer within {} ms", deadline.as_millis()), Some(elapsed.into()))),
+        Err(elapsed) => Err(Fault::Lost(
+            format!("no answer within {} ms", deadline.as_millis()),
+            Some(elapsed.into()),
+        )),
     }
 }

@@ -36,7 +36,10 @@ impl Scene {
     #[must_use]
     pub fn new(harness: impl Harness) -> Self {
         let store = Store::new(harness.engine());
-        Self { harness: Box::new(harness), store }
+        Self {
+            harness: Box::new(harness),
+            store,
+        }
     }
 
     /// Returns a store without an actor, for reading.
@@ -89,7 +92,11 @@ impl Scene {
     /// Registers an agent with capabilities.
     pub async fn able(&self, name: &str, capabilities: &[&str]) -> Player {
         let capabilities = strings(capabilities);
-        self.agent_as(Register { capabilities, ..registration(name) }).await
+        self.agent_as(Register {
+            capabilities,
+            ..registration(name)
+        })
+        .await
     }
 
     /// Registers an agent with the given registration.
@@ -119,7 +126,12 @@ impl Scene {
     pub async fn settle(&self) {
         let system = self.system().await;
         for _ in 0..1_000 {
-            let ticked = system.ask(Tick { most: limits::WORK_PER_STEP as u64 }).await.expect("a tick is accepted");
+            let ticked = system
+                .ask(Tick {
+                    most: limits::WORK_PER_STEP as u64,
+                })
+                .await
+                .expect("a tick is accepted");
             if ticked.next_in != Some(0) {
                 return;
             }
@@ -143,19 +155,39 @@ impl Scene {
 
     /// Returns the names of the holders of a path.
     pub async fn holders(&self, path: &str) -> Vec<String> {
-        let state = self.store.locks().at(&lock_path(path)).await.expect("a path can be looked at");
-        state.holders.into_iter().filter(|h| h.offer.is_none()).map(|h| h.record.name).collect()
+        let state = self
+            .store
+            .locks()
+            .at(&lock_path(path))
+            .await
+            .expect("a path can be looked at");
+        state
+            .holders
+            .into_iter()
+            .filter(|h| h.offer.is_none())
+            .map(|h| h.record.name)
+            .collect()
     }
 
     /// Returns the names of the waiters for a path, oldest first.
     pub async fn waiters(&self, path: &str) -> Vec<String> {
-        let state = self.store.locks().at(&lock_path(path)).await.expect("a path can be looked at");
+        let state = self
+            .store
+            .locks()
+            .at(&lock_path(path))
+            .await
+            .expect("a path can be looked at");
         state.waiters.into_iter().map(|w| w.record.name).collect()
     }
 
     /// Returns whether a token protects a path now.
     pub async fn is_current(&self, path: &str, token: Token) -> bool {
-        self.store.locks().verify(&lock_path(path), token).await.expect("a token can be verified").current
+        self.store
+            .locks()
+            .verify(&lock_path(path), token)
+            .await
+            .expect("a token can be verified")
+            .current
     }
 }
 
@@ -241,7 +273,10 @@ impl Player {
     /// Returns the session as the owner for child sessions.
     #[must_use]
     pub fn owner(&self) -> Owner {
-        Owner { session: self.session().clone(), lane: Lane::default() }
+        Owner {
+            session: self.session().clone(),
+            lane: Lane::default(),
+        }
     }
 
     /// Returns the store of this client's connection.
@@ -280,17 +315,27 @@ impl Player {
 
     /// Sends a heartbeat without progress.
     pub async fn beat(&self) {
-        self.ask(Heartbeat { progress: false }).await.expect("a live session beats");
+        self.ask(Heartbeat { progress: false })
+            .await
+            .expect("a live session beats");
     }
 
     /// Ends the session. Returns how many items were settled.
     pub async fn leave(&self) -> u64 {
-        self.ask(Deregister { reason: None }).await.expect("a live session ends").settled
+        self.ask(Deregister { reason: None })
+            .await
+            .expect("a live session ends")
+            .settled
     }
 
     /// Requests locks without waiting.
     pub async fn try_lock(&self, paths: &[&str]) -> Acquire {
-        self.ask(AcquireLock { wait: Some(0), ..locking(paths) }).await.expect("the request is well-formed")
+        self.ask(AcquireLock {
+            wait: Some(0),
+            ..locking(paths)
+        })
+        .await
+        .expect("the request is well-formed")
     }
 
     /// Requests locks, and queues when paths are taken.
@@ -305,27 +350,40 @@ impl Player {
 
     /// Waits until paths are free, without taking them.
     pub async fn wait_free(&self, paths: &[&str]) -> Acquire {
-        self.ask(WaitLock::from(locking(paths))).await.expect("the request is well-formed")
+        self.ask(WaitLock::from(locking(paths)))
+            .await
+            .expect("the request is well-formed")
     }
 
     /// Confirms an offered lock.
     pub async fn confirm_lock(&self, ticket: &Ticket) -> Acquire {
-        self.ask(ConfirmLock { ticket: ticket.clone() }).await.expect("a live session may confirm")
+        self.ask(ConfirmLock { ticket: ticket.clone() })
+            .await
+            .expect("a live session may confirm")
     }
 
     /// Releases a lock.
     pub async fn release(&self, number: Token) -> Result<Released> {
-        self.ask(ReleaseLock { number, paths: Vec::new() }).await
+        self.ask(ReleaseLock {
+            number,
+            paths: Vec::new(),
+        })
+        .await
     }
 
     /// Withdraws a lock request.
     pub async fn withdraw_lock(&self, request: RequestNo) -> Released {
-        self.ask(WithdrawLock { request, confirm: None }).await.expect("a withdrawal is accepted")
+        self.ask(WithdrawLock { request, confirm: None })
+            .await
+            .expect("a withdrawal is accepted")
     }
 
     /// Creates a task and returns its key.
     pub async fn create(&self, task: NewTask) -> String {
-        let mut created = self.ask(CreateTasks::new(vec![task])).await.expect("the task is well-formed");
+        let mut created = self
+            .ask(CreateTasks::new(vec![task]))
+            .await
+            .expect("the task is well-formed");
         created.items.remove(0).key
     }
 
@@ -336,23 +394,36 @@ impl Player {
 
     /// Sends a new operation fenced by a lock's token.
     pub async fn ask_under<V: Verb>(&self, fence: Token, body: V) -> Result<V::Reply> {
-        self.send(&Op { fence: Some(fence), ..self.op(body) }).await
+        self.send(&Op {
+            fence: Some(fence),
+            ..self.op(body)
+        })
+        .await
     }
 
     /// Claims a task with any of the tags, without waiting.
     pub async fn try_claim(&self, tags: &[&str]) -> Claim {
-        let body = ClaimTask { wait: Some(0), ..ClaimTask::new(strings(tags)) };
+        let body = ClaimTask {
+            wait: Some(0),
+            ..ClaimTask::new(strings(tags))
+        };
         self.ask(body).await.expect("a live session may claim")
     }
 
     /// Claims a task, and waits when there is none.
     pub async fn wait_claim(&self, tags: &[&str]) -> Claim {
-        self.ask(ClaimTask::new(strings(tags))).await.expect("a live session may claim")
+        self.ask(ClaimTask::new(strings(tags)))
+            .await
+            .expect("a live session may claim")
     }
 
     /// Claims a certain task.
     pub async fn claim_id(&self, typed: &str) -> Result<Claim> {
-        self.ask(ClaimTask { id: Some(typed.to_owned()), ..ClaimTask::new(Vec::new()) }).await
+        self.ask(ClaimTask {
+            id: Some(typed.to_owned()),
+            ..ClaimTask::new(Vec::new())
+        })
+        .await
     }
 
     /// Claims the next task, which must exist.
@@ -362,29 +433,46 @@ impl Player {
 
     /// Confirms an offered task.
     pub async fn confirm_task(&self, ticket: &Ticket) -> Claim {
-        self.ask(ConfirmTask { ticket: ticket.clone() }).await.expect("a live session may confirm")
+        self.ask(ConfirmTask { ticket: ticket.clone() })
+            .await
+            .expect("a live session may confirm")
     }
 
     /// Withdraws a claim and returns the key of the task that it released.
     pub async fn withdraw_task(&self, request: RequestNo) -> Option<String> {
-        self.ask(WithdrawTask { request, confirm: None }).await.expect("a withdrawal is accepted").key
+        self.ask(WithdrawTask { request, confirm: None })
+            .await
+            .expect("a withdrawal is accepted")
+            .key
     }
 
     /// Completes a claimed task.
     pub async fn complete(&self, claim: &ClaimRef) -> Result<TaskChanged> {
         let task = TaskQueue::find(&self.store, &id(&claim.key)).await?;
-        self.ask(CompleteTask::new(claim.key.clone(), task.record.id, claim.token, None)).await
+        self.ask(CompleteTask::new(claim.key.clone(), task.record.id, claim.token, None))
+            .await
     }
 
     /// Fails a claimed task.
     pub async fn fail(&self, claim: &ClaimRef, reason: &str, retry: bool) -> Result<TaskChanged> {
         let audit = r#"{"decision_type":"dead_letter"}"#.to_owned();
-        self.ask(FailTask::new(claim.key.clone(), claim.token, reason.to_owned(), retry, audit)).await
+        self.ask(FailTask::new(
+            claim.key.clone(),
+            claim.token,
+            reason.to_owned(),
+            retry,
+            audit,
+        ))
+        .await
     }
 
     /// Cancels a task.
     pub async fn cancel(&self, key: &str, reason: Option<&str>) -> Result<TaskChanged> {
-        self.ask(CancelTask { key: key.to_owned(), reason: reason.map(str::to_owned) }).await
+        self.ask(CancelTask {
+            key: key.to_owned(),
+            reason: reason.map(str::to_owned),
+        })
+        .await
     }
 
     /// Redrives an ended task.
@@ -394,7 +482,11 @@ impl Player {
 
     /// Releases a claimed task.
     pub async fn release_task(&self, claim: &ClaimRef) -> Result<TaskChanged> {
-        self.ask(ReleaseTask { key: claim.key.clone(), token: claim.token }).await
+        self.ask(ReleaseTask {
+            key: claim.key.clone(),
+            token: claim.token,
+        })
+        .await
     }
 
     /// Requests an approval and returns its key.
@@ -414,7 +506,9 @@ impl Player {
 
     /// Asks for the verdict on its own request.
     pub async fn consume(&self, approval: &str) -> Consumed {
-        self.ask(verdict(approval, None)).await.expect("the approval is its own")
+        self.ask(verdict(approval, None))
+            .await
+            .expect("the approval is its own")
     }
 }
 
@@ -434,7 +528,10 @@ pub fn vote(approval: &str, verdict: Verdict) -> CastVote {
 /// Returns the request for a verdict, with or without an idempotency key.
 #[must_use]
 pub fn verdict(approval: &str, key: Option<&str>) -> ConsumeApproval {
-    ConsumeApproval { approval: approval.to_owned(), key: key.map(str::to_owned) }
+    ConsumeApproval {
+        approval: approval.to_owned(),
+        key: key.map(str::to_owned),
+    }
 }
 
 /// Returns a lock request that queues.

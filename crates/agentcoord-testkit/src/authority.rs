@@ -27,7 +27,11 @@ impl Authority {
     /// Issues a certificate for a host, and returns the files of certificate and key.
     #[must_use]
     pub fn issue(&self, host: &str) -> (String, String) {
-        let (own, key, name) = (self.certificate(), self.file("authority.key"), format!("subjectAltName=DNS:{host}"));
+        let (own, key, name) = (
+            self.certificate(),
+            self.file("authority.key"),
+            format!("subjectAltName=DNS:{host}"),
+        );
         let leaf = "basicConstraints=critical,CA:false";
         self.sign(host, &["-CA", &own, "-CAkey", &key, "-addext", &name, "-addext", leaf]);
         (self.file(&format!("{host}.crt")), self.file(&format!("{host}.key")))
@@ -46,13 +50,34 @@ impl Authority {
         let ((own, own_key), cert, key) = (self.own(), self.file("old.crt"), self.file("authority.key"));
         let request = self.file("old.csr");
         run(&["req", "-new", "-key", &key, "-subj", "/CN=old", "-out", &request]);
-        run(&["x509", "-req", "-in", &request, "-CA", &own, "-CAkey", &own_key, "-set_serial", "1", "-out", &cert]);
+        run(&[
+            "x509",
+            "-req",
+            "-in",
+            &request,
+            "-CA",
+            &own,
+            "-CAkey",
+            &own_key,
+            "-set_serial",
+            "1",
+            "-out",
+            &cert,
+        ]);
         (cert, key)
     }
 
     fn sign(&self, name: &str, options: &[&str]) {
         let (subject, cert, key) = (format!("/CN={name}"), format!("{name}.crt"), format!("{name}.key"));
-        let new = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
+        let new = [
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:prime256v1",
+            "-nodes",
+        ];
         let files = ["-out", &self.file(&cert), "-keyout", &self.file(&key)];
         run(&[&new[..], &["-days", "2", "-subj", &subject], &files, options].concat());
     }
@@ -64,6 +89,9 @@ impl Authority {
 }
 
 fn run(words: &[&str]) {
-    let made = Command::new("openssl").args(words).output().expect("openssl must be installed to run this test");
+    let made = Command::new("openssl")
+        .args(words)
+        .output()
+        .expect("openssl must be installed to run this test");
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
 }

@@ -14,8 +14,15 @@ pub struct ManualClock {
 impl Default for ManualClock {
     fn default() -> Self {
         let wall = 1_760_000_000_000;
-        let reading = Reading { wall, own_wall: wall, boot_id: "boot-1".to_owned(), boot: 1_000_000 };
-        Self { reading: Mutex::new(reading) }
+        let reading = Reading {
+            wall,
+            own_wall: wall,
+            boot_id: "boot-1".to_owned(),
+            boot: 1_000_000,
+        };
+        Self {
+            reading: Mutex::new(reading),
+        }
     }
 }
 

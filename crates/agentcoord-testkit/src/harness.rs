@@ -63,7 +63,10 @@ pub struct MemoryHarness {
 impl Harness for MemoryHarness {
     async fn start(_variant: &str) -> Self {
         let clock = Arc::new(ManualClock::default());
-        Self { engine: MemoryEngine::new(Epoch(1), clock.clone(), Box::new(|_| {})), clock }
+        Self {
+            engine: MemoryEngine::new(Epoch(1), clock.clone(), Box::new(|_| {})),
+            clock,
+        }
     }
 
     fn clock(&self) -> Arc<ManualClock> {

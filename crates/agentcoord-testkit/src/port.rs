@@ -21,7 +21,10 @@ impl Port {
         holder.bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
         let number = holder.local_addr()?.port();
         // On other systems they cannot, so another test may get the port while the server is down.
-        Ok(Self { number, _holder: cfg!(target_os = "linux").then_some(holder) })
+        Ok(Self {
+            number,
+            _holder: cfg!(target_os = "linux").then_some(holder),
+        })
     }
 
     pub(crate) fn number(&self) -> u16 {

@@ -34,12 +34,22 @@ impl Random {
 
     /// Returns one of the values, or none when there are none.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> Option<&'a T> {
-        if from.is_empty() { None } else { Some(&from[self.below(from.len())]) }
+        if from.is_empty() {
+            None
+        } else {
+            Some(&from[self.below(from.len())])
+        }
     }
 
     /// Returns an id. Sometimes its short form is one of a few, so that keys of more than eight digits occur.
     pub fn id(&mut self) -> Id {
-        let head = if self.one_in(8) { u64::from(self.below(3) as u32) } else { self.number() >> 32 };
-        format!("{head:08x}{:08x}{:016x}", self.number() >> 32, self.number()).parse().expect("32 hex digits are an id")
+        let head = if self.one_in(8) {
+            u64::from(self.below(3) as u32)
+        } else {
+            self.number() >> 32
+        };
+        format!("{head:08x}{:08x}{:016x}", self.number() >> 32, self.number())
+            .parse()
+            .expect("32 hex digits are an id")
     }
 }

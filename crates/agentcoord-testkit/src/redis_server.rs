@@ -41,8 +41,17 @@ impl RedisServer {
     #[must_use]
     pub fn binaries() -> Vec<String> {
         let named = std::env::var(SERVERS).unwrap_or_default();
-        let named: Vec<_> = named.split(',').map(str::trim).filter(|b| !b.is_empty()).map(str::to_owned).collect();
-        if named.is_empty() { vec!["redis-server".to_owned()] } else { named }
+        let named: Vec<_> = named
+            .split(',')
+            .map(str::trim)
+            .filter(|b| !b.is_empty())
+            .map(str::to_owned)
+            .collect();
+        if named.is_empty() {
+            vec!["redis-server".to_owned()]
+        } else {
+            named
+        }
     }
 
     /// Starts the first of [`RedisServer::binaries`] with the settings for tests.
@@ -68,7 +77,14 @@ impl RedisServer {
     }
 
     fn start_with_certificate((cert, key): &(String, String), trusted: &str, asks_clients: &str) -> Self {
-        let files = ["--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", trusted];
+        let files = [
+            "--tls-cert-file",
+            cert,
+            "--tls-key-file",
+            key,
+            "--tls-ca-cert-file",
+            trusted,
+        ];
         let port = ["--port", "0", "--tls-port", PORT, "--tls-auth-clients", asks_clients];
         Self::start_with(&Self::binaries()[0], &[&port[..], &files[..]].concat())
     }
@@ -88,8 +104,14 @@ impl RedisServer {
     pub fn start_sentinel(name: &str, primary: &Self) -> Self {
         let sentinel = Self::start_with(&Self::binaries()[0], &["--sentinel"]);
         let port = primary.port().to_string();
-        assert_eq!(sentinel.command(&["SENTINEL", "MONITOR", name, "127.0.0.1", &port, "1"]), "+OK");
-        assert_eq!(sentinel.command(&["SENTINEL", "SET", name, "down-after-milliseconds", "3600000"]), "+OK");
+        assert_eq!(
+            sentinel.command(&["SENTINEL", "MONITOR", name, "127.0.0.1", &port, "1"]),
+            "+OK"
+        );
+        assert_eq!(
+            sentinel.command(&["SENTINEL", "SET", name, "down-after-milliseconds", "3600000"]),
+            "+OK"
+        );
         sentinel
     }
 
@@ -106,7 +128,14 @@ impl RedisServer {
             let port = Port::take().expect("a free port");
             let mut child = spawn(binary, port.number(), &dir, &args);
             if answers(&dir, &mut child) {
-                return Self { binary: binary.to_owned(), port, bus: None, args, dir, child };
+                return Self {
+                    binary: binary.to_owned(),
+                    port,
+                    bus: None,
+                    args,
+                    dir,
+                    child,
+                };
             }
             reap(&mut child);
         }
@@ -156,7 +185,12 @@ impl RedisServer {
     pub fn restart(&mut self) {
         self.kill9();
         self.child = spawn(&self.binary, self.port.number(), &self.dir, &self.args);
-        assert!(answers(&self.dir, &mut self.child), "{} did not come back on port {}", self.binary, self.port());
+        assert!(
+            answers(&self.dir, &mut self.child),
+            "{} did not come back on port {}",
+            self.binary,
+            self.port()
+        );
     }
 
     /// Restarts the server without its data.
@@ -233,14 +267,39 @@ fn reap(child: &mut Child) {
 fn spawn(binary: &str, port: u16, dir: &TempDir, args: &[String]) -> Child {
     let path = |name: &str| dir.path().join(name).display().to_string();
     // A sentinel keeps its state in this file.
-    std::fs::File::options().create(true).append(true).open(path("server.conf")).expect("a file for settings");
+    std::fs::File::options()
+        .create(true)
+        .append(true)
+        .open(path("server.conf"))
+        .expect("a file for settings");
     Command::new(binary)
         .arg(path("server.conf"))
-        .args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--unixsocket", &path("redis.sock")])
-        .args(["--dir", &dir.path().display().to_string(), "--logfile", &path("server.log")])
+        .args([
+            "--port",
+            &port.to_string(),
+            "--bind",
+            "127.0.0.1",
+            "--unixsocket",
+            &path("redis.sock"),
+        ])
+        .args([
+            "--dir",
+            &dir.path().display().to_string(),
+            "--logfile",
+            &path("server.log"),
+        ])
         // With `everysec`, Redis holds writes back for up to two seconds while it waits for the disk, and answers all the same. A
         // test that kills it then loses what was acknowledged.
-        .args(["--save", "", "--appendonly", "yes", "--appendfsync", "no", "--daemonize", "no"])
+        .args([
+            "--save",
+            "",
+            "--appendonly",
+            "yes",
+            "--appendfsync",
+            "no",
+            "--daemonize",
+            "no",
+        ])
         .args(args.iter().map(|arg| arg.replace(PORT, &port.to_string())))
         .stdin(Stdio::null())
         .stdout(Stdio::null())

@@ -11,7 +11,10 @@ use serde_json::Value;
 /// # Panics
 /// When a line is gone, and when the list has grown: you have to read and commit it.
 pub fn check(list: &str, found: impl IntoIterator<Item = String>) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/lists").join(list).with_extension("txt");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../compat/lists")
+        .join(list)
+        .with_extension("txt");
     let stored = fs::read_to_string(&path).unwrap_or_default();
     let (stored, found): (BTreeSet<String>, BTreeSet<String>) =
         (stored.lines().map(str::to_owned).collect(), found.into_iter().collect());
@@ -24,8 +27,11 @@ pub fn check(list: &str, found: impl IntoIterator<Item = String>) {
     );
     let new = Vec::from_iter(found.difference(&stored).map(String::as_str));
     if !new.is_empty() {
-        fs::write(&path, Vec::from_iter(found.iter().map(String::as_str)).join("\n") + "\n")
-            .expect("it can be written");
+        fs::write(
+            &path,
+            Vec::from_iter(found.iter().map(String::as_str)).join("\n") + "\n",
+        )
+        .expect("it can be written");
         panic!(
             "compat/lists/{list}.txt has new lines: check their names, which stay, and commit it\n  {}",
             new.join("\n  ")
@@ -44,7 +50,14 @@ pub fn fields(value: &Value) -> Vec<String> {
 }
 
 fn below(name: &str, value: &Value) -> Vec<String> {
-    let join =
-        |field: String| if field.starts_with("[]") { name.to_owned() + &field } else { format!("{name}.{field}") };
-    std::iter::once(name.to_owned()).chain(fields(value).into_iter().map(join)).collect()
+    let join = |field: String| {
+        if field.starts_with("[]") {
+            name.to_owned() + &field
+        } else {
+            format!("{name}.{field}")
+        }
+    };
+    std::iter::once(name.to_owned())
+        .chain(fields(value).into_iter().map(join))
+        .collect()
 }

@@ -51,14 +51,20 @@ impl CoordinationClient {
         action_type: impl Into<String>,
         description: impl Into<String>,
     ) -> ApprovalBuilder<'_> {
-        ApprovalBuilder { client: self, body: RequestApproval::new(action_type, description) }
+        ApprovalBuilder {
+            client: self,
+            body: RequestApproval::new(action_type, description),
+        }
     }
 
     /// Attaches to an approval by id, for example after a restart. The agent must have the same name as the one that
     /// requested it. To attach under any name, request it again with its idempotency key.
     #[must_use]
     pub fn approval(&self, id: impl Into<String>) -> Approval {
-        Approval { client: self.clone(), asked: Asked::known_as(id) }
+        Approval {
+            client: self.clone(),
+            asked: Asked::known_as(id),
+        }
     }
 }
 
@@ -120,8 +126,15 @@ impl<'a> IntoFuture for ApprovalBuilder<'a> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let asked = self.client.connection().request_approval(self.client.actor(), self.body).await?;
-            Ok(Approval { client: self.client.clone(), asked })
+            let asked = self
+                .client
+                .connection()
+                .request_approval(self.client.actor(), self.body)
+                .await?;
+            Ok(Approval {
+                client: self.client.clone(),
+                asked,
+            })
         })
     }
 }
@@ -173,7 +186,11 @@ impl Approval {
 
     #[boxed]
     async fn decision_until(&self, deadline: Option<Instant>) -> Result<Decision> {
-        let answer = self.client.connection().verdict(self.client.actor(), &self.asked, deadline).await?;
+        let answer = self
+            .client
+            .connection()
+            .verdict(self.client.actor(), &self.asked, deadline)
+            .await?;
         Ok(Decision::from(&answer))
     }
 
@@ -182,7 +199,9 @@ impl Approval {
     /// # Errors
     /// `WrongState` when it is decided already.
     pub async fn cancel(self) -> Result<()> {
-        let body = CancelApproval { approval: self.asked.id().to_owned() };
+        let body = CancelApproval {
+            approval: self.asked.id().to_owned(),
+        };
         self.client.run(body).await.map(drop)
     }
 }

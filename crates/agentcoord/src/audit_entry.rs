@@ -51,7 +51,12 @@ impl Entry {
     /// Creates the entry for a task that has failed for good.
     #[must_use]
     pub fn dead_letter(agent: &str, task: &str, title: &str, reason: &str) -> Self {
-        Self::new(format!("agent:{agent}"), "dead_letter", format!("task {task}: {title}"), reason)
+        Self::new(
+            format!("agent:{agent}"),
+            "dead_letter",
+            format!("task {task}: {title}"),
+            reason,
+        )
     }
 
     /// Returns the bytes that go into the log.
@@ -59,9 +64,11 @@ impl Entry {
     /// # Errors
     /// `Invalid` for empty fields.
     pub fn encode(&self) -> Result<String> {
-        for (field, text) in
-            [("decision_type", &self.decision_type), ("context", &self.context), ("reason", &self.reason)]
-        {
+        for (field, text) in [
+            ("decision_type", &self.decision_type),
+            ("context", &self.context),
+            ("reason", &self.reason),
+        ] {
             if text.trim().is_empty() {
                 return Err(Error::invalid(field, text, "some text"));
             }

@@ -20,12 +20,18 @@ const PAGE: usize = 32;
 impl CoordinationClient {
     /// Describes a new thread with a first message; awaiting it posts it.
     pub fn post_thread(&self, title: impl Into<String>, message: impl Into<String>) -> ThreadBuilder<'_> {
-        ThreadBuilder { client: self, body: OpenThread::new(title, Some(message.into())) }
+        ThreadBuilder {
+            client: self,
+            body: OpenThread::new(title, Some(message.into())),
+        }
     }
 
     /// Describes a message to a thread; awaiting it posts it. All participants of the thread receive it.
     pub fn reply(&self, thread: impl Into<String>, message: impl Into<String>) -> ReplyBuilder<'_> {
-        ReplyBuilder { client: self, body: PostMessage::new(thread, message) }
+        ReplyBuilder {
+            client: self,
+            body: PostMessage::new(thread, message),
+        }
     }
 
     /// Returns at most `limit` unread messages of this agent. They stay unread; see [`CoordinationClient::mark_read`].
@@ -33,7 +39,9 @@ impl CoordinationClient {
     /// # Errors
     /// `Unavailable` when the engine cannot be reached.
     pub async fn inbox(&self, limit: usize) -> Result<Inbox> {
-        self.connection().inbox(&self.principal(), limit, Some(Instant::now())).await
+        self.connection()
+            .inbox(&self.principal(), limit, Some(Instant::now()))
+            .await
     }
 
     /// Marks a page of the inbox as read.
@@ -48,7 +56,12 @@ impl CoordinationClient {
     /// message is marked as read when the next one is asked for.
     #[must_use]
     pub fn mailbox(&self) -> Updates<Mail> {
-        let mailbox = Mailbox { client: self.patient(), reader: self.principal(), ready: VecDeque::new(), given: None };
+        let mailbox = Mailbox {
+            client: self.patient(),
+            reader: self.principal(),
+            ready: VecDeque::new(),
+            given: None,
+        };
         Updates::of(mailbox, |mut mailbox| async move { (mailbox.next().await, mailbox) })
     }
 
@@ -59,7 +72,12 @@ impl CoordinationClient {
     pub async fn follow_thread(&self, thread: &str, after: u64) -> Result<Updates<Message>> {
         let id = IdPrefix::parse("thread", thread)?;
         let thread = Board::find(&self.store().await?, &id).await?;
-        let feed = ThreadFeed { connection: self.connection().clone(), key: thread.key, after, ready: VecDeque::new() };
+        let feed = ThreadFeed {
+            connection: self.connection().clone(),
+            key: thread.key,
+            after,
+            ready: VecDeque::new(),
+        };
         Ok(Updates::of(feed, |mut feed| async move { (feed.next().await, feed) }))
     }
 
@@ -171,9 +189,13 @@ impl Mailbox {
             self.given = None;
         }
         if self.ready.is_empty() {
-            self.ready.extend(self.client.connection().inbox(&self.reader, PAGE, None).await?.items);
+            self.ready
+                .extend(self.client.connection().inbox(&self.reader, PAGE, None).await?.items);
         }
-        let mail = self.ready.pop_front().ok_or_else(|| Error::unavailable("the inbox was read by another process"))?;
+        let mail = self
+            .ready
+            .pop_front()
+            .ok_or_else(|| Error::unavailable("the inbox was read by another process"))?;
         self.given = Some(mail.message.seq);
         Ok(mail)
     }
@@ -194,7 +216,8 @@ impl ThreadFeed {
                 self.after = message.number;
                 return Ok(message);
             }
-            self.ready.extend(self.connection.messages_after(&self.key, self.after, PAGE).await?);
+            self.ready
+                .extend(self.connection.messages_after(&self.key, self.after, PAGE).await?);
         }
     }
 }

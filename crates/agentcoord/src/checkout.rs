@@ -20,7 +20,9 @@ const LINK: u64 = 16 * 1024;
 /// # Errors
 /// `Unavailable` when it cannot be read or written.
 pub fn checkout(root: &Path, state_dir: &Path) -> Result<Id> {
-    let Some(private) = private_directory(root) else { return notes::id(&state_dir.join("checkout")) };
+    let Some(private) = private_directory(root) else {
+        return notes::id(&state_dir.join("checkout"));
+    };
     let beside = private.join(FILE);
     if !relocation::is_foreign(&private) {
         return notes::id(&beside);
@@ -59,10 +61,17 @@ mod tests {
         let [main, linked, plain] = ["main", "linked", "plain"].map(|name| dir.path().join(name));
         std::fs::create_dir_all(main.join(".git/worktrees/linked")).expect("a repository");
         std::fs::create_dir(&linked).expect("a worktree");
-        std::fs::write(linked.join(".git"), format!("gitdir: {}\n", main.join(".git/worktrees/linked").display()))
-            .expect("a link");
+        std::fs::write(
+            linked.join(".git"),
+            format!("gitdir: {}\n", main.join(".git/worktrees/linked").display()),
+        )
+        .expect("a link");
         let state = main.join(".git/agentcoord");
-        let ids = [checkout(&main, &state)?, checkout(&linked, &state)?, checkout(&plain, &dir.path().join("state"))?];
+        let ids = [
+            checkout(&main, &state)?,
+            checkout(&linked, &state)?,
+            checkout(&plain, &dir.path().join("state"))?,
+        ];
         assert!(ids[0] != ids[1] && ids[1] != ids[2] && ids[0] != ids[2]);
         assert_eq!(checkout(&linked, &state)?, ids[1]);
         Ok(())

@@ -69,7 +69,9 @@ impl CoordinationClient {
     pub async fn events(&self, since: Option<Csn>) -> Result<Updates<Live>> {
         let mut events = self.connection().events(since);
         events.begin().await?;
-        Ok(Updates::of(events, |mut events| async move { (events.next().await, events) }))
+        Ok(Updates::of(events, |mut events| async move {
+            (events.next().await, events)
+        }))
     }
 }
 
@@ -143,16 +145,26 @@ impl EventStream {
     }
 
     async fn follow_on(&mut self, opened: &Opened, wait: bool) -> Result<()> {
-        if self.follower.as_ref().is_none_or(|(serial, _)| *serial != opened.serial) {
+        if self
+            .follower
+            .as_ref()
+            .is_none_or(|(serial, _)| *serial != opened.serial)
+        {
             let follower = opened.feed.follow().await?;
             self.find_position(opened).await?;
             self.follower = Some((opened.serial, follower));
         }
-        if wait && self.ready.is_empty() { self.fill(opened).await } else { Ok(()) }
+        if wait && self.ready.is_empty() {
+            self.fill(opened).await
+        } else {
+            Ok(())
+        }
     }
 
     async fn fill(&mut self, opened: &Opened) -> Result<()> {
-        let (Some((_, follower)), Some(after)) = (&mut self.follower, self.after) else { return Ok(()) };
+        let (Some((_, follower)), Some(after)) = (&mut self.follower, self.after) else {
+            return Ok(());
+        };
         let events = follower.next(after, PAGE).await?;
         if events.is_empty() && self.connection.has_moved_on(opened) {
             return Err(Error::Fenced {
@@ -172,7 +184,10 @@ impl EventStream {
             return;
         }
         if event.csn > expected {
-            self.ready.push_back(Live::Gap { from: expected, to: Csn(event.csn.0 - 1) });
+            self.ready.push_back(Live::Gap {
+                from: expected,
+                to: Csn(event.csn.0 - 1),
+            });
         }
         self.after = Some(event.csn);
         self.given.insert(event.csn, (event.client.clone(), event.request));
@@ -202,7 +217,11 @@ impl EventStream {
         };
         let kept: BTreeMap<Csn, (Id, RequestNo)> = kept.into_iter().map(|e| (e.csn, (e.client, e.request))).collect();
         let is_lost = |csn: &Csn, who: &(Id, RequestNo)| *csn > last || kept.get(csn).is_some_and(|found| found != who);
-        let first_lost = self.given.iter().find(|(csn, who)| is_lost(csn, who)).map(|(csn, _)| *csn);
+        let first_lost = self
+            .given
+            .iter()
+            .find(|(csn, who)| is_lost(csn, who))
+            .map(|(csn, _)| *csn);
         let first_lost = first_lost.or_else(|| (after > last).then_some(Csn(last.0 + 1)));
         let after = match first_lost {
             Some(from) => {
@@ -215,7 +234,10 @@ impl EventStream {
         self.after = Some(after);
         // After a switch of the engine the log begins anew, and does not show the missing events.
         if last > after && engine.events(after, 1).await?.is_empty() {
-            self.ready.push_back(Live::Gap { from: Csn(after.0 + 1), to: last });
+            self.ready.push_back(Live::Gap {
+                from: Csn(after.0 + 1),
+                to: last,
+            });
             self.after = Some(last);
         }
         Ok(())

@@ -161,7 +161,10 @@ impl LockBuilder {
     pub async fn until_free(self) -> Result<()> {
         let body = self.request()?;
         let (connection, actor) = (self.client.connection(), self.client.actor());
-        match self.warn_of_own_locks(&body.paths, connection.wait_free(actor, body.clone().into())).await? {
+        match self
+            .warn_of_own_locks(&body.paths, connection.wait_free(actor, body.clone().into()))
+            .await?
+        {
             Acquire::Free => Ok(()),
             outcome => Err(self.refusal(&body.paths, outcome)),
         }
@@ -174,7 +177,10 @@ impl LockBuilder {
         let named = self.lane.as_deref().map(Lane::named).transpose()?;
         // Each guard is an owner of its own: an owner that asks again would get the lock that it has, and two guards
         // would share it.
-        body.lane = named.as_ref().unwrap_or(&self.within).guard(GUARDS.fetch_add(1, Ordering::Relaxed));
+        body.lane = named
+            .as_ref()
+            .unwrap_or(&self.within)
+            .guard(GUARDS.fetch_add(1, Ordering::Relaxed));
         body.intent.clone_from(&self.intent);
         body.ttl = self.ttl.map(millis);
         body.wait = waits(self.wait);
@@ -195,11 +201,21 @@ impl LockBuilder {
         }
         // Counted from before the request is sent, so that the deadline here is never later than the engine's.
         let sent = Instant::now();
-        match self.warn_of_own_locks(&body.paths, connection.acquire(actor, body.clone())).await? {
+        match self
+            .warn_of_own_locks(&body.paths, connection.acquire(actor, body.clone()))
+            .await?
+        {
             Acquire::Granted(lock) => {
                 let taken = connection.taken().add(lock.paths.clone(), self.at);
                 let deadline = self.ttl.map(|ttl| sent + ttl);
-                Ok(FileLock { client: self.client, lane: body.lane, lock, deadline, released: false, _taken: taken })
+                Ok(FileLock {
+                    client: self.client,
+                    lane: body.lane,
+                    lock,
+                    deadline,
+                    released: false,
+                    _taken: taken,
+                })
             }
             outcome => Err(self.refusal(&body.paths, outcome)),
         }
@@ -229,12 +245,20 @@ impl LockBuilder {
             Acquire::Contended { conflicts } => {
                 let conflict = conflicts.first();
                 let id = conflict.map_or(first, |conflict| conflict.path.to_string());
-                Error::Held { noun: Noun::Lock, id, holder: conflict.map(|conflict| conflict.name.clone()) }
+                Error::Held {
+                    noun: Noun::Lock,
+                    id,
+                    holder: conflict.map(|conflict| conflict.name.clone()),
+                }
             }
             Acquire::Deadlock { cycle } => Error::Deadlock { cycle },
             _ if self.client.is_lost() => self.client.lost_session(),
             // The wait has timed out.
-            _ => Error::Held { noun: Noun::Lock, id: first, holder: None },
+            _ => Error::Held {
+                noun: Noun::Lock,
+                id: first,
+                holder: None,
+            },
         }
     }
 }
@@ -323,7 +347,11 @@ impl FileLock {
     /// # Cancel safety
     /// As [`CoordinationClient::run`].
     pub async fn run<V: Verb>(&self, body: V) -> Result<V::Reply> {
-        self.client.connection().under(self.lock.number).run(self.client.actor(), body).await
+        self.client
+            .connection()
+            .under(self.lock.number)
+            .run(self.client.actor(), body)
+            .await
     }
 
     /// Sets the deadline to `ttl` from now.
@@ -332,7 +360,10 @@ impl FileLock {
     /// `Stale` when the lock is no longer held.
     pub async fn renew(&mut self, ttl: Duration) -> Result<()> {
         let sent = Instant::now();
-        let body = RenewLock { number: self.lock.number, ttl: Some(millis(ttl)) };
+        let body = RenewLock {
+            number: self.lock.number,
+            ttl: Some(millis(ttl)),
+        };
         self.client.run(body).await?;
         self.deadline = Some(sent + ttl);
         Ok(())
@@ -343,7 +374,10 @@ impl FileLock {
     /// # Errors
     /// `Stale` when the lock was no longer held: another agent may have written to the files meanwhile.
     pub async fn release(mut self) -> Result<()> {
-        let body = ReleaseLock { number: self.lock.number, paths: Vec::new() };
+        let body = ReleaseLock {
+            number: self.lock.number,
+            paths: Vec::new(),
+        };
         let outcome = self.client.run(body).await;
         // Without an answer, the drop releases the lock in the background.
         self.released = !matches!(outcome, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. }));
@@ -355,7 +389,9 @@ impl Drop for FileLock {
     fn drop(&mut self) {
         if !self.released {
             let actor = self.client.actor().clone();
-            self.client.connection().cancel_later(Cancellation::Release(actor, self.lock.number));
+            self.client
+                .connection()
+                .cancel_later(Cancellation::Release(actor, self.lock.number));
         }
     }
 }

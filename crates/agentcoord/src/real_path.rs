@@ -19,7 +19,9 @@ pub(crate) fn resolve(path: &Path, root: &Path) -> Option<PathBuf> {
     let mut path = as_stored(path);
     for _ in 0..LINKS {
         let found = resolve_parents(&path)?;
-        let Ok(target) = found.read_link() else { return Some(found) };
+        let Ok(target) = found.read_link() else {
+            return Some(found);
+        };
         let target = found.parent()?.join(target);
         if !resolve_parents(&target)?.starts_with(root) {
             return Some(found);
@@ -63,10 +65,11 @@ fn as_stored(path: &Path) -> PathBuf {
     if path.as_os_str().is_ascii() || path.symlink_metadata().is_ok() {
         return path.to_owned();
     }
-    path.components().fold(PathBuf::new(), |above, part| match part.as_os_str().to_str() {
-        Some(name) if !name.is_ascii() => above.join(stored_name(&above, name)),
-        _ => above.join(part),
-    })
+    path.components()
+        .fold(PathBuf::new(), |above, part| match part.as_os_str().to_str() {
+            Some(name) if !name.is_ascii() => above.join(stored_name(&above, name)),
+            _ => above.join(part),
+        })
 }
 
 fn stored_name(above: &Path, name: &str) -> String {

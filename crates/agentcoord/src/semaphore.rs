@@ -34,7 +34,11 @@ impl CoordinationClient {
     /// ```
     #[must_use]
     pub fn semaphore(&self, name: impl Into<String>, permits: usize) -> Semaphore {
-        Semaphore { client: self.clone(), name: name.into(), permits }
+        Semaphore {
+            client: self.clone(),
+            name: name.into(),
+            permits,
+        }
     }
 }
 
@@ -51,7 +55,12 @@ impl Semaphore {
     ///
     /// Deadlocks over permits aren't detected, so avoid waiting for anything else while you hold one.
     pub fn acquire(&self) -> PermitBuilder {
-        PermitBuilder { semaphore: self.clone(), intent: None, preferred: None, wait: Duration::MAX }
+        PermitBuilder {
+            semaphore: self.clone(),
+            intent: None,
+            preferred: None,
+            wait: Duration::MAX,
+        }
     }
 
     /// Lists the permits that are in use, each with its slot number and its lock.
@@ -63,7 +72,11 @@ impl Semaphore {
         let mut holders = Vec::new();
 
         for (path, state) in self.client.store().await?.locks().list().await? {
-            if let Some(slot) = path.as_str().strip_prefix(&prefix).and_then(|slot| slot.parse::<usize>().ok()) {
+            if let Some(slot) = path
+                .as_str()
+                .strip_prefix(&prefix)
+                .and_then(|slot| slot.parse::<usize>().ok())
+            {
                 holders.extend(state.holders.into_iter().map(|lock| (slot, lock)));
             }
         }
@@ -72,10 +85,18 @@ impl Semaphore {
 
     fn validate(&self) -> Result<()> {
         if !(1..=MAX_PERMITS).contains(&self.permits) {
-            return Err(Error::invalid("permits", self.permits.to_string(), format!("1 to {MAX_PERMITS}")));
+            return Err(Error::invalid(
+                "permits",
+                self.permits.to_string(),
+                format!("1 to {MAX_PERMITS}"),
+            ));
         }
         if self.name.ends_with('/') || LockPath::parse(&format!("@{}", self.name)).is_err() {
-            return Err(Error::invalid("name", &self.name, "a name such as `ollama` or `tenant/42`"));
+            return Err(Error::invalid(
+                "name",
+                &self.name,
+                "a name such as `ollama` or `tenant/42`",
+            ));
         }
         Ok(())
     }
@@ -128,14 +149,22 @@ impl PermitBuilder {
 
         // This can't jump the line: a permit that someone is waiting for is handed over as it's released.
         let id = format!("@{}", self.semaphore.name);
-        self.take_free_permit(&lane).await?.ok_or(Error::Held { noun: Noun::Lock, id, holder: None })
+        self.take_free_permit(&lane).await?.ok_or(Error::Held {
+            noun: Noun::Lock,
+            id,
+            holder: None,
+        })
     }
 
     async fn wait_in_line(&self, lane: &str, deadline: Option<Instant>) -> Result<Option<Permit>> {
         let time_left = || deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
 
-        let gate = self.request(format!("@{}", self.semaphore.name), lane).wait(time_left());
-        let Some(_gate) = unless_held(gate.await)? else { return Ok(None) };
+        let gate = self
+            .request(format!("@{}", self.semaphore.name), lane)
+            .wait(time_left());
+        let Some(_gate) = unless_held(gate.await)? else {
+            return Ok(None);
+        };
 
         loop {
             if let Some(permit) = self.take_free_permit(lane).await? {

@@ -35,7 +35,9 @@ impl<T: Send + 'static> Updates<T> {
             item.spawn(next(source));
             async move { item.join_next().await?.ok() }
         };
-        Self { items: stream::unfold(source, next).fuse().boxed() }
+        Self {
+            items: stream::unfold(source, next).fuse().boxed(),
+        }
     }
 
     /// Returns the next item; waits for it.
@@ -44,7 +46,10 @@ impl<T: Send + 'static> Updates<T> {
     /// `Unavailable` when the engine is unreachable for longer than the connection's patience; `Stale` when the session
     /// has ended.
     pub async fn next(&mut self) -> Result<T> {
-        self.items.next().await.unwrap_or_else(|| Err(Error::unavailable("the stream has ended")))
+        self.items
+            .next()
+            .await
+            .unwrap_or_else(|| Err(Error::unavailable("the stream has ended")))
     }
 }
 

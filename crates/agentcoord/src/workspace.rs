@@ -50,8 +50,13 @@ impl Workspace {
     /// `Invalid` when the directory does not exist, or is no git worktree and no `state_home` was given; `Refused` when
     /// another user owns the worktree or its git directory, unless git's `safe.directory` names it.
     pub fn discover(dir: &Path, state_home: Option<&Path>) -> Result<Self> {
-        let start = real(dir)
-            .map_err(|e| Error::invalid("dir", dir.display().to_string(), format!("a directory that exists ({e})")))?;
+        let start = real(dir).map_err(|e| {
+            Error::invalid(
+                "dir",
+                dir.display().to_string(),
+                format!("a directory that exists ({e})"),
+            )
+        })?;
         let mut found: Option<(&Path, PathBuf)> = None;
         for root in start.ancestors() {
             // A submodule keeps its repository inside that of the surrounding worktree, and belongs to that workspace.
@@ -94,7 +99,11 @@ impl Workspace {
                 return Err(Error::invalid("state-dir", "none", allowed));
             }
         };
-        Ok(Self { root: root.to_owned(), git_dir, state_dir })
+        Ok(Self {
+            root: root.to_owned(),
+            git_dir,
+            state_dir,
+        })
     }
 
     /// Returns whether the state directory exists or can be created, and can be written.
@@ -117,8 +126,12 @@ impl Workspace {
 /// Returns it, and the place that it would have in the git directory.
 pub(crate) fn settle(root: &Path, state_dir: &Path) -> Result<Option<(PathBuf, PathBuf)>> {
     let git = || git_common_dir(&root.join(".git")).or_else(|| git_common_dir(&first_workspace(root)?.join(".git")));
-    let home = state_dir.parent().filter(|home| home.file_name().is_some_and(|name| name == STATE));
-    let Some((home, git)) = home.and_then(|home| Some((home, git()?))) else { return Ok(None) };
+    let home = state_dir
+        .parent()
+        .filter(|home| home.file_name().is_some_and(|name| name == STATE));
+    let Some((home, git)) = home.and_then(|home| Some((home, git()?))) else {
+        return Ok(None);
+    };
     let beside = git.join(STATE);
     if relocation::place(&beside, home) != state_dir {
         return Ok(None);
@@ -138,7 +151,11 @@ fn first_workspace(root: &Path) -> Option<PathBuf> {
 /// Returns the common directory of the repository that a `.git` entry belongs to; none when it leads to no repository.
 fn git_common_dir(dot_git: &Path) -> Option<PathBuf> {
     // The private directory of a linked worktree names the common one.
-    let private = if dot_git.is_dir() { dot_git.to_owned() } else { named_by(dot_git)? };
+    let private = if dot_git.is_dir() {
+        dot_git.to_owned()
+    } else {
+        named_by(dot_git)?
+    };
     let common = text(&private.join("commondir")).map_or(private.clone(), |common| private.join(common.trim()));
     // These are the parts that git asks for. HEAD can be a link to a branch that does not exist yet.
     let is_repository = private.join("HEAD").symlink_metadata().is_ok()
@@ -152,7 +169,11 @@ fn git_common_dir(dot_git: &Path) -> Option<PathBuf> {
 fn check_owner(root: &Path, parts: [&Path; 3]) -> Result<()> {
     for part in parts {
         let owner = foreign_owner(part).map_err(|e| {
-            Error::invalid("dir", part.display().to_string(), format!("a repository that can be read ({e})"))
+            Error::invalid(
+                "dir",
+                part.display().to_string(),
+                format!("a repository that can be read ({e})"),
+            )
         })?;
         if let Some(uid) = owner.filter(|_| !is_safe(root)) {
             let reason = format!(
@@ -161,7 +182,10 @@ fn check_owner(root: &Path, parts: [&Path; 3]) -> Result<()> {
                 part.display(),
                 root.display()
             );
-            return Err(Error::Refused { policy: "foreign_repository", reason });
+            return Err(Error::Refused {
+                policy: "foreign_repository",
+                reason,
+            });
         }
     }
     Ok(())
@@ -188,7 +212,9 @@ pub fn lock_path(root: &Path, cwd: &Path, named: &str) -> Result<LockPath> {
     let found = resolve(&cwd.join(named), root).ok_or_else(outside)?;
     let relative = found.strip_prefix(root).map_err(|_| outside())?;
     let parts: Option<Vec<&str>> = relative.iter().map(OsStr::to_str).collect();
-    let text = parts.ok_or_else(|| Error::invalid("path", named, "a path in UTF-8"))?.join("/");
+    let text = parts
+        .ok_or_else(|| Error::invalid("path", named, "a path in UTF-8"))?
+        .join("/");
     let is_subtree = matches!(named.rsplit(is_separator).next(), Some("" | "." | "..")) || is_directory(&found);
     LockPath::parse(&if is_subtree { format!("{text}/") } else { text })
 }
@@ -233,27 +259,56 @@ pub fn lock_paths<S: AsRef<str>>(root: &Path, cwd: &Path, named: &[S]) -> Result
 fn matches(root: &Path, cwd: &Path, word: &str) -> Result<BTreeSet<LockPath>> {
     let refuse = |allowed: String| Error::invalid("path", word, allowed);
     let subtrees = word.ends_with(is_separator);
-    let parts: Vec<&str> = word.split(is_separator).filter(|part| !matches!(*part, "" | ".")).collect();
-    let (fixed, rest) = parts.split_at(parts.iter().position(|part| part.contains(['*', '?'])).unwrap_or(parts.len()));
+    let parts: Vec<&str> = word
+        .split(is_separator)
+        .filter(|part| !matches!(*part, "" | "."))
+        .collect();
+    let (fixed, rest) = parts.split_at(
+        parts
+            .iter()
+            .position(|part| part.contains(['*', '?']))
+            .unwrap_or(parts.len()),
+    );
     if rest.contains(&"..") {
         return Err(refuse("`..` only before the first `*` or `?`".to_owned()));
     }
-    let from = if word.starts_with(is_separator) { Path::new("/") } else { cwd };
+    let from = if word.starts_with(is_separator) {
+        Path::new("/")
+    } else {
+        cwd
+    };
     let base = from.join(fixed.join("/"));
     let base = real(&base).map_err(|e| refuse(format!("a pattern in a directory that is there ({e})")))?;
     if !base.starts_with(root) {
         return Err(refuse(format!("a path inside {}", root.display())));
     }
     // Brackets and braces are common in names of files, such as `[id].tsx`.
-    let literal = |c: char| if matches!(c, '*' | '?') { c.to_string() } else { Pattern::escape(&c.to_string()) };
-    let pattern = Pattern::new(&rest.join("/").chars().map(literal).collect::<String>())
-        .map_err(|e| refuse(format!("`*` and `?` within a name, `**` for whole directories ({})", e.msg)))?;
-    let options =
-        MatchOptions { case_sensitive: true, require_literal_separator: true, require_literal_leading_dot: true };
+    let literal = |c: char| {
+        if matches!(c, '*' | '?') {
+            c.to_string()
+        } else {
+            Pattern::escape(&c.to_string())
+        }
+    };
+    let pattern = Pattern::new(&rest.join("/").chars().map(literal).collect::<String>()).map_err(|e| {
+        refuse(format!(
+            "`*` and `?` within a name, `**` for whole directories ({})",
+            e.msg
+        ))
+    })?;
+    let options = MatchOptions {
+        case_sensitive: true,
+        require_literal_separator: true,
+        require_literal_leading_dot: true,
+    };
     // Hidden directories such as `.git` can be large, so they are read only if the pattern can match there.
     let hidden = rest.iter().any(|part| part.starts_with('.'));
     let depth = if rest.contains(&"**") { usize::MAX } else { rest.len() };
-    let walk = WalkDir::new(&base).min_depth(1).max_depth(depth).sort_by_file_name().into_iter();
+    let walk = WalkDir::new(&base)
+        .min_depth(1)
+        .max_depth(depth)
+        .sort_by_file_name()
+        .into_iter();
     let mut found = BTreeSet::new();
     for entry in walk.filter_entry(|e| hidden || e.depth() == 0 || !e.file_name().as_encoded_bytes().starts_with(b"."))
     {
@@ -265,7 +320,9 @@ fn matches(root: &Path, cwd: &Path, word: &str) -> Result<BTreeSet<LockPath>> {
             continue;
         }
         let path = entry.path();
-        let path = path.to_str().ok_or_else(|| Error::invalid("path", path.to_string_lossy(), "a path in UTF-8"))?;
+        let path = path
+            .to_str()
+            .ok_or_else(|| Error::invalid("path", path.to_string_lossy(), "a path in UTF-8"))?;
         found.insert(lock_path(root, root, path)?);
         if found.len() > PATHS {
             return Err(refuse(format!(
@@ -329,7 +386,10 @@ mod tests {
             );
         }
         let state = first.join(".git/agentcoord");
-        assert_ne!(crate::checkout(&first, &state).unwrap(), crate::checkout(&second, &state).unwrap());
+        assert_ne!(
+            crate::checkout(&first, &state).unwrap(),
+            crate::checkout(&second, &state).unwrap()
+        );
     }
 
     #[test]
@@ -339,14 +399,32 @@ mod tests {
         std::fs::create_dir_all(root.join("src/deep")).unwrap();
         std::os::unix::fs::symlink(root.join("src"), root.join("link")).unwrap();
         let absolute = root.join("src/a.rs").display().to_string();
-        for named in ["src/a.rs", "./src/a.rs", "src/deep/../a.rs", "link/a.rs", "link/deep/../a.rs", &absolute] {
+        for named in [
+            "src/a.rs",
+            "./src/a.rs",
+            "src/deep/../a.rs",
+            "link/a.rs",
+            "link/deep/../a.rs",
+            &absolute,
+        ] {
             assert_eq!(lock_path(&root, &root, named).unwrap().as_str(), "src/a.rs", "{named}");
         }
-        for named in ["src/deep/", "link/deep/", "src/deep/x/..", &format!("{}/", root.join("src/deep").display())] {
+        for named in [
+            "src/deep/",
+            "link/deep/",
+            "src/deep/x/..",
+            &format!("{}/", root.join("src/deep").display()),
+        ] {
             assert_eq!(lock_path(&root, &root, named).unwrap().as_str(), "src/deep/", "{named}");
         }
-        assert_eq!(lock_path(&root, &root.join("src"), "a.rs").unwrap().as_str(), "src/a.rs");
-        assert_eq!(lock_path(&root, &root, "new/dir/a.rs").unwrap().as_str(), "new/dir/a.rs");
+        assert_eq!(
+            lock_path(&root, &root.join("src"), "a.rs").unwrap().as_str(),
+            "src/a.rs"
+        );
+        assert_eq!(
+            lock_path(&root, &root, "new/dir/a.rs").unwrap().as_str(),
+            "new/dir/a.rs"
+        );
     }
 
     #[test]
@@ -359,7 +437,11 @@ mod tests {
         for stored in [long, short] {
             std::fs::create_dir_all(root.join(stored).parent().unwrap()).unwrap();
             std::fs::write(root.join(stored), "").unwrap();
-            assert_eq!(paths(), [stored, stored], "git, and programs of earlier releases, name it as it is stored");
+            assert_eq!(
+                paths(),
+                [stored, stored],
+                "git, and programs of earlier releases, name it as it is stored"
+            );
             std::fs::remove_dir_all(root.join(stored).parent().unwrap()).unwrap();
         }
     }
@@ -399,7 +481,10 @@ mod tests {
         for named in ["AGENTS.md", "CLAUDE.md", "pkg/twice.md"] {
             assert_eq!(path(named), "AGENTS.md", "{named}");
         }
-        assert_eq!((path("dangling.md"), path("outside")), ("new.md".to_owned(), "outside".to_owned()));
+        assert_eq!(
+            (path("dangling.md"), path("outside")),
+            ("new.md".to_owned(), "outside".to_owned())
+        );
         assert!(lock_path(&root, &root, "circle").is_err());
         assert_eq!(lines(&root, &root, &["*.md"]), "AGENTS.md new.md");
     }
@@ -417,29 +502,55 @@ mod tests {
     }
 
     fn lines(root: &Path, cwd: &Path, named: &[&str]) -> String {
-        lock_paths(root, cwd, named).unwrap().iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+        lock_paths(root, cwd, named)
+            .unwrap()
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     #[test]
     fn patterns_stand_for_the_files_that_are_there() {
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path().canonicalize().unwrap();
-        for file in ["src/a.rs", "src/b.rs", "src/deep/c.rs", "src/.hidden.rs", ".git/d.rs", "pages/[id].tsx", "e.rs"] {
+        for file in [
+            "src/a.rs",
+            "src/b.rs",
+            "src/deep/c.rs",
+            "src/.hidden.rs",
+            ".git/d.rs",
+            "pages/[id].tsx",
+            "e.rs",
+        ] {
             std::fs::create_dir_all(root.join(file).parent().unwrap()).unwrap();
             std::fs::write(root.join(file), "").unwrap();
         }
         std::os::unix::fs::symlink(&root, root.join("src/circle")).unwrap();
         std::os::unix::fs::symlink(root.join("src"), root.join("link")).unwrap();
         assert_eq!(lines(&root, &root, &["src/*.rs"]), "src/a.rs src/b.rs");
-        assert_eq!(lines(&root, &root, &["./src/?.rs", "src/a.rs", "new.rs"]), "new.rs src/a.rs src/b.rs");
-        assert_eq!(lines(&root, &root, &["**/*.rs"]), "e.rs src/a.rs src/b.rs src/deep/c.rs");
+        assert_eq!(
+            lines(&root, &root, &["./src/?.rs", "src/a.rs", "new.rs"]),
+            "new.rs src/a.rs src/b.rs"
+        );
+        assert_eq!(
+            lines(&root, &root, &["**/*.rs"]),
+            "e.rs src/a.rs src/b.rs src/deep/c.rs"
+        );
         assert_eq!(lines(&root, &root.join("src/deep"), &["../*.rs"]), "src/a.rs src/b.rs");
         assert_eq!(lines(&root, &root, &["link/**/c.*"]), "src/deep/c.rs");
         assert_eq!(lines(&root, &root, &["src/.*.rs"]), "src/.hidden.rs");
         assert_eq!(lines(&root, &root, &["*/"]), "pages/ src/");
-        assert_eq!(lines(&root, &root, &["pages/[*].tsx", "pages/[new].tsx"]), "pages/[id].tsx pages/[new].tsx");
+        assert_eq!(
+            lines(&root, &root, &["pages/[*].tsx", "pages/[new].tsx"]),
+            "pages/[id].tsx pages/[new].tsx"
+        );
         std::fs::write(root.join("src/*.rs"), "").unwrap();
-        assert_eq!(lines(&root, &root, &["src/*.rs"]), "src/*.rs", "it is there as it is written");
+        assert_eq!(
+            lines(&root, &root, &["src/*.rs"]),
+            "src/*.rs",
+            "it is there as it is written"
+        );
     }
 
     #[test]
@@ -453,9 +564,14 @@ mod tests {
         }
         for named in ["*.none", "gone/*", "../*", "/etc/*", "*/../*", "a**b", "*.many"] {
             let refused = lock_paths(&root, &root, &[named]);
-            assert!(matches!(refused, Err(Error::Invalid { field: "path", .. })), "{named}: {refused:?}");
+            assert!(
+                matches!(refused, Err(Error::Invalid { field: "path", .. })),
+                "{named}: {refused:?}"
+            );
         }
-        let Err(error) = lock_paths(&root, &root, &["*.many"]) else { panic!("too many") };
+        let Err(error) = lock_paths(&root, &root, &["*.many"]) else {
+            panic!("too many")
+        };
         assert!(error.to_string().contains("at most 64 files"), "{error}");
     }
 }

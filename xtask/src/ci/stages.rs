@@ -38,7 +38,12 @@ pub(super) struct Stage {
 
 impl Stage {
     const fn new(tier: Tier, name: &'static str, run: fn() -> Result<()>) -> Self {
-        Self { name, tier, prepare: || Ok(()), run }
+        Self {
+            name,
+            tier,
+            prepare: || Ok(()),
+            run,
+        }
     }
 
     /// Sets the step that installs the stage's tools.

@@ -58,7 +58,9 @@ mod tests {
         let mut summary = Summary::default();
         summary.record("build", Duration::from_secs(185), Outcome::Passed);
         summary.record("tests", Duration::from_secs(56), Outcome::Failed);
-        let deferred = STAGES.iter().filter(|stage| ["fmt", "clippy", "wine"].contains(&stage.name));
+        let deferred = STAGES
+            .iter()
+            .filter(|stage| ["fmt", "clippy", "wine"].contains(&stage.name));
 
         let expected = "
 build           3m 05s  passed

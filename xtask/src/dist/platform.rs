@@ -36,15 +36,26 @@ pub(super) const PLATFORMS: [Platform; 5] = [
         target: "x86_64-unknown-linux-musl",
         os: "linux",
         cpu: "x64",
-        modules: &[("x86_64-unknown-linux-gnu", "manylinux_2_17"), ("x86_64-unknown-linux-musl", "musllinux_1_2")],
+        modules: &[
+            ("x86_64-unknown-linux-gnu", "manylinux_2_17"),
+            ("x86_64-unknown-linux-musl", "musllinux_1_2"),
+        ],
     },
     Platform {
         target: "aarch64-unknown-linux-musl",
         os: "linux",
         cpu: "arm64",
-        modules: &[("aarch64-unknown-linux-gnu", "manylinux_2_17"), ("aarch64-unknown-linux-musl", "musllinux_1_2")],
+        modules: &[
+            ("aarch64-unknown-linux-gnu", "manylinux_2_17"),
+            ("aarch64-unknown-linux-musl", "musllinux_1_2"),
+        ],
     },
-    Platform { target: "x86_64-apple-darwin", os: "darwin", cpu: "x64", modules: &[("x86_64-apple-darwin", "pypi")] },
+    Platform {
+        target: "x86_64-apple-darwin",
+        os: "darwin",
+        cpu: "x64",
+        modules: &[("x86_64-apple-darwin", "pypi")],
+    },
     Platform {
         target: "aarch64-apple-darwin",
         os: "darwin",
@@ -62,21 +73,35 @@ pub(super) const PLATFORMS: [Platform; 5] = [
 impl Platform {
     /// Returns the platform of a target in Rust's words.
     pub(super) fn of(target: &str) -> Result<&'static Self> {
-        PLATFORMS.iter().find(|platform| platform.target == target).with_context(|| {
-            let known: Vec<&str> = PLATFORMS.iter().map(|platform| platform.target).collect();
-            format!("there are no packages for `{target}`; the targets are {}", known.join(", "))
-        })
+        PLATFORMS
+            .iter()
+            .find(|platform| platform.target == target)
+            .with_context(|| {
+                let known: Vec<&str> = PLATFORMS.iter().map(|platform| platform.target).collect();
+                format!(
+                    "there are no packages for `{target}`; the targets are {}",
+                    known.join(", ")
+                )
+            })
     }
 
     /// Returns whether its packages run on this machine.
     pub(super) fn is_here(&self) -> bool {
         let cpu = if cfg!(target_arch = "aarch64") { "arm64" } else { "x64" };
-        let os = if cfg!(target_os = "macos") { "darwin" } else { std::env::consts::OS };
+        let os = if cfg!(target_os = "macos") {
+            "darwin"
+        } else {
+            std::env::consts::OS
+        };
         (self.os, self.cpu) == (os, cpu)
     }
 
     pub(super) fn values(&self) -> Values {
-        vec![("@target@", self.target.to_owned()), ("@cpu@", self.cpu.to_owned()), ("@os@", self.os.to_owned())]
+        vec![
+            ("@target@", self.target.to_owned()),
+            ("@cpu@", self.cpu.to_owned()),
+            ("@os@", self.os.to_owned()),
+        ]
     }
 
     /// Returns whether mingw-w64 links its programs. `zig` lacks libraries that they import.
@@ -102,7 +127,11 @@ impl Platform {
         ];
         command::run(&mut tools.call(command::cargo(&build)))?;
         // Cargo has another name for the folder of this profile.
-        let folder = if tools.profile == "dev" { "debug" } else { &tools.profile };
+        let folder = if tools.profile == "dev" {
+            "debug"
+        } else {
+            &tools.profile
+        };
         let built = tools.target.join(self.target).join(folder);
         let program = empty(SCRIPTS)?.join(self.path().rsplit('/').next().unwrap_or_default());
         std::fs::copy(built.join(program.file_name().unwrap_or_default()), &program)
@@ -113,7 +142,11 @@ impl Platform {
     /// Builds the wheels with the program that [`Platform::program`] has built; with `here`, only that for this machine's C library.
     pub(super) fn wheels(&self, tools: &Tools, dist: &Path, here: bool) -> Result<()> {
         let other = if cfg!(target_env = "musl") { "gnu" } else { "musl" };
-        for (target, tag) in self.modules.iter().filter(|(target, _)| !here || !target.ends_with(other)) {
+        for (target, tag) in self
+            .modules
+            .iter()
+            .filter(|(target, _)| !here || !target.ends_with(other))
+        {
             let mut maturin = tools.call(tools.environment.program("maturin"));
             maturin.args(["build", "--quiet", "--profile", &tools.profile, "--target", target]);
             if !self.is_windows() {
@@ -143,7 +176,9 @@ impl Tools {
         }
         let environment = Environment(target.join("dist/tools"));
         environment.install(false, &["cargo-zigbuild", "maturin", "ziglang"])?;
-        let targets = platforms.iter().flat_map(|p| p.modules.iter().map(|(target, _)| *target).chain([p.target]));
+        let targets = platforms
+            .iter()
+            .flat_map(|p| p.modules.iter().map(|(target, _)| *target).chain([p.target]));
         command::run(command::here("rustup").args(["target", "add"]).args(targets))
             .context("Rust's standard libraries for other platforms need rustup")?;
         Ok(Self {
@@ -155,7 +190,10 @@ impl Tools {
     }
 
     fn call(&self, mut command: Command) -> Command {
-        command.env("PATH", self.environment.path()).env("CARGO_TARGET_DIR", &self.target).env("SDKROOT", &self.sdk);
+        command
+            .env("PATH", self.environment.path())
+            .env("CARGO_TARGET_DIR", &self.target)
+            .env("SDKROOT", &self.sdk);
         command
     }
 }

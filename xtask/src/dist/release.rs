@@ -30,10 +30,14 @@ impl Release {
         let field = |package, path| field(package, path).with_context(|| format!("the crate {package} has no {path}"));
         let (version, repository) = (field("agentcoord", "/version")?, field("agentcoord", "/repository")?);
         let address = field("agentcoord-cli", "/metadata/binstall/pkg-url")?;
-        let address = address.replace("{ repo }", &repository).replace("{ version }", &version);
+        let address = address
+            .replace("{ repo }", &repository)
+            .replace("{ version }", &version);
         let (downloads, archive) = address.rsplit_once('/').context("pkg-url has no folder")?;
         let (before, after) = archive.split_once("{ target }").context("pkg-url has no target")?;
-        let project = repository.strip_prefix("https://github.com/").context("the repository is not on GitHub")?;
+        let project = repository
+            .strip_prefix("https://github.com/")
+            .context("the repository is not on GitHub")?;
         let values = vec![
             ("@description@", field("agentcoord", "/description")?),
             ("@downloads@", downloads.to_owned()),
@@ -42,7 +46,11 @@ impl Release {
             ("@repository@", repository.clone()),
             ("@version@", version),
         ];
-        Ok(Self { values, before: before.to_owned(), after: after.to_owned() })
+        Ok(Self {
+            values,
+            before: before.to_owned(),
+            after: after.to_owned(),
+        })
     }
 
     pub(super) fn archive(&self, platform: &Platform) -> String {
@@ -54,7 +62,10 @@ impl Release {
         let values = |platform: &&Platform| {
             let name = self.archive(platform);
             let content = fs::read(dist.join(&name)).with_context(|| format!("dist/{name}"))?;
-            let archive = vec![("@archive@", name), ("@sha256@", format!("{:x}", Sha256::digest(content)))];
+            let archive = vec![
+                ("@archive@", name),
+                ("@sha256@", format!("{:x}", Sha256::digest(content))),
+            ];
             Ok([archive, platform.values()].concat())
         };
         platforms.iter().map(values).collect()
@@ -64,7 +75,9 @@ impl Release {
 /// Fills a template. A line about an archive is repeated for each, and the last of them has no comma at its end.
 pub(super) fn fill(template: &str, values: &[(&str, String)], archives: &[Values]) -> String {
     let replace = |text: &str, values: &[(&str, String)]| {
-        values.iter().fold(text.to_owned(), |text, (placeholder, value)| text.replace(placeholder, value))
+        values.iter().fold(text.to_owned(), |text, (placeholder, value)| {
+            text.replace(placeholder, value)
+        })
     };
     let mut text = String::new();
     for line in template.lines() {
@@ -88,7 +101,11 @@ mod tests {
     #[test]
     fn lines_about_an_archive_are_repeated_for_each() {
         let archives = [&PLATFORMS[0], &PLATFORMS[3]].map(Platform::values);
-        let text = fill("{ \"@version@\": [\n\"@os@\",\n] }", &[("@version@", "1".to_owned())], &archives);
+        let text = fill(
+            "{ \"@version@\": [\n\"@os@\",\n] }",
+            &[("@version@", "1".to_owned())],
+            &archives,
+        );
         assert_eq!(text, "{ \"1\": [\n\"linux\",\n\"darwin\"\n] }\n");
     }
 }

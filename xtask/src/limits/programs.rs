@@ -72,7 +72,9 @@ const LIMITS: &str = "
 pub(super) fn as_source() -> Result<String> {
     let mut source = String::new();
     for line in LIMITS.lines() {
-        let Some((file, (name, unit))) = line.split_once(".rs ").and_then(|(f, rest)| Some((f, rest.split_once(';')?)))
+        let Some((file, (name, unit))) = line
+            .split_once(".rs ")
+            .and_then(|(f, rest)| Some((f, rest.split_once(';')?)))
         else {
             writeln!(source, "{line}")?;
             continue;
@@ -87,8 +89,16 @@ pub(super) fn as_source() -> Result<String> {
 
 /// Returns the expression of a constant; that of a duration in milliseconds.
 fn value_of(text: &str, name: &str) -> Option<String> {
-    let value = text.split_once(&format!("const {name}: "))?.1.split_once(" = ")?.1.split_once(';')?.0;
-    let seconds = value.strip_prefix("Duration::from_secs(").and_then(|rest| rest.strip_suffix(')'));
+    let value = text
+        .split_once(&format!("const {name}: "))?
+        .1
+        .split_once(" = ")?
+        .1
+        .split_once(';')?
+        .0;
+    let seconds = value
+        .strip_prefix("Duration::from_secs(")
+        .and_then(|rest| rest.strip_suffix(')'));
     Some(seconds.map_or_else(|| value.to_owned(), |seconds| format!("{seconds} * 1_000")))
 }
 

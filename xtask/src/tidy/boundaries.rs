@@ -31,12 +31,17 @@ const OPENER: &str = "crates/agentcoord-fs/src/open.rs";
 
 /// What may differ between operating systems. The testkit runs servers that Windows does not have, and the crate `fred` has
 /// addresses of sockets only on Unix.
-const SYSTEMS: [&str; 3] =
-    ["crates/agentcoord-system/", "crates/agentcoord-testkit/", "crates/agentcoord-redis/src/config.rs"];
+const SYSTEMS: [&str; 3] = [
+    "crates/agentcoord-system/",
+    "crates/agentcoord-testkit/",
+    "crates/agentcoord-redis/src/config.rs",
+];
 
 /// Finds key strings of Redis outside their file.
 pub(super) fn key_strings(tree: &Tree) -> Result<Vec<String>> {
-    let sources = tree.files().filter(|f| f.path.starts_with("crates/") && !f.is_test() && f.path != KEYS);
+    let sources = tree
+        .files()
+        .filter(|f| f.path.starts_with("crates/") && !f.is_test() && f.path != KEYS);
     let sources = sources.filter(|f| f.is_rust() || f.path.ends_with(".lua"));
     Ok(sources.flat_map(|f| uses(f, &["\"ac:", "'ac:", "ac:{"])).collect())
 }
@@ -59,36 +64,76 @@ pub(super) fn environment(tree: &Tree) -> Result<Vec<String>> {
 
 /// Finds files, sockets, processes, threads and clocks in core.
 pub(super) fn pure_core(tree: &Tree) -> Result<Vec<String>> {
-    let words = ["std::fs", "std::net", "std::process", "std::thread", "SystemTime", "Instant::now", "tokio"];
-    Ok(libraries(tree).filter(|f| f.path.starts_with(LIBRARIES[0])).flat_map(|f| uses(f, &words)).collect())
+    let words = [
+        "std::fs",
+        "std::net",
+        "std::process",
+        "std::thread",
+        "SystemTime",
+        "Instant::now",
+        "tokio",
+    ];
+    Ok(libraries(tree)
+        .filter(|f| f.path.starts_with(LIBRARIES[0]))
+        .flat_map(|f| uses(f, &words))
+        .collect())
 }
 
 /// Finds other modules that open files of a state directory, because they would follow links.
 pub(super) fn opening(tree: &Tree) -> Result<Vec<String>> {
-    let words =
-        ["File::open", "File::create", "OpenOptions", "fs::read(", "fs::read_to_string", "fs::write", "fs::copy"];
+    let words = [
+        "File::open",
+        "File::create",
+        "OpenOptions",
+        "fs::read(",
+        "fs::read_to_string",
+        "fs::write",
+        "fs::copy",
+    ];
     let engine = libraries(tree).filter(|f| f.path.starts_with(LIBRARIES[2]) && f.path != OPENER);
     Ok(engine.flat_map(|f| uses(f, &words)).collect())
 }
 
 /// Finds calls and conditions for one operating system outside their crate.
 pub(super) fn systems(tree: &Tree) -> Result<Vec<String>> {
-    let words = ["std::os::unix", "std::os::windows", "rustix", "cfg(unix)", "cfg(windows)", "cfg(target_os"];
-    let products = tree.rust().filter(|f| f.path.starts_with("crates/") && f.path.contains("/src/") && !f.is_test());
-    Ok(products.filter(|f| !SYSTEMS.iter().any(|s| f.path.starts_with(s))).flat_map(|f| uses(f, &words)).collect())
+    let words = [
+        "std::os::unix",
+        "std::os::windows",
+        "rustix",
+        "cfg(unix)",
+        "cfg(windows)",
+        "cfg(target_os",
+    ];
+    let products = tree
+        .rust()
+        .filter(|f| f.path.starts_with("crates/") && f.path.contains("/src/") && !f.is_test());
+    Ok(products
+        .filter(|f| !SYSTEMS.iter().any(|s| f.path.starts_with(s)))
+        .flat_map(|f| uses(f, &words))
+        .collect())
 }
 
 /// Finds output outside the modules that may print.
 pub(super) fn printing(tree: &Tree) -> Result<Vec<String>> {
-    let words = ["println!", "eprintln!", "print!(", "eprint!(", "io::stdout()", "io::stderr()"];
-    let silent = tree.rust().filter(|f| !f.is_test() && !PRINTERS.iter().any(|p| f.path.starts_with(p)));
+    let words = [
+        "println!",
+        "eprintln!",
+        "print!(",
+        "eprint!(",
+        "io::stdout()",
+        "io::stderr()",
+    ];
+    let silent = tree
+        .rust()
+        .filter(|f| !f.is_test() && !PRINTERS.iter().any(|p| f.path.starts_with(p)));
     // This file contains the words, but does not print.
     let silent = silent.filter(|f| f.path != "xtask/src/tidy/boundaries.rs");
     Ok(silent.flat_map(|f| uses(f, &words)).collect())
 }
 
 fn libraries(tree: &Tree) -> impl Iterator<Item = &File> {
-    tree.rust().filter(|f| !f.is_test() && LIBRARIES.iter().any(|l| f.path.starts_with(l)))
+    tree.rust()
+        .filter(|f| !f.is_test() && LIBRARIES.iter().any(|l| f.path.starts_with(l)))
 }
 
 #[cfg(test)]
@@ -102,9 +147,20 @@ mod tests {
     fn key_strings_live_in_one_file() {
         holds(key_strings);
         let text = "let key = format!(\"ac:{{{ns}}}:meta\");\n";
-        assert_eq!(finds(key_strings, &[(KEYS, text), ("crates/agentcoord-redis/tests/it/main.rs", text)]), 0);
+        assert_eq!(
+            finds(
+                key_strings,
+                &[(KEYS, text), ("crates/agentcoord-redis/tests/it/main.rs", text)]
+            ),
+            0
+        );
         assert!(finds(key_strings, &[("crates/agentcoord-redis/src/engine.rs", text)]) > 0);
-        assert!(finds(key_strings, &[("crates/agentcoord-core/lua/lock/acquire.lua", "local k = 'ac:x'")]) > 0);
+        assert!(
+            finds(
+                key_strings,
+                &[("crates/agentcoord-core/lua/lock/acquire.lua", "local k = 'ac:x'")]
+            ) > 0
+        );
     }
 
     #[test]
@@ -113,14 +169,29 @@ mod tests {
         let text = "let home = std::env::home_dir();\n";
         assert!(finds(environment, &[("crates/agentcoord/src/client.rs", text)]) > 0);
         assert_eq!(finds(environment, &[("crates/agentcoord-cli/src/context.rs", text)]), 0);
-        assert_eq!(finds(environment, &[(LOCK, "// std::env\n#[cfg(test)]\nmod tests { use std::env; }\n")]), 0);
+        assert_eq!(
+            finds(
+                environment,
+                &[(LOCK, "// std::env\n#[cfg(test)]\nmod tests { use std::env; }\n")]
+            ),
+            0
+        );
     }
 
     #[test]
     fn core_does_no_input_or_output_and_reads_no_clock() {
         holds(pure_core);
-        assert_eq!(finds(pure_core, &[(LOCK, "let now = std::time::SystemTime::now();\n")]), 1);
-        assert_eq!(finds(pure_core, &[("crates/agentcoord-fs/src/ipc/clock.rs", "SystemTime::now()")]), 0);
+        assert_eq!(
+            finds(pure_core, &[(LOCK, "let now = std::time::SystemTime::now();\n")]),
+            1
+        );
+        assert_eq!(
+            finds(
+                pure_core,
+                &[("crates/agentcoord-fs/src/ipc/clock.rs", "SystemTime::now()")]
+            ),
+            0
+        );
     }
 
     #[test]
@@ -129,8 +200,14 @@ mod tests {
         let text = "let file = File::open(path)?;\n";
         assert_eq!(finds(opening, &[("crates/agentcoord-fs/src/change_feed.rs", text)]), 1);
         let own_type = "let mode = ModeFile::open(path)?;\n";
-        assert_eq!(finds(opening, &[("crates/agentcoord-fs/src/change_feed.rs", own_type)]), 0);
-        assert_eq!(finds(opening, &[(OPENER, text), ("crates/agentcoord-cli/src/input.rs", text)]), 0);
+        assert_eq!(
+            finds(opening, &[("crates/agentcoord-fs/src/change_feed.rs", own_type)]),
+            0
+        );
+        assert_eq!(
+            finds(opening, &[(OPENER, text), ("crates/agentcoord-cli/src/input.rs", text)]),
+            0
+        );
     }
 
     #[test]
@@ -138,13 +215,22 @@ mod tests {
         holds(systems);
         let text = "use std::os::unix::fs::MetadataExt;\n";
         assert_eq!(finds(systems, &[("crates/agentcoord-fs/src/open.rs", text)]), 1);
-        assert_eq!(finds(systems, &[("crates/agentcoord-system/src/unix/files.rs", text)]), 0);
+        assert_eq!(
+            finds(systems, &[("crates/agentcoord-system/src/unix/files.rs", text)]),
+            0
+        );
     }
 
     #[test]
     fn only_one_module_of_a_program_prints() {
         holds(printing);
         assert_eq!(finds(printing, &[(LOCK, "println!(\"here\");\n")]), 1);
-        assert_eq!(finds(printing, &[("crates/agentcoord-cli/src/output/table.rs", "println!(\"here\");\n")]), 0);
+        assert_eq!(
+            finds(
+                printing,
+                &[("crates/agentcoord-cli/src/output/table.rs", "println!(\"here\");\n")]
+            ),
+            0
+        );
     }
 }

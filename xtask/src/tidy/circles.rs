@@ -80,7 +80,8 @@ impl<'ast> Visit<'ast> for Imports {
     fn visit_path(&mut self, path: &'ast syn::Path) {
         // One word is a variable or an imported name, and a path that begins with `::` leads out of the crate.
         if path.segments.len() > 1 && path.leading_colon.is_none() {
-            self.named.push(path.segments.iter().map(|segment| segment.ident.to_string()).collect());
+            self.named
+                .push(path.segments.iter().map(|segment| segment.ident.to_string()).collect());
         }
         visit::visit_path(self, path);
     }
@@ -105,7 +106,9 @@ fn neighbours(modules: &BTreeMap<Module, Imports>) -> BTreeMap<Module, BTreeSet<
     let mut folders: BTreeMap<Module, BTreeSet<(String, String)>> = BTreeMap::new();
     for (module, imports) in modules {
         for path in &imports.named {
-            let Some(target) = resolve(modules, module, path) else { continue };
+            let Some(target) = resolve(modules, module, path) else {
+                continue;
+            };
             let common = module.iter().zip(&target).take_while(|(a, b)| a == b).count();
             // The folder's own file is one of its modules.
             let name = |path: &Module| path.get(common).cloned().unwrap_or_else(|| "mod".to_owned());
@@ -137,7 +140,9 @@ fn resolve(modules: &BTreeMap<Module, Imports>, from: &[String], path: &[String]
         if !modules.contains_key(&inner) {
             // A name that the module exports again leads to where it comes from.
             let exported = modules.get(&module).filter(|_| module != from)?.exported.get(*word);
-            return exported.and_then(|path| resolve(modules, &module, path)).or(Some(module));
+            return exported
+                .and_then(|path| resolve(modules, &module, path))
+                .or(Some(module));
         }
         module = inner;
         words.next();
@@ -164,7 +169,11 @@ fn circles_among(edges: &BTreeSet<(String, String)>) -> Vec<Vec<String>> {
         let back = |other: &&String| reached.get(other).is_some_and(|from| from.contains(module));
         reached[module].iter().filter(back).cloned().collect()
     };
-    let circles: BTreeSet<Vec<String>> = reached.keys().map(|module| circle(module)).filter(|c| c.len() > 1).collect();
+    let circles: BTreeSet<Vec<String>> = reached
+        .keys()
+        .map(|module| circle(module))
+        .filter(|c| c.len() > 1)
+        .collect();
     circles.into_iter().collect()
 }
 
@@ -184,10 +193,16 @@ mod tests {
         let a = ("crates/x/src/a/mod.rs", "mod deep;\npub use deep::Thing;\n");
         let deep = ("crates/x/src/a/deep.rs", "use crate::b::f;\npub struct Thing;\n");
         let b = ("crates/x/src/b.rs", "pub fn f() { super::c::g(); }\n");
-        assert_eq!(finds(circles, &[lib, a, deep, b, ("crates/x/src/c.rs", "pub fn g() {}\n")]), 0);
+        assert_eq!(
+            finds(circles, &[lib, a, deep, b, ("crates/x/src/c.rs", "pub fn g() {}\n")]),
+            0
+        );
         let back = ("crates/x/src/c.rs", "use crate::{a::Thing};\npub fn g() {}\n");
         assert_eq!(finds(circles, &[lib, a, deep, b, back]), 1);
-        let of_tests = ("crates/x/src/c.rs", "pub fn g() {}\n#[cfg(test)]\nmod tests { use crate::a::Thing; }\n");
+        let of_tests = (
+            "crates/x/src/c.rs",
+            "pub fn g() {}\n#[cfg(test)]\nmod tests { use crate::a::Thing; }\n",
+        );
         assert_eq!(finds(circles, &[lib, a, deep, b, of_tests]), 0);
     }
 }

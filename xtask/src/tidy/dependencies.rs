@@ -14,10 +14,30 @@ const EDGES: [(&str, &[&str]); 12] = [
     ("agentcoord-core", &[]),
     ("agentcoord-redis", &["agentcoord-core"]),
     ("agentcoord-fs", &["agentcoord-core", "agentcoord-system"]),
-    ("agentcoord", &["agentcoord-core", "agentcoord-redis", "agentcoord-fs", "agentcoord-system"]),
+    (
+        "agentcoord",
+        &[
+            "agentcoord-core",
+            "agentcoord-redis",
+            "agentcoord-fs",
+            "agentcoord-system",
+        ],
+    ),
     ("agentcoord-git", &["agentcoord-system"]),
-    ("agentcoord-land", &["agentcoord", "agentcoord-git", "agentcoord-system"]),
-    ("agentcoord-cli", &["agentcoord", "agentcoord-git", "agentcoord-land", "agentcoord-mcp", "agentcoord-system"]),
+    (
+        "agentcoord-land",
+        &["agentcoord", "agentcoord-git", "agentcoord-system"],
+    ),
+    (
+        "agentcoord-cli",
+        &[
+            "agentcoord",
+            "agentcoord-git",
+            "agentcoord-land",
+            "agentcoord-mcp",
+            "agentcoord-system",
+        ],
+    ),
     ("agentcoord-mcp", &[]),
     ("agentcoord-python", &["agentcoord"]),
     ("agentcoord-testkit", &["agentcoord-core", "agentcoord-system"]),
@@ -27,8 +47,17 @@ const EDGES: [(&str, &[&str]); 12] = [
 const TESTKIT: &str = "agentcoord-testkit";
 
 /// Crates that core must not depend on: they bring servers, files, terminals or threads.
-const NOT_IN_CORE: [&str; 9] =
-    ["clap", "fred", "redis", "rusqlite", "rustix", "tabled", "tempfile", "tokio", "tracing-subscriber"];
+const NOT_IN_CORE: [&str; 9] = [
+    "clap",
+    "fred",
+    "redis",
+    "rusqlite",
+    "rustix",
+    "tabled",
+    "tempfile",
+    "tokio",
+    "tracing-subscriber",
+];
 
 /// Finds dependencies that the table above does not allow.
 pub(super) fn edges(_: &Tree) -> Result<Vec<String>> {
@@ -39,7 +68,9 @@ pub(super) fn edges(_: &Tree) -> Result<Vec<String>> {
 fn against(metadata: &Value) -> Result<Vec<String>> {
     let allowed: BTreeMap<&str, &[&str]> = EDGES.into_iter().collect();
     let mut problems = Vec::new();
-    let packages = metadata["packages"].as_array().context("cargo metadata names no packages")?;
+    let packages = metadata["packages"]
+        .as_array()
+        .context("cargo metadata names no packages")?;
     let names: Vec<&str> = packages.iter().filter_map(|p| p["name"].as_str()).collect();
     for package in packages {
         let name = package["name"].as_str().context("a package without a name")?;

@@ -39,13 +39,21 @@ pub(super) fn root(tree: &Tree) -> Result<Vec<String>> {
         Some((folder, _)) => !folder.starts_with('.') && !FOLDERS.contains(&folder),
         None => !f.path.starts_with('.') && !ROOT.contains(&f.path.as_str()),
     });
-    Ok(stray.map(|f| format!("{} does not belong into the root", f.path)).collect())
+    Ok(stray
+        .map(|f| format!("{} does not belong into the root", f.path))
+        .collect())
 }
 
 /// Checks that the changelog has a section for the next change.
 pub(super) fn changelog(tree: &Tree) -> Result<Vec<String>> {
-    let kept = tree.files().any(|f| f.path == "CHANGELOG.md" && f.text.lines().any(|l| l == "## [Unreleased]"));
-    Ok(if kept { Vec::new() } else { vec!["CHANGELOG.md has no section [Unreleased]".to_owned()] })
+    let kept = tree
+        .files()
+        .any(|f| f.path == "CHANGELOG.md" && f.text.lines().any(|l| l == "## [Unreleased]"));
+    Ok(if kept {
+        Vec::new()
+    } else {
+        vec!["CHANGELOG.md has no section [Unreleased]".to_owned()]
+    })
 }
 
 /// Finds paths of one machine, and names of package registries.
@@ -69,7 +77,13 @@ mod tests {
     #[test]
     fn root_holds_what_it_should() {
         holds(root);
-        let strays = [("notes.md", ""), ("scripts/run.sh", ""), ("README.md", ""), ("docs/a.md", ""), (".ci/run", "")];
+        let strays = [
+            ("notes.md", ""),
+            ("scripts/run.sh", ""),
+            ("README.md", ""),
+            ("docs/a.md", ""),
+            (".ci/run", ""),
+        ];
         assert_eq!(finds(root, &strays), 2);
     }
 
@@ -83,20 +97,36 @@ mod tests {
     fn no_file_names_a_machine_or_a_registry() {
         holds(no_foreign_places);
         let (path, host) = (format!("cd {}x\n", PATHS[0]), format!("https://{}/x\n", HOSTS[0]));
-        assert_eq!(finds(no_foreign_places, &[("a.md", &path), ("b.toml", &host), ("Cargo.lock", &host)]), 2);
+        assert_eq!(
+            finds(
+                no_foreign_places,
+                &[("a.md", &path), ("b.toml", &host), ("Cargo.lock", &host)]
+            ),
+            2
+        );
     }
 
     #[test]
     fn compose_file_runs_redis_as_the_project_needs_it() {
         let tree = Tree::read().expect("the repository");
-        let compose = tree.files().find(|f| f.path == "docker-compose.yml").expect("docker-compose.yml");
+        let compose = tree
+            .files()
+            .find(|f| f.path == "docker-compose.yml")
+            .expect("docker-compose.yml");
         let lines: Vec<&str> = compose.text.lines().map(str::trim).collect();
-        for line in ["- \"${REDIS_ADDRESS:-127.0.0.1}:6379:6379\"", "healthcheck:", "- redis-data:/data"] {
+        for line in [
+            "- \"${REDIS_ADDRESS:-127.0.0.1}:6379:6379\"",
+            "healthcheck:",
+            "- redis-data:/data",
+        ] {
             assert!(lines.contains(&line), "docker-compose.yml lacks `{line}`");
         }
         let images: Vec<&&str> = lines.iter().filter(|l| l.starts_with("image:")).collect();
         assert_eq!(images, [&"image: redis:7-alpine"], "one service");
         // A named volume must be declared, or compose refuses the file.
-        assert!(compose.text.contains("\nvolumes:\n  redis-data:"), "the volume is not declared");
+        assert!(
+            compose.text.contains("\nvolumes:\n  redis-data:"),
+            "the volume is not declared"
+        );
     }
 }

@@ -14,9 +14,17 @@ pub(super) fn resolve(tree: &Tree) -> Result<Vec<String>> {
     for page in tree.files().filter(|f| f.path.ends_with(".md")) {
         for target in targets(&page.text) {
             let (file, heading) = target.split_once('#').unwrap_or((target, ""));
-            let path = if file.is_empty() { page.path.clone() } else { beside(&page.path, file) };
+            let path = if file.is_empty() {
+                page.path.clone()
+            } else {
+                beside(&page.path, file)
+            };
             let known = paths.contains(path.as_str()) || command::root().join(&path).is_dir();
-            let headed = || tree.files().find(|f| f.path == path).is_some_and(|f| has_heading(f, heading));
+            let headed = || {
+                tree.files()
+                    .find(|f| f.path == path)
+                    .is_some_and(|f| has_heading(f, heading))
+            };
             if !known || (!heading.is_empty() && !headed()) {
                 problems.push(format!("{}: nothing at {target}", page.path));
             }
@@ -63,7 +71,9 @@ fn beside(page: &str, file: &str) -> String {
 fn has_heading(page: &File, anchor: &str) -> bool {
     page.text.lines().filter_map(|l| l.strip_prefix('#')).any(|heading| {
         let heading = heading.trim_start_matches('#').trim().to_lowercase();
-        let kept = heading.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
+        let kept = heading
+            .chars()
+            .filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
         kept.map(|c| if c == ' ' { '-' } else { c }).eq(anchor.chars())
     })
 }
@@ -78,7 +88,13 @@ mod tests {
         holds(resolve);
         let page = "[a](b.md) [b](b.md#the-end) [c](https://example.org/x) [d](#top)\n# Top\n```\n[e](none)\n```\n";
         assert_eq!(finds(resolve, &[("docs/a.md", page), ("docs/b.md", "# The end!\n")]), 0);
-        assert_eq!(finds(resolve, &[("docs/a.md", "[a](../b.md) [b](c.md) [c](#no)\n"), ("b.md", "")]), 2);
+        assert_eq!(
+            finds(
+                resolve,
+                &[("docs/a.md", "[a](../b.md) [b](c.md) [c](#no)\n"), ("b.md", "")]
+            ),
+            2
+        );
     }
 
     #[test]
@@ -102,9 +118,14 @@ mod tests {
     fn continuous_integration_runs_the_command_of_the_readme() {
         let tree = Tree::read().expect("the repository");
         let text = |path: &str| tree.files().find(|f| f.path == path).expect(path).text.as_str();
-        let command = text(".ci/run").lines().find(|line| line.starts_with("cargo")).expect("a command");
+        let command = text(".ci/run")
+            .lines()
+            .find(|line| line.starts_with("cargo"))
+            .expect("a command");
         assert!(
-            text("README.md").lines().any(|line| line.split('#').next().map(str::trim) == Some(command)),
+            text("README.md")
+                .lines()
+                .any(|line| line.split('#').next().map(str::trim) == Some(command)),
             "README.md lacks `{command}`"
         );
     }

@@ -26,22 +26,31 @@ pub(super) fn long(tree: &Tree) -> Vec<String> {
 
 fn longer_than(tree: &Tree, most: usize) -> Vec<String> {
     let sources = tree.files().filter(|f| f.is_rust() || f.path.ends_with(".lua"));
-    let long = sources.map(|f| (f, f.text.lines().count())).filter(|(_, lines)| *lines > most);
-    long.map(|(f, lines)| format!("{} has {lines} lines, more than {most}", f.path)).collect()
+    let long = sources
+        .map(|f| (f, f.text.lines().count()))
+        .filter(|(_, lines)| *lines > most);
+    long.map(|(f, lines)| format!("{} has {lines} lines, more than {most}", f.path))
+        .collect()
 }
 
 /// Finds ignored tests.
 pub(super) fn no_ignored_tests(tree: &Tree) -> Result<Vec<String>> {
     let ignored = concat!("#[", "ignore");
-    let hits = tree.rust().flat_map(|f| f.text.lines().filter(|l| l.contains(ignored)).map(|_| f.path.clone()));
+    let hits = tree
+        .rust()
+        .flat_map(|f| f.text.lines().filter(|l| l.contains(ignored)).map(|_| f.path.clone()));
     Ok(hits.map(|path| format!("{path} ignores a test")).collect())
 }
 
 /// Finds test names that begin with `test_`, because a name is a sentence that states behaviour.
 pub(super) fn names_of_tests(tree: &Tree) -> Result<Vec<String>> {
     let named = concat!("fn ", "test_");
-    let hits = tree.rust().flat_map(|f| f.text.lines().filter(|l| l.contains(named)).map(move |l| (f, l)));
-    Ok(hits.map(|(f, line)| format!("{}: `{}`: a test's name is a sentence", f.path, line.trim())).collect())
+    let hits = tree
+        .rust()
+        .flat_map(|f| f.text.lines().filter(|l| l.contains(named)).map(move |l| (f, l)));
+    Ok(hits
+        .map(|(f, line)| format!("{}: `{}`: a test's name is a sentence", f.path, line.trim()))
+        .collect())
 }
 
 /// Finds marks of unfinished work.
@@ -67,31 +76,52 @@ mod tests {
     #[test]
     fn every_module_states_its_responsibility() {
         holds(documented);
-        assert_eq!(finds(documented, &[("a.rs", "//! Something.\n"), ("b.rs", "fn f() {}\n")]), 1);
+        assert_eq!(
+            finds(documented, &[("a.rs", "//! Something.\n"), ("b.rs", "fn f() {}\n")]),
+            1
+        );
     }
 
     #[test]
     fn no_source_file_is_too_long() {
         holds(short);
         let long = "\n".repeat(601);
-        assert_eq!(finds(short, &[("a.rs", &long), ("b.lua", &long), ("c.md", &long), ("d.rs", "\n")]), 2);
+        assert_eq!(
+            finds(
+                short,
+                &[("a.rs", &long), ("b.lua", &long), ("c.md", &long), ("d.rs", "\n")]
+            ),
+            2
+        );
     }
 
     #[test]
     fn no_test_is_ignored() {
         holds(no_ignored_tests);
-        assert_eq!(finds(no_ignored_tests, &[("a.rs", concat!("#[", "ignore = \"slow\"]\n"))]), 1);
+        assert_eq!(
+            finds(no_ignored_tests, &[("a.rs", concat!("#[", "ignore = \"slow\"]\n"))]),
+            1
+        );
     }
 
     #[test]
     fn names_of_tests_are_sentences() {
         holds(names_of_tests);
-        assert_eq!(finds(names_of_tests, &[("a.rs", concat!("    fn ", "test_it() {}\n"))]), 1);
+        assert_eq!(
+            finds(names_of_tests, &[("a.rs", concat!("    fn ", "test_it() {}\n"))]),
+            1
+        );
     }
 
     #[test]
     fn nothing_is_put_off() {
         holds(no_leftovers);
-        assert_eq!(finds(no_leftovers, &[("a.lua", concat!("-- TO", "DO: later\n")), ("b.md", "done\n")]), 1);
+        assert_eq!(
+            finds(
+                no_leftovers,
+                &[("a.lua", concat!("-- TO", "DO: later\n")), ("b.md", "done\n")]
+            ),
+            1
+        );
     }
 }

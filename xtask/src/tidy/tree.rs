@@ -32,8 +32,15 @@ impl File {
     /// Returns the lines of code with their numbers from 1, without comment lines and without a test module at the end.
     pub(crate) fn code(&self) -> impl Iterator<Item = (usize, &str)> {
         let tests = ["#[cfg(test)]\nmod ", "#[cfg(all(test, unix))]\nmod "];
-        let end = tests.iter().find_map(|tests| self.text.find(tests)).unwrap_or(self.text.len());
-        self.text[..end].lines().enumerate().filter(|(_, l)| !l.trim_start().starts_with("//")).map(|(n, l)| (n + 1, l))
+        let end = tests
+            .iter()
+            .find_map(|tests| self.text.find(tests))
+            .unwrap_or(self.text.len());
+        self.text[..end]
+            .lines()
+            .enumerate()
+            .filter(|(_, l)| !l.trim_start().starts_with("//"))
+            .map(|(n, l)| (n + 1, l))
     }
 }
 
@@ -51,7 +58,10 @@ impl Tree {
         for path in list.split('\0').filter(|path| !path.is_empty()) {
             // Skips files that are deleted but still in the index, and files that are not text.
             if let Ok(text) = fs::read_to_string(root.join(path)) {
-                files.push(File { path: path.to_owned(), text });
+                files.push(File {
+                    path: path.to_owned(),
+                    text,
+                });
             }
         }
         Ok(Self(files))
@@ -70,14 +80,25 @@ impl Tree {
     /// Creates a made-up tree.
     #[cfg(test)]
     pub(crate) fn of(files: &[(&str, &str)]) -> Self {
-        Self(files.iter().map(|(path, text)| File { path: (*path).to_owned(), text: (*text).to_owned() }).collect())
+        Self(
+            files
+                .iter()
+                .map(|(path, text)| File {
+                    path: (*path).to_owned(),
+                    text: (*text).to_owned(),
+                })
+                .collect(),
+        )
     }
 }
 
 /// Returns the places where a file's code contains any of some words, as `path:line: word`.
 pub(crate) fn uses(file: &File, words: &[&str]) -> Vec<String> {
     let hits = file.code().flat_map(|(number, line)| {
-        words.iter().filter(|word| contains(line, word)).map(move |word| format!("{}:{number}: {word}", file.path))
+        words
+            .iter()
+            .filter(|word| contains(line, word))
+            .map(move |word| format!("{}:{number}: {word}", file.path))
     });
     hits.collect()
 }
@@ -86,5 +107,6 @@ pub(crate) fn uses(file: &File, words: &[&str]) -> Vec<String> {
 /// `File::open`.
 fn contains(line: &str, word: &str) -> bool {
     let in_name = |c: char| c.is_alphanumeric() || c == '_';
-    line.match_indices(word).any(|(at, _)| !word.starts_with(in_name) || !line[..at].ends_with(in_name))
+    line.match_indices(word)
+        .any(|(at, _)| !word.starts_with(in_name) || !line[..at].ends_with(in_name))
 }

@@ -29,7 +29,9 @@ async fn longest_pause(place: &Place, lose: fn(&mut RedisServer)) -> Outcome<Rou
     let mut rounds = Vec::new();
     for round in 0..place.rounds(5) {
         let mut server = RedisServer::start();
-        let client = session(place.workspace(&format!("round-{round}"))?, "ann").redis_url(server.url()).await?;
+        let client = session(place.workspace(&format!("round-{round}"))?, "ann")
+            .redis_url(server.url())
+            .await?;
         let detection = client.connection().config().detection;
         let end = Instant::now() + AROUND + 2 * detection + AROUND;
         let work = async {
@@ -68,7 +70,9 @@ pub(crate) async fn idle(place: &Place) -> Outcome<Rounds> {
         let own = clock_gettime(ClockId::ProcessCPUTime);
         let info: String = redis::cmd("INFO").arg("cpu").query(&mut bare)?;
         let of_server = ["used_cpu_sys:", "used_cpu_user:"].map(|name| {
-            let number = info.lines().find_map(|line| line.strip_prefix(name)?.parse::<f64>().ok());
+            let number = info
+                .lines()
+                .find_map(|line| line.strip_prefix(name)?.parse::<f64>().ok());
             number.unwrap_or(f64::NAN)
         });
         Outcome::Ok([own.tv_sec as f64 + own.tv_nsec as f64 / 1e9, of_server.iter().sum()])

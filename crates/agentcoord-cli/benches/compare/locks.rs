@@ -29,7 +29,10 @@ impl Messages {
         let client = Client::open(server.url())?;
         let mut subscriber = client.get_async_pubsub().await?;
         subscriber.subscribe("bare").await?;
-        Ok(Self { publisher: client.get_multiplexed_async_connection().await?, subscriber })
+        Ok(Self {
+            publisher: client.get_multiplexed_async_connection().await?,
+            subscriber,
+        })
     }
 
     /// Publishes a message, and waits until it arrives.
@@ -72,15 +75,19 @@ pub(crate) async fn on_redis(place: &Place) -> Outcome<Rounds> {
         })
         .await
     };
-    place.in_turn(1_000, async || timed(acquire_and_release(&client)).await, limit).await
+    place
+        .in_turn(1_000, async || timed(acquire_and_release(&client)).await, limit)
+        .await
 }
 
 /// Measures a workspace in which the files can take over from Redis at any time.
 pub(crate) async fn protected(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
     let alone = place.on_redis(&server, "ann").await?;
-    let protected =
-        session(place.workspace("protected")?, "ann").redis_url(server.url()).namespace("protected").await?;
+    let protected = session(place.workspace("protected")?, "ann")
+        .redis_url(server.url())
+        .namespace("protected")
+        .await?;
     let run = async |client: &CoordinationClient| {
         let taken = timed(async {
             for _ in 0..RUN {
@@ -124,7 +131,10 @@ async fn hand_over(from: &CoordinationClient, to: &CoordinationClient) -> Outcom
 
 pub(crate) async fn handover_on_redis(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
-    let (ann, ben) = (place.on_redis(&server, "ann").await?, place.on_redis(&server, "ben").await?);
+    let (ann, ben) = (
+        place.on_redis(&server, "ann").await?,
+        place.on_redis(&server, "ben").await?,
+    );
     let mut messages = Messages::new(&server).await?;
     let limit = async || {
         let begun = Instant::now();
@@ -138,7 +148,10 @@ pub(crate) async fn handover_on_redis(place: &Place) -> Outcome<Rounds> {
 }
 
 pub(crate) async fn handover_on_files(place: &Place) -> Outcome<Rounds> {
-    let (ann, ben) = (place.on_files("files", "ann").await?, place.on_files("files", "ben").await?);
+    let (ann, ben) = (
+        place.on_files("files", "ann").await?,
+        place.on_files("files", "ben").await?,
+    );
     let bare = programs::database(place)?;
     let limit =
         async || timed(async { Ok(bare.execute_batch("begin immediate; update t set n = n + 1; commit")?) }).await;
@@ -147,7 +160,10 @@ pub(crate) async fn handover_on_files(place: &Place) -> Outcome<Rounds> {
 
 /// Measures against a release on the same engine.
 pub(crate) async fn handover_after_a_crash(place: &Place) -> Outcome<Rounds> {
-    let (ann, ben) = (place.on_files("files", "ann").await?, place.on_files("files", "ben").await?);
+    let (ann, ben) = (
+        place.on_files("files", "ann").await?,
+        place.on_files("files", "ben").await?,
+    );
     let crash = async || {
         let mut holder = Process::of(["hold".as_ref(), place.workspace("files")?.as_os_str()])?;
         let kill = async {
@@ -168,10 +184,17 @@ pub(crate) async fn hold(dir: PathBuf) -> Outcome<()> {
 }
 
 pub(crate) async fn crowded(place: &Place) -> Outcome<Rounds> {
-    let (crowded, empty) = (place.on_files("crowded", "ann").await?, place.on_files("empty", "ann").await?);
+    let (crowded, empty) = (
+        place.on_files("crowded", "ann").await?,
+        place.on_files("empty", "ann").await?,
+    );
     let mut held = Vec::new();
     for folder in 0..place.many() / PATHS {
-        held.push(crowded.lock_files((0..PATHS).map(|file| format!("held/{folder}/{file}.rs"))).await?);
+        held.push(
+            crowded
+                .lock_files((0..PATHS).map(|file| format!("held/{folder}/{file}.rs")))
+                .await?,
+        );
     }
     let acquire = async |client: &CoordinationClient| {
         let begun = Instant::now();
@@ -180,5 +203,7 @@ pub(crate) async fn crowded(place: &Place) -> Outcome<Rounds> {
         lock.release().await?;
         Ok(taken)
     };
-    place.in_turn(1_000, async || acquire(&crowded).await, async || acquire(&empty).await).await
+    place
+        .in_turn(1_000, async || acquire(&crowded).await, async || acquire(&empty).await)
+        .await
 }

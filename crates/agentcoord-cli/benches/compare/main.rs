@@ -2,7 +2,11 @@
 //!
 //! Each row measures two things in turn, in one run on one machine, so the ratio is meaningful and the times are not. A
 //! row that misses its goal stays in the table.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "this module prints the results")]
+#![expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "this module prints the results"
+)]
 
 mod failover;
 mod flow;
@@ -69,7 +73,9 @@ enum Part {
 
 /// Cargo starts this program in another directory than that of the caller, so a relative path would mean another file.
 fn absolute(path: &str) -> Result<PathBuf, &'static str> {
-    Some(PathBuf::from(path)).filter(|path| path.is_absolute()).ok_or("give the absolute path of a program")
+    Some(PathBuf::from(path))
+        .filter(|path| path.is_absolute())
+        .ok_or("give the absolute path of a program")
 }
 
 /// The results so far.
@@ -114,20 +120,45 @@ impl Bench {
 async fn measure(bench: &mut Bench) {
     use Unit::{Count, Memory, Rate, Share, Time};
     let against = bench.options.against.clone();
-    let others = if against.is_some() { "the other program" } else { "all files locked first" };
+    let others = if against.is_some() {
+        "the other program"
+    } else {
+        "all files locked first"
+    };
     for agents in [3, 10] {
         let of = |what: &str| format!("{agents} agents, one checkout: {what}");
-        let (waiting, calls, answers) = (of("time spent waiting"), of("calls for a task"), of("answers for a task"));
+        let (waiting, calls, answers) = (
+            of("time spent waiting"),
+            of("calls for a task"),
+            of("answers for a task"),
+        );
         let rows = [
-            row(&waiting, others, Share, 0.5, "agents that change the same few files wait for each other").headline(),
+            row(
+                &waiting,
+                others,
+                Share,
+                0.5,
+                "agents that change the same few files wait for each other",
+            )
+            .headline(),
             // Three calls are necessary: to claim, to lock and to commit.
             row(&calls, others, Count, 0.75, "each wait costs one more call"),
-            row(&answers, others, Memory, 1.0, "an answer names what is taken, and by which agent"),
+            row(
+                &answers,
+                others,
+                Memory,
+                1.0,
+                "an answer names what is taken, and by which agent",
+            ),
         ];
         let measure = async |place: &Place| flow::in_one_checkout(place, agents, against.as_deref());
         bench.rows(&format!("flow-{agents}"), rows, measure).await;
     }
-    let locked = if against.is_some() { "the other program" } else { "one at a time, under a lock" };
+    let locked = if against.is_some() {
+        "the other program"
+    } else {
+        "one at a time, under a lock"
+    };
     let rows = [
         row(
             "10 agents, worktrees: checks for a landing",
@@ -153,7 +184,11 @@ async fn measure(bench: &mut Bench) {
             "agents resolve conflicts; the peer takes the lines unasked",
         ),
     ];
-    bench.rows("flow-land", rows, async |place: &Place| flow::landing::in_worktrees(place, against.as_deref())).await;
+    bench
+        .rows("flow-land", rows, async |place: &Place| {
+            flow::landing::in_worktrees(place, against.as_deref())
+        })
+        .await;
 
     let edit = row(
         "hook that allows an edit, files",
@@ -170,9 +205,19 @@ async fn measure(bench: &mut Bench) {
         2.5,
         "it also finds the repository, its settings and the engine",
     );
-    bench.row("program-status-files", status, programs::status_on_files).await;
-    let status = row("`agentcoord status`, Redis", "`redis-cli ping`", Time, 1.25, "it reads more than once");
-    bench.row("program-status-redis", status, programs::status_on_redis).await;
+    bench
+        .row("program-status-files", status, programs::status_on_files)
+        .await;
+    let status = row(
+        "`agentcoord status`, Redis",
+        "`redis-cli ping`",
+        Time,
+        1.25,
+        "it reads more than once",
+    );
+    bench
+        .row("program-status-redis", status, programs::status_on_redis)
+        .await;
     let commit = row(
         "`agentcoord commit` of a file among 100,000",
         "`git commit FILE`",
@@ -194,7 +239,9 @@ async fn measure(bench: &mut Bench) {
         2.0,
         "it reads a summary for every 256 entries",
     );
-    bench.row("program-audit", search.headline(), searches::in_the_audit_log).await;
+    bench
+        .row("program-audit", search.headline(), searches::in_the_audit_log)
+        .await;
     let search = row(
         "`board search` among 100,000 (a call reads 10,000), Redis",
         "among 10,000",
@@ -202,7 +249,9 @@ async fn measure(bench: &mut Bench) {
         2.0,
         "a larger board has longer keys",
     );
-    bench.row("program-board", search.headline(), searches::on_the_board).await;
+    bench
+        .row("program-board", search.headline(), searches::on_the_board)
+        .await;
 
     let locks = row(
         "lock + release, Redis",
@@ -244,7 +293,13 @@ async fn measure(bench: &mut Bench) {
         "the process must end, and then its session",
     );
     bench.row("handover-crash", next, locks::handover_after_a_crash).await;
-    let crowd = row("acquire beside 100,000 held locks, files", "no other locks", Time, 1.3, "the index is deeper");
+    let crowd = row(
+        "acquire beside 100,000 held locks, files",
+        "no other locks",
+        Time,
+        1.3,
+        "the index is deeper",
+    );
     bench.row("lock-crowd", crowd, locks::crowded).await;
 
     let idle = row(
@@ -255,7 +310,13 @@ async fn measure(bench: &mut Bench) {
         "the worker confirms what it is offered, so it waits for two scripts",
     );
     bench.row("task-redis", idle, tasks::to_an_idle_worker).await;
-    let crowd = row("claim among 100,000 ready tasks, files", "among 1,000", Time, 1.3, "the index is deeper");
+    let crowd = row(
+        "claim among 100,000 ready tasks, files",
+        "among 1,000",
+        Time,
+        1.3,
+        "the index is deeper",
+    );
     bench.row("task-crowd", crowd, tasks::crowded).await;
     let hosts = row(
         "complete + claim, Redis, 20 workers on 10 hosts",
@@ -269,11 +330,31 @@ async fn measure(bench: &mut Bench) {
         // A step keeps an event and the answer for a repeat, which BullMQ has not. Records and index entries take less than
         // half of its time, so no faster form of them would change these rows much.
         let why = "each change also keeps an event and the answer for a repeat";
-        let slots = row("complete + claim, Redis, 50 at once in a process", "BullMQ, the same", Rate, 1.2, why);
+        let slots = row(
+            "complete + claim, Redis, 50 at once in a process",
+            "BullMQ, the same",
+            Rate,
+            1.2,
+            why,
+        );
         bench.row("queue-redis", slots.headline(), tasks::beside_bullmq).await;
-        let processes = row("complete + claim, Redis, 50 processes", "BullMQ, the same", Rate, 2.0, why);
-        bench.row("queue-processes", processes.headline(), tasks::processes_beside_bullmq).await;
-        let files = row("claim + complete, files, 64 at once in a process", "plainjob", Rate, 1.5, why);
+        let processes = row(
+            "complete + claim, Redis, 50 processes",
+            "BullMQ, the same",
+            Rate,
+            2.0,
+            why,
+        );
+        bench
+            .row("queue-processes", processes.headline(), tasks::processes_beside_bullmq)
+            .await;
+        let files = row(
+            "claim + complete, files, 64 at once in a process",
+            "plainjob",
+            Rate,
+            1.5,
+            why,
+        );
         bench.row("queue-files", files.headline(), tasks::beside_plainjob).await;
         let memory = row(
             "memory of a waiting task, Redis",
@@ -301,7 +382,13 @@ async fn measure(bench: &mut Bench) {
         "the journals must be applied after the detection",
     );
     bench.row("outage-hangs", pause, failover::hangs).await;
-    let idle = row("CPU time of an idle agent, Redis", "of the idle server", Time, 1.0, "it sends heartbeats");
+    let idle = row(
+        "CPU time of an idle agent, Redis",
+        "of the idle server",
+        Time,
+        1.0,
+        "it sends heartbeats",
+    );
     bench.row("idle", idle, failover::idle).await;
 }
 
@@ -323,12 +410,20 @@ async fn run(options: Options) -> Outcome<()> {
         None => {}
     }
     let write_docs = options.write_docs;
-    let mut bench = Bench { options, table: Table::default(), failed: false };
+    let mut bench = Bench {
+        options,
+        table: Table::default(),
+        failed: false,
+    };
     measure(&mut bench).await;
     let Bench { table, failed, .. } = bench;
     println!("{}", table.all());
     if write_docs {
         page::write(&table)?;
     }
-    if failed { Err("not every row could be measured".into()) } else { Ok(()) }
+    if failed {
+        Err("not every row could be measured".into())
+    } else {
+        Ok(())
+    }
 }

@@ -40,13 +40,23 @@ pub(crate) struct Row<'a> {
 impl Row<'_> {
     /// Puts the row on the page also when it meets its goal.
     pub(crate) fn headline(self) -> Self {
-        Self { is_headline: true, ..self }
+        Self {
+            is_headline: true,
+            ..self
+        }
     }
 }
 
 /// Describes a row. `why` says where the difference comes from, when the goal is missed.
 pub(crate) fn row<'a>(ours: &'a str, other: &'a str, unit: Unit, goal: f64, why: &'a str) -> Row<'a> {
-    Row { ours, other, unit, goal, why, is_headline: false }
+    Row {
+        ours,
+        other,
+        unit,
+        goal,
+        why,
+        is_headline: false,
+    }
 }
 
 /// The kind of a number.
@@ -79,7 +89,11 @@ impl Unit {
 
     /// Returns whether a ratio meets a goal, and the goal as text.
     fn goal(self, goal: f64, ratio: f64) -> (bool, String) {
-        if self == Self::Rate { (ratio >= goal, format!("≥ {goal}")) } else { (ratio <= goal, format!("≤ {goal}")) }
+        if self == Self::Rate {
+            (ratio >= goal, format!("≥ {goal}"))
+        } else {
+            (ratio <= goal, format!("≤ {goal}"))
+        }
     }
 }
 
@@ -91,14 +105,21 @@ impl Table {
     /// Adds a row with the results of its rounds, or without results.
     pub(crate) fn push(&mut self, row: &Row<'_>, rounds: Option<&Rounds>) {
         let Some(rounds) = rounds else {
-            return self.0.push(([row.ours, "", row.other, "", "", "not measured"].map(str::to_owned), true));
+            return self.0.push((
+                [row.ours, "", row.other, "", "", "not measured"].map(str::to_owned),
+                true,
+            ));
         };
         let side = |side: usize| row.unit.text(median(rounds.iter().map(|round| round[side]).collect()));
         let mut ratios: Vec<f64> = rounds.iter().map(|[ours, other]| ours / other).collect();
         ratios.sort_by(f64::total_cmp);
         let ratio = median(ratios.clone());
         let (is_met, goal) = row.unit.goal(row.goal, ratio);
-        let goal = if is_met { format!("{goal}, met") } else { format!("{goal}, missed: {}", row.why) };
+        let goal = if is_met {
+            format!("{goal}, met")
+        } else {
+            format!("{goal}, missed: {}", row.why)
+        };
         let ratio = format!("{ratio:.2} ({:.2}–{:.2})", ratios[0], ratios[ratios.len() - 1]);
         let cells = [row.ours.to_owned(), side(0), row.other.to_owned(), side(1), ratio, goal];
         self.0.push((cells, row.is_headline || !is_met));
@@ -106,14 +127,19 @@ impl Table {
 
     /// Returns all rows, for a terminal.
     pub(crate) fn all(&self) -> String {
-        let rows = [HEAD.map(str::to_owned)].into_iter().chain(self.0.iter().map(|(cells, _)| cells.clone()));
+        let rows = [HEAD.map(str::to_owned)]
+            .into_iter()
+            .chain(self.0.iter().map(|(cells, _)| cells.clone()));
         Builder::from_iter(rows).build().with(Style::markdown()).to_string()
     }
 
     /// Returns the page: the rows that users ask for or that miss their goals, and the conditions of the measurement.
     fn page(&self) -> String {
         let cpus = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-        let names: Vec<&str> = cpus.lines().filter_map(|line| Some(line.strip_prefix("model name")?.trim())).collect();
+        let names: Vec<&str> = cpus
+            .lines()
+            .filter_map(|line| Some(line.strip_prefix("model name")?.trim()))
+            .collect();
         let (shown, others): (Vec<_>, Vec<_>) = self.0.iter().partition(|(_, is_shown)| *is_shown);
         let lines = [HEAD, ["---"; 6]].map(|cells| cells.join(" | ")).into_iter();
         let lines: Vec<String> = lines.chain(shown.iter().map(|(cells, _)| cells.join(" | "))).collect();

@@ -35,7 +35,11 @@ impl Place {
     /// Creates a new directory on the disk of the repository, and lets this process use all cores.
     pub(crate) fn new(quick: bool, program: PathBuf) -> Outcome<Self> {
         run_on(ALL_CORES)?;
-        Ok(Self { dir: tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?, quick, program })
+        Ok(Self {
+            dir: tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?,
+            quick,
+            program,
+        })
     }
 
     /// Starts Redis on one core, and keeps this process on another one.
@@ -56,7 +60,9 @@ impl Place {
 
     /// Opens a session in a workspace, on files.
     pub(crate) async fn on_files(&self, workspace: &str, agent: &str) -> Outcome<CoordinationClient> {
-        Ok(session(self.workspace(workspace)?, agent).backend(BackendChoice::Files).await?)
+        Ok(session(self.workspace(workspace)?, agent)
+            .backend(BackendChoice::Files)
+            .await?)
     }
 
     /// Opens a session in a workspace, on Redis alone.

@@ -16,7 +16,13 @@ const STARTS: usize = 40;
 pub(crate) fn agentcoord(place: &Place, workspace: &str, engine: &[&str], words: &[&str]) -> Outcome<Command> {
     let dir = place.workspace(workspace)?;
     let mut command = Command::new(&place.program);
-    command.arg("-C").arg(&dir).arg("--state-dir").arg(dir.join("state")).args(engine).args(words);
+    command
+        .arg("-C")
+        .arg(&dir)
+        .arg("--state-dir")
+        .arg(dir.join("state"))
+        .args(engine)
+        .args(words);
     Ok(command)
 }
 
@@ -28,15 +34,24 @@ fn program(name: impl AsRef<OsStr>, words: &[&str]) -> Command {
 }
 
 pub(crate) fn run(mut command: Command) -> Outcome<()> {
-    let status = command.stdout(Stdio::null()).status().map_err(|error| format!("{command:?}: {error}"))?;
-    if status.success() { Ok(()) } else { Err(format!("{command:?}: {status}").into()) }
+    let status = command
+        .stdout(Stdio::null())
+        .status()
+        .map_err(|error| format!("{command:?}: {error}"))?;
+    if status.success() {
+        Ok(())
+    } else {
+        Err(format!("{command:?}: {status}").into())
+    }
 }
 
 /// Creates a bare database with AgentCoord's settings, and a table with one row.
 pub(crate) fn database(place: &Place) -> Outcome<Connection> {
     let bare = Connection::open(database_path(place)?)?;
     let settings = "pragma journal_mode = wal; pragma synchronous = normal";
-    bare.execute_batch(&format!("{settings}; create table t (n integer); insert into t values (0)"))?;
+    bare.execute_batch(&format!(
+        "{settings}; create table t (n integer); insert into t values (0)"
+    ))?;
     Ok(bare)
 }
 
@@ -47,7 +62,11 @@ fn database_path(place: &Place) -> Outcome<String> {
 pub(crate) async fn status_on_files(place: &Place) -> Outcome<Rounds> {
     let (_open, path) = (database(place)?, database_path(place)?);
     let ours = async || timed(async { run(agentcoord(place, "status", &["--backend", "files"], &["status"])?) }).await;
-    place.in_turn(STARTS, ours, async || timed(async { run(program("sqlite3", &[&path, "select 1"])) }).await).await
+    place
+        .in_turn(STARTS, ours, async || {
+            timed(async { run(program("sqlite3", &[&path, "select 1"])) }).await
+        })
+        .await
 }
 
 pub(crate) async fn status_on_redis(place: &Place) -> Outcome<Rounds> {
@@ -55,7 +74,11 @@ pub(crate) async fn status_on_redis(place: &Place) -> Outcome<Rounds> {
     let url = server.url();
     let engine = ["--backend", "redis", "--namespace", "bench", "--redis-url", &url];
     let ours = async || timed(async { run(agentcoord(place, "status", &engine, &["status"])?) }).await;
-    place.in_turn(STARTS, ours, async || timed(async { run(program("redis-cli", &["-u", &url, "ping"])) }).await).await
+    place
+        .in_turn(STARTS, ours, async || {
+            timed(async { run(program("redis-cli", &["-u", &url, "ping"])) }).await
+        })
+        .await
 }
 
 /// Measures the hook of a coding agent before an edit of a file that is free.
@@ -103,10 +126,15 @@ pub(crate) async fn commit(place: &Place) -> Outcome<Rounds> {
     let mut rounds = Vec::new();
     for _ in 0..=place.rounds(7) {
         let mut taken = [0.0; 2];
-        for (taken, (dir, program)) in taken.iter_mut().zip(dirs.iter().zip([&place.program, Path::new("git")])) {
+        for (taken, (dir, program)) in taken
+            .iter_mut()
+            .zip(dirs.iter().zip([&place.program, Path::new("git")]))
+        {
             change(dir)?;
             let mut command = as_someone(program, dir);
-            command.args(["commit", "--quiet", "--message", "change", FILE]).env("AGENTCOORD_BACKEND", "files");
+            command
+                .args(["commit", "--quiet", "--message", "change", FILE])
+                .env("AGENTCOORD_BACKEND", "files");
             *taken = timed(async { run(command) }).await?.as_secs_f64();
         }
         rounds.push(taken);
@@ -124,7 +152,9 @@ fn git(dir: &Path, words: &[&str]) -> Outcome<()> {
 fn as_someone(program: impl AsRef<OsStr>, dir: &Path) -> Command {
     let mut command = Command::new(program);
     for side in ["AUTHOR", "COMMITTER"] {
-        command.env(format!("GIT_{side}_NAME"), "Bench").env(format!("GIT_{side}_EMAIL"), "bench@localhost");
+        command
+            .env(format!("GIT_{side}_NAME"), "Bench")
+            .env(format!("GIT_{side}_EMAIL"), "bench@localhost");
     }
     command.current_dir(dir);
     command
@@ -132,6 +162,13 @@ fn as_someone(program: impl AsRef<OsStr>, dir: &Path) -> Command {
 
 /// Returns the name and version of the server, for the reader.
 pub(crate) fn version_of_redis() -> String {
-    let said = program("redis-server", &["--version"]).output().map(|output| output.stdout).unwrap_or_default();
-    String::from_utf8_lossy(&said).split_whitespace().take(3).collect::<Vec<_>>().join(" ")
+    let said = program("redis-server", &["--version"])
+        .output()
+        .map(|output| output.stdout)
+        .unwrap_or_default();
+    String::from_utf8_lossy(&said)
+        .split_whitespace()
+        .take(3)
+        .collect::<Vec<_>>()
+        .join(" ")
 }

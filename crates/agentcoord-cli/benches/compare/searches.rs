@@ -42,9 +42,14 @@ pub(crate) async fn on_the_board(place: &Place) -> Outcome<Rounds> {
         client.close().await?;
         Outcome::Ok(server)
     };
-    let servers = [fill("large", place.many()).await?, fill("small", place.many() / 10).await?];
+    let servers = [
+        fill("large", place.many()).await?,
+        fill("small", place.many() / 10).await?,
+    ];
     let urls = servers.each_ref().map(RedisServer::url);
-    let [large, small] = urls.each_ref().map(|url| ["--backend", "redis", "--namespace", "bench", "--redis-url", url]);
+    let [large, small] = urls
+        .each_ref()
+        .map(|url| ["--backend", "redis", "--namespace", "bench", "--redis-url", url]);
     compare(place, [&large, &small], &["board", "search", "zebra"]).await
 }
 
@@ -54,5 +59,11 @@ async fn compare(place: &Place, [large, small]: [&[&str]; 2], words: &[&str]) ->
         let command = agentcoord(place, name, engine, words)?;
         timed(async { run(command) }).await
     };
-    place.in_turn(SEARCHES, async || search("large", large).await, async || search("small", small).await).await
+    place
+        .in_turn(
+            SEARCHES,
+            async || search("large", large).await,
+            async || search("small", small).await,
+        )
+        .await
 }

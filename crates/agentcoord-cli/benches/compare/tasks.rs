@@ -42,7 +42,10 @@ async fn claim(client: &CoordinationClient) -> Outcome<Duration> {
 
 pub(crate) async fn to_an_idle_worker(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
-    let (lead, worker) = (place.on_redis(&server, "lead").await?, place.on_redis(&server, "worker").await?);
+    let (lead, worker) = (
+        place.on_redis(&server, "lead").await?,
+        place.on_redis(&server, "worker").await?,
+    );
     let store = lead.store().await?;
     let mut messages = Messages::new(&server).await?;
     let ours = async || {
@@ -65,10 +68,15 @@ pub(crate) async fn to_an_idle_worker(place: &Place) -> Outcome<Rounds> {
 }
 
 pub(crate) async fn crowded(place: &Place) -> Outcome<Rounds> {
-    let (many, few) = (place.on_files("many", "ann").await?, place.on_files("few", "ann").await?);
+    let (many, few) = (
+        place.on_files("many", "ann").await?,
+        place.on_files("few", "ann").await?,
+    );
     create(&many, place.many()).await?;
     create(&few, 1_000).await?;
-    place.in_turn(1_000, async || claim(&many).await, async || claim(&few).await).await
+    place
+        .in_turn(1_000, async || claim(&many).await, async || claim(&few).await)
+        .await
 }
 
 /// Completes tasks one after the other, each together with the claim of the next one.
@@ -82,8 +90,17 @@ async fn work(client: &CoordinationClient, tasks: usize) -> Outcome<()> {
 
 /// Completes tasks with one worker. Its handlers do nothing.
 async fn work_in_slots(client: &CoordinationClient, slots: usize, tasks: usize) -> Outcome<()> {
-    let worked = client.worker([]).concurrency(slots).limit(tasks as u64).run(|_| async { Ok(()) }).await?;
-    if worked.completed == tasks as u64 { Ok(()) } else { Err(format!("not all are completed: {worked:?}").into()) }
+    let worked = client
+        .worker([])
+        .concurrency(slots)
+        .limit(tasks as u64)
+        .run(|_| async { Ok(()) })
+        .await?;
+    if worked.completed == tasks as u64 {
+        Ok(())
+    } else {
+        Err(format!("not all are completed: {worked:?}").into())
+    }
 }
 
 /// Compares the rate of the same workers on ten hosts with that on one.
@@ -93,7 +110,11 @@ pub(crate) async fn on_ten_hosts(place: &Place) -> Outcome<Rounds> {
     let crew = async |hosts: usize| {
         let mut crew = Vec::new();
         for worker in 0..ON_HOSTS {
-            crew.push(place.on_host(&server, &format!("{hosts}-{}", worker % hosts), "worker").await?);
+            crew.push(
+                place
+                    .on_host(&server, &format!("{hosts}-{}", worker % hosts), "worker")
+                    .await?,
+            );
         }
         Outcome::Ok(crew)
     };
@@ -114,7 +135,11 @@ pub(crate) async fn on_ten_hosts(place: &Place) -> Outcome<Rounds> {
 
 /// Completes tasks as a process of its own.
 pub(crate) async fn work_on_order(dir: PathBuf, redis_url: String) -> Outcome<()> {
-    let client = session(dir, "worker").redis_url(redis_url).backend(BackendChoice::Redis).namespace("bench").await?;
+    let client = session(dir, "worker")
+        .redis_url(redis_url)
+        .backend(BackendChoice::Redis)
+        .namespace("bench")
+        .await?;
     println!("ready");
     for line in std::io::stdin().lines() {
         work(&client, line?.trim_start_matches("work ").parse()?).await?;
@@ -164,11 +189,20 @@ fn peers(number: usize, script: &str, words: &[&str]) -> Outcome<Vec<Process>> {
         std::fs::copy(entry.path(), dir.join(entry.file_name()))?;
     }
     let mut npm = Command::new("npm");
-    npm.args(["install", "--no-audit", "--no-fund", "--no-package-lock", "--loglevel", "error"]);
+    npm.args([
+        "install",
+        "--no-audit",
+        "--no-fund",
+        "--no-package-lock",
+        "--loglevel",
+        "error",
+    ]);
     if !npm.current_dir(&dir).stdout(Stdio::null()).status()?.success() {
         return Err("npm cannot install the other queues".into());
     }
-    (0..number).map(|_| Process::start(Command::new("node").arg(script).args(words).current_dir(&dir))).collect()
+    (0..number)
+        .map(|_| Process::start(Command::new("node").arg(script).args(words).current_dir(&dir)))
+        .collect()
 }
 
 /// Compares the memory of a waiting task with that of a waiting job of BullMQ.
@@ -194,7 +228,10 @@ pub(crate) async fn beside_bullmq(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
     let client = place.on_redis(&server, "ann").await?;
     let peers = peers(1, "bullmq.mjs", &[&server.url(), &ON_REDIS.to_string()])?;
-    beside(place, &client, peers, place.many(), async |tasks| work_in_slots(&client, ON_REDIS, tasks).await).await
+    beside(place, &client, peers, place.many(), async |tasks| {
+        work_in_slots(&client, ON_REDIS, tasks).await
+    })
+    .await
 }
 
 /// Compares as many processes with one slot each.
@@ -205,12 +242,18 @@ pub(crate) async fn processes_beside_bullmq(place: &Place) -> Outcome<Rounds> {
     let (dir, url) = (place.workspace("redis")?, server.url());
     let start = |_| Process::of(["work".as_ref(), dir.as_os_str(), url.as_ref()]);
     let mut workers = (0..ON_REDIS).map(start).collect::<Outcome<Vec<Process>>>()?;
-    beside(place, &client, peers, place.many(), async |tasks| work_together(&mut workers, tasks)).await
+    beside(place, &client, peers, place.many(), async |tasks| {
+        work_together(&mut workers, tasks)
+    })
+    .await
 }
 
 pub(crate) async fn beside_plainjob(place: &Place) -> Outcome<Rounds> {
     let client = place.on_files("files", "ann").await?;
     let database = place.workspace("peer")?.join("plainjob.db").display().to_string();
     let peers = peers(1, "plainjob.mjs", &[&database])?;
-    beside(place, &client, peers, 0, async |tasks| work_in_slots(&client, ON_FILES, tasks).await).await
+    beside(place, &client, peers, 0, async |tasks| {
+        work_in_slots(&client, ON_FILES, tasks).await
+    })
+    .await
 }

@@ -22,7 +22,9 @@ pub(crate) async fn in_a_long_queue(place: &Place) -> Outcome<[Rounds; 2]> {
     for round in 0..place.rounds(5) {
         let long = queue(place, &format!("long-{round}"), place.times(WAITERS)).await?;
         let short = queue(place, &format!("short-{round}"), place.times(WAITERS) / 10).await?;
-        rows.iter_mut().enumerate().for_each(|(at, row)| row.push([long[at], short[at]]));
+        rows.iter_mut()
+            .enumerate()
+            .for_each(|(at, row)| row.push([long[at], short[at]]));
     }
     Ok(rows)
 }
@@ -47,7 +49,12 @@ async fn queue(place: &Place, name: &str, count: usize) -> Outcome<[f64; 2]> {
     let all = timed(async {
         lock.release().await?;
         for waiter in &mut waiters {
-            waiter.wait().await?.success().then_some(()).ok_or("a waiter has failed")?;
+            waiter
+                .wait()
+                .await?
+                .success()
+                .then_some(())
+                .ok_or("a waiter has failed")?;
         }
         Outcome::Ok(())
     });

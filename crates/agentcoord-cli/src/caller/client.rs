@@ -44,10 +44,18 @@ impl ClientAgent {
         let known = context.store().await?.agent_known_as(&name, &key).await?;
         if known.is_none() {
             // Its program may run on another machine.
-            let body = Register { key: key.clone(), metadata: None, ..identity::shell_agent(&name, "agent") };
+            let body = Register {
+                key: key.clone(),
+                metadata: None,
+                ..identity::shell_agent(&name, "agent")
+            };
             identity::register(context.connection().await?, body).await?;
         }
-        Ok(Self { name, key, is_own: false })
+        Ok(Self {
+            name,
+            key,
+            is_own: false,
+        })
     }
 
     /// Returns the variables with which a command acts as this agent.
@@ -60,7 +68,11 @@ impl Client {
     pub(crate) fn above() -> Self {
         let parent = || process::ancestors().next().and_then(|(pid, _)| process::of(pid));
         let coding_agent = conversation::program_above().map(|(_, process)| process);
-        Self { process: coding_agent.clone().or_else(parent), coding_agent, last: Mutex::default() }
+        Self {
+            process: coding_agent.clone().or_else(parent),
+            coding_agent,
+            last: Mutex::default(),
+        }
     }
 
     /// Returns the agent that the server has registered, if the last call was for one.
@@ -89,7 +101,9 @@ impl Client {
 
     /// Returns the newest agent of the coding agent's process. If one belongs to `session`, returns that one.
     async fn of_hooks(&self, context: &Context, session: Option<&str>) -> Result<Option<ClientAgent>, CliError> {
-        let Some(process) = &self.coding_agent else { return Ok(None) };
+        let Some(process) = &self.coding_agent else {
+            return Ok(None);
+        };
         let (store, wanted) = (context.store().await?, context.settings().value("agent"));
         let mut agents = store.agents().list(false).await?;
         agents.retain(|agent| agent.process.as_ref() == Some(process) && wanted.is_none_or(|name| agent.name == name));
@@ -97,13 +111,20 @@ impl Client {
         let mut newest = None;
         for agent in agents {
             // Subagents have the process of their agent, and the calls of the server are not theirs.
-            let is_subagent = store.session(&agent.session).await?.is_none_or(|session| session.parent.is_some());
+            let is_subagent = store
+                .session(&agent.session)
+                .await?
+                .is_none_or(|session| session.parent.is_some());
             if is_subagent {
                 continue;
             }
             let key = store.agent(&agent.name).await?.host_key;
             let is_named = session.is_none_or(|session| key.contains(session));
-            let found = ClientAgent { name: agent.name, key, is_own: false };
+            let found = ClientAgent {
+                name: agent.name,
+                key,
+                is_own: false,
+            };
             if is_named {
                 return Ok(Some(found));
             }
@@ -116,8 +137,16 @@ impl Client {
         let Conversation { name, key, .. } = Conversation::of_client(session);
         let name = context.settings().value("agent").unwrap_or(&name);
         let body = identity::shell_agent(name, "agent");
-        let body = Register { key: key.clone(), process: self.process.clone(), ..body };
+        let body = Register {
+            key: key.clone(),
+            process: self.process.clone(),
+            ..body
+        };
         let caller = identity::register(context.connection().await?, body).await?;
-        Ok(ClientAgent { name: caller.name, key, is_own: true })
+        Ok(ClientAgent {
+            name: caller.name,
+            key,
+            is_own: true,
+        })
     }
 }

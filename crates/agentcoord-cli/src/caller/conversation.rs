@@ -34,8 +34,19 @@ pub(crate) const KEY: &str = "AGENTCOORD_CONVERSATION";
 const SINGLE: [&str; 3] = ["claude", "copilot", "gemini"];
 
 /// Programs that are identified by their process when they export no session id.
-const PROGRAMS: [&str; 11] =
-    ["aider", "amp", "auggie", "claude", "cline", "codex", "copilot", "cursor-agent", "gemini", "goose", "opencode"];
+const PROGRAMS: [&str; 11] = [
+    "aider",
+    "amp",
+    "auggie",
+    "claude",
+    "cline",
+    "codex",
+    "copilot",
+    "cursor-agent",
+    "gemini",
+    "goose",
+    "opencode",
+];
 
 /// Second halves of generated agent names.
 const BIRDS: [&str; 32] = [
@@ -72,7 +83,12 @@ impl Conversation {
     pub(crate) fn current() -> Option<Self> {
         let by_key = || variable(KEY).map(|key| Self::of("agent", key));
         let by_sessions = || Self::by_sessions(None).map(|found| found.in_this_process(false));
-        OF_EVENT.get().cloned().or_else(by_key).or_else(by_sessions).or_else(Self::by_process)
+        OF_EVENT
+            .get()
+            .cloned()
+            .or_else(by_key)
+            .or_else(by_sessions)
+            .or_else(Self::by_process)
     }
 
     /// Returns the conversation of an MCP client that no hook knows. `session` is what the client says about it.
@@ -99,7 +115,10 @@ impl Conversation {
         });
         let ids: Vec<(&str, String)> = ids.collect();
         let (program, _) = ids.last()?;
-        Some(Self::of(program, ids.iter().map(|(_, id)| id.as_str()).collect::<Vec<_>>().join("+")))
+        Some(Self::of(
+            program,
+            ids.iter().map(|(_, id)| id.as_str()).collect::<Vec<_>>().join("+"),
+        ))
     }
 
     /// Returns a new conversation, for an agent that chooses no name.
@@ -116,36 +135,56 @@ impl Conversation {
 
     fn of(program: &str, key: String) -> Self {
         let digest = sha256(key.as_bytes());
-        let pick = digest.get(..4).and_then(|digits| usize::from_str_radix(digits, 16).ok()).unwrap_or(0);
-        Self { key, name: format!("{program}-{}", BIRDS[pick % BIRDS.len()]), also_in: None }
+        let pick = digest
+            .get(..4)
+            .and_then(|digits| usize::from_str_radix(digits, 16).ok())
+            .unwrap_or(0);
+        Self {
+            key,
+            name: format!("{program}-{}", BIRDS[pick % BIRDS.len()]),
+            also_in: None,
+        }
     }
 
     /// Returns the conversation, or one of its own for this process if it already runs in another one. An event of a
     /// conversation that runs nowhere else notes its process.
     fn in_this_process(self, is_event: bool) -> Self {
         let slot = &sha256(self.key.as_bytes())[..3];
-        let Some(path) = state_home().map(|home| home.join("agentcoord/conversations").join(slot)) else { return self };
+        let Some(path) = state_home().map(|home| home.join("agentcoord/conversations").join(slot)) else {
+            return self;
+        };
         let mut above = programs_above();
         // Without a note, no hook has noted a process, and a shell has nothing to compare with.
-        let Some((_, process)) = above.next().filter(|_| is_event || path.exists()) else { return self };
+        let Some((_, process)) = above.next().filter(|_| is_event || path.exists()) else {
+            return self;
+        };
         let above: Vec<u32> = above.map(|(_, process)| process.pid).collect();
         // A conversation that a person resumes later is not in two processes: the first one has ended.
         let is_first = |first: &First| first.key == self.key && process::is_alive(&first.process) == Liveness::Alive;
         let first = memo::change(&path, |known: &mut Option<First>| {
             let first = known.clone().filter(is_first);
             if first.is_none() && is_event {
-                *known = Some(First { key: self.key.clone(), process: process.clone(), above: above.clone() });
+                *known = Some(First {
+                    key: self.key.clone(),
+                    process: process.clone(),
+                    above: above.clone(),
+                });
             }
             first
         });
         match first {
             // A program may run its hooks and its shells in processes below each other.
-            Some(First { process: first, above: around, .. })
-                if first != process && !above.contains(&first.pid) && !around.contains(&process.pid) =>
-            {
+            Some(First {
+                process: first,
+                above: around,
+                ..
+            }) if first != process && !above.contains(&first.pid) && !around.contains(&process.pid) => {
                 let program = self.name.rsplit_once('-').map_or("agent", |(program, _)| program);
                 let own = Self::of(program, format!("{}@{}:{}", self.key, process.pid, process.started));
-                Self { also_in: Some(first.pid), ..own }
+                Self {
+                    also_in: Some(first.pid),
+                    ..own
+                }
             }
             _ => self,
         }
@@ -160,7 +199,12 @@ impl Conversation {
         program_above().map(|(program, process)| Self::of_process(program, &process))
     }
 
-    fn of_process(program: &str, ProcessIdentity { pid, started, boot_id, .. }: &ProcessIdentity) -> Self {
+    fn of_process(
+        program: &str,
+        ProcessIdentity {
+            pid, started, boot_id, ..
+        }: &ProcessIdentity,
+    ) -> Self {
         Self::of(program, format!("{program}:{pid}:{started}:{boot_id}"))
     }
 }
@@ -173,7 +217,9 @@ fn is_passing(command: &[String]) -> bool {
 
 /// Returns the nearest process above this one that is no shell.
 fn above_shells() -> Option<u32> {
-    process::ancestors().find(|(_, command)| is_interactive(command).is_none()).map(|(pid, _)| pid)
+    process::ancestors()
+        .find(|(_, command)| is_interactive(command).is_none())
+        .map(|(pid, _)| pid)
 }
 
 /// Returns whether a shell stays for more commands; none for another program.
@@ -242,7 +288,11 @@ mod tests {
             ("pwsh worker.ps1", false),
             ("cmd /k prepare", false),
         ] {
-            assert_eq!(is_passing(&line.split(' ').map(str::to_owned).collect::<Vec<_>>()), passes, "{line}");
+            assert_eq!(
+                is_passing(&line.split(' ').map(str::to_owned).collect::<Vec<_>>()),
+                passes,
+                "{line}"
+            );
         }
     }
 }

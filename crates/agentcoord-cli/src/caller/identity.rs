@@ -81,7 +81,12 @@ pub(crate) struct Caller {
 
 impl Caller {
     fn new(session: Id, agent: String, name: String) -> Self {
-        Self { actor: Actor::Session(session.clone()), session, agent, name }
+        Self {
+            actor: Actor::Session(session.clone()),
+            session,
+            agent,
+            name,
+        }
     }
 
     fn of(agent: Identity) -> Self {
@@ -116,17 +121,29 @@ pub(crate) async fn caller(context: &Context, unknown: Unknown) -> Result<Caller
     if let Some(caller) = maybe(context, unknown).await? {
         return Ok(caller);
     }
-    let shell = Conversation::of_shell().filter(|_| unknown == Unknown::Register).ok_or_else(no_agent)?;
-    let body = Register { key: shell.key, ..shell_agent(&shell.name, "agent") };
+    let shell = Conversation::of_shell()
+        .filter(|_| unknown == Unknown::Register)
+        .ok_or_else(no_agent)?;
+    let body = Register {
+        key: shell.key,
+        ..shell_agent(&shell.name, "agent")
+    };
     let caller = anew(context, &shell.name, body).await?;
-    context.note(&format!("you are {}; choose another name with --as, or AGENTCOORD_AGENT", caller.name));
+    context.note(&format!(
+        "you are {}; choose another name with --as, or AGENTCOORD_AGENT",
+        caller.name
+    ));
     Ok(caller)
 }
 
 pub(crate) fn no_agent() -> CliError {
-    CliError::new(Exit::Invalid, "NO_AGENT", "this command needs an agent name, and none is set")
-        .next("set it once", "export AGENTCOORD_AGENT=NAME")
-        .next("or each time", "agentcoord --as NAME ...")
+    CliError::new(
+        Exit::Invalid,
+        "NO_AGENT",
+        "this command needs an agent name, and none is set",
+    )
+    .next("set it once", "export AGENTCOORD_AGENT=NAME")
+    .next("or each time", "agentcoord --as NAME ...")
 }
 
 /// Returns the calling agent; none when nothing names it.
@@ -157,7 +174,9 @@ async fn find(context: &Context, unknown: Unknown) -> Result<Option<Caller>, Cli
             (name, agent)
         }
         (None, None) => {
-            let Some(shell) = Conversation::of_shell() else { return Ok(None) };
+            let Some(shell) = Conversation::of_shell() else {
+                return Ok(None);
+            };
             return Ok(recall::live(context, &shell.name, &shell.key).await?.map(Caller::of));
         }
     };
@@ -165,7 +184,10 @@ async fn find(context: &Context, unknown: Unknown) -> Result<Option<Caller>, Cli
         (Some(agent), _) if agent.is_live => {
             // With `--quiet`, nothing is said. The news then wait for the next command.
             if !agent.news.is_empty() && agent.news.iter().all(|news| context.note(news)) {
-                let heard = UpdateAgent { heard: Some(agent.news.len() as u64), ..UpdateAgent::default() };
+                let heard = UpdateAgent {
+                    heard: Some(agent.news.len() as u64),
+                    ..UpdateAgent::default()
+                };
                 // On a full disk, the news are told again, and reads go on.
                 drop(connection.run(&Actor::Session(agent.session.clone()), heard).await);
             }
@@ -177,12 +199,18 @@ async fn find(context: &Context, unknown: Unknown) -> Result<Option<Caller>, Cli
             if agent.ended_because.as_deref() != Some(LEFT) {
                 context.note(&format!("{}; a new session begins", how_it_ended(&agent)));
             }
-            let body = Register { capabilities: agent.capabilities, ..shell_agent(&agent.name, &agent.role) };
+            let body = Register {
+                capabilities: agent.capabilities,
+                ..shell_agent(&agent.name, &agent.role)
+            };
             anew(context, &name, body).await.map(Some)
         }
         (None, Unknown::Register) => {
             if let Some(other) = spelled_alike(&store, &name).await? {
-                context.note(&format!("{name} is a new agent; to act as {other}, add `--as {}`", shell(&other)));
+                context.note(&format!(
+                    "{name} is a new agent; to act as {other}, add `--as {}`",
+                    shell(&other)
+                ));
             }
             anew(context, &name, shell_agent(&name, "agent")).await.map(Some)
         }
@@ -196,22 +224,39 @@ async fn spelled_alike(store: &Store, name: &str) -> Result<Option<String>, CliE
     if name.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-')) {
         return Ok(None);
     }
-    let letters = |name: &str| name.to_lowercase().chars().filter(|c| c.is_alphanumeric()).collect::<String>();
+    let letters = |name: &str| {
+        name.to_lowercase()
+            .chars()
+            .filter(|c| c.is_alphanumeric())
+            .collect::<String>()
+    };
     let agents = store.agents().list(false).await?;
-    Ok(agents.into_iter().map(|agent| agent.name.clone()).find(|other| letters(other) == letters(name)))
+    Ok(agents
+        .into_iter()
+        .map(|agent| agent.name.clone())
+        .find(|other| letters(other) == letters(name)))
 }
 
 /// Returns the error of a verb that continues something, for an agent with an ended session.
 fn ended(agent: &Identity) -> CliError {
     let error = CliError::new(Exit::Stale, "STALE", how_it_ended(agent));
     let error = error.details(json!({"agent": agent.key, "reason": agent.ended_because}));
-    error.next("start a new session", format!("agentcoord --as {} agents register", shell(&agent.name)))
+    error.next(
+        "start a new session",
+        format!("agentcoord --as {} agents register", shell(&agent.name)),
+    )
 }
 
 fn how_it_ended(agent: &Identity) -> String {
-    let reason = agent.ended_because.as_deref().unwrap_or("no call within its time to live");
+    let reason = agent
+        .ended_because
+        .as_deref()
+        .unwrap_or("no call within its time to live");
     let ended = ago(Stamp(agent.last_seen));
-    format!("the session of {} ended {ended} ({reason}); its locks and claims are released", agent.name)
+    format!(
+        "the session of {} ended {ended} ({reason}); its locks and claims are released",
+        agent.name
+    )
 }
 
 pub(crate) fn shell_agent(name: &str, role: &str) -> Register {
@@ -252,7 +297,9 @@ async fn anew(context: &Context, name: &str, body: Register) -> Result<Caller, C
 /// Returns the session of `agentcoord run` or `tasks work` that this shell runs below.
 async fn parent_session(store: &Store, named: Option<&str>) -> Result<Option<Caller>, CliError> {
     let exported = variable("AGENTCOORD_SESSION").and_then(|text| text.parse::<Id>().ok());
-    let (Some(session), Some(name)) = (exported, variable("AGENTCOORD_AGENT")) else { return Ok(None) };
+    let (Some(session), Some(name)) = (exported, variable("AGENTCOORD_AGENT")) else {
+        return Ok(None);
+    };
     // `--as` names another agent than that of the command around this one.
     if named.is_some_and(|named| named != name) {
         return Ok(None);
@@ -262,7 +309,13 @@ async fn parent_session(store: &Store, named: Option<&str>) -> Result<Option<Cal
         Some(record) if record.name != name => Ok(None),
         Some(record) if record.ended_at.is_some() => {
             let id = session.to_string();
-            Err(Error::Stale { noun: Noun::Session, id, owner: None, current: None }.into())
+            Err(Error::Stale {
+                noun: Noun::Session,
+                id,
+                owner: None,
+                current: None,
+            }
+            .into())
         }
         Some(record) => Ok(Some(Caller::new(session, record.agent, record.name))),
         None => Ok(None),
@@ -304,7 +357,10 @@ pub(crate) async fn by_name(
     }
     let message = format!("the agent name {name} belongs to another conversation (last call: {seen})");
     let error = CliError::new(Exit::Refused, "NAME_TAKEN", message).details(json!({"agent": agent.key}));
-    Err(error.next("use a free name", format!("agentcoord --as {} ...", shell(&free_name(store, name).await?))))
+    Err(error.next(
+        "use a free name",
+        format!("agentcoord --as {} ...", shell(&free_name(store, name).await?)),
+    ))
 }
 
 async fn free_name(store: &Store, name: &str) -> Result<String, CliError> {
@@ -323,8 +379,11 @@ async fn not_found(store: &Store, name: &str) -> Result<CliError, CliError> {
     let agents = store.agents().list(false).await?;
     let error = CliError::from(Error::not_found(Noun::Agent, name));
     Ok(match suggest::nearest(name, agents.iter().map(|a| a.name.as_str())) {
-        Some(near) => CliError { details: json!({"noun": "agent", "id": name, "did_you_mean": near}), ..error }
-            .next("did you mean", format!("agentcoord --as {} ...", shell(near))),
+        Some(near) => CliError {
+            details: json!({"noun": "agent", "id": name, "did_you_mean": near}),
+            ..error
+        }
+        .next("did you mean", format!("agentcoord --as {} ...", shell(near))),
         None => error,
     })
 }

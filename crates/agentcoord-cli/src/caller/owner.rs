@@ -47,7 +47,11 @@ pub(crate) async fn maybe(context: &Context, unknown: Unknown) -> Result<Option<
         around => around.map(|(_, _, path)| path),
     };
     let caller = identity::maybe(context, unknown).await?;
-    Ok(caller.map(|caller| LockOwner { owner: caller.session.into(), name: caller.name, around }))
+    Ok(caller.map(|caller| LockOwner {
+        owner: caller.session.into(),
+        name: caller.name,
+        around,
+    }))
 }
 
 /// As [`maybe`], for commands that need an owner.
@@ -60,7 +64,11 @@ pub(crate) async fn known(context: &Context, unknown: Unknown) -> Result<LockOwn
         return Ok(owner);
     }
     let caller = identity::caller(context, unknown).await?;
-    Ok(LockOwner { owner: caller.session.into(), name: caller.name, around: None })
+    Ok(LockOwner {
+        owner: caller.session.into(),
+        name: caller.name,
+        around: None,
+    })
 }
 
 /// Returns the owner of the surrounding command, whatever agent this command acts for.
@@ -81,12 +89,22 @@ async fn exported(context: &Context) -> Result<Option<(LockOwner, String, String
         error => error.into(),
     })?;
     // A command may use another workspace than the one around it, which has no such session.
-    let Some(record) = context.store().await?.session(&owner.session).await? else { return Ok(None) };
+    let Some(record) = context.store().await?.session(&owner.session).await? else {
+        return Ok(None);
+    };
     if record.ended_at.is_some() {
         return Err(ended(&format!("the session {}", owner.session)));
     }
     let path = record.owner(owner.session.as_str()) + owner.lane.as_str();
-    Ok(Some((LockOwner { owner, name: record.name, around: None }, record.agent, path)))
+    Ok(Some((
+        LockOwner {
+            owner,
+            name: record.name,
+            around: None,
+        },
+        record.agent,
+        path,
+    )))
 }
 
 fn ended(what: &str) -> CliError {
@@ -107,9 +125,9 @@ impl LockOwner {
     /// Converts the error of a request of this owner. A stale claim gets an explanation: the variable still names it.
     pub(crate) fn explain(&self, error: Error) -> CliError {
         match error {
-            Error::Stale { noun: Noun::Task, id, .. } if self.owner.lane != Lane::default() => {
-                ended(&format!("the claim of task {id}"))
-            }
+            Error::Stale {
+                noun: Noun::Task, id, ..
+            } if self.owner.lane != Lane::default() => ended(&format!("the claim of task {id}")),
             error => error.into(),
         }
     }
@@ -123,9 +141,15 @@ impl LockOwner {
         let own = &self.owner.session;
         // Redis may be far away, so both reads travel together.
         let (record, mut locks) = tokio::try_join!(biased; store.session(own), store.locks().of_session(own))?;
-        let Some(record) = record else { return Ok((String::new(), Vec::new())) };
+        let Some(record) = record else {
+            return Ok((String::new(), Vec::new()));
+        };
         let path = record.owner(own.as_str()) + self.owner.lane.as_str();
-        for session in path.split('/').filter_map(|part| part.parse::<Id>().ok()).filter(|id| id != own) {
+        for session in path
+            .split('/')
+            .filter_map(|part| part.parse::<Id>().ok())
+            .filter(|id| id != own)
+        {
             locks.extend(store.locks().of_session(&session).await?);
         }
         locks.retain(|lock| path.starts_with(&lock.owner));

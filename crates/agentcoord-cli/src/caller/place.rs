@@ -28,15 +28,27 @@ pub(crate) struct Place {
 impl Place {
     pub(crate) fn here() -> Option<Self> {
         let cwd = std::env::current_dir().ok()?;
-        let directory = cwd.ancestors().find(|dir| dir.join(".git").exists()).unwrap_or(&cwd).to_path_buf();
-        Some(Self { directory, tty: tty(), tmux: variable("TMUX_PANE"), branch: None })
+        let directory = cwd
+            .ancestors()
+            .find(|dir| dir.join(".git").exists())
+            .unwrap_or(&cwd)
+            .to_path_buf();
+        Some(Self {
+            directory,
+            tty: tty(),
+            tmux: variable("TMUX_PANE"),
+            branch: None,
+        })
     }
 
     pub(crate) fn of(agent: &Agent) -> Option<Self> {
         let place: Self = serde_json::from_str(agent.metadata.as_deref()?).ok()?;
         // Another machine can have another checkout at the same path.
         let is_here = agent.host == agentcoord::machine_name();
-        Some(Self { branch: is_here.then(|| branch(&place.directory)).flatten(), ..place })
+        Some(Self {
+            branch: is_here.then(|| branch(&place.directory)).flatten(),
+            ..place
+        })
     }
 
     pub(crate) fn metadata(&self) -> Option<String> {
@@ -50,8 +62,18 @@ impl Place {
 
     /// Returns the place in a few words, such as `shop on login, pts/3`.
     pub(crate) fn words(&self) -> String {
-        let name = self.directory.file_name().map(Path::new).unwrap_or(&self.directory).display().to_string();
-        let branch = self.branch.as_ref().filter(|branch| **branch != name).map(|branch| format!(" on {branch}"));
+        let name = self
+            .directory
+            .file_name()
+            .map(Path::new)
+            .unwrap_or(&self.directory)
+            .display()
+            .to_string();
+        let branch = self
+            .branch
+            .as_ref()
+            .filter(|branch| **branch != name)
+            .map(|branch| format!(" on {branch}"));
         let terminal = self.terminal().map(|terminal| format!(", {terminal}"));
         name + &branch.unwrap_or_default() + &terminal.unwrap_or_default()
     }
@@ -71,7 +93,10 @@ fn branch(root: &Path) -> Option<String> {
 /// Returns the terminal of the coding agent above this process, or else of this process. Hooks have none themselves.
 fn tty() -> Option<String> {
     let process = conversation::program_above().map_or_else(std::process::id, |(_, process)| process.pid);
-    let output = Command::new("ps").args(["-o", "tty=", "-p", &process.to_string()]).stderr(Stdio::null()).output();
+    let output = Command::new("ps")
+        .args(["-o", "tty=", "-p", &process.to_string()])
+        .stderr(Stdio::null())
+        .output();
     let tty = String::from_utf8(output.ok()?.stdout).ok()?.trim().to_owned();
     (!tty.is_empty() && !tty.starts_with('?')).then_some(tty)
 }
@@ -97,7 +122,10 @@ mod tests {
         };
         assert_eq!(at(&main).words(), "shop, pts/3");
         assert_eq!(at(&second).words(), "shop-login on fix/login, pts/3");
-        let place = Place { tmux: Some("%3".into()), ..at(&dir.path().join("gone")) };
+        let place = Place {
+            tmux: Some("%3".into()),
+            ..at(&dir.path().join("gone"))
+        };
         assert_eq!(place.words(), "gone, tmux %3");
     }
 }

@@ -25,12 +25,22 @@ pub(crate) struct Speaker {
 pub(crate) async fn speaker(context: &Context, unknown: Unknown) -> Result<Speaker, CliError> {
     // The locks of a shell belong to an agent of its own, but what a person says there is theirs.
     let is_agent = context.settings().is_agent() || Conversation::current().is_some();
-    match if is_agent { identity::maybe(context, unknown).await? } else { None } {
-        Some(caller) => Ok(Speaker { name: format!("agent:{}", caller.name), actor: caller.actor }),
+    match if is_agent {
+        identity::maybe(context, unknown).await?
+    } else {
+        None
+    } {
+        Some(caller) => Ok(Speaker {
+            name: format!("agent:{}", caller.name),
+            actor: caller.actor,
+        }),
         None if is_agents_shell() => Err(identity::no_agent()),
         None => {
             let name = person(None)?;
-            Ok(Speaker { name: format!("human:{name}"), actor: Actor::Human(name) })
+            Ok(Speaker {
+                name: format!("human:{name}"),
+                actor: Actor::Human(name),
+            })
         }
     }
 }
@@ -38,7 +48,10 @@ pub(crate) async fn speaker(context: &Context, unknown: Unknown) -> Result<Speak
 /// Returns the principal of this shell, without a session: the person, or the agent that the environment names.
 pub(crate) fn of_shell() -> String {
     if is_agents_shell() {
-        return format!("agent:{}", variable("AGENTCOORD_AGENT").unwrap_or_else(|| "unnamed".to_owned()));
+        return format!(
+            "agent:{}",
+            variable("AGENTCOORD_AGENT").unwrap_or_else(|| "unnamed".to_owned())
+        );
     }
     format!("human:{}", identity::human(None))
 }
@@ -51,7 +64,10 @@ pub(crate) fn person(by: Option<&str>) -> Result<String, CliError> {
     let name = identity::human(by);
     let fits = !name.is_empty() && name.trim() == name && name.len() <= limits::NAME_BYTES;
     if !fits || name.chars().any(char::is_control) {
-        let allowed = format!("1 to {} bytes, no control characters, no blanks around it", limits::NAME_BYTES);
+        let allowed = format!(
+            "1 to {} bytes, no control characters, no blanks around it",
+            limits::NAME_BYTES
+        );
         return Err(CliError::invalid(format!(
             "`{}` is not a valid name of a person (allowed: {allowed})",
             name.escape_debug()

@@ -65,14 +65,22 @@ pub(crate) async fn live(context: &Context, name: &str, key: &str) -> Result<Opt
 /// When the store cannot be opened.
 pub(super) async fn keep(context: &Context, name: &str, key: &str, agent: &str, session: &Id) -> Result<(), CliError> {
     let (path, caller) = place(context, name, key).await?;
-    let last = Last { caller, agent: agent.to_owned(), session: session.clone() };
+    let last = Last {
+        caller,
+        agent: agent.to_owned(),
+        session: session.clone(),
+    };
     memo::change(&path, |known| *known = Some(last));
     Ok(())
 }
 
 /// Returns the path of a caller's note, and what identifies the caller.
 async fn place(context: &Context, name: &str, key: &str) -> Result<(PathBuf, [String; 3]), CliError> {
-    let caller = [context.connection().await?.namespace().to_owned(), name.to_owned(), key.to_owned()];
+    let caller = [
+        context.connection().await?.namespace().to_owned(),
+        name.to_owned(),
+        key.to_owned(),
+    ];
     let slot = &sha256(caller.join("/").as_bytes())[..2];
     Ok((context.settings().state_dir.join("callers").join(slot), caller))
 }

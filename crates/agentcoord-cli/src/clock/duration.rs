@@ -24,7 +24,9 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     };
     let span: Span = text.parse().map_err(|_| FORM.to_owned())?;
     // Months and years have no fixed length.
-    let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| FORM.to_owned())?;
+    let duration = span
+        .to_duration(SpanRelativeTo::days_are_24_hours())
+        .map_err(|_| FORM.to_owned())?;
     let duration = Duration::try_from(duration).map_err(|_| "a duration cannot be negative".to_owned())?;
     if millis(duration) > agentcoord::core::limits::DURATION {
         return Err("more than ten years".to_owned());
@@ -36,7 +38,13 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
 /// # Errors
 /// As [`parse`], and for zero.
 pub(crate) fn parse_positive(text: &str) -> Result<Duration, String> {
-    parse(text).and_then(|d| if d.is_zero() { Err("it must be more than zero".to_owned()) } else { Ok(d) })
+    parse(text).and_then(|d| {
+        if d.is_zero() {
+            Err("it must be more than zero".to_owned())
+        } else {
+            Ok(d)
+        }
+    })
 }
 
 /// Formats a duration in its largest unit that fits: `42s`, `5m`, `3h`, `12d`.

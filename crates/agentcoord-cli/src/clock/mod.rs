@@ -20,7 +20,9 @@ impl Stamp {
     }
 
     fn timestamp(self) -> Timestamp {
-        let at = i64::try_from(self.0).ok().and_then(|millis| Timestamp::from_millisecond(millis).ok());
+        let at = i64::try_from(self.0)
+            .ok()
+            .and_then(|millis| Timestamp::from_millisecond(millis).ok());
         at.unwrap_or_default()
     }
 
@@ -31,7 +33,10 @@ impl Stamp {
 
     /// Formats the time in the zone of this machine, to the minute.
     pub(crate) fn local(self) -> String {
-        self.timestamp().to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%d %H:%M").to_string()
+        self.timestamp()
+            .to_zoned_datetime(TimeZone::system())
+            .strftime("%Y-%m-%d %H:%M")
+            .to_string()
     }
 
     /// Formats a later time as `in 42m`, or `now`. It is rounded up, so that an hour from now is `in 1h`.

@@ -37,12 +37,17 @@ pub(crate) fn future(text: &str) -> Result<Stamp, String> {
 /// # Errors
 /// A message for the user.
 pub(crate) fn exact(text: &str) -> Result<Stamp, String> {
-    let at: Timestamp = text.trim().parse().map_err(|_| "expected a time such as 2026-01-31T12:00:00Z".to_owned())?;
+    let at: Timestamp = text
+        .trim()
+        .parse()
+        .map_err(|_| "expected a time such as 2026-01-31T12:00:00Z".to_owned())?;
     stamp(at)
 }
 
 fn stamp(at: Timestamp) -> Result<Stamp, String> {
-    u64::try_from(at.as_millisecond()).map(Stamp).map_err(|_| "a time after 1970".to_owned())
+    u64::try_from(at.as_millisecond())
+        .map(Stamp)
+        .map_err(|_| "a time after 1970".to_owned())
 }
 
 fn parse(text: &str, is_past: bool) -> Result<Stamp, String> {
@@ -52,7 +57,9 @@ fn parse(text: &str, is_past: bool) -> Result<Stamp, String> {
     }
     let now = ZonedDateTime::now();
     if let Some(at) = local(&text.to_lowercase(), now.datetime(), is_past) {
-        let at = at.to_zoned_datetime(now.time_zone().clone()).map_err(|e| e.to_string())?;
+        let at = at
+            .to_zoned_datetime(now.time_zone().clone())
+            .map_err(|e| e.to_string())?;
         let sentence = format!("`{text}` is {}", at.strftime("%a %Y-%m-%d %H:%M UTC%:z"));
         TAKEN.with_borrow_mut(|taken| taken.push(sentence));
         return stamp(at.timestamp());
@@ -60,21 +67,35 @@ fn parse(text: &str, is_past: bool) -> Result<Stamp, String> {
     let form = "a time such as 9:00, tomorrow 9:00, 2026-01-31 12:00 or 2026-01-31T12:00:00Z";
     let duration = duration::parse(text).map_err(|e| format!("{e}, or {form}"))?;
     let (now, millis) = (Stamp::now().0, duration::millis(duration));
-    Ok(Stamp(if is_past { now.saturating_sub(millis) } else { now.saturating_add(millis) }))
+    Ok(Stamp(if is_past {
+        now.saturating_sub(millis)
+    } else {
+        now.saturating_add(millis)
+    }))
 }
 
 /// Parses the words of a time in the zone of `now`. A time without a day is the nearest one before or after now.
 fn local(text: &str, now: DateTime, is_past: bool) -> Option<DateTime> {
     let today = now.date();
-    let named = [("today", Some(today)), ("tomorrow", today.tomorrow().ok()), ("yesterday", today.yesterday().ok())];
-    let named = named.into_iter().find_map(|(word, day)| Some((day?, text.strip_prefix(word)?)));
+    let named = [
+        ("today", Some(today)),
+        ("tomorrow", today.tomorrow().ok()),
+        ("yesterday", today.yesterday().ok()),
+    ];
+    let named = named
+        .into_iter()
+        .find_map(|(word, day)| Some((day?, text.strip_prefix(word)?)));
     let dated = || {
         let (date, time) = text.split_at_checked("2026-01-31".len())?;
         Some((date.parse().ok()?, time.strip_prefix('t').unwrap_or(time)))
     };
     if let Some((day, time)) = named.or_else(dated) {
         let time = time.trim().trim_start_matches("at ");
-        return Some(day.to_datetime(if time.is_empty() { Time::midnight() } else { of_day(time)? }));
+        return Some(day.to_datetime(if time.is_empty() {
+            Time::midnight()
+        } else {
+            of_day(time)?
+        }));
     }
     let at = today.to_datetime(of_day(text)?);
     match is_past {
@@ -87,7 +108,11 @@ fn local(text: &str, now: DateTime, is_past: bool) -> Option<DateTime> {
 /// Parses a time of a day, such as `9:00`.
 fn of_day(text: &str) -> Option<Time> {
     let (hour, _) = text.split_once(':')?;
-    let padded = if hour.len() == 1 { format!("0{text}") } else { text.to_owned() };
+    let padded = if hour.len() == 1 {
+        format!("0{text}")
+    } else {
+        text.to_owned()
+    };
     padded.parse().ok()
 }
 
@@ -124,16 +149,31 @@ mod tests {
         ];
         for (text, next, last) in cases {
             let read = |is_past| local(text, now, is_past);
-            assert_eq!((read(false), read(true)), (next.parse().ok(), last.parse().ok()), "{text}");
+            assert_eq!(
+                (read(false), read(true)),
+                (next.parse().ok(), last.parse().ok()),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn text_that_is_no_moment_is_refused() {
-        for text in ["", "soon", "2026-13-31", "25:00", "1960-01-01T00:00:00Z", "-5m", "tomorrow morning"] {
+        for text in [
+            "",
+            "soon",
+            "2026-13-31",
+            "25:00",
+            "1960-01-01T00:00:00Z",
+            "-5m",
+            "tomorrow morning",
+        ] {
             assert!(future(text).is_err(), "{text}");
         }
         assert!(exact("1h").is_err(), "read again later, it would mean another time");
-        assert!(exact("2026-01-31 12:00").is_err(), "it would mean another time in another zone");
+        assert!(
+            exact("2026-01-31 12:00").is_err(),
+            "it would mean another time in another zone"
+        );
     }
 }

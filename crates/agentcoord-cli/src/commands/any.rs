@@ -13,13 +13,17 @@ pub(crate) async fn free(
 ) -> Result<(Acquire, Vec<Conflict>)> {
     let mut taken = Vec::new();
     // With a wait, one taken file would keep the request for all of them in the queue.
-    let mut body = AcquireLock { wait: Some(0), ..body.clone() };
+    let mut body = AcquireLock {
+        wait: Some(0),
+        ..body.clone()
+    };
     while !body.paths.is_empty() {
         match connection.acquire(actor, body.clone()).await? {
             Acquire::Contended { conflicts } => {
                 // A lock is all or nothing, so the rest is asked for again. Another agent can take one of the rest
                 // meanwhile, hence the loop.
-                body.paths.retain(|path| !conflicts.iter().any(|conflict| conflict.path.overlaps(path)));
+                body.paths
+                    .retain(|path| !conflicts.iter().any(|conflict| conflict.path.overlaps(path)));
                 taken.extend(conflicts);
             }
             outcome => return Ok((outcome, taken)),
@@ -36,7 +40,15 @@ pub(crate) async fn free(
 /// # Panics
 /// For a request without a path.
 pub(crate) async fn first(connection: &Connection, actor: &Actor, body: &AcquireLock) -> Result<Acquire> {
-    let wait = |path| connection.acquire(actor, AcquireLock { paths: vec![path], ..body.clone() });
+    let wait = |path| {
+        connection.acquire(
+            actor,
+            AcquireLock {
+                paths: vec![path],
+                ..body.clone()
+            },
+        )
+    };
     let (answer, ..) = select_all(body.paths.iter().cloned().map(|path| Box::pin(wait(path)))).await;
     answer
 }

@@ -34,7 +34,11 @@ pub(super) fn require_recipe(
         return Ok(recipe);
     }
 
-    let mut error = CliError::new(Exit::NotFound, "NOT_FOUND", "this repository has no `check` in its settings");
+    let mut error = CliError::new(
+        Exit::NotFound,
+        "NOT_FOUND",
+        "this repository has no `check` in its settings",
+    );
     let found = init::check::find(&checkout.root);
     if let Some(found) = found {
         error = error.next(format!("set it to `{found}`, which was found here"), "agentcoord init");
@@ -79,5 +83,8 @@ pub(super) fn last_lines(log: &Path) -> Vec<String> {
 
     let text = strip_str(&String::from_utf8_lossy(&read_end().unwrap_or_default())).to_string();
     let lines: Vec<&str> = text.trim_end().lines().collect();
-    lines[lines.len().saturating_sub(MAX_SHOWN_LINES)..].iter().map(|line| (*line).to_owned()).collect()
+    lines[lines.len().saturating_sub(MAX_SHOWN_LINES)..]
+        .iter()
+        .map(|line| (*line).to_owned())
+        .collect()
 }

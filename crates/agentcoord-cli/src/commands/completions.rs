@@ -34,5 +34,8 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut (context.command_line)(), "agentcoord", &mut script);
-    Ok(View { shell: args.shell.to_string(), script: String::from_utf8_lossy(&script).into_owned() })
+    Ok(View {
+        shell: args.shell.to_string(),
+        script: String::from_utf8_lossy(&script).into_owned(),
+    })
 }

@@ -49,15 +49,30 @@ struct Check {
 
 impl Check {
     fn good(about: &'static str, message: impl Into<String>) -> Self {
-        Self { about, verdict: Verdict::Good, message: message.into(), next: None }
+        Self {
+            about,
+            verdict: Verdict::Good,
+            message: message.into(),
+            next: None,
+        }
     }
 
     fn warning(about: &'static str, message: impl Into<String>, next: Option<String>) -> Self {
-        Self { about, verdict: Verdict::Warning, message: message.into(), next }
+        Self {
+            about,
+            verdict: Verdict::Warning,
+            message: message.into(),
+            next,
+        }
     }
 
     fn problem(about: &'static str, message: impl Into<String>, next: Option<String>) -> Self {
-        Self { about, verdict: Verdict::Problem, message: message.into(), next }
+        Self {
+            about,
+            verdict: Verdict::Problem,
+            message: message.into(),
+            next,
+        }
     }
 
     fn of(Unprotected { part, why, next }: Unprotected) -> Self {
@@ -65,7 +80,11 @@ impl Check {
     }
 
     fn failed(about: &'static str, error: CliError) -> Self {
-        Self::problem(about, error.message, error.next.into_iter().next().map(|next| next.command))
+        Self::problem(
+            about,
+            error.message,
+            error.next.into_iter().next().map(|next| next.command),
+        )
     }
 }
 
@@ -76,8 +95,19 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let width = self.checks.iter().map(|check| check.about.len()).max().unwrap_or_default();
-        for Check { about, verdict, message, next } in &self.checks {
+        let width = self
+            .checks
+            .iter()
+            .map(|check| check.about.len())
+            .max()
+            .unwrap_or_default();
+        for Check {
+            about,
+            verdict,
+            message,
+            next,
+        } in &self.checks
+        {
             let (word, tone) = match verdict {
                 Verdict::Good => ("ok", Tone::Plain),
                 Verdict::Warning => ("warning", Tone::Warn),
@@ -104,7 +134,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let settings = context.settings();
     let workspace = Workspace::discover(&settings.cwd, Some(&settings.state_dir))?;
     let mut checks = vec![installed().await];
-    checks.extend(settings.unknown_keys.iter().map(|key| Check::warning("settings", key.to_string(), None)));
+    checks.extend(
+        settings
+            .unknown_keys
+            .iter()
+            .map(|key| Check::warning("settings", key.to_string(), None)),
+    );
     checks.extend(engine(context).await);
     let programs = init::found(&workspace.root, false);
     if programs.is_empty() {
@@ -121,7 +156,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         }
     }
     // The command was checked above.
-    checks.extend(unprotected::find(settings).into_iter().filter(|off| *off != Unprotected::command()).map(Check::of));
+    checks.extend(
+        unprotected::find(settings)
+            .into_iter()
+            .filter(|off| *off != Unprotected::command())
+            .map(Check::of),
+    );
     checks.extend(missed("hooks", Calls::of(&settings.state_dir, UNKNOWN)));
     Ok(View { checks })
 }
@@ -131,15 +171,27 @@ async fn installed() -> Check {
     let (about, own) = ("command", env!("CARGO_PKG_VERSION"));
     // The check runs what hooks run. The PATH of this process proves nothing about what they find.
     let call = "agentcoord -o id version";
-    let mut version = if USES_POWERSHELL { bare(call) } else { shell(&format!("{} && {call}", finding())) };
+    let mut version = if USES_POWERSHELL {
+        bare(call)
+    } else {
+        shell(&format!("{} && {call}", finding()))
+    };
     match version.stdin(Stdio::null()).output().await {
         Ok(output) if init::path::is_found() => match String::from_utf8_lossy(&output.stdout).trim() {
             found if found == own => {
-                let next =
-                    hidden().await.map(|path| format!("for programs of the desktop: ln -s {path} ~/.local/bin/"));
-                Check { next, ..Check::good(about, format!("agentcoord {own}")) }
+                let next = hidden()
+                    .await
+                    .map(|path| format!("for programs of the desktop: ln -s {path} ~/.local/bin/"));
+                Check {
+                    next,
+                    ..Check::good(about, format!("agentcoord {own}"))
+                }
             }
-            found => Check::problem(about, format!("your PATH has agentcoord {found}, and this is {own}"), None),
+            found => Check::problem(
+                about,
+                format!("your PATH has agentcoord {found}, and this is {own}"),
+                None,
+            ),
         },
         _ => Check::of(Unprotected::command()),
     }
@@ -149,7 +201,15 @@ async fn installed() -> Check {
 async fn hidden() -> Option<String> {
     let find = format!("{} && command -v agentcoord", finding());
     // Programs that start from the desktop have this short path, and not that of the user's shell.
-    if USES_POWERSHELL || shell(&find).env("PATH", "/usr/bin:/bin").output().await.ok()?.status.success() {
+    if USES_POWERSHELL
+        || shell(&find)
+            .env("PATH", "/usr/bin:/bin")
+            .output()
+            .await
+            .ok()?
+            .status
+            .success()
+    {
         return None;
     }
     let path = shell(&find).output().await.ok()?.stdout;
@@ -176,8 +236,10 @@ async fn engine(context: &Context) -> Vec<Check> {
         (engine, None) => Check::good("store", engine),
         (engine, Some(why)) => Check::warning("store", format!("{engine}: {why}"), Some("agentcoord store".into())),
     };
-    let risks =
-        view.risks.iter().map(|risk| Check::warning("store", &risk.what, Some(format!("set `{}` there", risk.fix))));
+    let risks = view
+        .risks
+        .iter()
+        .map(|risk| Check::warning("store", &risk.what, Some(format!("set `{}` there", risk.fix))));
     std::iter::once(serving).chain(risks).collect()
 }
 
@@ -192,15 +254,20 @@ async fn hooks(context: &Context, program: &'static Program) -> Vec<Check> {
     let took = began.elapsed().as_millis();
     let (checked, calls) = (Calls::of(state_dir, CHECKED), Calls::of(state_dir, program.name));
     let check = if answered.is_some_and(|answer| answer.is_empty()) && checked.last > 0 && checked.problem.is_none() {
-        let last =
-            if calls.last == 0 { "not called yet".to_owned() } else { format!("last call {}", ago(Stamp(calls.last))) };
+        let last = if calls.last == 0 {
+            "not called yet".to_owned()
+        } else {
+            format!("last call {}", ago(Stamp(calls.last)))
+        };
         let message = format!("the hooks work ({took} ms); {last}");
         match program.advice.filter(|_| calls.last == 0) {
             Some(advice) => Check::warning(about, message, Some(advice.to_owned())),
             None => Check::good(about, message),
         }
     } else {
-        let what = checked.problem.map_or_else(|| format!("`{}` gives no answer", program.call()), |found| found.what);
+        let what = checked
+            .problem
+            .map_or_else(|| format!("`{}` gives no answer", program.call()), |found| found.what);
         Check::problem(about, format!("the hooks do not work: {what}"), None)
     };
     std::iter::once(check).chain(missed(about, calls)).collect()
@@ -210,17 +277,29 @@ async fn hooks(context: &Context, program: &'static Program) -> Vec<Check> {
 fn missed(about: &'static str, calls: Calls) -> Option<Check> {
     let is_recent = |at: u64| u128::from(Stamp::now().0.saturating_sub(at)) < RECENT.as_millis();
     let problem = calls.problem.filter(|problem| is_recent(problem.at))?;
-    let message = format!("a hook could not do its work {}: {}", ago(Stamp(problem.at)), problem.what);
+    let message = format!(
+        "a hook could not do its work {}: {}",
+        ago(Stamp(problem.at)),
+        problem.what
+    );
     Some(Check::warning(about, message, None))
 }
 
 /// Calls the hook of a program as the program does, and returns what it prints; none when it fails.
 async fn sample(context: &Context, program: &Program) -> Option<Vec<u8>> {
     let event = program.sample(&context.settings().cwd.to_string_lossy());
-    let mut hook =
-        if program.needs_sh() { shell(&program.command_line(CHECK)) } else { bare(&program.bare_call(CHECK)) };
+    let mut hook = if program.needs_sh() {
+        shell(&program.command_line(CHECK))
+    } else {
+        bare(&program.bare_call(CHECK))
+    };
     hook.current_dir(&context.settings().cwd);
-    let mut child = hook.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().ok()?;
+    let mut child = hook
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .ok()?;
     // Dropping it ends the event.
     child.stdin.take()?.write_all(event.to_string().as_bytes()).await.ok()?;
     let output = child.wait_with_output().await.ok()?;

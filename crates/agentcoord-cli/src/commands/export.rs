@@ -36,7 +36,10 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_OURS` for an existing file that `export` did not write; `INVALID` for a directory that cannot be written to.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    let dir = args.dir.map_or_else(|| context.settings().cwd.clone(), |dir| context.settings().cwd.join(dir));
+    let dir = args.dir.map_or_else(
+        || context.settings().cwd.clone(),
+        |dir| context.settings().cwd.join(dir),
+    );
     let paths = [dir.join("STATUS.md"), dir.join("BOARD.md")];
     // Both files are checked before one is written, so that a refusal changes nothing.
     if !args.force {
@@ -48,7 +51,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         replace(&dir, path, &text)
             .map_err(|e| CliError::invalid(format!("{} cannot be written: {e}", path.display())))?;
     }
-    Ok(Fact::of_each("files", paths.iter().map(|path| path.display().to_string()).collect(), String::clone))
+    Ok(Fact::of_each(
+        "files",
+        paths.iter().map(|path| path.display().to_string()).collect(),
+        String::clone,
+    ))
 }
 
 fn is_ours(path: &Path) -> Result<(), CliError> {
@@ -79,7 +86,10 @@ fn replace(dir: &Path, path: &Path, text: &str) -> std::io::Result<()> {
 /// Escapes foreign text for a table cell.
 fn cell(text: &str) -> String {
     // A `|` would begin another cell, and a `<` a tag of HTML.
-    line(text).replace('\\', "\\\\").replace('|', "\\|").replace('<', "&lt;")
+    line(text)
+        .replace('\\', "\\\\")
+        .replace('|', "\\|")
+        .replace('<', "&lt;")
 }
 
 /// Escapes foreign text for a heading or a line.
@@ -88,7 +98,12 @@ fn inline(text: &str) -> String {
 }
 
 fn when(ms: u64) -> String {
-    Stamp(ms).rfc3339().chars().take(16).collect::<String>().replace('T', " ")
+    Stamp(ms)
+        .rfc3339()
+        .chars()
+        .take(16)
+        .collect::<String>()
+        .replace('T', " ")
 }
 
 async fn status(store: &Store) -> Result<String, CliError> {
@@ -104,7 +119,11 @@ async fn status(store: &Store) -> Result<String, CliError> {
         let doing = cell(agent.doing.as_deref().unwrap_or_default());
         let seen = when(agent.last_heartbeat);
         let (name, role) = (cell(&agent.name), cell(&agent.role));
-        out += &format!("| {name} | {role} | {doing} | {} | {} | {seen} |\n", agent.locks.len(), agent.tasks);
+        out += &format!(
+            "| {name} | {role} | {doing} | {} | {} | {seen} |\n",
+            agent.locks.len(),
+            agent.tasks
+        );
     }
     out.push_str("\n## Locks\n\n");
     let locks = store.locks().list().await?;
@@ -113,7 +132,11 @@ async fn status(store: &Store) -> Result<String, CliError> {
     }
     for (path, state) in locks {
         for holder in &state.holders {
-            let intent = holder.intent.as_ref().map(|why| format!(": {}", inline(why))).unwrap_or_default();
+            let intent = holder
+                .intent
+                .as_ref()
+                .map(|why| format!(": {}", inline(why)))
+                .unwrap_or_default();
             out += &format!("- `{}` by {}{intent}\n", line(path.as_str()), inline(&holder.name));
         }
     }
@@ -129,15 +152,29 @@ async fn status(store: &Store) -> Result<String, CliError> {
     out.push_str("\n## Tasks\n\n");
     let (counts, _) = store.now().await?;
     out += &format!("{} pending, {} completed\n", counts.pending, counts.completed);
-    let statuses = vec![TaskStatus::Claimed, TaskStatus::InProgress, TaskStatus::Failed, TaskStatus::Dead];
-    let mut filter = TaskFilter { statuses, limit: PAGE, ..TaskFilter::default() };
+    let statuses = vec![
+        TaskStatus::Claimed,
+        TaskStatus::InProgress,
+        TaskStatus::Failed,
+        TaskStatus::Dead,
+    ];
+    let mut filter = TaskFilter {
+        statuses,
+        limit: PAGE,
+        ..TaskFilter::default()
+    };
     let mut header = "\n| Id | Title | Status | Claimed by |\n|---|---|---|---|\n";
     loop {
         let page = store.tasks().list(&filter).await?;
         for task in page.items {
             out += std::mem::take(&mut header);
             let who = cell(task.name.as_deref().unwrap_or_default());
-            out += &format!("| {} | {} | {} | {who} |\n", task.key, cell(&task.title), task.status.word());
+            out += &format!(
+                "| {} | {} | {} | {who} |\n",
+                task.key,
+                cell(&task.title),
+                task.status.word()
+            );
         }
         match page.cursor {
             Some(cursor) => filter.cursor = Some(cursor),
@@ -148,12 +185,20 @@ async fn status(store: &Store) -> Result<String, CliError> {
 
 async fn board(store: &Store) -> Result<String, CliError> {
     let mut out = format!("{MARK}\n# Board\n");
-    let mut filter = ThreadFilter { statuses: ThreadStatus::ALL.to_vec(), limit: PAGE, ..ThreadFilter::default() };
+    let mut filter = ThreadFilter {
+        statuses: ThreadStatus::ALL.to_vec(),
+        limit: PAGE,
+        ..ThreadFilter::default()
+    };
     loop {
         let page = store.board().list(&filter).await?;
         for thread in page.items {
             out += &format!("\n## {}\n\n", inline(&thread.title));
-            let facts = [thread.key.clone(), thread.status.word().to_owned(), thread.priority.word().to_owned()];
+            let facts = [
+                thread.key.clone(),
+                thread.status.word().to_owned(),
+                thread.priority.word().to_owned(),
+            ];
             let by = inline(&thread.posted_by);
             out += &format!("{}, by {by}, {} UTC\n", facts.join(", "), when(thread.posted_at));
             let most = usize::try_from(thread.count).unwrap_or(usize::MAX);

@@ -45,9 +45,23 @@ pub(crate) struct SuspectView {
 }
 
 impl SuspectView {
-    fn of(Suspect { agent, verdict, evidence, .. }: Suspect, threshold: Duration) -> Self {
+    fn of(
+        Suspect {
+            agent,
+            verdict,
+            evidence,
+            ..
+        }: Suspect,
+        threshold: Duration,
+    ) -> Self {
         let agent = AgentView::of(agent, threshold);
-        Self { last_heartbeat: agent.last_heartbeat, last_progress: agent.last_progress, agent, verdict, evidence }
+        Self {
+            last_heartbeat: agent.last_heartbeat,
+            last_progress: agent.last_progress,
+            agent,
+            verdict,
+            evidence,
+        }
     }
 }
 
@@ -67,21 +81,29 @@ fn grid(items: &[SuspectView]) -> Grid {
             item.evidence.clone(),
             item.agent.doing.clone().unwrap_or_default(),
         ];
-        grid.row(Tone::Bad, cells).about("agents show", &item.agent.name, verdict);
+        grid.row(Tone::Bad, cells)
+            .about("agents show", &item.agent.name, verdict);
     }
     grid
 }
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let none = format!("no agent is silent or stuck (threshold {})", duration::short(self.threshold_s * 1_000));
+        let none = format!(
+            "no agent is silent or stuck (threshold {})",
+            duration::short(self.threshold_s * 1_000)
+        );
         page.grid(grid(&self.items).or_line(none), page.rows(), "agentcoord hung | less");
     }
 
     items!(|item| item.agent.id.clone());
 
     fn exit(&self) -> Exit {
-        if self.check && !self.items.is_empty() { Exit::CheckFailed } else { Exit::Done }
+        if self.check && !self.items.is_empty() {
+            Exit::CheckFailed
+        } else {
+            Exit::Done
+        }
     }
 }
 
@@ -91,9 +113,20 @@ impl Render for View {
 /// When the engine cannot be reached.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let threshold = args.threshold.unwrap_or(context.settings().span(STUCK_AFTER));
-    let suspects = context.store().await?.agents().hung(duration::millis(threshold)).await?;
+    let suspects = context
+        .store()
+        .await?
+        .agents()
+        .hung(duration::millis(threshold))
+        .await?;
     // An agent that waits for its person cannot go on.
-    let hangs = suspects.into_iter().filter(|suspect| Asks::of(&suspect.agent).is_none());
+    let hangs = suspects
+        .into_iter()
+        .filter(|suspect| Asks::of(&suspect.agent).is_none());
     let items = hangs.map(|suspect| SuspectView::of(suspect, threshold)).collect();
-    Ok(View { items, threshold_s: threshold.as_secs(), check: args.check })
+    Ok(View {
+        items,
+        threshold_s: threshold.as_secs(),
+        check: args.check,
+    })
 }

@@ -50,9 +50,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     options.extend(words.skip(1));
     options.retain(|word| !word.as_encoded_bytes().starts_with(b"--http="));
     let context = Context::collecting(context.settings().clone());
-    let server = Server { context, client: Client::above(), program, options };
+    let server = Server {
+        context,
+        client: Client::above(),
+        program,
+        options,
+    };
     match args.http {
-        None => agentcoord_mcp::serve(server).await.map_err(|cause| CliError::internal("the MCP client", cause))?,
+        None => agentcoord_mcp::serve(server)
+            .await
+            .map_err(|cause| CliError::internal("the MCP client", cause))?,
         Some(address) => serve_http(server, &address).await?,
     }
     Ok(Exit::Done)
@@ -65,8 +72,14 @@ async fn serve_http(server: Server, address: &str) -> Result<(), CliError> {
     let listener = TcpListener::bind(address).await.map_err(refused)?;
     let at = listener.local_addr().map_err(refused)?;
     let token = variable(TOKEN).unwrap_or_else(|| Id::random().to_string());
-    let shown = if variable(TOKEN).is_some() { format!("${TOKEN}") } else { token.clone() };
-    output::complain(&format!("MCP server: http://{at}/NAME\nheader: Authorization: Bearer {shown}\n"));
+    let shown = if variable(TOKEN).is_some() {
+        format!("${TOKEN}")
+    } else {
+        token.clone()
+    };
+    output::complain(&format!(
+        "MCP server: http://{at}/NAME\nheader: Authorization: Bearer {shown}\n"
+    ));
     let host = address.rsplit_once(':').map(|(host, _)| host.to_owned());
     tokio::select! {
         ended = agentcoord_mcp::serve_http(server, listener, host, &token) => ended.map_err(refused),
@@ -85,13 +98,19 @@ struct Server {
 impl Runner for Server {
     async fn run(&self, commands: Vec<Command>, caller: Caller) -> Output {
         let answer = self.answer(commands, caller).await;
-        answer.unwrap_or_else(|error| Output { text: text::error(&error), is_error: true })
+        answer.unwrap_or_else(|error| Output {
+            text: text::error(&error),
+            is_error: true,
+        })
     }
 
     async fn end(&self) {
         if let Some(agent) = self.client.registered().await {
             // The client has gone, so nothing can be reported. The session otherwise ends with its time to live.
-            drop(self.command(Command::new("agents deregister"), &agent.variables()).await);
+            drop(
+                self.command(Command::new("agents deregister"), &agent.variables())
+                    .await,
+            );
         }
     }
 }
@@ -103,7 +122,9 @@ impl Server {
             Caller::Name(name) => ClientAgent::named(&self.context, name).await?,
         };
         // `me` has this number in its answer, and `board read` the messages.
-        let shows_messages = commands.iter().any(|command| matches!(command.words[0].as_str(), "board" | "me"));
+        let shows_messages = commands
+            .iter()
+            .any(|command| matches!(command.words[0].as_str(), "board" | "me"));
         let mut answer = Output::default();
         for command in commands {
             let Output { text, is_error } = self.command(command, &agent.variables()).await?;
@@ -117,7 +138,9 @@ impl Server {
             let store = self.context.store().await?;
             match store.board().unread(&format!("agent:{}", agent.name), COUNTED).await? {
                 0 => {}
-                unread => answer.text.push_str(&format!("unread messages for you: {unread} (board_read)\n")),
+                unread => answer
+                    .text
+                    .push_str(&format!("unread messages for you: {unread} (board_read)\n")),
             }
         }
         Ok(answer)
@@ -126,8 +149,14 @@ impl Server {
     async fn command(&self, command: Command, agent: &[(&str, &str)]) -> Result<Output, CliError> {
         let failed = |cause: std::io::Error| CliError::internal("the command cannot be run", cause);
         let mut process = tokio::process::Command::new(&self.program);
-        process.args(&self.options).args(&command.words).envs(agent.iter().copied());
-        process.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        process
+            .args(&self.options)
+            .args(&command.words)
+            .envs(agent.iter().copied());
+        process
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
         let mut child = process.spawn().map_err(failed)?;
         let mut running = Running(child.id());
         if let Some(mut stdin) = child.stdin.take() {
@@ -140,7 +169,10 @@ impl Server {
         let text = [output.stdout, output.stderr].concat();
         // That there is no task, message or decision yet is an answer too.
         let is_error = !matches!(output.status.code(), Some(0 | 6));
-        Ok(Output { text: String::from_utf8_lossy(&text).into_owned(), is_error })
+        Ok(Output {
+            text: String::from_utf8_lossy(&text).into_owned(),
+            is_error,
+        })
     }
 }
 

@@ -48,7 +48,10 @@ impl Render for View {
         }
         if self.unread > 0 {
             page.gap();
-            page.toned(Tone::Warn, format!("unread messages: {}   agentcoord board read", self.unread));
+            page.toned(
+                Tone::Warn,
+                format!("unread messages: {}   agentcoord board read", self.unread),
+            );
         }
     }
 

@@ -229,6 +229,9 @@ commands! {
 impl Command {
     /// Returns true for commands that work without a workspace.
     pub(crate) fn standalone(&self) -> bool {
-        matches!(self, Self::Completions(_) | Self::Help(_) | Self::Hook(_) | Self::Mcp(_) | Self::Version(_))
+        matches!(
+            self,
+            Self::Completions(_) | Self::Help(_) | Self::Hook(_) | Self::Mcp(_) | Self::Version(_)
+        )
     }
 }

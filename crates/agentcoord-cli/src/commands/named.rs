@@ -12,7 +12,9 @@ impl<A: Args> Args for Named<A> {
         command.defer(|command| {
             // The list of commands describes a command, and its arguments must not replace that.
             let (about, long) = (command.get_about().cloned(), command.get_long_about().cloned());
-            A::augment_args(command).about(Resettable::from(about)).long_about(Resettable::from(long))
+            A::augment_args(command)
+                .about(Resettable::from(about))
+                .long_about(Resettable::from(long))
         })
     }
 

@@ -33,11 +33,26 @@ pub(crate) struct Pane {
 
 /// All panes. The log of events is beside them, see [`Feed::log`].
 pub(crate) const PANES: [Pane; 5] = [
-    Pane { title: "Inbox", command: "inbox" },
-    Pane { title: "Agents", command: "agents" },
-    Pane { title: "Locks", command: "locks --limit 500" },
-    Pane { title: "Tasks", command: "tasks --limit 200" },
-    Pane { title: "Board", command: "board" },
+    Pane {
+        title: "Inbox",
+        command: "inbox",
+    },
+    Pane {
+        title: "Agents",
+        command: "agents",
+    },
+    Pane {
+        title: "Locks",
+        command: "locks --limit 500",
+    },
+    Pane {
+        title: "Tasks",
+        command: "tasks --limit 200",
+    },
+    Pane {
+        title: "Board",
+        command: "board",
+    },
 ];
 
 /// A command that acts on a row.
@@ -86,7 +101,12 @@ pub(crate) struct Kind {
 }
 
 const fn action(name: &'static str, command: &'static str, text: Text, states: &'static [&'static str]) -> Action {
-    Action { name, command, text, states }
+    Action {
+        name,
+        command,
+        text,
+        states,
+    }
 }
 
 /// The states of an agent with a live session.
@@ -113,33 +133,60 @@ pub(crate) const KINDS: [Kind; 5] = [
             action("end", "agents evict --kill", Text::Reason, LIVE),
         ],
     },
-    Kind { name: "lock", opens: "locks show", actions: &[action("free", "locks revoke", Text::Reason, &["held"])] },
+    Kind {
+        name: "lock",
+        opens: "locks show",
+        actions: &[action("free", "locks revoke", Text::Reason, &["held"])],
+    },
     Kind {
         name: "task",
         opens: "tasks show",
         actions: &[
             action("try again", "tasks retry", Text::None, &["failed", "dead", "cancelled"]),
             action("back to the queue", "tasks release", Text::None, CLAIMED),
-            action("hand over", "tasks assign", Text::Agent, &["pending", "claimed", "in_progress"]),
+            action(
+                "hand over",
+                "tasks assign",
+                Text::Agent,
+                &["pending", "claimed", "in_progress"],
+            ),
             action(
                 "cancel",
                 "tasks cancel",
                 Text::Reason,
-                &["blocked", "scheduled", "pending", "claimed", "in_progress", "failed", "dead"],
+                &[
+                    "blocked",
+                    "scheduled",
+                    "pending",
+                    "claimed",
+                    "in_progress",
+                    "failed",
+                    "dead",
+                ],
             ),
         ],
     },
     Kind {
         name: "thread",
         opens: "board show",
-        actions: &[action("write", "board reply", Text::Message, &["active", "waiting", "resolved"])],
+        actions: &[action(
+            "write",
+            "board reply",
+            Text::Message,
+            &["active", "waiting", "resolved"],
+        )],
     },
 ];
 
 /// Returns the actions on what a command shows: those that are possible in a state, or else all.
 pub(crate) fn actions(opens: &str, state: Option<&str>) -> Vec<Action> {
-    let all = KINDS.iter().filter(|kind| kind.opens == opens).flat_map(|kind| kind.actions);
-    all.filter(|action| state.is_none_or(|state| action.states.contains(&state))).copied().collect()
+    let all = KINDS
+        .iter()
+        .filter(|kind| kind.opens == opens)
+        .flat_map(|kind| kind.actions);
+    all.filter(|action| state.is_none_or(|state| action.states.contains(&state)))
+        .copied()
+        .collect()
 }
 
 impl Action {
@@ -185,14 +232,21 @@ pub(crate) fn typed(words: &[String]) -> String {
 /// Returns the first digits of the digest of an approval, as `--digest` takes them; none for other answers.
 pub(crate) fn digest(answer: &dyn Answer) -> Option<String> {
     let json: serde_json::Value = serde_json::from_str(&answer.json().ok()?).ok()?;
-    json.pointer("/approval/digest")?.as_str()?.get(..DIGITS).map(str::to_owned)
+    json.pointer("/approval/digest")?
+        .as_str()?
+        .get(..DIGITS)
+        .map(str::to_owned)
 }
 
 /// Returns the context of the commands of all panes: they print nothing, answer for people, and take paths as rows show
 /// them, which is from the root of the worktree.
 pub(crate) fn context(settings: &Settings) -> Context {
     let settings = settings.clone();
-    Context::collecting(Settings { cwd: settings.root.clone(), format: Format::Table, ..settings })
+    Context::collecting(Settings {
+        cwd: settings.root.clone(),
+        format: Format::Table,
+        ..settings
+    })
 }
 
 /// Runs a command line over the connection of another command, such as `top`.
@@ -200,9 +254,13 @@ pub(crate) fn context(settings: &Settings) -> Context {
 /// # Errors
 /// Those of the command; `USAGE` for words that are no command.
 pub(crate) async fn run(context: &Context, words: &[String]) -> Result<Box<dyn Answer>, CliError> {
-    let line = clap::Command::new("agentcoord").no_binary_name(true).disable_help_subcommand(true);
+    let line = clap::Command::new("agentcoord")
+        .no_binary_name(true)
+        .disable_help_subcommand(true);
     let line = Command::augment_subcommands(line);
-    let matches = line.try_get_matches_from(words).map_err(|error| CliError::usage(&error))?;
+    let matches = line
+        .try_get_matches_from(words)
+        .map_err(|error| CliError::usage(&error))?;
     let command = Command::from_arg_matches(&matches).map_err(|error| CliError::usage(&error))?;
     Box::pin(command.run(context)).await
 }
@@ -223,10 +281,17 @@ impl<'a> Feed<'a> {
         let store = context.store().await?;
         let last = store.state().await?.csn.0;
         // The stream begins in the past, so that the log has lines from the start.
-        let stream = context.connection().await?.events(Some(Csn(last.saturating_sub(LOGGED))));
+        let stream = context
+            .connection()
+            .await?
+            .events(Some(Csn(last.saturating_sub(LOGGED))));
         let mut teller = Teller::new(context, Vec::new());
         teller.remember(store.locks().list().await?);
-        Ok(Self { stream, teller, log: VecDeque::new() })
+        Ok(Self {
+            stream,
+            teller,
+            log: VecDeque::new(),
+        })
     }
 
     /// Waits for an event, and takes all that are ready.
@@ -249,7 +314,10 @@ impl<'a> Feed<'a> {
             }
             next = self.stream.ready();
         }
-        let surplus = self.log.len().saturating_sub(usize::try_from(LOGGED).unwrap_or(usize::MAX));
+        let surplus = self
+            .log
+            .len()
+            .saturating_sub(usize::try_from(LOGGED).unwrap_or(usize::MAX));
         self.log.drain(..surplus);
         Ok(())
     }

@@ -41,9 +41,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     // session.
     let mut signals = Signals::of_forwarding()?;
     let connection = context.staying().await?;
-    let named = args.name.or_else(|| context.settings().value("agent").map(ToOwned::to_owned));
+    let named = args
+        .name
+        .or_else(|| context.settings().value("agent").map(ToOwned::to_owned));
     let name = named.unwrap_or_else(|| process::name_of(&args.command));
-    let mut session = CoordinationClient::session(name).role(args.role).dir(&context.settings().cwd);
+    let mut session = CoordinationClient::session(name)
+        .role(args.role)
+        .dir(&context.settings().cwd);
     for capability in args.capabilities {
         session = session.capability(capability);
     }
@@ -56,7 +60,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     }
     let client = session.on(connection.clone()).await?;
     let mut command = process::command(&args.command);
-    command.current_dir(&context.settings().cwd).envs(surroundings(context, &client));
+    command
+        .current_dir(&context.settings().cwd)
+        .envs(surroundings(context, &client));
     // The session also ends when this machine was asleep; the command then goes on.
     let evicted = async {
         client.lost().await;
@@ -76,8 +82,15 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
 }
 
 async fn was_evicted(connection: &Connection, session: &Id) -> bool {
-    let Ok(store) = connection.store().await else { return false };
-    let reason = store.session(session).await.ok().flatten().and_then(|session| session.reason);
+    let Ok(store) = connection.store().await else {
+        return false;
+    };
+    let reason = store
+        .session(session)
+        .await
+        .ok()
+        .flatten()
+        .and_then(|session| session.reason);
     // The rules of the store write this reason. A session that has expired or lost its process has another one.
     reason.is_some_and(|reason| reason.starts_with("evicted by human:"))
 }
@@ -92,8 +105,12 @@ pub(crate) async fn below(
     command: &[String],
 ) -> Result<(SessionBuilder, Option<LockOwner>), CliError> {
     let above = owner::maybe(context, Unknown::Register).await?;
-    let name = above.as_ref().map_or_else(|| process::name_of(command), |above| above.name.clone());
-    let session = CoordinationClient::session(name).role(role).dir(&context.settings().cwd);
+    let name = above
+        .as_ref()
+        .map_or_else(|| process::name_of(command), |above| above.name.clone());
+    let session = CoordinationClient::session(name)
+        .role(role)
+        .dir(&context.settings().cwd);
     Ok(match above {
         Some(above) => (session.parent(above.owner.clone()), Some(above)),
         None => (session, None),

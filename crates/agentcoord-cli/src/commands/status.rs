@@ -88,23 +88,45 @@ impl Render for View {
         // On a small screen, some agents are worth more than the limit of one screen.
         page.grid(view::grid(&self.agents), rows.max(3), "agentcoord agents");
         page.gap();
-        page.line(format!("locks   {} held, {} waiting", self.locks.held, self.locks.waiting));
+        page.line(format!(
+            "locks   {} held, {} waiting",
+            self.locks.held, self.locks.waiting
+        ));
         let tasks = self.tasks.iter().filter(|(_, n)| **n > 0);
-        let tasks: Vec<String> = tasks.map(|(status, n)| format!("{n} {}", status.replace('_', " "))).collect();
-        page.line(format!("tasks   {}", if tasks.is_empty() { "none".to_owned() } else { tasks.join(", ") }));
+        let tasks: Vec<String> = tasks
+            .map(|(status, n)| format!("{n} {}", status.replace('_', " ")))
+            .collect();
+        page.line(format!(
+            "tasks   {}",
+            if tasks.is_empty() {
+                "none".to_owned()
+            } else {
+                tasks.join(", ")
+            }
+        ));
         if !self.landing.is_empty() {
-            page.line(format!("landing {}", self.landing.iter().map(Landing::words).collect::<Vec<_>>().join(", ")));
+            page.line(format!(
+                "landing {}",
+                self.landing.iter().map(Landing::words).collect::<Vec<_>>().join(", ")
+            ));
         }
         for used in &self.machine {
             page.line(format!("machine {}", used.words()));
         }
         if self.audit.entries > 0 {
-            page.line(format!("audit   {}, {} sealed", count(self.audit.entries, "entry"), self.audit.sealed));
+            page.line(format!(
+                "audit   {}, {} sealed",
+                count(self.audit.entries, "entry"),
+                self.audit.sealed
+            ));
         }
         page.line(format!("backend {}", self.backend));
         if !self.unprotected.is_empty() {
             let parts: Vec<&str> = self.unprotected.iter().map(Unprotected::name).collect();
-            page.toned(Tone::Warn, format!("guard   off for {}; agentcoord doctor says why", parts.join(", ")));
+            page.toned(
+                Tone::Warn,
+                format!("guard   off for {}; agentcoord doctor says why", parts.join(", ")),
+            );
         }
     }
 
@@ -130,7 +152,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
 /// # Errors
 /// Those of the engine, except while it is unavailable.
 async fn watch(context: &Context) -> Result<Exit, CliError> {
-    let mut ending = if is_screen() { Ending::of_screen()? } else { Ending::of_output()? };
+    let mut ending = if is_screen() {
+        Ending::of_screen()?
+    } else {
+        Ending::of_output()?
+    };
     let mut resized = Signals::of(&[Signal::WINCH])?;
     let mut stream = context.connection().await?.events(None);
     // The stream begins before the first reading, so that no change falls between the two.
@@ -200,10 +226,23 @@ async fn look(context: &Context) -> Result<View, CliError> {
         landing,
         machine: turns::standing(context.settings()).await,
         needs: needs.with(&agents, stuck_after),
-        locks: Locks { held: agents.iter().map(|a| a.locks.len()).sum(), waiting: count(state.counts.lock_waiters) },
-        agents: view::by_urgency(agents.into_iter().map(|agent| AgentView::of(agent, stuck_after)).collect()),
-        tasks: TaskStatus::ALL.map(|status| (status.word(), *status.counter(&mut state.counts))).into(),
-        audit: Audit { entries: state.audit, sealed: state.sealed },
+        locks: Locks {
+            held: agents.iter().map(|a| a.locks.len()).sum(),
+            waiting: count(state.counts.lock_waiters),
+        },
+        agents: view::by_urgency(
+            agents
+                .into_iter()
+                .map(|agent| AgentView::of(agent, stuck_after))
+                .collect(),
+        ),
+        tasks: TaskStatus::ALL
+            .map(|status| (status.word(), *status.counter(&mut state.counts)))
+            .into(),
+        audit: Audit {
+            entries: state.audit,
+            sealed: state.sealed,
+        },
         unprotected: unprotected.await.unwrap_or_default(),
         backend: describe_backend(display_name(serving.engine.word()), serving, connection.namespace()),
     })

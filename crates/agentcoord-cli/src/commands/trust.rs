@@ -31,7 +31,10 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     fence::people_only(settings, "trust")?;
     let Some(request) = &settings.request else {
         let line = "this repository has no settings that need approval".to_owned();
-        return Ok(Fact::of_lines(vec![line], [("file", Value::Null), ("digest", Value::Null)]));
+        return Ok(Fact::of_lines(
+            vec![line],
+            [("file", Value::Null), ("digest", Value::Null)],
+        ));
     };
     let (file, digest) = (request.file.display().to_string(), request.digest.as_str());
     let line = format!("{file} is approved; for CI: AGENTCOORD_TRUST={digest}");
@@ -40,10 +43,18 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
         return Ok(approved);
     }
     let Some(is_yes) = input::confirm(context, &format!("{}Approve these settings?", described(request)?))? else {
-        return Err(CliError::new(Exit::Refused, "HUMANS_ONLY", "`trust` needs the answer of a person at a terminal"));
+        return Err(CliError::new(
+            Exit::Refused,
+            "HUMANS_ONLY",
+            "`trust` needs the answer of a person at a terminal",
+        ));
     };
     if !is_yes {
-        return Err(CliError::new(Exit::Refused, "NOT_TRUSTED", "the answer was no; nothing has changed"));
+        return Err(CliError::new(
+            Exit::Refused,
+            "NOT_TRUSTED",
+            "the answer was no; nothing has changed",
+        ));
     }
     request.agree()?;
     Ok(approved)
@@ -56,7 +67,9 @@ fn described(request: &Request) -> Result<String, CliError> {
     // person who decides.
     for (key, path, bytes) in request.named.as_ref().map_err(Clone::clone)? {
         out.push_str(&format!("{key}, {}:\n", text::line(&path.display().to_string())));
-        String::from_utf8_lossy(bytes).lines().for_each(|line| out.push_str(&format!("    {}\n", text::line(line))));
+        String::from_utf8_lossy(bytes)
+            .lines()
+            .for_each(|line| out.push_str(&format!("    {}\n", text::line(line))));
     }
     // The values come last, so that a long file does not move them out of sight.
     out.push_str(&format!("{} sets:\n", text::line(&request.file.display().to_string())));

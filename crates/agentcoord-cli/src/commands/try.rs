@@ -32,6 +32,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     };
     let files: Vec<String> = files.iter().map(ToString::to_string).collect();
     let passed = exit == Exit::Done;
-    let line = format!("{}, with your changes alone: {}", if passed { "passed" } else { "failed" }, files.join(", "));
+    let line = format!(
+        "{}, with your changes alone: {}",
+        if passed { "passed" } else { "failed" },
+        files.join(", ")
+    );
     Ok(Fact::of_lines(vec![line], [("passed", passed.into()), ("files", files.into())]).with_exit(exit))
 }

@@ -14,5 +14,9 @@ pub(crate) struct Args;
 /// None.
 pub(crate) async fn run(_: &Context, _: Args) -> Result<Fact, CliError> {
     let (name, version) = ("agentcoord", env!("CARGO_PKG_VERSION"));
-    Ok(Fact::new(format!("{name} {version}"), version, [("name", name.into()), ("version", version.into())]))
+    Ok(Fact::new(
+        format!("{name} {version}"),
+        version,
+        [("name", name.into()), ("version", version.into())],
+    ))
 }

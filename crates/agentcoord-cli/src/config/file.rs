@@ -15,7 +15,9 @@ pub(crate) const REPOSITORY_FILE: &str = ".agentcoord/config.toml";
 
 /// Returns which files may set a key; none for an unknown one.
 fn right(key: &str) -> Option<Right> {
-    keys::find(key).map(|key| key.right).or_else(|| key.starts_with(SLOTS).then_some(Right::Own))
+    keys::find(key)
+        .map(|key| key.right)
+        .or_else(|| key.starts_with(SLOTS).then_some(Right::Own))
 }
 
 /// A key of a file that this version does not know. It has no effect, because a newer version of the program may have
@@ -38,7 +40,13 @@ impl UnknownKey {
 
 impl fmt::Display for UnknownKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: unknown key `{}` is ignored; {}", self.file.display(), self.key.escape_debug(), self.advice())
+        write!(
+            f,
+            "{}: unknown key `{}` is ignored; {}",
+            self.file.display(),
+            self.key.escape_debug(),
+            self.advice()
+        )
     }
 }
 
@@ -55,11 +63,21 @@ impl File {
     /// # Errors
     /// `INVALID` for an unreadable file, for invalid values, and for keys that no repository may set.
     pub(super) fn of_project(cwd: &Path, root: &Path) -> Result<Option<Self>, CliError> {
-        let places = cwd.ancestors().take_while(|dir| dir.starts_with(root)).map(|dir| dir.join(REPOSITORY_FILE));
-        let Some(file) = places.into_iter().find(|path| path.is_file()).map(Self::read).transpose()? else {
+        let places = cwd
+            .ancestors()
+            .take_while(|dir| dir.starts_with(root))
+            .map(|dir| dir.join(REPOSITORY_FILE));
+        let Some(file) = places
+            .into_iter()
+            .find(|path| path.is_file())
+            .map(Self::read)
+            .transpose()?
+        else {
             return Ok(None);
         };
-        let Some(key) = file.values.keys().find(|key| right(key) == Some(Right::Own)) else { return Ok(Some(file)) };
+        let Some(key) = file.values.keys().find(|key| right(key) == Some(Right::Own)) else {
+            return Ok(Some(file));
+        };
         // The settings of slots have no variables.
         let variable = KEYS.iter().find(|known| known.name == key).and_then(Key::variable);
         Err(file.bad(&format!(
@@ -83,7 +101,10 @@ impl File {
     }
 
     pub(super) fn parse(path: PathBuf, bytes: Vec<u8>) -> Result<Self, CliError> {
-        let mut file = Self { path, values: toml::Table::new() };
+        let mut file = Self {
+            path,
+            values: toml::Table::new(),
+        };
         let text = String::from_utf8(bytes).map_err(|_| file.bad("it must be text in UTF-8"))?;
         file.values = flat(toml::from_str(&text).map_err(|e| file.bad(e.message()))?);
         for (key, value) in file.values.iter().filter(|(key, _)| right(key).is_some()) {
@@ -122,7 +143,10 @@ impl File {
     /// Returns the keys that this version does not know.
     pub(super) fn unknown_keys(&self) -> impl Iterator<Item = UnknownKey> {
         let unknown = self.values.keys().filter(|key| right(key).is_none());
-        unknown.map(|key| UnknownKey { key: key.clone(), file: self.path.clone() })
+        unknown.map(|key| UnknownKey {
+            key: key.clone(),
+            file: self.path.clone(),
+        })
     }
 
     /// Returns the value of a key as text.
@@ -142,7 +166,10 @@ impl File {
     /// Returns the numbers of slots that the file sets, by name.
     pub(super) fn slots(&self) -> impl Iterator<Item = (String, usize)> {
         self.values.iter().filter_map(|(key, value)| {
-            Some((key.strip_prefix(SLOTS)?.to_owned(), usize::try_from(value.as_integer()?).ok()?))
+            Some((
+                key.strip_prefix(SLOTS)?.to_owned(),
+                usize::try_from(value.as_integer()?).ok()?,
+            ))
         })
     }
 
@@ -154,21 +181,28 @@ impl File {
     /// Returns the values that need a person's approval, in the order of the keys.
     pub(super) fn asks_for(&self) -> Vec<(&'static str, String)> {
         let asked = KEYS.iter().filter(|key| key.right == Right::Asked);
-        asked.filter_map(|key| Some((key.name, self.value(key.name)?))).collect()
+        asked
+            .filter_map(|key| Some((key.name, self.value(key.name)?)))
+            .collect()
     }
 }
 
 /// Returns a list of texts; none for any other value.
 fn words(value: &toml::Value) -> Option<Vec<String>> {
-    value.as_array()?.iter().map(|word| word.as_str().map(str::to_owned)).collect()
+    value
+        .as_array()?
+        .iter()
+        .map(|word| word.as_str().map(str::to_owned))
+        .collect()
 }
 
 /// Returns a table with the keys of its sections written as `section.key`.
 fn flat(table: toml::Table) -> toml::Table {
     let of = |(key, value): (String, toml::Value)| match value {
-        toml::Value::Table(section) => {
-            section.into_iter().map(|(name, value)| (format!("{key}.{name}"), value)).collect()
-        }
+        toml::Value::Table(section) => section
+            .into_iter()
+            .map(|(name, value)| (format!("{key}.{name}"), value))
+            .collect(),
         value => vec![(key, value)],
     };
     table.into_iter().flat_map(of).collect()
@@ -187,7 +221,11 @@ pub(crate) fn config_home() -> Option<PathBuf> {
 pub(super) fn home(name: &str, below: &str) -> Option<PathBuf> {
     let absolute = |path: PathBuf| path.is_absolute().then_some(path);
     let named = variable(name).map(PathBuf::from).and_then(absolute);
-    named.or_else(|| variable(HOME).map(|home| Path::new(&home).join(below)).and_then(absolute))
+    named.or_else(|| {
+        variable(HOME)
+            .map(|home| Path::new(&home).join(below))
+            .and_then(absolute)
+    })
 }
 
 /// Returns the directory that paths in a file are relative to: the repository, or the directory of the user's file.

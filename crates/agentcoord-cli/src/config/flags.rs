@@ -83,8 +83,15 @@ impl Global {
         let mut global = Self::default();
         let mut previous = String::new();
         for word in words.take_while(|word| word != "--") {
-            let value = word.strip_prefix("--output=").or_else(|| word.strip_prefix("-o")).filter(|v| !v.is_empty());
-            let value = if matches!(previous.as_str(), "-o" | "--output") { Some(word.as_str()) } else { value };
+            let value = word
+                .strip_prefix("--output=")
+                .or_else(|| word.strip_prefix("-o"))
+                .filter(|v| !v.is_empty());
+            let value = if matches!(previous.as_str(), "-o" | "--output") {
+                Some(word.as_str())
+            } else {
+                value
+            };
             global.output = value.and_then(parse).or(global.output);
             global.json |= word == "--json";
             previous = word;

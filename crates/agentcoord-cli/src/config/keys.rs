@@ -60,8 +60,16 @@ impl Kind {
             Self::Text(what) => what.to_owned(),
             Self::Word(words) => words.join(", "),
             Self::Span(_, [least, most]) => {
-                let most = if most == limits::DURATION { "ten years".to_owned() } else { duration::short(most) };
-                let from = if least > 0 { format!("from {least}ms to") } else { "of at most".to_owned() };
+                let most = if most == limits::DURATION {
+                    "ten years".to_owned()
+                } else {
+                    duration::short(most)
+                };
+                let from = if least > 0 {
+                    format!("from {least}ms to")
+                } else {
+                    "of at most".to_owned()
+                };
                 format!("a duration {from} {most}, such as 500ms, 15m or a number of seconds")
             }
             Self::Number(_) => "a whole number below 2^53".to_owned(),
@@ -143,48 +151,168 @@ pub(crate) const KEYS: &[Key] = {
     use Kind::{Commands, Number, Patterns, Span, Text, Trailer, Word};
     use Right::{Asked, Free, Never, Own};
     const fn key(name: &'static str, right: Right, kind: Kind, purpose: &'static str) -> Key {
-        Key { name, right, kind, purpose }
+        Key {
+            name,
+            right,
+            kind,
+            purpose,
+        }
     }
     &[
-        key("agent", Never, Text("a name or an id"), "the agent that commands act for"),
-        key("approvers", Asked, Text("a file"), "the allowed signers: only their signed votes count"),
-        key(BACKEND, Asked, Word(&["auto", "sqlite", "redis", "fallback"]), "the backend for a new workspace"),
+        key(
+            "agent",
+            Never,
+            Text("a name or an id"),
+            "the agent that commands act for",
+        ),
+        key(
+            "approvers",
+            Asked,
+            Text("a file"),
+            "the allowed signers: only their signed votes count",
+        ),
+        key(
+            BACKEND,
+            Asked,
+            Word(&["auto", "sqlite", "redis", "fallback"]),
+            "the backend for a new workspace",
+        ),
         key(CHECK, Asked, Text("a command"), "tests a state of the repository"),
-        key("color", Free, Word(&["auto", "always", "never"]), "when tables have colours"),
-        key(COMMIT_TRAILER, Free, Trailer, "the trailer of a commit that names its agent"),
+        key(
+            "color",
+            Free,
+            Word(&["auto", "always", "never"]),
+            "when tables have colours",
+        ),
+        key(
+            COMMIT_TRAILER,
+            Free,
+            Trailer,
+            "the trailer of a commit that names its agent",
+        ),
         key(
             DETECTION,
             Asked,
             Span(limits::DETECTION, WORK),
             "how long Redis may give no answer before the files serve",
         ),
-        key(HOOKS_HEAVY, Free, Commands, "further commands that wait for their turn on the machine"),
-        key(HOOKS_MODE, Free, Word(&["auto", "warn", "off"]), "`warn` lets edits of locked files pass, with a note"),
-        key(HOOKS_ON_ERROR, Asked, Word(&["open", "closed"]), "`closed` refuses edits while no store answers"),
-        key(HOOKS_PROMPTS, Asked, Span(0, [0, HOUR]), "how long people can answer a permission prompt; 0 is off"),
-        key(LAND_ONTO, Free, Text("a branch"), "the branch on which the others land; without it, the main branch"),
+        key(
+            HOOKS_HEAVY,
+            Free,
+            Commands,
+            "further commands that wait for their turn on the machine",
+        ),
+        key(
+            HOOKS_MODE,
+            Free,
+            Word(&["auto", "warn", "off"]),
+            "`warn` lets edits of locked files pass, with a note",
+        ),
+        key(
+            HOOKS_ON_ERROR,
+            Asked,
+            Word(&["open", "closed"]),
+            "`closed` refuses edits while no store answers",
+        ),
+        key(
+            HOOKS_PROMPTS,
+            Asked,
+            Span(0, [0, HOUR]),
+            "how long people can answer a permission prompt; 0 is off",
+        ),
+        key(
+            LAND_ONTO,
+            Free,
+            Text("a branch"),
+            "the branch on which the others land; without it, the main branch",
+        ),
         key(LAND_REMOTE, Own, Text("a remote"), "where a landing pushes that branch"),
-        key(LAND_TIMEOUT, Free, Span(HOUR / 2, WORK), "how long a check, its setup, a fetch or a push may take"),
-        key("namespace", Asked, Text("a name"), "the workspace that several clones share"),
-        key("output", Free, Word(&["table", "json", "jsonl", "id"]), "the form of answers"),
+        key(
+            LAND_TIMEOUT,
+            Free,
+            Span(HOUR / 2, WORK),
+            "how long a check, its setup, a fetch or a push may take",
+        ),
+        key(
+            "namespace",
+            Asked,
+            Text("a name"),
+            "the workspace that several clones share",
+        ),
+        key(
+            "output",
+            Free,
+            Word(&["table", "json", "jsonl", "id"]),
+            "the form of answers",
+        ),
         key("redis_url", Asked, Text("a URL"), "the Redis server"),
-        key(RETAINED, Asked, Number(limits::RETAINED), "how many ended tasks (threads, approvals, sessions) are kept"),
-        key(RETENTION, Asked, Span(limits::RETENTION, [0, limits::DURATION]), "how long these are kept"),
+        key(
+            RETAINED,
+            Asked,
+            Number(limits::RETAINED),
+            "how many ended tasks (threads, approvals, sessions) are kept",
+        ),
+        key(
+            RETENTION,
+            Asked,
+            Span(limits::RETENTION, [0, limits::DURATION]),
+            "how long these are kept",
+        ),
         key(
             RETURN_AFTER,
             Asked,
             Span(limits::RETURN_AFTER, WORK),
             "how long Redis must be healthy before it serves again",
         ),
-        key("revoked_approvers", Asked, Text("a file"), "keys whose signatures do not count"),
-        key(SCRATCH_CACHE, Free, Patterns, "more build caches to keep in the scratch worktree between checks"),
-        key(SCRATCH_COPY, Free, Patterns, "ignored files to copy into the scratch worktree"),
-        key(SCRATCH_LFS, Free, Word(&["pointers", "content"]), "what a landing's check gets for Git LFS files"),
-        key(SCRATCH_LINK, Free, Patterns, "ignored files to link into the scratch worktree"),
-        key(SCRATCH_SKIP, Free, Patterns, "ignored files and submodules to leave out of the scratch worktree"),
-        key(SETUP, Asked, Text("a command"), "installs the dependencies before the check"),
+        key(
+            "revoked_approvers",
+            Asked,
+            Text("a file"),
+            "keys whose signatures do not count",
+        ),
+        key(
+            SCRATCH_CACHE,
+            Free,
+            Patterns,
+            "more build caches to keep in the scratch worktree between checks",
+        ),
+        key(
+            SCRATCH_COPY,
+            Free,
+            Patterns,
+            "ignored files to copy into the scratch worktree",
+        ),
+        key(
+            SCRATCH_LFS,
+            Free,
+            Word(&["pointers", "content"]),
+            "what a landing's check gets for Git LFS files",
+        ),
+        key(
+            SCRATCH_LINK,
+            Free,
+            Patterns,
+            "ignored files to link into the scratch worktree",
+        ),
+        key(
+            SCRATCH_SKIP,
+            Free,
+            Patterns,
+            "ignored files and submodules to leave out of the scratch worktree",
+        ),
+        key(
+            SETUP,
+            Asked,
+            Text("a command"),
+            "installs the dependencies before the check",
+        ),
         key("signing_key", Own, Text("a file"), "the key that signs your votes"),
-        key("state_dir", Asked, Text("a directory"), "where the workspace is stored; else in the git directory"),
+        key(
+            "state_dir",
+            Asked,
+            Text("a directory"),
+            "where the workspace is stored; else in the git directory",
+        ),
         key(
             STUCK_AFTER,
             Free,

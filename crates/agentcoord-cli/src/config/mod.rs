@@ -98,11 +98,17 @@ impl Settings {
         let workspace = Workspace::discover(&cwd, Some(home.as_deref().unwrap_or(Path::new(""))))?;
         let project = File::of_project(&cwd, &workspace.root)?;
         let request = project.as_ref().and_then(|file| Request::of(file, &workspace));
-        let files = Files { project, user: File::of_user()?, request };
+        let files = Files {
+            project,
+            user: File::of_user()?,
+            request,
+        };
         let both = || files.project.iter().chain(&files.user);
         let unknown_keys = both().flat_map(File::unknown_keys).collect();
-        let all: Result<Vec<_>, _> =
-            KEYS.iter().map(|key| Setting::checked(key, sourced(key, global, &files))).collect();
+        let all: Result<Vec<_>, _> = KEYS
+            .iter()
+            .map(|key| Setting::checked(key, sourced(key, global, &files)))
+            .collect();
         let mut all = all?;
         let value = |name: &str| all.iter().find(|s| s.key == name).and_then(Setting::in_force);
         let format = value("output").and_then(flags::parse).unwrap_or_default();
@@ -170,7 +176,9 @@ impl Settings {
 
     /// Returns the settings of the workspace that all repositories of this user share on this machine.
     pub(crate) fn of_machine(&self) -> Self {
-        let dir = state_home().unwrap_or_else(std::env::temp_dir).join("agentcoord/machine");
+        let dir = state_home()
+            .unwrap_or_else(std::env::temp_dir)
+            .join("agentcoord/machine");
         Self {
             root: dir.clone(),
             cwd: dir.clone(),
@@ -190,7 +198,11 @@ impl Settings {
 
     /// Returns the settings for answers.
     pub(crate) fn form(&self) -> Form<'_> {
-        Form { format: self.format, colour: self.colour, agent: self.value("agent") }
+        Form {
+            format: self.format,
+            colour: self.colour,
+            agent: self.value("agent"),
+        }
     }
 
     /// Returns whether a command acts for an agent, by its shell or by `--as`.
@@ -228,7 +240,10 @@ impl Settings {
 
     /// Returns the value of a key as an absolute path.
     pub(crate) fn path(&self, key: &str) -> Option<PathBuf> {
-        self.all.iter().find(|s| s.key == key && s.counts).and_then(|s| s.path(&self.cwd))
+        self.all
+            .iter()
+            .find(|s| s.key == key && s.counts)
+            .and_then(|s| s.path(&self.cwd))
     }
 
     /// Returns the key list that a setting names: the content read with the repository's file, else the file itself.
@@ -268,9 +283,10 @@ impl Settings {
         config.retention = self.retention();
         config.detection = self.span(DETECTION);
         config.return_after = self.span(RETURN_AFTER);
-        config.approvers = self
-            .key_list("approvers")
-            .map(|allowed_signers| Approvers { allowed_signers, revoked_keys: self.key_list("revoked_approvers") });
+        config.approvers = self.key_list("approvers").map(|allowed_signers| Approvers {
+            allowed_signers,
+            revoked_keys: self.key_list("revoked_approvers"),
+        });
         Ok(config)
     }
 }
@@ -300,11 +316,21 @@ fn sourced(key: &'static Key, global: &Global, files: &Files) -> Setting {
     }
     let value = |file: &Option<File>| {
         let file = file.as_ref()?;
-        Some((if is_command { file.command(key.name) } else { file.value(key.name) }?, file.path.clone()))
+        Some((
+            if is_command {
+                file.command(key.name)
+            } else {
+                file.value(key.name)
+            }?,
+            file.path.clone(),
+        ))
     };
     if let Some((value, path)) = value(&files.project) {
         let counts = key.right == Right::Free || files.request.as_ref().is_none_or(|request| request.covers(key.name));
-        return Setting { counts, ..Setting::new(key.name, Some(value), Origin::Project(path)) };
+        return Setting {
+            counts,
+            ..Setting::new(key.name, Some(value), Origin::Project(path))
+        };
     }
     match value(&files.user) {
         Some((value, path)) => Setting::new(key.name, Some(value), Origin::User(path)),

@@ -24,12 +24,18 @@ impl CommittedSettings {
     pub(crate) fn parse(settings: &Settings, root: &Path, content: Vec<u8>) -> Option<Self> {
         let workspace = Workspace::discover(root, Some(&settings.state_dir)).ok()?;
         let file = File::parse(root.join(REPOSITORY_FILE), content).ok()?;
-        Some(Self { request: Request::of(&file, &workspace)?, file })
+        Some(Self {
+            request: Request::of(&file, &workspace)?,
+            file,
+        })
     }
 
     /// Lists the commands that it sets but nobody has approved.
     pub(crate) fn unapproved(&self) -> Vec<&'static str> {
-        [CHECK, SETUP].into_iter().filter(|key| self.file.command(key).is_some() && !self.request.covers(key)).collect()
+        [CHECK, SETUP]
+            .into_iter()
+            .filter(|key| self.file.command(key).is_some() && !self.request.covers(key))
+            .collect()
     }
 
     fn approved(&self, key: &str) -> Option<String> {
@@ -55,11 +61,16 @@ impl Settings {
         };
 
         let Some(check) = command(CHECK)? else { return Ok(None) };
-        Ok(Some(Recipe { check, setup: command(SETUP)? }))
+        Ok(Some(Recipe {
+            check,
+            setup: command(SETUP)?,
+        }))
     }
 
     /// Returns whether a variable sets a key, whatever the files say.
     pub(crate) fn is_overridden(&self, key: &str) -> bool {
-        self.all.iter().any(|setting| setting.key == key && matches!(setting.origin, Origin::Environment(_)))
+        self.all
+            .iter()
+            .any(|setting| setting.key == key && matches!(setting.origin, Origin::Environment(_)))
     }
 }

@@ -50,7 +50,12 @@ pub(crate) struct Setting {
 
 impl Setting {
     pub(super) fn new(key: &'static str, value: Option<String>, origin: Origin) -> Self {
-        Self { key, value, origin, counts: true }
+        Self {
+            key,
+            value,
+            origin,
+            counts: true,
+        }
     }
 
     /// Returns the setting of a key when its value is allowed.
@@ -59,12 +64,20 @@ impl Setting {
     /// `INVALID` with the source of the value.
     pub(super) fn checked(key: &Key, found: Self) -> Result<Self, CliError> {
         if key.name == BACKEND && found.value.as_deref().is_some_and(is_sqlite) {
-            return Ok(Self { value: Some(EngineKind::Files.word().to_owned()), ..found });
+            return Ok(Self {
+                value: Some(EngineKind::Files.word().to_owned()),
+                ..found
+            });
         }
 
-        let Some(value) = found.value.as_deref().filter(|value| !key.kind.fits(value)) else { return Ok(found) };
+        let Some(value) = found.value.as_deref().filter(|value| !key.kind.fits(value)) else {
+            return Ok(found);
+        };
         let (name, given, allowed) = (key.name, value.escape_debug(), key.kind.allowed());
-        let message = format!("invalid {name}: `{given}` (allowed: {allowed}); it is set by {}", found.origin);
+        let message = format!(
+            "invalid {name}: `{given}` (allowed: {allowed}); it is set by {}",
+            found.origin
+        );
         let details = serde_json::json!({"field": name, "given": value, "allowed": allowed});
         Err(CliError::invalid(message).details(details))
     }

@@ -63,13 +63,22 @@ impl Request {
         };
         let setup = project.value(SETUP).unwrap_or_default();
         let of_setup = digest([SETUP.as_bytes(), setup.as_bytes()].into_iter());
-        let partial_digests = [digest_of(&|key| key != SETUP), of_setup, digest_of(&|key| !COMMANDS.contains(&key))];
+        let partial_digests = [
+            digest_of(&|key| key != SETUP),
+            of_setup,
+            digest_of(&|key| !COMMANDS.contains(&key)),
+        ];
         let digest = digest_of(&|_| true);
 
         let kept = kept(&project.path, workspace);
-        let digests = kept.as_ref().and_then(|path| agentcoord::read_named("trust", path).ok()).unwrap_or_default();
+        let digests = kept
+            .as_ref()
+            .and_then(|path| agentcoord::read_named("trust", path).ok())
+            .unwrap_or_default();
         let is_agreed = |digest: &String| {
-            let is_kept = digests.split(|byte| *byte == b'\n').any(|line| line == digest.as_bytes());
+            let is_kept = digests
+                .split(|byte| *byte == b'\n')
+                .any(|line| line == digest.as_bytes());
             named.is_ok() && (is_kept || variable(VARIABLE).as_ref() == Some(digest))
         };
         let is_trusted = is_agreed(&digest);
@@ -113,7 +122,10 @@ impl Request {
     /// When it cannot be written.
     pub(crate) fn agree(&self) -> Result<(), CliError> {
         let failed = |cause: &dyn std::fmt::Display| CliError::internal("the approval cannot be stored", cause);
-        let path = self.kept.as_ref().ok_or_else(|| failed(&"neither HOME nor XDG_STATE_HOME is set"))?;
+        let path = self
+            .kept
+            .as_ref()
+            .ok_or_else(|| failed(&"neither HOME nor XDG_STATE_HOME is set"))?;
         private::append(path, &format!("{}\n{}", self.digest, self.partial_digests.join("\n"))).map_err(|e| failed(&e))
     }
 
@@ -122,7 +134,12 @@ impl Request {
         if let Err(error) = &self.named {
             return error.clone();
         }
-        let keys: Vec<&str> = self.values.iter().map(|(key, _)| *key).filter(|key| !self.covers(key)).collect();
+        let keys: Vec<&str> = self
+            .values
+            .iter()
+            .map(|(key, _)| *key)
+            .filter(|key| !self.covers(key))
+            .collect();
         let other = variable(VARIABLE).map(|_| format!(" ({VARIABLE} is the digest of other values)"));
         let other = other.unwrap_or_default();
         let message = format!(
@@ -150,11 +167,16 @@ pub(crate) fn agree_to_commands(
     workspace: &Workspace,
 ) -> Result<bool, CliError> {
     let file = File::of_project(&workspace.root, &workspace.root)?;
-    let Some(request) = file.and_then(|file| Request::of(&file, workspace)) else { return Ok(false) };
+    let Some(request) = file.and_then(|file| Request::of(&file, workspace)) else {
+        return Ok(false);
+    };
 
     // Another program may have changed the file in the meantime.
     let was_shown = |key: &str, value: &String| shown.iter().any(|(name, command)| *name == key && command == value);
-    let is_all_seen = request.values.iter().all(|(key, value)| request.covers(key) || was_shown(key, value));
+    let is_all_seen = request
+        .values
+        .iter()
+        .all(|(key, value)| request.covers(key) || was_shown(key, value));
     if request.is_trusted || !is_all_seen || !by_person {
         return Ok(request.is_trusted);
     }
@@ -172,9 +194,14 @@ fn read_paths(
     workspace: &Workspace,
 ) -> Result<Vec<Named>, CliError> {
     let mut named = Vec::new();
-    for (key, value) in values.iter().filter(|(key, _)| *key == "state_dir" || FILES.contains(key)) {
+    for (key, value) in values
+        .iter()
+        .filter(|(key, _)| *key == "state_dir" || FILES.contains(key))
+    {
         let path = file::place(value, file::base(&project.path, true));
-        let inside = workspace.within(&path).ok_or_else(|| outside(&project.path, key, value))?;
+        let inside = workspace
+            .within(&path)
+            .ok_or_else(|| outside(&project.path, key, value))?;
         if FILES.contains(key) {
             let bytes = agentcoord::read_named(key, &inside)?;
             named.push((*key, inside, bytes));
@@ -184,7 +211,10 @@ fn read_paths(
 }
 
 fn outside(file: &Path, key: &str, value: &str) -> CliError {
-    let (given, allowed) = (value.escape_debug().to_string(), "a path inside the worktree or its git directory");
+    let (given, allowed) = (
+        value.escape_debug().to_string(),
+        "a path inside the worktree or its git directory",
+    );
     let message = format!(
         "{}: invalid {key}: `{given}` (allowed: {allowed}); for another path, set AGENTCOORD_{}",
         file.display(),
@@ -197,7 +227,11 @@ fn outside(file: &Path, key: &str, value: &str) -> CliError {
 fn kept(file: &Path, workspace: &Workspace) -> Option<PathBuf> {
     let repository = workspace.git_dir.as_ref().unwrap_or(&workspace.root);
     let below = file.strip_prefix(&workspace.root).unwrap_or(file);
-    let name = digest([repository, below].map(|path| path.as_os_str().as_encoded_bytes()).into_iter());
+    let name = digest(
+        [repository, below]
+            .map(|path| path.as_os_str().as_encoded_bytes())
+            .into_iter(),
+    );
     Some(file::state_home()?.join("agentcoord/trust").join(&name[..32]))
 }
 

@@ -17,7 +17,10 @@ impl UnderLock {
 
     /// Returns the id of the lock if it can be one of this namespace.
     pub(crate) fn id_in(&self, namespace: &str) -> Option<u64> {
-        self.namespace.as_ref().is_none_or(|its| its == namespace).then_some(self.id)
+        self.namespace
+            .as_ref()
+            .is_none_or(|its| its == namespace)
+            .then_some(self.id)
     }
 }
 
@@ -29,7 +32,9 @@ impl FromStr for UnderLock {
             Some((namespace, id)) => (Some(namespace.to_owned()), id),
             None => (None, text),
         };
-        let id = id.parse().map_err(|_| "it must be the id of a lock, such as `locks acquire -o id` prints it")?;
+        let id = id
+            .parse()
+            .map_err(|_| "it must be the id of a lock, such as `locks acquire -o id` prints it")?;
         Ok(Self { namespace, id })
     }
 }

@@ -16,7 +16,11 @@ use crate::output;
 /// # Errors
 /// `INVALID` for text that is too long or not UTF-8.
 pub(crate) fn text(field: &str, typed: String) -> Result<String, CliError> {
-    if typed == "-" { read(field, "stdin", std::io::stdin().lock()) } else { Ok(typed) }
+    if typed == "-" {
+        read(field, "stdin", std::io::stdin().lock())
+    } else {
+        Ok(typed)
+    }
 }
 
 /// Returns the typed text, the file for `@FILE`, or stdin for `-`.
@@ -24,7 +28,9 @@ pub(crate) fn text(field: &str, typed: String) -> Result<String, CliError> {
 /// # Errors
 /// As [`text`], and for files that cannot be read.
 pub(crate) fn text_or_file(context: &Context, field: &str, typed: String) -> Result<String, CliError> {
-    let Some(name) = typed.strip_prefix('@') else { return text(field, typed) };
+    let Some(name) = typed.strip_prefix('@') else {
+        return text(field, typed);
+    };
     let file = File::open(context.settings().cwd.join(name))
         .map_err(|e| CliError::invalid(format!("{field}: {name} cannot be read: {e}")))?;
     read(field, name, file)
@@ -63,7 +69,9 @@ pub(crate) fn confirm(context: &Context, question: &str) -> Result<Option<bool>,
     }
     output::complain(&format!("{question} [y/N] "));
     let mut answer = String::new();
-    std::io::stdin().read_line(&mut answer).map_err(|e| CliError::internal("the answer cannot be read", e))?;
+    std::io::stdin()
+        .read_line(&mut answer)
+        .map_err(|e| CliError::internal("the answer cannot be read", e))?;
     Ok(Some(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")))
 }
 
@@ -76,7 +84,10 @@ fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> 
         .read_to_end(&mut bytes)
         .map_err(|e| CliError::invalid(format!("{field}: {name} cannot be read: {e}")))?;
     if bytes.len() > limits::BLOB_BYTES {
-        return Err(CliError::invalid(format!("{field}: {name} has more than {} bytes", limits::BLOB_BYTES)));
+        return Err(CliError::invalid(format!(
+            "{field}: {name} has more than {} bytes",
+            limits::BLOB_BYTES
+        )));
     }
     String::from_utf8(bytes).map_err(|_| CliError::invalid(format!("{field}: {name} is not UTF-8")))
 }

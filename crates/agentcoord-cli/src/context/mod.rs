@@ -73,8 +73,14 @@ impl Context {
 
     /// Returns a context that prints nothing, and collects its notes for the answer.
     pub(crate) fn collecting(settings: Settings) -> Self {
-        let settings = Settings { quiet: true, ..settings };
-        Self { collects: true, ..Self::new(settings, clap::Command::default) }
+        let settings = Settings {
+            quiet: true,
+            ..settings
+        };
+        Self {
+            collects: true,
+            ..Self::new(settings, clap::Command::default)
+        }
     }
 
     /// Notes the agent that the command acts as.
@@ -88,7 +94,12 @@ impl Context {
     }
 
     pub(crate) fn notes(&self) -> Vec<String> {
-        self.noted.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+        self.noted
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .iter()
+            .cloned()
+            .collect()
     }
 
     pub(crate) fn settings(&self) -> &Settings {
@@ -99,7 +110,12 @@ impl Context {
     /// because they read stderr as JSON too.
     pub(crate) fn tell_of_unknown_keys(&self) {
         let is_read = matches!(self.settings.format, Format::Json | Format::Jsonl);
-        for key in self.settings.unknown_keys.iter().filter(|_| !is_read && !self.settings.quiet) {
+        for key in self
+            .settings
+            .unknown_keys
+            .iter()
+            .filter(|_| !is_read && !self.settings.quiet)
+        {
             output::complain(&format!("warning: {key}\n"));
         }
     }
@@ -135,11 +151,17 @@ impl Context {
             let connection = Connection::unopened(self.settings.connection()?, style)?;
             let wait = self.wait.get().copied().unwrap_or_default();
             // A command that waits for a lock can as well wait for a Redis that starts again.
-            connection.waiting_until(Instant::now().checked_add(wait)).ready().await?;
+            connection
+                .waiting_until(Instant::now().checked_add(wait))
+                .ready()
+                .await?;
             self.tell_of_copy(&connection);
             // A command outside of a repository often runs there by mistake, and finds no locks of others.
             if is_new && !self.collects && ![".git", ".jj"].iter().any(|name| root.join(name).exists()) {
-                self.note(&format!("not a git repository: {} is a separate workspace", root.display()));
+                self.note(&format!(
+                    "not a git repository: {} is a separate workspace",
+                    root.display()
+                ));
             }
             let serving = &connection.opened().await?.serving;
             if serving.degraded && !self.settings.quiet {
@@ -211,8 +233,12 @@ impl Context {
         let older = || Some((FENCE, format!("{}/{}", variable(FENCE_NAMESPACE)?, variable(FENCE)?)));
         let exported = variable(LOCK).map(|lock| (LOCK, lock)).or_else(older);
         let exported = exported.map(|(name, lock)| {
-            let wrong =
-                || CliError::invalid(format!("{name} is `{}`, not NAMESPACE/ID; unset it", lock.escape_debug()));
+            let wrong = || {
+                CliError::invalid(format!(
+                    "{name} is `{}`, not NAMESPACE/ID; unset it",
+                    lock.escape_debug()
+                ))
+            };
             lock.parse().ok().filter(UnderLock::has_namespace).ok_or_else(wrong)
         });
         let named = self.settings.under_lock.as_ref().and_then(|lock| lock.id_in(namespace));
@@ -248,12 +274,17 @@ impl Context {
 
     /// Refuses the name of a slot of the machine, which no lock of a repository protects.
     fn is_here(&self, word: &str) -> Result<(), CliError> {
-        let Some(name) = word.strip_prefix(SLOTS).filter(|_| !self.settings.is_of_machine()) else { return Ok(()) };
+        let Some(name) = word.strip_prefix(SLOTS).filter(|_| !self.settings.is_of_machine()) else {
+            return Ok(());
+        };
         let name = name.split('/').next().unwrap_or_default();
         let error = CliError::invalid(format!(
             "`{word}` is a slot of this machine, and belongs to the command that runs in it"
         ));
-        let error = error.next("run a command in its turn", format!("agentcoord locks run {SLOTS}{name} -- COMMAND"));
+        let error = error.next(
+            "run a command in its turn",
+            format!("agentcoord locks run {SLOTS}{name} -- COMMAND"),
+        );
         Err(error.next("see what runs", "agentcoord status"))
     }
 
@@ -285,7 +316,11 @@ impl Context {
         if let Some(connection) = self.connection.get() {
             connection.settle().await?;
         }
-        Err(CliError::new(exit, "INTERRUPTED", "interrupted; the request was withdrawn"))
+        Err(CliError::new(
+            exit,
+            "INTERRUPTED",
+            "interrupted; the request was withdrawn",
+        ))
     }
 
     /// Does failover housekeeping until it is dropped.
@@ -302,7 +337,13 @@ impl Context {
     #[boxed]
     pub(crate) async fn meta(&self) -> Meta {
         let warnings = self.settings.unknown_keys.iter().map(ToString::to_string).collect();
-        let mut meta = Meta { backend: None, degraded: None, namespace: None, now: Stamp::now(), warnings };
+        let mut meta = Meta {
+            backend: None,
+            degraded: None,
+            namespace: None,
+            now: Stamp::now(),
+            warnings,
+        };
         if let Some(connection) = self.connection.get() {
             meta.namespace = Some(connection.namespace().to_owned());
             if let Ok(opened) = connection.opened().await {
@@ -338,6 +379,10 @@ fn degraded(serving: &Serving) -> String {
              redis"
         );
     }
-    let why = serving.reason.as_deref().map(|reason| format!(" ({reason})")).unwrap_or_default();
+    let why = serving
+        .reason
+        .as_deref()
+        .map(|reason| format!(" ({reason})"))
+        .unwrap_or_default();
     format!("using the local file store, not {url}{why}; agentcoord switches back when Redis is healthy again")
 }

@@ -23,7 +23,11 @@ impl Progress {
     /// Creates a bar for `total` items.
     pub(crate) fn new(context: &Context, what: &'static str, total: u64) -> Self {
         let shown = !context.settings().quiet && is_watched();
-        Self { what, total: total.max(1), shown }
+        Self {
+            what,
+            total: total.max(1),
+            shown,
+        }
     }
 
     pub(crate) fn at(&self, done: u64) {

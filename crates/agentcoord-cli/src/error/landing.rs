@@ -10,8 +10,12 @@ use crate::exit::Exit;
 impl CliError {
     /// Creates an error from text that may run over several lines, because it quotes git, a hook or a server.
     pub(crate) fn with_output(exit: Exit, code: &'static str, text: &str) -> Self {
-        let Some((first, rest)) = text.split_once('\n') else { return Self::new(exit, code, text) };
-        Self::new(exit, code, first).notes(rest.lines().map(str::to_owned).collect()).details(json!({"output": rest}))
+        let Some((first, rest)) = text.split_once('\n') else {
+            return Self::new(exit, code, text);
+        };
+        Self::new(exit, code, first)
+            .notes(rest.lines().map(str::to_owned).collect())
+            .details(json!({"output": rest}))
     }
 }
 
@@ -21,10 +25,15 @@ impl From<GitError> for CliError {
         match error {
             GitError::Locked(file) => {
                 let quoted = file.display().to_string().replace('\'', r"'\''");
-                failure.retryable().next("if no git is running, remove it", format!("rm '{quoted}'"))
+                failure
+                    .retryable()
+                    .next("if no git is running, remove it", format!("rm '{quoted}'"))
             }
             GitError::TimedOut { .. } => failure.retryable(),
-            GitError::Io { .. } => Self { code: "FAILED", ..failure },
+            GitError::Io { .. } => Self {
+                code: "FAILED",
+                ..failure
+            },
             _ => failure,
         }
     }
@@ -42,21 +51,24 @@ impl From<LandError> for CliError {
             LandError::Git(error) => error.into(),
             LandError::Coordination(error) => error.into(),
             LandError::Io { .. } | LandError::NotQueued(_) => failed,
-            LandError::DamagedState { path, .. } => failed
-                .next("your branches are safe; to start over, move it away", format!("mv {0} {0}.bad", path.display())),
+            LandError::DamagedState { path, .. } => failed.next(
+                "your branches are safe; to start over, move it away",
+                format!("mv {0} {0}.bad", path.display()),
+            ),
             LandError::PartlyUpdated { .. } => Self::with_output(Exit::Failed, "GIT", &message)
                 .next("to see which files are affected, run there", "git status"),
             LandError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
             LandError::NoCheck => not_found.next("to set one", "agentcoord init"),
             LandError::NoTarget(_) => not_found.next("name it in .agentcoord/config.toml", "[land] onto = \"develop\""),
 
-            LandError::OperationInProgress(operation) => {
-                refused.next("to see it", "git status").next("to finish it", operation.finish_command())
-            }
+            LandError::OperationInProgress(operation) => refused
+                .next("to see it", "git status")
+                .next("to finish it", operation.finish_command()),
             LandError::DetachedHead => refused.next("to put these commits on a branch", "git switch --create NAME"),
-            LandError::OnTarget(_) => {
-                refused.next("to work on a branch in its own worktree", "git worktree add -b NAME ../NAME")
-            }
+            LandError::OnTarget(_) => refused.next(
+                "to work on a branch in its own worktree",
+                "git worktree add -b NAME ../NAME",
+            ),
             LandError::Uncommitted(_) => refused
                 .next("commit them", "agentcoord commit -m MESSAGE PATH...")
                 .next("or have git ignore them", ".gitignore"),
@@ -65,7 +77,10 @@ impl From<LandError> for CliError {
                 .next("undo or remove the rest, then continue", "agentcoord land"),
             LandError::UndoneChangeReturns(_) => refused
                 .next("to drop them, undo them on the branch too", "git revert COMMIT")
-                .next("to land them again, put them in a new commit", "git reset --soft LAST-MERGED-COMMIT && git commit"),
+                .next(
+                    "to land them again, put them in a new commit",
+                    "git reset --soft LAST-MERGED-COMMIT && git commit",
+                ),
             LandError::ConflictWasReset => refused
                 .next("to start over", "git rebase --abort && agentcoord land")
                 .next("to drop that commit", "git rebase --skip && agentcoord land"),
@@ -74,28 +89,35 @@ impl From<LandError> for CliError {
                 .next("then continue", "agentcoord land"),
             LandError::IgnoredFilesInTheWay(_) => refused.next("move them away, then try again", "agentcoord land"),
 
-            LandError::UndoesQueuedBranch(branch) => refused
-                .retryable()
-                .next(format!("wait for {branch} to land, or cancel it in its worktree"), "agentcoord land --cancel"),
+            LandError::UndoesQueuedBranch(branch) => refused.retryable().next(
+                format!("wait for {branch} to land, or cancel it in its worktree"),
+                "agentcoord land --cancel",
+            ),
             LandError::PushUnconfirmed { .. } => Self::with_output(Exit::OutcomeUnknown, "OUTCOME_UNKNOWN", &message)
                 .retryable()
                 .next("to find out and finish the landing", "agentcoord land"),
 
-            LandError::TargetBusy { .. } => {
-                refused.retryable().next("once its owner has finished it", "agentcoord land")
-            }
+            LandError::TargetBusy { .. } => refused
+                .retryable()
+                .next("once its owner has finished it", "agentcoord land"),
             LandError::TargetKeepsMoving(_) => refused.retryable().next("to try again", "agentcoord land"),
             LandError::QueueStalled(_) => refused.retryable().next("to see who holds it", "agentcoord locks"),
-            LandError::Diverged { branch, remote } | LandError::RemovedFromRemote { branch, remote, .. } => {
-                refused.next("to see what's only here", format!("git log {remote}/{branch}..{branch}"))
-            }
-            LandError::RemoteBranchChanged { branch, remote } => {
-                refused.next("to get those commits", format!("git pull --no-rebase {remote} {branch}"))
-            }
+            LandError::Diverged { branch, remote } | LandError::RemovedFromRemote { branch, remote, .. } => refused
+                .next(
+                    "to see what's only here",
+                    format!("git log {remote}/{branch}..{branch}"),
+                ),
+            LandError::RemoteBranchChanged { branch, remote } => refused.next(
+                "to get those commits",
+                format!("git pull --no-rebase {remote} {branch}"),
+            ),
             LandError::PullRequestNotMerged { number, repository } => Self::new(Exit::Refused, "REFUSED", message)
                 .next("to see its state", format!("gh pr view {number} --repo {repository}")),
             LandError::NeedsSetup { suggestion, .. } => Self::new(Exit::Refused, "REFUSED", message)
-                .next("add a line like this to .agentcoord/config.toml", format!("setup = \"{suggestion}\""))
+                .next(
+                    "add a line like this to .agentcoord/config.toml",
+                    format!("setup = \"{suggestion}\""),
+                )
                 .next("have a person approve it", "agentcoord trust"),
 
             LandError::UnrelatedHistory

@@ -37,7 +37,10 @@ pub(crate) struct Next {
 
 impl Next {
     pub(crate) fn new(purpose: impl Into<String>, command: impl Into<String>) -> Self {
-        Self { purpose: purpose.into(), command: command.into() }
+        Self {
+            purpose: purpose.into(),
+            command: command.into(),
+        }
     }
 }
 
@@ -109,7 +112,11 @@ impl From<Error> for CliError {
             source = cause.source();
         }
         let retryable = exit == Exit::Unavailable || matches!(error, Error::Held { .. });
-        let failure = Self { retryable, details: details(&error), ..Self::new(exit, code, message) };
+        let failure = Self {
+            retryable,
+            details: details(&error),
+            ..Self::new(exit, code, message)
+        };
         match listing(&error) {
             Some(command) => failure.next("to list them", command),
             None => failure,
@@ -122,15 +129,29 @@ fn details(error: &Error) -> Value {
     match error {
         Error::NotFound { noun, id } => json!({"noun": noun, "id": id}),
         Error::Invalid { field, given, allowed } => json!({"field": field, "given": given, "allowed": allowed}),
-        Error::Ambiguous { noun, prefix, candidates } => {
+        Error::Ambiguous {
+            noun,
+            prefix,
+            candidates,
+        } => {
             json!({"noun": noun, "prefix": prefix, "candidates": candidates})
         }
         Error::Held { noun, id, holder } => json!({"noun": noun, "id": id, "holder": holder}),
-        Error::WrongState { noun, id, actual, expected } => {
+        Error::WrongState {
+            noun,
+            id,
+            actual,
+            expected,
+        } => {
             json!({"noun": noun, "id": id, "actual": actual, "expected": expected})
         }
         Error::Refused { policy, .. } => json!({"policy": policy}),
-        Error::Stale { noun, id, owner, current } => {
+        Error::Stale {
+            noun,
+            id,
+            owner,
+            current,
+        } => {
             json!({"noun": noun, "id": id, "owner": owner, "current_token": current})
         }
         Error::OutcomeUnknown { request, .. } | Error::TooOld { request } => json!({"request": request}),
@@ -141,7 +162,9 @@ fn details(error: &Error) -> Value {
 
 /// Returns the command that lists the things of which one was not found.
 fn listing(error: &Error) -> Option<&'static str> {
-    let Error::NotFound { noun, .. } = error else { return None };
+    let Error::NotFound { noun, .. } = error else {
+        return None;
+    };
     Some(match noun {
         Noun::Lock => "agentcoord locks",
         Noun::Agent => "agentcoord agents",

@@ -30,7 +30,13 @@ impl Fact {
 
     /// Returns an answer without ids.
     pub(crate) fn of_lines<const N: usize>(lines: Vec<String>, data: [(&'static str, Value); N]) -> Self {
-        Self { lines, last: None, ids: Vec::new(), data: data.into(), exit: Exit::Done }
+        Self {
+            lines,
+            last: None,
+            ids: Vec::new(),
+            data: data.into(),
+            exit: Exit::Done,
+        }
     }
 
     /// Returns a line for each of some files. `name` is their field in the JSON.
@@ -44,7 +50,10 @@ impl Fact {
 
     /// Returns the same answer with a last line in a tone.
     pub(crate) fn with_last(self, tone: Tone, line: String) -> Self {
-        Self { last: Some((tone, line)), ..self }
+        Self {
+            last: Some((tone, line)),
+            ..self
+        }
     }
 
     pub(crate) fn with_exit(self, exit: Exit) -> Self {

@@ -5,7 +5,9 @@ use tabled::grid::util::string::get_line_width;
 use super::text;
 
 /// Columns that a narrow terminal does without, the first one first. The command that shows a row has them all.
-const SPARE: [&str; 10] = ["PRIO", "TAGS", "ROLE", "DONE", "MESSAGES", "SINCE", "AGE", "SEEN", "ENDS", "EXPIRES"];
+const SPARE: [&str; 10] = [
+    "PRIO", "TAGS", "ROLE", "DONE", "MESSAGES", "SINCE", "AGE", "SEEN", "ENDS", "EXPIRES",
+];
 /// Columns of prose are not cut below this width.
 const PROSE: usize = 12;
 /// Columns of paths are not cut below this width.
@@ -36,7 +38,9 @@ pub(super) struct Column {
 impl Column {
     /// Creates a column from its header and its cells, which may be foreign text.
     pub(super) fn new<'a>(sort: Sort, header: &str, cells: impl Iterator<Item = &'a String>) -> Self {
-        let cells: Vec<String> = std::iter::once(header.to_owned()).chain(cells.map(|cell| text::line(cell))).collect();
+        let cells: Vec<String> = std::iter::once(header.to_owned())
+            .chain(cells.map(|cell| text::line(cell)))
+            .collect();
         let width = cells.iter().map(|cell| get_line_width(cell)).max().unwrap_or(0);
         Self { sort, cells, width }
     }
@@ -59,7 +63,11 @@ impl Column {
 pub(super) fn fitted(mut columns: Vec<Column>, width: usize) -> Vec<Vec<String>> {
     // Some column must give way. The first one names the row.
     if !columns.iter().any(Column::is_prose)
-        && let Some(widest) = columns.iter_mut().skip(1).filter(|c| c.sort == Sort::Word).max_by_key(|c| c.width)
+        && let Some(widest) = columns
+            .iter_mut()
+            .skip(1)
+            .filter(|c| c.sort == Sort::Word)
+            .max_by_key(|c| c.width)
     {
         widest.sort = Sort::Prose;
     }
@@ -72,17 +80,33 @@ pub(super) fn fitted(mut columns: Vec<Column>, width: usize) -> Vec<Vec<String>>
     // Always the widest one loses a cell, so that no column vanishes for another one.
     let mut over = total(&columns).saturating_sub(width);
     for (is_path, least) in [(false, PROSE), (true, PATH)] {
-        let is_member = |column: &Column| if is_path { column.sort == Sort::Path } else { column.is_prose() };
+        let is_member = |column: &Column| {
+            if is_path {
+                column.sort == Sort::Path
+            } else {
+                column.is_prose()
+            }
+        };
         while over > 0
-            && let Some(widest) = columns.iter_mut().filter(|column| is_member(column)).max_by_key(|c| c.width)
+            && let Some(widest) = columns
+                .iter_mut()
+                .filter(|column| is_member(column))
+                .max_by_key(|c| c.width)
             && widest.width > least
         {
             widest.width -= 1;
             over -= 1;
         }
     }
-    let row = |i: usize| columns.iter().map(|column| cut(&column.cells[i], column.width, column.sort)).collect();
-    (0..columns.first().map_or(0, |column| column.cells.len())).map(row).collect()
+    let row = |i: usize| {
+        columns
+            .iter()
+            .map(|column| cut(&column.cells[i], column.width, column.sort))
+            .collect()
+    };
+    (0..columns.first().map_or(0, |column| column.cells.len()))
+        .map(row)
+        .collect()
 }
 
 fn total(columns: &[Column]) -> usize {
@@ -120,7 +144,11 @@ fn cut(text: &str, width: usize, sort: Sort) -> String {
             break;
         }
     }
-    if keep_end { std::iter::once('…').chain(kept.chars().rev()).collect() } else { kept + "…" }
+    if keep_end {
+        std::iter::once('…').chain(kept.chars().rev()).collect()
+    } else {
+        kept + "…"
+    }
 }
 
 #[cfg(test)]
@@ -133,7 +161,13 @@ mod tests {
             column("ID", ["4f8553c4", "21ddcf31"]),
             column("STATUS", ["in progress", "pending"]),
             column("PRIO", ["3", "5"]),
-            column("TITLE", ["Rotate the signing keys of the shop, and tell all partners", "Fix the login"]),
+            column(
+                "TITLE",
+                [
+                    "Rotate the signing keys of the shop, and tell all partners",
+                    "Fix the login",
+                ],
+            ),
             column("TAGS", ["shop", "shop"]),
             column("CLAIMED BY", ["brave-heron", ""]),
             column("AGE", ["12m ago", "just now"]),
@@ -144,9 +178,16 @@ mod tests {
     #[test]
     fn columns_of_little_use_make_room_for_a_third_of_prose() {
         let at = |width| fitted(tasks(), width).swap_remove(1).join("|");
-        assert_eq!(at(80), "4f8553c4|in progress|Rotate the signing keys of …|brave-heron|12m ago|40%");
+        assert_eq!(
+            at(80),
+            "4f8553c4|in progress|Rotate the signing keys of …|brave-heron|12m ago|40%"
+        );
         assert_eq!(at(60), "4f8553c4|in progress|Rotate the signing keys…|brave-heron");
-        assert!(at(140).ends_with("tell all partners|shop|brave-heron|12m ago|40%"), "{}", at(140));
+        assert!(
+            at(140).ends_with("tell all partners|shop|brave-heron|12m ago|40%"),
+            "{}",
+            at(140)
+        );
     }
 
     #[test]

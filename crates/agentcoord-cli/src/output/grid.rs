@@ -20,11 +20,17 @@ pub(crate) struct Total {
 
 impl Total {
     pub(crate) fn exactly(total: usize) -> Self {
-        Self { total, is_minimum: false }
+        Self {
+            total,
+            is_minimum: false,
+        }
     }
 
     pub(crate) fn at_least(total: usize) -> Self {
-        Self { total, is_minimum: true }
+        Self {
+            total,
+            is_minimum: true,
+        }
     }
 
     pub(crate) fn number(self) -> usize {
@@ -76,14 +82,24 @@ pub(crate) struct Subject {
 
 impl Row {
     pub(crate) fn about(&mut self, opens: &'static str, id: &str, state: &'static str) {
-        self.subject = Some(Subject { opens, id: id.to_owned(), state });
+        self.subject = Some(Subject {
+            opens,
+            id: id.to_owned(),
+            state,
+        });
     }
 }
 
 impl Grid {
     /// Creates a table with these columns.
     pub(crate) fn new<const N: usize>(header: [&'static str; N]) -> Self {
-        Self { header: header.to_vec(), prose: Vec::new(), path: None, rows: Vec::new(), none: None }
+        Self {
+            header: header.to_vec(),
+            prose: Vec::new(),
+            path: None,
+            rows: Vec::new(),
+            none: None,
+        }
     }
 
     /// Sets the columns that are cut first when the terminal is too narrow. Without any, that is the widest one.
@@ -101,13 +117,20 @@ impl Grid {
 
     /// Sets the line that says why the table has no rows, in case it has none.
     pub(crate) fn or_line(self, none: impl Into<String>) -> Self {
-        Self { none: Some(none.into()), ..self }
+        Self {
+            none: Some(none.into()),
+            ..self
+        }
     }
 
     /// Adds a row, and returns it.
     pub(crate) fn row<const N: usize>(&mut self, tone: Tone, cells: [String; N]) -> &mut Row {
         let at = self.rows.len();
-        self.rows.push(Row { tone, cells: cells.to_vec(), subject: None });
+        self.rows.push(Row {
+            tone,
+            cells: cells.to_vec(),
+            subject: None,
+        });
         &mut self.rows[at]
     }
 
@@ -122,13 +145,22 @@ impl Grid {
     /// Returns the columns that are not empty in the first `most` rows: their positions and names.
     pub(crate) fn columns(&self, most: usize) -> Vec<(usize, &'static str)> {
         let has_any = |i: usize| self.rows.iter().take(most).any(|row| !row.cells[i].is_empty());
-        self.header.iter().copied().enumerate().filter(|(i, _)| has_any(*i)).collect()
+        self.header
+            .iter()
+            .copied()
+            .enumerate()
+            .filter(|(i, _)| has_any(*i))
+            .collect()
     }
 
     /// Returns the header and at most `most` rows as lines that fit into `width`. A table without rows has no lines.
     pub(super) fn lines(&self, most: usize, width: usize) -> Vec<Line> {
         let column = |(i, name): (usize, &str)| {
-            Column::new(self.sort(name), name, self.rows.iter().take(most).map(|row| &row.cells[i]))
+            Column::new(
+                self.sort(name),
+                name,
+                self.rows.iter().take(most).map(|row| &row.cells[i]),
+            )
         };
         let columns: Vec<Column> = self.columns(most).into_iter().map(column).collect();
         if columns.is_empty() {
@@ -139,7 +171,9 @@ impl Grid {
         // Words are not cut before, so a line can still be too long.
         table.with(Width::truncate(width + GAP).suffix("…").priority(PriorityMax::right()));
         let tones = std::iter::once(Tone::Strong).chain(self.rows.iter().map(|row| row.tone));
-        tones.zip(table.to_string().lines().map(|line| line.trim_end().to_owned())).collect()
+        tones
+            .zip(table.to_string().lines().map(|line| line.trim_end().to_owned()))
+            .collect()
     }
 
     fn sort(&self, name: &str) -> Sort {
@@ -161,8 +195,15 @@ mod tests {
     }
 
     fn grid() -> Grid {
-        let mut grid = Grid::new(["PATH", "HOLDER", "EMPTY", "INTENT"]).prose(["INTENT"]).path("PATH");
-        let cells = ["src/long/module/implementation.rs", "brave-heron", "", "a long story that nobody needs"];
+        let mut grid = Grid::new(["PATH", "HOLDER", "EMPTY", "INTENT"])
+            .prose(["INTENT"])
+            .path("PATH");
+        let cells = [
+            "src/long/module/implementation.rs",
+            "brave-heron",
+            "",
+            "a long story that nobody needs",
+        ];
         grid.row(Tone::Plain, cells.map(str::to_owned));
         grid
     }
@@ -170,7 +211,10 @@ mod tests {
     #[test]
     fn prose_gives_way_before_paths_and_paths_keep_their_end() {
         let last = |width| lines(width).pop().unwrap_or_default();
-        assert_eq!(last(62), "src/long/module/implementation.rs  brave-heron  a long story …");
+        assert_eq!(
+            last(62),
+            "src/long/module/implementation.rs  brave-heron  a long story …"
+        );
         assert_eq!(last(50), "…dule/implementation.rs  brave-heron  a long stor…");
     }
 
@@ -178,7 +222,10 @@ mod tests {
     fn every_line_fits_however_narrow_the_terminal_is() {
         for width in 20..100 {
             let lines = lines(width);
-            assert!(lines.iter().all(|line| line.chars().count() <= width), "{width}: {lines:?}");
+            assert!(
+                lines.iter().all(|line| line.chars().count() <= width),
+                "{width}: {lines:?}"
+            );
             assert!(!lines[0].contains("EMPTY"));
         }
     }

@@ -34,7 +34,12 @@ struct Envelope<'a, T> {
 /// # Errors
 /// When the answer cannot be written as JSON.
 pub(crate) fn envelope<T: Serialize>(data: &T, meta: &Meta) -> serde_json::Result<String> {
-    serde_json::to_string(&Envelope { v: VERSION, ok: true, data, meta })
+    serde_json::to_string(&Envelope {
+        v: VERSION,
+        ok: true,
+        data,
+        meta,
+    })
 }
 
 /// Escapes hidden characters in JSON text. The values stay the same, and no text can control a terminal.
@@ -80,8 +85,24 @@ struct ErrorBody<'a> {
 
 pub(crate) fn error(error: &CliError) -> String {
     let next = error.next.iter().map(|n| n.command.as_str()).collect();
-    let CliError { code, message, retryable, details, .. } = error;
-    let body = ErrorBody { code, message, retryable: *retryable, details, next };
-    let line = serde_json::to_string(&ErrorLine { v: VERSION, ok: false, error: body });
+    let CliError {
+        code,
+        message,
+        retryable,
+        details,
+        ..
+    } = error;
+    let body = ErrorBody {
+        code,
+        message,
+        retryable: *retryable,
+        details,
+        next,
+    };
+    let line = serde_json::to_string(&ErrorLine {
+        v: VERSION,
+        ok: false,
+        error: body,
+    });
     visible(&line.unwrap_or_else(|_| json!({"v": VERSION, "ok": false}).to_string())) + "\n"
 }

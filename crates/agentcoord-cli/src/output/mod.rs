@@ -180,7 +180,13 @@ pub(crate) fn emit(answer: &dyn Answer, meta: &Meta, form: Form<'_>) -> (Exit, b
             (Err(error), None) if error.kind() == ErrorKind::BrokenPipe => (answer.exit(), false),
             (Err(error), taken) => (fail(&unwritten(&error, taken, form), form.format), false),
         },
-        Err(cause) => (fail(&CliError::internal("the answer cannot be written as JSON", cause), form.format), false),
+        Err(cause) => (
+            fail(
+                &CliError::internal("the answer cannot be written as JSON", cause),
+                form.format,
+            ),
+            false,
+        ),
     }
 }
 
@@ -210,8 +216,13 @@ fn put(text: &str) -> std::io::Result<()> {
 
 /// Returns the error for an answer that could not be written. It names the lock or claim that the answer reports.
 fn unwritten(error: &std::io::Error, taken: Option<Taken>, form: Form<'_>) -> CliError {
-    let Some(Taken { fact, undo }) = taken else { return CliError::internal("stdout", error) };
-    let agent = form.agent.map(|name| format!("--as {} ", text::shell(name))).unwrap_or_default();
+    let Some(Taken { fact, undo }) = taken else {
+        return CliError::internal("stdout", error);
+    };
+    let agent = form
+        .agent
+        .map(|name| format!("--as {} ", text::shell(name)))
+        .unwrap_or_default();
     CliError::internal("stdout", format!("{error}; nevertheless, {fact}"))
         .next("to undo this", format!("agentcoord {agent}{undo}"))
 }

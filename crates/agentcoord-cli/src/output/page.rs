@@ -18,8 +18,12 @@ const WHOLE: usize = 1 << 16;
 /// The rows of a screen when the height of the terminal is unknown.
 const HEIGHT: usize = 40;
 /// Names that only the command line needs, and what pages show instead.
-const NAMES: [(&str, Option<&str>); 4] =
-    [("digest", None), ("token", None), ("session", None), ("payload", Some("details"))];
+const NAMES: [(&str, Option<&str>); 4] = [
+    ("digest", None),
+    ("token", None),
+    ("session", None),
+    ("payload", Some("details")),
+];
 
 /// A part of a page. Its texts may be foreign and are escaped when they are shown.
 #[derive(Debug)]
@@ -52,7 +56,14 @@ pub(crate) struct Page {
 impl Page {
     /// Creates a page of a size. Without a height, lists are shown whole.
     pub(crate) fn new(width: usize, height: Option<usize>) -> Self {
-        Self { parts: Vec::new(), width: width.max(20), height, colour: false, way: None, state: None }
+        Self {
+            parts: Vec::new(),
+            width: width.max(20),
+            height,
+            colour: false,
+            way: None,
+            state: None,
+        }
     }
 
     /// Sets that keys or links do what commands do elsewhere. `way` returns how to get to a command, or nothing.
@@ -75,7 +86,10 @@ impl Page {
             Colour::Never => false,
             Colour::Auto => is_terminal && !dumb,
         };
-        Self { colour, ..Self::new(width, height) }
+        Self {
+            colour,
+            ..Self::new(width, height)
+        }
     }
 
     /// Returns the number of rows for a list on a screen. Without a screen there is no limit.
@@ -128,7 +142,11 @@ impl Page {
 
     /// Adds text, indented: a diff with colours, all other text as a block.
     pub(crate) fn text(&mut self, text: &str, indent: usize) {
-        if text::is_diff(text) { self.diff(text, indent) } else { self.block(text, indent) }
+        if text::is_diff(text) {
+            self.diff(text, indent)
+        } else {
+            self.block(text, indent)
+        }
     }
 
     /// Adds a diff, indented, with colours for added and removed lines.
@@ -207,9 +225,15 @@ impl Page {
     /// Returns the lines of the page, each with the row of a table that it shows.
     pub(crate) fn lines_and_rows(&self) -> impl Iterator<Item = (Line, Option<&Row>)> {
         self.parts.iter().flat_map(|part| {
-            let rows = if let Part::Table(grid, _) = part { grid.rows() } else { &[] };
+            let rows = if let Part::Table(grid, _) = part {
+                grid.rows()
+            } else {
+                &[]
+            };
             // A table begins with its header.
-            let rows = std::iter::once(None).chain(rows.iter().map(Some)).chain(std::iter::repeat(None));
+            let rows = std::iter::once(None)
+                .chain(rows.iter().map(Some))
+                .chain(std::iter::repeat(None));
             part.lines(self.width).into_iter().zip(rows)
         })
     }
@@ -234,12 +258,14 @@ impl Part {
                 let line = |(name, value): &(String, String)| format!("{name:width$}  {}", text::line(value));
                 fields.iter().map(|field| (Tone::Plain, line(field))).collect()
             }
-            Self::Block(indent, lines) => {
-                text::block(lines).lines().map(|line| (Tone::Plain, indented(*indent, line))).collect()
-            }
-            Self::Diff(indent, diff) => {
-                text::block(diff).lines().map(|line| (Tone::of_diff(line), indented(*indent, line))).collect()
-            }
+            Self::Block(indent, lines) => text::block(lines)
+                .lines()
+                .map(|line| (Tone::Plain, indented(*indent, line)))
+                .collect(),
+            Self::Diff(indent, diff) => text::block(diff)
+                .lines()
+                .map(|line| (Tone::of_diff(line), indented(*indent, line)))
+                .collect(),
             Self::Table(grid, most) => grid.lines(*most, width),
         }
     }

@@ -40,7 +40,13 @@ const FOREIGN: usize = 300;
 /// Returns a text of another agent for an answer: one line, and not too long. More lines could look like other parts of the
 /// answer.
 pub(crate) fn foreign(text: &str) -> String {
-    let mut short: String = text.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(FOREIGN).collect();
+    let mut short: String = text
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
+        .chars()
+        .take(FOREIGN)
+        .collect();
     if short.len() < text.trim().len() && short.chars().count() == FOREIGN {
         short.push('…');
     }

@@ -35,7 +35,12 @@ impl Tone {
 
     pub(crate) fn of_diff(line: &str) -> Self {
         match line.as_bytes().first() {
-            _ if ["+++", "---", "diff ", "index "].iter().any(|head| line.starts_with(head)) => Self::Strong,
+            _ if ["+++", "---", "diff ", "index "]
+                .iter()
+                .any(|head| line.starts_with(head)) =>
+            {
+                Self::Strong
+            }
             Some(b'+') => Self::Added,
             Some(b'-') => Self::Bad,
             Some(b'@') => Self::Place,

@@ -24,7 +24,11 @@ impl Ending {
     /// When the system refuses a signal handler or a thread.
     pub(crate) fn of_output() -> Result<Self, CliError> {
         let gone = in_thread("agentcoord-stdout", reader_gone)?;
-        Ok(Self { signals: Signals::of_ending()?, done: Box::pin(gone), _keyboard: None })
+        Ok(Self {
+            signals: Signals::of_ending()?,
+            done: Box::pin(gone),
+            _keyboard: None,
+        })
     }
 
     /// As [`Ending::of_output`], and also ends with the key `q`.
@@ -33,7 +37,9 @@ impl Ending {
     /// As [`Ending::of_output`].
     pub(crate) fn of_screen() -> Result<Self, CliError> {
         let ending = Self::of_output()?;
-        let Some(keyboard) = Keys::read_singly() else { return Ok(ending) };
+        let Some(keyboard) = Keys::read_singly() else {
+            return Ok(ending);
+        };
         let quit = in_thread("agentcoord-keys", is_quit)?;
         let done = async move {
             tokio::select! {
@@ -41,7 +47,11 @@ impl Ending {
                 () = quit => {}
             }
         };
-        Ok(Self { signals: ending.signals, done: Box::pin(done), _keyboard: Some(keyboard) })
+        Ok(Self {
+            signals: ending.signals,
+            done: Box::pin(done),
+            _keyboard: Some(keyboard),
+        })
     }
 
     /// Waits for the end, and returns the exit code. Call it no more afterwards.
@@ -55,5 +65,9 @@ impl Ending {
 
 /// Waits for the key `q`. Returns false when there are no more keys.
 fn is_quit() -> bool {
-    std::io::stdin().lock().bytes().map_while(Result::ok).any(|key| key == b'q')
+    std::io::stdin()
+        .lock()
+        .bytes()
+        .map_while(Result::ok)
+        .any(|key| key == b'q')
 }

@@ -26,7 +26,9 @@ pub(crate) struct Signals(Caught);
 
 impl Signals {
     pub(crate) fn of(signals: &[Signal]) -> Result<Self, CliError> {
-        Caught::of(signals).map(Self).map_err(|cause| CliError::internal("a signal cannot be caught", cause))
+        Caught::of(signals)
+            .map(Self)
+            .map_err(|cause| CliError::internal("a signal cannot be caught", cause))
     }
 
     /// Catches the signals that ask a process to end.
@@ -65,7 +67,9 @@ pub(crate) fn exit_of_signal(signal: Signal) -> Exit {
 /// When the system refuses a thread.
 pub(crate) fn start_thread(name: &str, run: impl FnOnce() + Send + 'static) -> Result<(), CliError> {
     let thread = std::thread::Builder::new().name(name.to_owned()).spawn(run);
-    thread.map(drop).map_err(|cause| CliError::internal("a thread cannot be started", cause))
+    thread
+        .map(drop)
+        .map_err(|cause| CliError::internal("a thread cannot be started", cause))
 }
 
 /// Runs a blocking wait in a thread of its own, and returns a future that resolves when the wait returns true. The
@@ -97,7 +101,9 @@ pub(crate) fn in_thread(
 pub(crate) fn is_below(one: &Running, pid: u32, all: &[Running]) -> bool {
     let parent = |one: &&Running| all.iter().find(|other| other.pid == one.parent);
     // Ids can be reused while the processes are read, so the parents may form a circle.
-    std::iter::successors(parent(&one), parent).take(all.len()).any(|above| above.pid == pid)
+    std::iter::successors(parent(&one), parent)
+        .take(all.len())
+        .any(|above| above.pid == pid)
 }
 
 /// # Errors
@@ -120,7 +126,11 @@ pub(crate) fn name_of(words: &[String]) -> String {
     let program = words.first().map_or("", String::as_str);
     let name = programs::name(program);
     let clean: String = name.chars().filter(|c| !c.is_control()).take(64).collect();
-    if clean.trim().is_empty() { "command".to_owned() } else { clean.trim().to_owned() }
+    if clean.trim().is_empty() {
+        "command".to_owned()
+    } else {
+        clean.trim().to_owned()
+    }
 }
 
 /// Starts a command, forwards signals to it, and waits for its end. Returns the exit code that a shell would return.
@@ -153,7 +163,9 @@ pub(crate) fn spawn_apart(command: &mut Command) -> std::io::Result<Child> {
 }
 
 fn spawn(command: &mut Command) -> std::io::Result<Child> {
-    command.spawn().inspect(|child| child.id().into_iter().for_each(signals::hold_group))
+    command
+        .spawn()
+        .inspect(|child| child.id().into_iter().for_each(signals::hold_group))
 }
 
 fn cannot_start(command: &Command, error: &std::io::Error) -> Exit {

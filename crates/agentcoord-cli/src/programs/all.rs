@@ -29,7 +29,13 @@ const CLAUDE_EVENTS: &[(&str, Moment)] = &[
     ("SessionEnd", Moment::End),
 ];
 
-const CLAUDE_HEARS: &[Moment] = &[Moment::Begin, Moment::SubagentBegin, Moment::Prompt, Moment::Before, Moment::After];
+const CLAUDE_HEARS: &[Moment] = &[
+    Moment::Begin,
+    Moment::SubagentBegin,
+    Moment::Prompt,
+    Moment::Before,
+    Moment::After,
+];
 
 /// The fields of most programs. VS Code has its own names for two of them.
 const FIELDS: Fields = Fields {
@@ -65,7 +71,11 @@ pub(crate) static PROGRAMS: [Program; 10] = [
         word: "claude",
         // `init` also writes hooks for Cursor itself, so its events to these mean nothing. Copilot CLI and VS Code have no
         // others.
-        guests: &[("cursor_version", None), ("hookEventName", Some("vscode")), ("timestamp", Some("copilot"))],
+        guests: &[
+            ("cursor_version", None),
+            ("hookEventName", Some("vscode")),
+            ("timestamp", Some("copilot")),
+        ],
         fields: FIELDS,
         events: CLAUDE_EVENTS,
         hears: CLAUDE_HEARS,
@@ -101,13 +111,21 @@ pub(crate) static PROGRAMS: [Program; 10] = [
             turn: Some(TURN),
             rival: None,
             switch: Some(Switch {
-                files: &[".claude/settings.local.json", ".claude/settings.json", "~/.claude/settings.json"],
+                files: &[
+                    ".claude/settings.local.json",
+                    ".claude/settings.json",
+                    "~/.claude/settings.json",
+                ],
                 key: "/disableAllHooks",
                 off: true,
             }),
         },
         advice: None,
-        servers: Some(Servers::Json { files: &[".mcp.json"], key: "mcpServers", server: SERVER }),
+        servers: Some(Servers::Json {
+            files: &[".mcp.json"],
+            key: "mcpServers",
+            server: SERVER,
+        }),
     },
     Program {
         name: "codex",
@@ -136,7 +154,9 @@ pub(crate) static PROGRAMS: [Program; 10] = [
             }),
         },
         advice: Some("run `codex` here and type /hooks: it skips new hooks silently until you trust them"),
-        servers: Some(Servers::Toml { file: ".codex/config.toml" }),
+        servers: Some(Servers::Toml {
+            file: ".codex/config.toml",
+        }),
     },
     Program {
         name: "cursor",
@@ -171,7 +191,11 @@ pub(crate) static PROGRAMS: [Program; 10] = [
             switch: None,
         },
         advice: None,
-        servers: Some(Servers::Json { files: &[".cursor/mcp.json"], key: "mcpServers", server: SERVER }),
+        servers: Some(Servers::Json {
+            files: &[".cursor/mcp.json"],
+            key: "mcpServers",
+            server: SERVER,
+        }),
     },
     Program {
         name: "gemini",
@@ -188,7 +212,11 @@ pub(crate) static PROGRAMS: [Program; 10] = [
             ("SessionEnd", Moment::End),
         ],
         hears: &[Moment::Begin, Moment::Prompt, Moment::After],
-        tools: &[("write_file", Tool::Edit), ("replace", Tool::Edit), ("run_shell_command", Tool::Shell)],
+        tools: &[
+            ("write_file", Tool::Edit),
+            ("replace", Tool::Edit),
+            ("run_shell_command", Tool::Shell),
+        ],
         form: Form::Gemini,
         binary: "gemini",
         folder: ".gemini",
@@ -221,7 +249,12 @@ pub(crate) static PROGRAMS: [Program; 10] = [
         fields: FIELDS,
         events: EVENTS,
         hears: &[Moment::After],
-        tools: &[("edit", Tool::Edit), ("write", Tool::Edit), ("apply_patch", Tool::Edit), ("bash", Tool::Shell)],
+        tools: &[
+            ("edit", Tool::Edit),
+            ("write", Tool::Edit),
+            ("apply_patch", Tool::Edit),
+            ("bash", Tool::Shell),
+        ],
         form: Form::Claude,
         binary: "opencode",
         folder: ".opencode",
@@ -241,7 +274,11 @@ pub(crate) static PROGRAMS: [Program; 10] = [
         title: "Goose",
         word: "goose",
         guests: &[],
-        fields: Fields { event: &["/event"], cwd: &["/working_dir"], ..FIELDS },
+        fields: Fields {
+            event: &["/event"],
+            cwd: &["/working_dir"],
+            ..FIELDS
+        },
         events: CLAUDE_EVENTS,
         hears: &[],
         tools: &[("write", Tool::Edit), ("edit", Tool::Edit), ("shell", Tool::Shell)],
@@ -253,7 +290,10 @@ pub(crate) static PROGRAMS: [Program; 10] = [
                 ".agents/plugins/agentcoord/plugin.json",
                 "{ \"name\": \"agentcoord\", \"version\": \"1.0.0\", \"description\": \"Locks files before an edit.\" }\n",
             ),
-            (".agents/plugins/agentcoord/hooks/hooks.json", include_str!("goose.json")),
+            (
+                ".agents/plugins/agentcoord/hooks/hooks.json",
+                include_str!("goose.json"),
+            ),
         ]),
         advice: None,
         servers: None,
@@ -267,8 +307,18 @@ pub(crate) static PROGRAMS: [Program; 10] = [
             event: &["/hookName"],
             session: &["/taskId"],
             cwd: &["/workspaceRoots/0"],
-            tool: &["/preToolUse/toolName", "/postToolUse/toolName", "/tool_call/name", "/tool_result/name"],
-            input: &["/preToolUse/parameters", "/postToolUse/parameters", "/tool_call/input", "/tool_result/input"],
+            tool: &[
+                "/preToolUse/toolName",
+                "/postToolUse/toolName",
+                "/tool_call/name",
+                "/tool_result/name",
+            ],
+            input: &[
+                "/preToolUse/parameters",
+                "/postToolUse/parameters",
+                "/tool_call/input",
+                "/tool_result/input",
+            ],
         },
         events: &[
             ("TaskStart", Moment::Begin),
@@ -382,7 +432,11 @@ pub(crate) static PROGRAMS: [Program; 10] = [
         folder: ".kiro",
         hooks: Hooks::Files(&[(".kiro/hooks/agentcoord.json", include_str!("kiro.json"))]),
         advice: None,
-        servers: Some(Servers::Json { files: &[".kiro/settings/mcp.json"], key: "mcpServers", server: SERVER }),
+        servers: Some(Servers::Json {
+            files: &[".kiro/settings/mcp.json"],
+            key: "mcpServers",
+            server: SERVER,
+        }),
     },
     Program {
         name: "amp",

@@ -24,13 +24,28 @@ impl Chromium {
 
     /// Like `open`, for a screen with several device pixels for each CSS pixel.
     pub(crate) fn open_scaled(server: &mut Server, width: u32, height: u32, scale: u32) -> Self {
-        let driver = Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).spawn();
+        let driver = Command::new("chromedriver")
+            .arg("--port=0")
+            .stdout(Stdio::piped())
+            .spawn();
         let mut driver = driver.expect("chromedriver cannot be started; `cargo xtask setup` installs it");
-        let mut lines = BufReader::new(driver.stdout.take().unwrap()).lines().map(Result::unwrap);
-        let port =
-            lines.find_map(|line| Some(line.split_once("successfully on port ")?.1.trim_end_matches('.').to_owned()));
+        let mut lines = BufReader::new(driver.stdout.take().unwrap())
+            .lines()
+            .map(Result::unwrap);
+        let port = lines.find_map(|line| {
+            Some(
+                line.split_once("successfully on port ")?
+                    .1
+                    .trim_end_matches('.')
+                    .to_owned(),
+            )
+        });
         let address = format!("127.0.0.1:{}", port.unwrap());
-        let mut browser = Self { driver, address, session: String::new() };
+        let mut browser = Self {
+            driver,
+            address,
+            session: String::new(),
+        };
         let options = json!({
             "args": ["--headless=new", "--no-sandbox"],
             "mobileEmulation": {"deviceMetrics": {"width": width, "height": height, "pixelRatio": scale}},
@@ -65,7 +80,12 @@ impl Chromium {
 
     /// Opens another tab, and returns the one before.
     pub(crate) fn open_tab(&self) -> Value {
-        let reply = send(&self.address, &format!("GET /session{}/window", self.session), &[&self.host()], "");
+        let reply = send(
+            &self.address,
+            &format!("GET /session{}/window", self.session),
+            &[&self.host()],
+            "",
+        );
         let mut before: Value = serde_json::from_str(&reply.body).unwrap();
         let tab = self.call("/window/new", &json!({"type": "tab"}));
         self.turn_to(&tab["handle"]);
@@ -74,7 +94,12 @@ impl Chromium {
 
     /// Returns a PNG of the window.
     pub(crate) fn screenshot(&self) -> Vec<u8> {
-        let reply = send(&self.address, &format!("GET /session{}/screenshot", self.session), &[&self.host()], "");
+        let reply = send(
+            &self.address,
+            &format!("GET /session{}/screenshot", self.session),
+            &[&self.host()],
+            "",
+        );
         let answer: Value = serde_json::from_str(&reply.body).unwrap();
         BASE64_STANDARD.decode(answer["value"].as_str().unwrap()).unwrap()
     }
@@ -98,7 +123,10 @@ impl Chromium {
     /// Waits for an element, and returns the command prefix for it.
     pub(crate) fn find(&self, path: &str) -> String {
         let element = self.call("/element", &json!({"using": "xpath", "value": path}));
-        format!("/element/{}", element.as_object().unwrap().values().next().unwrap().as_str().unwrap())
+        format!(
+            "/element/{}",
+            element.as_object().unwrap().values().next().unwrap().as_str().unwrap()
+        )
     }
 
     /// Clicks an element. That fails when something else covers it.

@@ -27,7 +27,11 @@ fn press(browser: &Chromium, button: &str) {
     loop {
         browser.click(button);
         browser.find("//*[@id='said'][normalize-space()]");
-        if !browser.script("return document.getElementById('said').textContent").to_string().contains("Press again") {
+        if !browser
+            .script("return document.getElementById('said').textContent")
+            .to_string()
+            .contains("Press again")
+        {
             return;
         }
     }
@@ -37,7 +41,11 @@ fn assert_nothing_is_wider_than_the_screen(browser: &Chromium) {
     let wide = browser.script(
         "const { scrollWidth, clientWidth } = document.getElementById('page'); return scrollWidth - clientWidth",
     );
-    assert!(wide.as_i64().unwrap() <= 0, "{wide} pixels, {}", browser.script("return location.href"));
+    assert!(
+        wide.as_i64().unwrap() <= 0,
+        "{wide} pixels, {}",
+        browser.script("return location.href")
+    );
 }
 
 #[test]
@@ -50,7 +58,18 @@ fn agent_waits_until_a_person_has_decided_on_the_page() {
         browser.find("//h1[.='Nothing needs you']");
 
         std::fs::write(repository.root().join("a.diff"), DIFF).unwrap();
-        let ask = |what| ["approvals", "request", "edit", what, "--diff", "@a.diff", "--wait", "10m"];
+        let ask = |what| {
+            [
+                "approvals",
+                "request",
+                "edit",
+                what,
+                "--diff",
+                "@a.diff",
+                "--wait",
+                "10m",
+            ]
+        };
         let waiting = terminal.agent("ann").start(&ask("Edit a column"));
         browser.click("//li/a[contains(., 'Edit a column') and not(contains(., 'edit:'))]");
         browser.find("//li//pre[contains(., 'ALTER TABLE keys ADD used INT;')]");
@@ -70,7 +89,11 @@ fn agent_waits_until_a_person_has_decided_on_the_page() {
         browser.find("//td[.='bob']");
         press(&browser, "//button[.='reject']");
         let said = waiting.finish();
-        assert!(said.exit == 5 && said.stdout.contains("still in use"), "{}", said.stdout);
+        assert!(
+            said.exit == 5 && said.stdout.contains("still in use"),
+            "{}",
+            said.stdout
+        );
         browser.find("//h1[.='Nothing needs you']");
     }
 }
@@ -80,7 +103,9 @@ fn cancelling_a_task_takes_a_deliberate_step_that_says_so() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     // The only thing that can be done with a scheduled task is to cancel it.
-    let id = terminal.run(&["-o", "id", "tasks", "add", "Rotate the keys", "--not-before", "1h"]).stdout;
+    let id = terminal
+        .run(&["-o", "id", "tasks", "add", "Rotate the keys", "--not-before", "1h"])
+        .stdout;
     let status = || terminal.data(&["tasks", "show", id.trim()])["task"]["status"].take();
     let mut server = Server::start(&terminal, &[]);
     let browser = Chromium::open(&mut server, 1280, 800);
@@ -115,7 +140,9 @@ fn seven_tabs_are_live_and_can_act() {
         browser.visit(&format!("http://{}/", server.address));
         browser.find("//h1[.='Nothing needs you']");
     }
-    let waiting = terminal.agent("ann").start(&["approvals", "request", "deploy", "v2", "--wait", "10m"]);
+    let waiting = terminal
+        .agent("ann")
+        .start(&["approvals", "request", "deploy", "v2", "--wait", "10m"]);
     browser.click("//li/a[contains(., 'v2')]");
     press(&browser, "//button[.='approve']");
     assert_eq!(waiting.finish().exit, 0, "approved");
@@ -189,7 +216,16 @@ fn foreign_text_is_only_text_on_every_page() {
         vec!["locks", "acquire", "<script>window.ran=1</script>/a b.rs", "-m", evil],
         vec!["tasks", "add", evil, "--tag", name, "--description", "@long"],
         vec!["board", "post", evil, evil],
-        vec!["approvals", "request", name, evil, "--diff", "@long", "--payload", "@long"],
+        vec![
+            "approvals",
+            "request",
+            name,
+            evil,
+            "--diff",
+            "@long",
+            "--payload",
+            "@long",
+        ],
     ] {
         let said = agent.run(&words);
         assert!(matches!(said.exit, 0 | 6), "{:?}: {}", &words[..2], said.stderr);

@@ -28,7 +28,13 @@ fn file_with_a_long_path_can_be_locked() {
     let long = ["a-directory-with-a-long-name"; 12].join("/");
     fs::create_dir_all(repository.root.join(&long)).unwrap();
     repository.said("ann", &["locks", "acquire", &format!("{long}/file")]);
-    assert_eq!(repository.run("bob", &["locks", "acquire", &format!("{long}/file")]).status.code(), Some(4));
+    assert_eq!(
+        repository
+            .run("bob", &["locks", "acquire", &format!("{long}/file")])
+            .status
+            .code(),
+        Some(4)
+    );
 }
 
 #[test]
@@ -36,7 +42,10 @@ fn command_runs_under_a_lock_and_returns_its_code() {
     let repository = Repository::new();
     let under = |words: &[&str]| repository.run("ann", &[&["locks", "run", "src/a.rs", "--", PROGRAM], words].concat());
     let listed = under(&["locks"]);
-    assert!(String::from_utf8_lossy(&listed.stdout).contains("src/a.rs"), "{listed:?}");
+    assert!(
+        String::from_utf8_lossy(&listed.stdout).contains("src/a.rs"),
+        "{listed:?}"
+    );
     assert_eq!(under(&["tasks", "show", "ffffffff"]).status.code(), Some(3));
     assert_eq!(repository.said("ann", &["locks"]).trim(), "nothing is locked");
 }
@@ -51,7 +60,10 @@ fn hook_refuses_an_edit_of_a_locked_file() {
     assert!(held.contains("src/a.rs"), "{held}");
     repository.event("claude-code", "claude-SessionEnd.json");
     repository.said("bob", &["locks", "acquire", "src/a.rs"]);
-    for event in ["claude-PreToolUse-Edit.json", "windows/claude-PreToolUse-PowerShell.json"] {
+    for event in [
+        "claude-PreToolUse-Edit.json",
+        "windows/claude-PreToolUse-PowerShell.json",
+    ] {
         assert_refused(&repository.event("claude-code", event));
     }
 }
@@ -71,9 +83,17 @@ fn tasks_go_from_one_agent_to_the_next() {
 fn page_is_served_to_those_who_sign_in() {
     let repository = Repository::new();
     let mut command = repository.agent("ann");
-    let mut server = command.args(["serve", "--address", "127.0.0.1:0"]).stderr(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(server.stderr.take().unwrap()).lines().map(Result::unwrap);
-    let address = lines.find_map(|line| Some(line.split_once("http://")?.1.split('/').next()?.to_owned())).unwrap();
+    let mut server = command
+        .args(["serve", "--address", "127.0.0.1:0"])
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(server.stderr.take().unwrap())
+        .lines()
+        .map(Result::unwrap);
+    let address = lines
+        .find_map(|line| Some(line.split_once("http://")?.1.split('/').next()?.to_owned()))
+        .unwrap();
     let mut page = TcpStream::connect(&address).unwrap();
     write!(page, "GET / HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n").unwrap();
     let mut answer = String::new();
@@ -101,17 +121,28 @@ fn doctor_finds_the_command_and_the_hooks_whatever_their_line_ends_are() {
     }
     let said = repository.said("ann", &["doctor"]);
     for program in ["Claude Code", "opencode"] {
-        assert!(said.lines().any(|line| line.contains(program) && line.contains("the hooks work")), "{said}");
+        assert!(
+            said.lines()
+                .any(|line| line.contains(program) && line.contains("the hooks work")),
+            "{said}"
+        );
     }
 }
 
 #[test]
 fn answer_of_a_hook_ends_while_its_command_keeps_the_turn() {
     let repository = Repository::new();
-    let event = repository.recorded("windows/claude-PreToolUse-PowerShell.json").replace("Set-Content", "cargo test");
+    let event = repository
+        .recorded("windows/claude-PreToolUse-PowerShell.json")
+        .replace("Set-Content", "cargo test");
     let hook = |event: &str| answer(repository.agent("").args(["hook", "claude-code", "shell"]), event);
     assert_eq!(hook(&event), "");
     let status = repository.said("ann", &["status"]);
-    assert!(status.lines().any(|line| line.contains("@machine/build") && line.contains("cargo test")), "{status}");
+    assert!(
+        status
+            .lines()
+            .any(|line| line.contains("@machine/build") && line.contains("cargo test")),
+        "{status}"
+    );
     hook(&event.replace("PreToolUse", "PostToolUse"));
 }

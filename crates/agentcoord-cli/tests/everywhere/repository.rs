@@ -19,7 +19,10 @@ pub(crate) struct Repository {
 impl Repository {
     pub(crate) fn new() -> Self {
         let home = tempfile::tempdir().unwrap();
-        let repository = Self { root: home.path().join("my shop"), home };
+        let repository = Self {
+            root: home.path().join("my shop"),
+            home,
+        };
         repository.write(".git/HEAD", "ref: refs/heads/main\n");
         repository.write("src/a.rs", "fn a() {}\n");
         for dir in [".git/objects", ".git/refs"] {
@@ -41,13 +44,23 @@ impl Repository {
     /// Returns a call of a program by a person. `..` is the home directory, and the `PATH` has it and `agentcoord`.
     pub(crate) fn program(&self, program: impl AsRef<Path>) -> Command {
         let mut command = Command::new(program.as_ref());
-        let is_setting = |name: &str| ["AGENTCOORD_", "XDG_", "HOME"].iter().any(|begin| name.starts_with(begin));
+        let is_setting = |name: &str| {
+            ["AGENTCOORD_", "XDG_", "HOME"]
+                .iter()
+                .any(|begin| name.starts_with(begin))
+        };
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_setting(&name.to_string_lossy())) {
             command.env_remove(name);
         }
-        let mut path = vec![self.home.path().to_owned(), Path::new(PROGRAM).parent().unwrap().to_owned()];
+        let mut path = vec![
+            self.home.path().to_owned(),
+            Path::new(PROGRAM).parent().unwrap().to_owned(),
+        ];
         path.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap()));
-        command.current_dir(&self.root).env(HOME, self.home.path()).env("PATH", std::env::join_paths(path).unwrap());
+        command
+            .current_dir(&self.root)
+            .env(HOME, self.home.path())
+            .env("PATH", std::env::join_paths(path).unwrap());
         command
     }
 
@@ -69,9 +82,14 @@ impl Repository {
 
     /// Returns a recorded event of a coding agent, as if it had happened here.
     pub(crate) fn recorded(&self, name: &str) -> String {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/events").join(name);
+        let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../../compat/events")
+            .join(name);
         let root = self.root.to_str().unwrap().replace('\\', r"\\");
-        fs::read_to_string(path).unwrap().replace("/w/shop", &root).replace(r"C:\\w\\shop", &root)
+        fs::read_to_string(path)
+            .unwrap()
+            .replace("/w/shop", &root)
+            .replace(r"C:\\w\\shop", &root)
     }
 
     /// Passes a recorded event to its hook, and returns the answer.
@@ -82,7 +100,12 @@ impl Repository {
 
 /// Returns what a program prints for an input. It must succeed.
 pub(crate) fn answer(command: &mut Command, input: &str) -> String {
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
     child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{:?}: {output:?}", command.get_args());
@@ -91,5 +114,8 @@ pub(crate) fn answer(command: &mut Command, input: &str) -> String {
 
 #[track_caller]
 pub(crate) fn assert_refused(answer: &str) {
-    assert!(answer.contains(r#""permissionDecision":"deny""#) && answer.contains("locked by bob"), "{answer}");
+    assert!(
+        answer.contains(r#""permissionDecision":"deny""#) && answer.contains("locked by bob"),
+        "{answer}"
+    );
 }

@@ -27,7 +27,11 @@ fn spellings_that_only_windows_knows_are_one_lock() {
     let repository = Repository::new();
     repository.said("bob", &["locks", "acquire", "src/a.rs"]);
     let root = repository.root.to_str().unwrap();
-    for spelling in [r".\src/a.rs.", &format!(r"\\?\{root}\src\a.rs"), &format!("{root}/src/a.rs").to_lowercase()] {
+    for spelling in [
+        r".\src/a.rs.",
+        &format!(r"\\?\{root}\src\a.rs"),
+        &format!("{root}/src/a.rs").to_lowercase(),
+    ] {
         let refused = repository.run("ann", &["locks", "acquire", spelling]);
         assert_eq!(refused.status.code(), Some(4), "{spelling}: {refused:?}");
     }
@@ -49,7 +53,10 @@ fn edits_and_commands_of_each_program_lock_a_free_file_and_leave_a_held_one() {
             repository.said("bob", &["locks", "release", "src/a.rs"]);
             assert_eq!(hook(&format!("PreToolUse-{tool}")), "");
             let held = repository.said("bob", &["locks"]);
-            assert!(held.contains(&format!("src/a.rs  {sender}-")) && held.lines().count() == 2, "{tool}: {held}");
+            assert!(
+                held.contains(&format!("src/a.rs  {sender}-")) && held.lines().count() == 2,
+                "{tool}: {held}"
+            );
         }
     }
 }
@@ -68,7 +75,10 @@ fn paths_of_git_bash_lead_to_their_files() {
         "Git.exe restore ~/'my shop/src/a.rs'",
     ] {
         event["tool_input"] = json!({"command": command});
-        assert_refused(&answer(repository.agent("").args(["hook", "claude-code"]), &event.to_string()));
+        assert_refused(&answer(
+            repository.agent("").args(["hook", "claude-code"]),
+            &event.to_string(),
+        ));
     }
 }
 
@@ -78,7 +88,12 @@ fn locks_of_a_coding_agent_end_with_its_process() {
     let claude = repository.root.with_file_name("claude.exe");
     fs::copy(std::env::var_os("COMSPEC").unwrap(), &claude).unwrap();
     let event = repository.recorded("windows/claude-PreToolUse-Edit.json");
-    answer(repository.program(claude).args(["/c", "agentcoord", "hook", "claude-code"]), &event);
+    answer(
+        repository
+            .program(claude)
+            .args(["/c", "agentcoord", "hook", "claude-code"]),
+        &event,
+    );
     let told = repository.event("codex", "windows/codex-PreToolUse-apply_patch.json");
     assert!(told.contains("has ended without finishing"), "{told}");
 }
@@ -106,8 +121,18 @@ fn work_goes_on_while_a_virus_scanner_has_the_state_open_and_a_purge_follows() {
     let said = |name: &str, words: &[&str]| repository.said(name, &[&["--namespace", "shop"], words].concat());
     said("", &["tasks", "add", "Rotate the keys"]);
     let state = repository.root.join(".git/agentcoord");
-    let scan = |entry: walkdir::DirEntry| OpenOptions::new().read(true).share_mode(NO_DELETE).open(entry.path()).ok();
-    let open: Vec<File> = walkdir::WalkDir::new(&state).into_iter().flatten().filter_map(scan).collect();
+    let scan = |entry: walkdir::DirEntry| {
+        OpenOptions::new()
+            .read(true)
+            .share_mode(NO_DELETE)
+            .open(entry.path())
+            .ok()
+    };
+    let open: Vec<File> = walkdir::WalkDir::new(&state)
+        .into_iter()
+        .flatten()
+        .filter_map(scan)
+        .collect();
     assert!(!open.is_empty());
     assert!(said("bob", &["tasks", "claim"]).contains("Rotate the keys"));
     said("bob", &["agents", "deregister"]);

@@ -12,9 +12,14 @@ fn git(repository: &Repository, words: &[&str]) -> String {
 /// Returns a repository with a commit and a check, in which git writes the line ends of Windows.
 fn project() -> Repository {
     let repository = Repository::new();
-    repository.write(".git/config", "[user]\nname = Ann\nemail = ann@localhost\n[core]\nautocrlf = true\n");
-    repository
-        .write("../.config/agentcoord/config.toml", "check = 'grep -q good .env && ! grep -r \"is bad\" src'\r\n");
+    repository.write(
+        ".git/config",
+        "[user]\nname = Ann\nemail = ann@localhost\n[core]\nautocrlf = true\n",
+    );
+    repository.write(
+        "../.config/agentcoord/config.toml",
+        "check = 'grep -q good .env && ! grep -r \"is bad\" src'\r\n",
+    );
     repository.write(".gitignore", ".env\n");
     repository.write(".env", "good");
     repository.write("CHANGELOG.md", "- first\r\n");
@@ -31,10 +36,20 @@ fn agent_checks_and_commits_only_its_own_files() {
         repository.said(agent, &["locks", "acquire", file]);
         repository.write(file, text);
     }
-    let all = repository.program("git").args(["commit", "--all", "--message", "all"]).output().unwrap();
-    assert!(String::from_utf8_lossy(&all.stderr).contains("src/a.rs (bob)"), "{all:?}");
+    let all = repository
+        .program("git")
+        .args(["commit", "--all", "--message", "all"])
+        .output()
+        .unwrap();
+    assert!(
+        String::from_utf8_lossy(&all.stderr).contains("src/a.rs (bob)"),
+        "{all:?}"
+    );
     let tried = repository.run("bob", &["try"]);
-    assert!(!tried.status.success() && format!("{tried:?}").contains("a.rs:is bad"), "{tried:?}");
+    assert!(
+        !tried.status.success() && format!("{tried:?}").contains("a.rs:is bad"),
+        "{tried:?}"
+    );
     // An editor replaces the file that the scratch worktree has a copy of.
     for (text, passes) in [("other", false), ("good", true)] {
         std::fs::remove_file(repository.root.join(".env")).unwrap();
@@ -75,7 +90,12 @@ fn hook_that_init_writes_runs_in_the_usual_shell_and_passes_where_the_command_is
     let settings: Value = serde_json::from_str(&repository.read(".claude/settings.json")).unwrap();
     let path: Vec<_> = std::env::split_paths(&std::env::var_os("PATH").unwrap()).collect();
     let mut shell = repository.program(startable(if USES_POWERSHELL { "pwsh" } else { "sh" }, &path));
-    shell.args(["-c", settings["hooks"]["PreToolUse"][0]["hooks"][0]["command"].as_str().unwrap()]);
+    shell.args([
+        "-c",
+        settings["hooks"]["PreToolUse"][0]["hooks"][0]["command"]
+            .as_str()
+            .unwrap(),
+    ]);
     let event = repository.recorded("claude-PreToolUse-Edit.json");
     assert_refused(&answer(&mut shell, &event));
     assert_eq!(answer(shell.env("PATH", "/usr/bin:/bin"), &event), "");

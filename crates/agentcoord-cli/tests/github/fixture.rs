@@ -75,7 +75,11 @@ impl Project {
         let directory = tempfile::tempdir().unwrap();
         let top = directory.path().canonicalize().unwrap();
 
-        let project = Self { github: Server::start(&top), top, _directory: directory };
+        let project = Self {
+            github: Server::start(&top),
+            top,
+            _directory: directory,
+        };
         project.sh(".", &format!("{SETUP}{script}"));
         project
     }
@@ -83,7 +87,11 @@ impl Project {
     /// Runs a script, asserts its exit code, and returns everything that it printed.
     #[track_caller]
     pub(crate) fn expect(&self, dir: &str, exit: i32, script: &str) -> String {
-        let output = self.create_shell(dir).arg(format!("exec 2>&1{PRELUDE}{script}")).output().unwrap();
+        let output = self
+            .create_shell(dir)
+            .arg(format!("exec 2>&1{PRELUDE}{script}"))
+            .output()
+            .unwrap();
         let text = String::from_utf8_lossy(&output.stdout).trim_end().to_owned();
 
         let unexpected = self.github.state().unexpected.clone();
@@ -108,7 +116,10 @@ impl Project {
     #[track_caller]
     pub(crate) fn assert_main_has(&self, files: &str) {
         assert_eq!(self.on_server("git ls-tree --name-only main"), files);
-        assert_eq!(self.on_server("git rev-parse main"), self.sh("repo", "git rev-parse main"));
+        assert_eq!(
+            self.on_server("git rev-parse main"),
+            self.sh("repo", "git rev-parse main")
+        );
     }
 
     /// Adds a pull request that was open before the landing.
@@ -133,21 +144,40 @@ impl Project {
 
     /// Returns the files that each run of the check saw.
     pub(crate) fn list_checks(&self) -> Vec<String> {
-        std::fs::read_to_string(self.top.join("checks")).unwrap().lines().map(str::to_owned).collect()
+        std::fs::read_to_string(self.top.join("checks"))
+            .unwrap()
+            .lines()
+            .map(str::to_owned)
+            .collect()
     }
 
     pub(crate) fn count_pushes(&self) -> usize {
-        std::fs::read_to_string(self.top.join("pushes")).unwrap().lines().count()
+        std::fs::read_to_string(self.top.join("pushes"))
+            .unwrap()
+            .lines()
+            .count()
     }
 
     fn create_shell(&self, dir: &str) -> Command {
         let bin = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap();
-        let path = format!("{}/bin:{}:{}", self.top.display(), bin.display(), std::env::var("PATH").unwrap());
+        let path = format!(
+            "{}/bin:{}:{}",
+            self.top.display(),
+            bin.display(),
+            std::env::var("PATH").unwrap()
+        );
         let proxy = format!("http://{}", self.github.address);
 
         let mut shell = Command::new("sh");
-        shell.arg("-c").current_dir(self.top.join(dir)).stdin(Stdio::null()).env_clear();
-        shell.env("TOP", &self.top).env("HOME", self.top.join("home")).env("PATH", path);
+        shell
+            .arg("-c")
+            .current_dir(self.top.join(dir))
+            .stdin(Stdio::null())
+            .env_clear();
+        shell
+            .env("TOP", &self.top)
+            .env("HOME", self.top.join("home"))
+            .env("PATH", path);
         shell.envs([
             ("AGENTCOORD_AGENT", "amber"),
             ("AGENTCOORD_BACKEND", "files"),

@@ -14,15 +14,24 @@ const TOPIC: &str = "branch topic; append ours one";
 #[test]
 fn a_branch_lands_through_a_new_pull_request() {
     let project = Project::new(TOPIC);
-    project.sh("topic", "git commit --quiet --amend -m '--title with dashes' -m '@Why it matters.'; land --pr");
+    project.sh(
+        "topic",
+        "git commit --quiet --amend -m '--title with dashes' -m '@Why it matters.'; land --pr",
+    );
 
     project.assert_main_has("log ours");
     assert_eq!(project.list_pull_requests(), ["topic into main: merged"]);
     assert_eq!(project.list_checks(), ["log ours"]);
-    assert_eq!(project.on_server("git rev-parse main^2"), project.sh("topic", "git rev-parse HEAD"));
+    assert_eq!(
+        project.on_server("git rev-parse main^2"),
+        project.sh("topic", "git rev-parse HEAD")
+    );
 
     let request = project.github.state().pull_requests[0].clone();
-    assert_eq!([request.title, request.body], ["--title with dashes", "@Why it matters."]);
+    assert_eq!(
+        [request.title, request.body],
+        ["--title with dashes", "@Why it matters."]
+    );
 }
 
 #[test]
@@ -42,7 +51,10 @@ fn a_branch_named_like_a_number_is_not_taken_for_that_pull_request() {
     project.sh("1", "land --pr");
 
     project.assert_main_has("log ours");
-    assert_eq!(project.list_pull_requests(), ["other into main: open", "1 into main: merged"]);
+    assert_eq!(
+        project.list_pull_requests(),
+        ["other into main: open", "1 into main: merged"]
+    );
 }
 
 #[test]
@@ -80,7 +92,11 @@ fn pull_requests_into_another_base_or_from_a_fork_stay_open() {
     project.assert_main_has("log ours");
     assert_eq!(
         project.list_pull_requests(),
-        ["topic into release: open", "topic into main: open", "topic into main: merged"]
+        [
+            "topic into release: open",
+            "topic into main: open",
+            "topic into main: merged"
+        ]
     );
 }
 
@@ -101,9 +117,18 @@ fn no_change_lands_twice_in_a_squash_only_repository() {
 
     project.assert_main_has("log ours");
     assert_eq!(project.on_server("git show main:log"), "start one two three");
-    assert_eq!(project.on_server("git log --reverse --format=%s main"), "start squash squash squash");
+    assert_eq!(
+        project.on_server("git log --reverse --format=%s main"),
+        "start squash squash squash"
+    );
 
-    let titles: Vec<_> = project.github.state().pull_requests.iter().map(|request| request.title.clone()).collect();
+    let titles: Vec<_> = project
+        .github
+        .state()
+        .pull_requests
+        .iter()
+        .map(|request| request.title.clone())
+        .collect();
     assert_eq!(titles, ["topic", "three", "stacked"]);
 }
 
@@ -113,7 +138,10 @@ fn no_change_lands_twice_in_a_rebase_only_repository() {
 
     project.assert_main_has("log ours");
     assert_eq!(project.on_server("git show main:log"), "start one two three");
-    assert_eq!(project.on_server("git log --reverse --format=%s main"), "start one two three stacked");
+    assert_eq!(
+        project.on_server("git log --reverse --format=%s main"),
+        "start one two three stacked"
+    );
 }
 
 #[test]
@@ -231,7 +259,10 @@ fn two_pull_requests_are_never_checked_together() {
     let project = land_from_one_queue("--pr", "--pr");
 
     assert_eq!(project.list_checks(), ["first log", "a first log", "a b first log"]);
-    assert_eq!(project.list_pull_requests(), ["first into main: merged", "a into main: merged", "b into main: merged"]);
+    assert_eq!(
+        project.list_pull_requests(),
+        ["first into main: merged", "a into main: merged", "b into main: merged"]
+    );
     project.assert_main_has("a b first log");
 }
 
@@ -240,14 +271,20 @@ fn a_plain_landing_does_not_take_a_pull_request_along() {
     let project = land_from_one_queue("", "--pr");
 
     assert_eq!(project.list_checks(), ["first log", "a first log", "a b first log"]);
-    assert_eq!(project.list_pull_requests(), ["first into main: merged", "b into main: merged"]);
+    assert_eq!(
+        project.list_pull_requests(),
+        ["first into main: merged", "b into main: merged"]
+    );
     project.assert_main_has("a b first log");
 }
 
 #[test]
 fn a_landing_still_uses_a_pull_request_after_a_conflict() {
     let project = Project::new("branch topic; echo ours > log; git commit --quiet --all --message ours");
-    project.sh("repo", "echo theirs > log; git commit --quiet --all --message theirs; git push --quiet origin main");
+    project.sh(
+        "repo",
+        "echo theirs > log; git commit --quiet --all --message theirs; git push --quiet origin main",
+    );
 
     project.expect("topic", 12, "land --pr");
     project.sh("topic", "echo both > log; land");

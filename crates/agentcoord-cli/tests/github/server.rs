@@ -56,7 +56,10 @@ impl Server {
     pub(crate) fn start(root: &Path) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let address = listener.local_addr().unwrap();
-        let state = Arc::new(Mutex::new(State { root: root.to_owned(), ..State::default() }));
+        let state = Arc::new(Mutex::new(State {
+            root: root.to_owned(),
+            ..State::default()
+        }));
 
         let shared = Arc::clone(&state);
         std::thread::spawn(move || {
@@ -76,21 +79,37 @@ impl Server {
 
 fn serve_request(mut stream: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
-    let head: Vec<String> = (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-    let Some(request_line) = head.first() else { return Ok(()) };
+    let head: Vec<String> = (&mut reader)
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty())
+        .collect();
+    let Some(request_line) = head.first() else {
+        return Ok(());
+    };
 
     if *request_line != format!("POST http://api.{HOST}/graphql HTTP/1.1") {
         state.lock().unwrap().unexpected.push(request_line.clone());
         return stream.write_all(b"HTTP/1.1 403 Forbidden\r\nConnection: close\r\n\r\n");
     }
 
-    let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")).unwrap();
+    let length = head
+        .iter()
+        .find_map(|line| line.strip_prefix("Content-Length: "))
+        .unwrap();
     let request: Value = serde_json::from_reader(reader.take(length.parse().unwrap()))?;
-    let body = match state.lock().unwrap().run_query(&text(&request["query"]), &request["variables"]) {
+    let body = match state
+        .lock()
+        .unwrap()
+        .run_query(&text(&request["query"]), &request["variables"])
+    {
         Ok(data) => json!({ "data": data }),
         Err(message) => json!({ "errors": [{ "message": message }] }),
     };
-    write!(stream, "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n{body}")
+    write!(
+        stream,
+        "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n{body}"
+    )
 }
 
 impl State {
@@ -114,8 +133,12 @@ impl State {
             Ok(json!({ "repository": { "pullRequest": self.describe_pull_request(index) } }))
         } else if query.contains("__type(") {
             // `gh` inspects the schema, under aliases, to find out whether the server has merge queues.
-            let aliases = query.split(['{', '}', ',']).filter_map(|field| field.split_once(": __type("));
-            Ok(aliases.map(|(alias, _)| (alias.trim(), json!({ "fields": [{ "name": "isInMergeQueue" }] }))).collect())
+            let aliases = query
+                .split(['{', '}', ','])
+                .filter_map(|field| field.split_once(": __type("));
+            Ok(aliases
+                .map(|(alias, _)| (alias.trim(), json!({ "fields": [{ "name": "isInMergeQueue" }] })))
+                .collect())
         } else if query.contains("query RepositoryInfo") {
             Ok(json!({ "repository": {
                 "id": repository,
@@ -151,7 +174,11 @@ impl State {
     fn describe_pull_request(&self, index: usize) -> Value {
         let request = &self.pull_requests[index];
         let number = index + 1;
-        let owner = if request.is_from_fork { "stranger" } else { request.repository.split('/').next().unwrap() };
+        let owner = if request.is_from_fork {
+            "stranger"
+        } else {
+            request.repository.split('/').next().unwrap()
+        };
 
         json!({
             "id": index.to_string(),
@@ -205,7 +232,13 @@ impl State {
         }
 
         if let Some(rival) = self.rival.take() {
-            repository.merge(&PullRequest { head: rival.to_owned(), ..request.clone() }, "MERGE")?;
+            repository.merge(
+                &PullRequest {
+                    head: rival.to_owned(),
+                    ..request.clone()
+                },
+                "MERGE",
+            )?;
         }
         self.merge(index, &method)?;
         Ok(json!({ "mergePullRequest": { "clientMutationId": "" } }))
@@ -217,8 +250,15 @@ impl State {
         let repository = self.open_repository(&request);
         repository.merge(&request, method)?;
 
-        let commits = [repository.resolve_branch(&request.head)?, repository.resolve_branch(&request.base)?];
-        self.pull_requests[index] = PullRequest { is_merged: true, merged_commits: Some(commits), ..request };
+        let commits = [
+            repository.resolve_branch(&request.head)?,
+            repository.resolve_branch(&request.base)?,
+        ];
+        self.pull_requests[index] = PullRequest {
+            is_merged: true,
+            merged_commits: Some(commits),
+            ..request
+        };
         Ok(())
     }
 
@@ -244,18 +284,26 @@ impl Repository {
             "MERGE" => self.run_git(&["commit-tree", &tree, "-p", &base, "-p", &head, "-m", "merge"])?,
             "SQUASH" => self.run_git(&["commit-tree", &tree, "-p", &base, "-m", "squash"])?,
             // Like GitHub's rebase, this gives new ids even to commits that are already on top of the base.
-            _ => self.list_commits(request)?.iter().try_fold(base.clone(), |parent, commit| {
-                let tree = self.run_git(&["merge-tree", "--write-tree", &base, commit])?;
-                let message = self.run_git(&["log", "-1", "--format=%B", commit])?;
-                self.run_git(&["commit-tree", &tree, "-p", &parent, "-m", &message])
-            })?,
+            _ => self
+                .list_commits(request)?
+                .iter()
+                .try_fold(base.clone(), |parent, commit| {
+                    let tree = self.run_git(&["merge-tree", "--write-tree", &base, commit])?;
+                    let message = self.run_git(&["log", "-1", "--format=%B", commit])?;
+                    self.run_git(&["commit-tree", &tree, "-p", &parent, "-m", &message])
+                })?,
         };
-        self.run_git(&["update-ref", &format!("refs/heads/{}", request.base), &merged]).map(drop)
+        self.run_git(&["update-ref", &format!("refs/heads/{}", request.base), &merged])
+            .map(drop)
     }
 
     fn list_commits(&self, request: &PullRequest) -> Result<Vec<String>, String> {
         let range = format!("refs/heads/{}..refs/heads/{}", request.base, request.head);
-        Ok(self.run_git(&["rev-list", "--reverse", &range])?.lines().map(str::to_owned).collect())
+        Ok(self
+            .run_git(&["rev-list", "--reverse", &range])?
+            .lines()
+            .map(str::to_owned)
+            .collect())
     }
 
     fn resolve_branch(&self, branch: &str) -> Result<String, String> {
@@ -264,12 +312,19 @@ impl Repository {
 
     fn run_git(&self, arguments: &[&str]) -> Result<String, String> {
         let mut git = Command::new("git");
-        git.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("GIT_CONFIG_NOSYSTEM", "1");
-        git.env("GIT_DIR", &self.0).args(["-c", "user.name=GitHub", "-c", "user.email=github@example.invalid"]);
+        git.env_clear()
+            .env("PATH", std::env::var_os("PATH").unwrap())
+            .env("GIT_CONFIG_NOSYSTEM", "1");
+        git.env("GIT_DIR", &self.0)
+            .args(["-c", "user.name=GitHub", "-c", "user.email=github@example.invalid"]);
 
         let output = git.args(arguments).output().unwrap();
         let stdout = String::from_utf8_lossy(&output.stdout).trim_end().to_owned();
-        if output.status.success() { Ok(stdout) } else { Err(stdout + &String::from_utf8_lossy(&output.stderr)) }
+        if output.status.success() {
+            Ok(stdout)
+        } else {
+            Err(stdout + &String::from_utf8_lossy(&output.stderr))
+        }
     }
 }
 

@@ -14,13 +14,21 @@ fn any<'a>(words: &[&'a str]) -> Vec<&'a str> {
 /// Returns the files that an agent holds.
 fn held(terminal: &Terminal, agent: &str) -> Vec<String> {
     let locks = terminal.data(&["locks"])["items"].take();
-    let locks = locks.as_array().unwrap().iter().filter(|lock| lock["holder"]["name"] == agent);
+    let locks = locks
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|lock| lock["holder"]["name"] == agent);
     locks.map(|lock| lock["path"].as_str().unwrap().to_owned()).collect()
 }
 
 /// Returns whether an agent waits for this number of files.
 fn waits(locks: &Value, agent: &str, files: usize) -> bool {
-    let waiters = locks["items"].as_array().unwrap().iter().flat_map(|lock| lock["waiters"].as_array().unwrap());
+    let waiters = locks["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .flat_map(|lock| lock["waiters"].as_array().unwrap());
     waiters.filter(|waiter| waiter["agent"]["name"] == agent).count() == files
 }
 
@@ -52,10 +60,24 @@ fn without_a_free_file_the_call_fails_and_names_all_holders() {
     ann.data(&[&["locks", "acquire"], &files[..]].concat());
     let said = ben.run(&any(&files));
     assert_eq!((said.exit, said.stdout.as_str()), (4, ""));
-    assert!(files.iter().all(|file| said.stderr.contains(&format!("{file} is locked by ann"))), "{}", said.stderr);
-    assert!(said.stderr.contains("agentcoord locks acquire --any f10 f11"), "{}", said.stderr);
+    assert!(
+        files
+            .iter()
+            .all(|file| said.stderr.contains(&format!("{file} is locked by ann"))),
+        "{}",
+        said.stderr
+    );
+    assert!(
+        said.stderr.contains("agentcoord locks acquire --any f10 f11"),
+        "{}",
+        said.stderr
+    );
     let late = ben.run(&any(&["f10", "f11", "--wait", "50ms"]));
-    assert!(late.exit == 4 && late.stderr.contains("timed out waiting for f10, f11"), "{}", late.stderr);
+    assert!(
+        late.exit == 4 && late.stderr.contains("timed out waiting for f10, f11"),
+        "{}",
+        late.stderr
+    );
     assert!(waits(&ann.data(&["locks"]), "ben", 0));
 }
 
@@ -68,7 +90,12 @@ fn first_file_that_is_released_ends_the_wait_for_all() {
     ann.until(&["locks"], |locks| waits(locks, "ben", 3));
     ann.data(&["locks", "release", "b"]);
     let said = waiting.finish();
-    assert!(said.exit == 0 && said.stdout.starts_with("locked b ("), "{}{}", said.stdout, said.stderr);
+    assert!(
+        said.exit == 0 && said.stdout.starts_with("locked b ("),
+        "{}{}",
+        said.stdout,
+        said.stderr
+    );
     assert!(waits(&ann.data(&["locks"]), "ben", 0));
     ann.data(&["locks", "release", "--all"]);
     assert_eq!(held(&ann, "ben"), ["b"], "a lock that comes too late is released");
@@ -119,12 +146,22 @@ fn interrupted_or_killed_wait_leaves_nothing() {
 fn one_bad_path_is_refused_and_no_file_is_locked() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    for (words, named) in
-        [(&[][..], "<PATH>"), (&["a", "../outside"], "../outside"), (&["a", "no*.match"], "no*.match")]
-    {
+    for (words, named) in [
+        (&[][..], "<PATH>"),
+        (&["a", "../outside"], "../outside"),
+        (&["a", "no*.match"], "no*.match"),
+    ] {
         let said = ann.run(&any(words));
-        assert!(said.exit == 2 && said.stdout.is_empty() && said.stderr.contains(named), "{words:?}: {}", said.stderr);
+        assert!(
+            said.exit == 2 && said.stdout.is_empty() && said.stderr.contains(named),
+            "{words:?}: {}",
+            said.stderr
+        );
     }
     assert_eq!(ann.data(&["locks"])["items"], json!([]));
-    assert_eq!(ann.data(&["agents", "list", "--all"])["items"], json!([]), "no agent was registered");
+    assert_eq!(
+        ann.data(&["agents", "list", "--all"])["items"],
+        json!([]),
+        "no agent was registered"
+    );
 }

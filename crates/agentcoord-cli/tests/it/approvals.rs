@@ -6,7 +6,11 @@ use serde_json::{Value, json};
 use crate::terminal::{Repository, Terminal, Transcript};
 
 fn request(agent: &Terminal, words: &[&str]) -> String {
-    let words: Vec<&str> = ["--json", "approvals", "request"].iter().chain(words).copied().collect();
+    let words: Vec<&str> = ["--json", "approvals", "request"]
+        .iter()
+        .chain(words)
+        .copied()
+        .collect();
     let said = agent.run(&words);
     assert_eq!(said.exit, 6, "not decided yet: {}", said.stderr);
     let answer: Value = serde_json::from_str(&said.stdout).unwrap();
@@ -17,8 +21,21 @@ fn asked_and_decided(repository: &Repository, terminal: &Terminal) -> Transcript
     let ann = terminal.agent("ann");
     let mut transcript = Transcript::new(repository);
     transcript.run("eve", terminal, &["approvals"]);
-    std::fs::write(repository.root().join("a.diff"), "--- a/x\n+++ b/x\n+\tred \u{1b}[31m text\n").unwrap();
-    let words = ["approvals", "request", "deploy", "v2 to production", "--diff", "@a.diff", "--payload", r#"{"v":2}"#];
+    std::fs::write(
+        repository.root().join("a.diff"),
+        "--- a/x\n+++ b/x\n+\tred \u{1b}[31m text\n",
+    )
+    .unwrap();
+    let words = [
+        "approvals",
+        "request",
+        "deploy",
+        "v2 to production",
+        "--diff",
+        "@a.diff",
+        "--payload",
+        r#"{"v":2}"#,
+    ];
     transcript.run("ann", &ann, &words);
     let id = ann.data(&["approvals"])["items"][0]["id"].as_str().unwrap().to_owned();
     transcript.run("eve", terminal, &["approvals"]);
@@ -32,7 +49,11 @@ fn asked_and_decided(repository: &Repository, terminal: &Terminal) -> Transcript
     transcript.run("ann", &ann, &["approvals", "wait", &id]);
     transcript.run("ann", &ann, &["approvals", "wait", &id]);
     let other = request(&ann, &["drop", "the old table"]);
-    transcript.run("eve", terminal, &["reject", &other, "--by", "eve", "-m", "still in use"]);
+    transcript.run(
+        "eve",
+        terminal,
+        &["reject", &other, "--by", "eve", "-m", "still in use"],
+    );
     transcript.run("ann", &ann, &["approvals", "wait", &other]);
     let third = request(&ann, &["drop", "another table"]);
     transcript.run("ben", &terminal.agent("ben"), &["approvals", "request", "x", "y"]);
@@ -50,12 +71,23 @@ fn inbox_has_what_waits_for_a_person_and_an_agent_that_works_on_does_not_wait() 
     assert_eq!(person.run(&["inbox", "--check"]).exit, 0);
     let task = ann.data(&["tasks", "add", "Build"])["task"]["id"].take();
     ann.data(&["tasks", "claim"]);
-    ann.data(&["tasks", "fail", task.as_str().unwrap(), "-m", "no compiler", "--no-retry"]);
+    ann.data(&[
+        "tasks",
+        "fail",
+        task.as_str().unwrap(),
+        "-m",
+        "no compiler",
+        "--no-retry",
+    ]);
     let words = ["-o", "id", "approvals", "request", "deploy", "version 7"];
     let approval = ann.run(&words).stdout.trim().to_owned();
     assert_eq!(person.run(&["inbox", "--check"]).exit, 8);
-    let kinds: Vec<_> =
-        person.data(&["inbox"])["items"].as_array().unwrap().iter().map(|n| n["kind"].clone()).collect();
+    let kinds: Vec<_> = person.data(&["inbox"])["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|n| n["kind"].clone())
+        .collect();
     assert_eq!(kinds, ["approval", "failed"]);
     let state = || person.data(&["status"])["agents"][0]["state"].clone();
     assert_eq!(state(), "waiting");
@@ -84,7 +116,9 @@ fn process_that_waits_is_woken_by_the_vote_of_another() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     for (verb, exit) in [("approve", 0), ("reject", 5)] {
-        let waiting = terminal.agent("ann").start(&["approvals", "request", "deploy", verb, "--wait", "30s"]);
+        let waiting = terminal
+            .agent("ann")
+            .start(&["approvals", "request", "deploy", verb, "--wait", "30s"]);
         let pending = terminal.until(&["approvals"], |data| data["items"][0].is_object());
         let id = pending["items"][0]["id"].as_str().unwrap();
         terminal.data(&[verb, id, "--by", "eve", "-m", "seen"]);
@@ -96,7 +130,16 @@ fn process_that_waits_is_woken_by_the_vote_of_another() {
 fn approval_without_a_decision_in_time_is_not_a_rejection() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let said = ann.run(&["approvals", "request", "deploy", "x", "--timeout", "200ms", "--wait", "30s"]);
+    let said = ann.run(&[
+        "approvals",
+        "request",
+        "deploy",
+        "x",
+        "--timeout",
+        "200ms",
+        "--wait",
+        "30s",
+    ]);
     assert_eq!(said.exit, 11, "{}{}", said.stdout, said.stderr);
     assert!(said.stdout.contains("expired"), "{}", said.stdout);
 }
@@ -136,8 +179,15 @@ fn person_does_not_approve_an_own_request() {
     let id = request(&terminal, &["deploy", "mine"]);
     let said = terminal.run(&["approve", &id]);
     assert_eq!(said.exit, 5, "{}", said.stderr);
-    assert_eq!(terminal.data(&["approve", &id, "--by", "bob"])["items"][0]["requested_by"], "human:eve");
-    assert_eq!(terminal.run(&["approvals", "wait", &id]).exit, 0, "a person takes up an own yes");
+    assert_eq!(
+        terminal.data(&["approve", &id, "--by", "bob"])["items"][0]["requested_by"],
+        "human:eve"
+    );
+    assert_eq!(
+        terminal.run(&["approvals", "wait", &id]).exit,
+        0,
+        "a person takes up an own yes"
+    );
 }
 
 #[test]
@@ -146,7 +196,10 @@ fn same_key_attaches_to_the_same_approval_and_another_action_is_refused() {
     let ann = repository.terminal().agent("ann");
     let one = request(&ann, &["deploy", "v2", "--key", "v2"]);
     assert_eq!(request(&ann, &["deploy", "v2", "--key", "v2"]), one);
-    assert_eq!(ann.run(&["approvals", "request", "deploy", "v3", "--key", "v2"]).exit, 5);
+    assert_eq!(
+        ann.run(&["approvals", "request", "deploy", "v3", "--key", "v2"]).exit,
+        5
+    );
 }
 
 #[test]
@@ -181,12 +234,25 @@ fn list_of_approvals_fits_80_columns_and_says_how_many_there_are() {
     let ids =
         ["one", "two", "three"].map(|name| request(&terminal.agent(&format!("worker-{name}")), &["deploy", what]));
     let said = terminal.run(&["approvals"]).stdout;
-    assert!(said.contains(what) && said.contains("worker-three") && !said.contains("pending"), "{said}");
+    assert!(
+        said.contains(what) && said.contains("worker-three") && !said.contains("pending"),
+        "{said}"
+    );
     assert_eq!(terminal.data(&["approvals", "--limit", "1"])["total"], 3);
-    assert!(terminal.run(&["approvals", "--limit", "1"]).stdout.contains("1 of 3   agentcoord approvals --limit 3"));
+    assert!(
+        terminal
+            .run(&["approvals", "--limit", "1"])
+            .stdout
+            .contains("1 of 3   agentcoord approvals --limit 3")
+    );
     terminal.data(&["approve", &ids[0], "--by", "eve"]);
     let all = terminal.data(&["approvals", "--all"]);
-    let listed: Vec<&str> = all["items"].as_array().unwrap().iter().map(|item| item["id"].as_str().unwrap()).collect();
+    let listed: Vec<&str> = all["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|item| item["id"].as_str().unwrap())
+        .collect();
     assert_eq!(listed, [&ids[1], &ids[2], &ids[0]], "pending ones come first");
 }
 

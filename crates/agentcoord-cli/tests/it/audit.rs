@@ -25,25 +25,46 @@ fn database(repository: &Repository) -> rusqlite::Connection {
 fn edit(repository: &Repository, seq: u64) {
     let database = database(repository);
     let key = seq.to_string();
-    let record: Vec<u8> =
-        database.query_row("SELECT record FROM audit WHERE key = ?1", [&key], |row| row.get(0)).unwrap();
+    let record: Vec<u8> = database
+        .query_row("SELECT record FROM audit WHERE key = ?1", [&key], |row| row.get(0))
+        .unwrap();
     let text = format!("entry {seq}");
-    let at = record.windows(text.len()).position(|bytes| bytes == text.as_bytes()).unwrap();
+    let at = record
+        .windows(text.len())
+        .position(|bytes| bytes == text.as_bytes())
+        .unwrap();
     let changed = [&record[..at], b"ENTRY", &record[at + 5..]].concat();
-    database.execute("UPDATE audit SET record = ?1 WHERE key = ?2", rusqlite::params![changed, key]).unwrap();
+    database
+        .execute(
+            "UPDATE audit SET record = ?1 WHERE key = ?2",
+            rusqlite::params![changed, key],
+        )
+        .unwrap();
 }
 
 fn verify(terminal: &Terminal, words: &[&str]) -> (i32, Value) {
     let words = [&["--json", "audit", "verify"], words].concat();
     let said = terminal.run(&words);
     assert_eq!(said.stderr, "", "no progress bar without a terminal");
-    (said.exit, serde_json::from_str::<Value>(&said.stdout).unwrap()["data"].take())
+    (
+        said.exit,
+        serde_json::from_str::<Value>(&said.stdout).unwrap()["data"].take(),
+    )
 }
 
 fn git(repository: &Repository, words: &[&str]) -> String {
     let author = ["-c", "user.name=ada", "-c", "user.email=ada@localhost"];
-    let output = Command::new("git").current_dir(repository.root()).args(author).args(words).output().unwrap();
-    assert!(output.status.success(), "{words:?}: {}", String::from_utf8_lossy(&output.stderr));
+    let output = Command::new("git")
+        .current_dir(repository.root())
+        .args(author)
+        .args(words)
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success(),
+        "{words:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -60,7 +81,10 @@ fn verify_says_what_it_has_looked_at_and_names_the_first_bad_entry() {
     assert_eq!(data["head"].as_str().unwrap().len(), 64);
     edit(&repository, 3);
     let (exit, data) = verify(&terminal, &[]);
-    assert_eq!((exit, &data["first_bad"]["seq"], &data["first_bad"]["what"]), (8, &json!(3), &json!("edited")));
+    assert_eq!(
+        (exit, &data["first_bad"]["seq"], &data["first_bad"]["what"]),
+        (8, &json!(3), &json!("edited"))
+    );
     assert_eq!(data["head"], Value::Null);
     let mut transcript = Transcript::new(&repository);
     transcript.run("eve", &terminal, &["audit", "verify"]);
@@ -81,25 +105,41 @@ fn log_that_is_missing_an_entry_is_listed_and_goes_on() {
     let data = terminal.data(&["audit"]);
     assert_eq!((&data["entries"], &data["sealed"]), (&json!(3), &json!(2)));
     let (exit, data) = verify(&terminal, &[]);
-    assert_eq!((exit, &data["first_bad"]["seq"], &data["first_bad"]["what"]), (8, &json!(1), &json!("unsealed")));
+    assert_eq!(
+        (exit, &data["first_bad"]["seq"], &data["first_bad"]["what"]),
+        (8, &json!(1), &json!("unsealed"))
+    );
 }
 
 #[tokio::test]
 async fn search_finds_all_entries_of_an_agent_and_reads_no_run_that_has_none() -> agentcoord::Result<()> {
     let repository = Repository::new();
-    let session = |name| CoordinationClient::session(name).dir(repository.root()).backend(BackendChoice::Files);
+    let session = |name| {
+        CoordinationClient::session(name)
+            .dir(repository.root())
+            .backend(BackendChoice::Files)
+    };
     let (ada, bob) = (session("ada").await?, session("bob").await?);
     let of_ada = [1, SEAL_RUN, 3 * SEAL_RUN + 1];
     for seq in 1..=4 * SEAL_RUN {
-        if of_ada.contains(&seq) { &ada } else { &bob }.log_decision("test", "entry", "so").await?;
+        if of_ada.contains(&seq) { &ada } else { &bob }
+            .log_decision("test", "entry", "so")
+            .await?;
     }
     agentcoord::audit::seal(ada.connection(), u64::MAX).await?;
     // A search that came by the second run would find neither labels nor entries there.
     let lost = "DELETE FROM seal WHERE key = '2'; DELETE FROM audit WHERE key = '300'";
     database(&repository).execute_batch(lost).unwrap();
     let found = |more: &[&str]| {
-        let data = repository.terminal().data(&[&["audit", "--agent", "ada"], more].concat());
-        let places: Vec<_> = data["items"].as_array().unwrap().iter().map(|entry| entry["seq"].clone()).collect();
+        let data = repository
+            .terminal()
+            .data(&[&["audit", "--agent", "ada"], more].concat());
+        let places: Vec<_> = data["items"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|entry| entry["seq"].clone())
+            .collect();
         json!([places, data["cursor"]])
     };
     assert_eq!(found(&[]), json!([of_ada, null]));
@@ -131,10 +171,24 @@ fn anchor_in_a_file_shows_that_the_log_was_replaced() {
     log(&terminal, 4);
     assert_eq!(verify(&terminal, &[]).0, 0);
     let (exit, data) = verify(&terminal, &["--anchor", "anchors.txt"]);
-    assert_eq!((exit, &data["first_bad"]["seq"], &data["first_bad"]["what"]), (8, &json!(1), &json!("recomputed")));
-    assert!(data["first_bad"]["why"].as_str().unwrap().contains("anchors.txt"), "{data}");
-    let said = terminal.clone().flag("--namespace").flag("other").run(&["audit", "verify", "--anchor", "anchors.txt"]);
-    assert_eq!(said.exit, 2, "anchors of another namespace prove nothing: {}", said.stderr);
+    assert_eq!(
+        (exit, &data["first_bad"]["seq"], &data["first_bad"]["what"]),
+        (8, &json!(1), &json!("recomputed"))
+    );
+    assert!(
+        data["first_bad"]["why"].as_str().unwrap().contains("anchors.txt"),
+        "{data}"
+    );
+    let said = terminal
+        .clone()
+        .flag("--namespace")
+        .flag("other")
+        .run(&["audit", "verify", "--anchor", "anchors.txt"]);
+    assert_eq!(
+        said.exit, 2,
+        "anchors of another namespace prove nothing: {}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -165,8 +219,14 @@ fn anchor_in_a_git_note_is_found_without_being_named() {
         std::fs::remove_file(file.unwrap().path().join("audit.head")).unwrap();
     }
     let (exit, data) = verify(&terminal, &[]);
-    assert_eq!((exit, &data["first_bad"]["seq"], &data["first_bad"]["what"]), (8, &json!(1), &json!("truncated")));
-    assert!(data["first_bad"]["why"].as_str().unwrap().contains("git notes"), "{data}");
+    assert_eq!(
+        (exit, &data["first_bad"]["seq"], &data["first_bad"]["what"]),
+        (8, &json!(1), &json!("truncated"))
+    );
+    assert!(
+        data["first_bad"]["why"].as_str().unwrap().contains("git notes"),
+        "{data}"
+    );
 }
 
 /// Returns the fenced block of a language in `docs/audit.md`.
@@ -189,7 +249,10 @@ fn export_can_be_verified_by_others() {
     assert_eq!((said.exit, said.stdout.lines().count()), (0, 4));
     let data = terminal.data(&["audit", "export", "log.jsonl"]);
     assert_eq!(data, json!({"entries": 4, "file": "log.jsonl"}));
-    assert_eq!(std::fs::read_to_string(repository.root().join("log.jsonl")).unwrap(), said.stdout);
+    assert_eq!(
+        std::fs::read_to_string(repository.root().join("log.jsonl")).unwrap(),
+        said.stdout
+    );
     // The hashes, computed by the rule in docs/audit.md.
     let mut hash = "0".repeat(64);
     for (line, seq) in said.stdout.lines().zip(1..) {
@@ -212,12 +275,18 @@ fn export_can_be_verified_by_others() {
             .output()
             .expect("this test needs python3")
     };
-    assert_eq!(String::from_utf8(run(&said.stdout).stdout).unwrap(), format!("4 {head}\n"));
+    assert_eq!(
+        String::from_utf8(run(&said.stdout).stdout).unwrap(),
+        format!("4 {head}\n")
+    );
     let changed = run(&said.stdout.replace("entry 2", "entry 0"));
     assert!(!changed.status.success() && String::from_utf8_lossy(&changed.stderr).contains("entry 2"));
 }
 
 fn sha256(bytes: &[u8]) -> String {
     use sha2::Digest as _;
-    sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+    sha2::Sha256::digest(bytes)
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }

@@ -27,12 +27,20 @@ fn acquire(terminal: &Terminal, path: &str) -> u64 {
 }
 
 fn locked(terminal: &Terminal) -> Vec<Value> {
-    terminal.data(&["locks"])["items"].as_array().unwrap().iter().map(|lock| lock["path"].clone()).collect()
+    terminal.data(&["locks"])["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|lock| lock["path"].clone())
+        .collect()
 }
 
 fn remove(files: &[PathBuf]) {
     // SQLite may have removed the log already.
-    files.iter().filter(|file| file.exists()).for_each(|file| fs::remove_file(file).unwrap());
+    files
+        .iter()
+        .filter(|file| file.exists())
+        .for_each(|file| fs::remove_file(file).unwrap());
 }
 
 #[test]
@@ -48,14 +56,24 @@ fn backup_is_restored_however_the_old_files_were_left() {
         remove(&files[removed.clone()]);
         if has_asked {
             let said = terminal.run(&["locks"]);
-            assert!(said.exit == 5 && said.stderr.contains("from a backup"), "{} {}", said.exit, said.stderr);
+            assert!(
+                said.exit == 5 && said.stderr.contains("from a backup"),
+                "{} {}",
+                said.exit,
+                said.stderr
+            );
             assert!(!files[0].exists(), "a refused command creates no database");
         }
         fs::copy(&backup, &files[0]).unwrap();
         assert_eq!(locked(&terminal), ["kept"], "{removed:?} {has_asked}");
-        assert!(acquire(&terminal.agent("ben"), "lost") > lost, "no token is given twice");
+        assert!(
+            acquire(&terminal.agent("ben"), "lost") > lost,
+            "no token is given twice"
+        );
         let database = rusqlite::Connection::open(&files[0]).unwrap();
-        let check: String = database.query_row("PRAGMA integrity_check", [], |row| row.get(0)).unwrap();
+        let check: String = database
+            .query_row("PRAGMA integrity_check", [], |row| row.get(0))
+            .unwrap();
         assert_eq!(check, "ok");
     }
 }
@@ -64,12 +82,20 @@ fn backup_is_restored_however_the_old_files_were_left() {
 fn file_that_is_no_sound_backup_is_refused_and_stays_as_it_is() {
     type Spoil = fn(&[u8]) -> Vec<u8>;
     fn damaged((at, page): (usize, &[u8])) -> Vec<u8> {
-        if at % 3 == 2 { vec![7; page.len()] } else { page.to_vec() }
+        if at % 3 == 2 {
+            vec![7; page.len()]
+        } else {
+            page.to_vec()
+        }
     }
     let cases: [(&str, Spoil, i32); 4] = [
         ("empty", |_| Vec::new(), 5),
         ("no database", |_| b"a text, and no database at all".repeat(200), 8),
-        ("damaged", |backup| backup.chunks(4096).enumerate().flat_map(damaged).collect(), 8),
+        (
+            "damaged",
+            |backup| backup.chunks(4096).enumerate().flat_map(damaged).collect(),
+            8,
+        ),
         ("cut off", |backup| backup[..backup.len() / 2].to_vec(), 8),
     ];
     for (what, spoiled, exit) in cases {
@@ -83,7 +109,11 @@ fn file_that_is_no_sound_backup_is_refused_and_stays_as_it_is() {
             let said = terminal.agent("ann").run(words);
             assert_eq!(said.exit, exit, "{what}: {}", said.stderr);
         }
-        assert_eq!(fs::read(&files[0]).unwrap(), spoiled(&backup), "{what}: nothing is written");
+        assert_eq!(
+            fs::read(&files[0]).unwrap(),
+            spoiled(&backup),
+            "{what}: nothing is written"
+        );
         remove(&files);
         fs::write(&files[0], &backup).unwrap();
         assert_eq!(locked(&terminal), ["kept"], "{what}: a sound backup helps");
@@ -129,7 +159,10 @@ fn log(terminal: &Terminal, n: u64) {
 
 fn verify(terminal: &Terminal) -> (i32, Value) {
     let said = terminal.run(&["--json", "audit", "verify"]);
-    (said.exit, serde_json::from_str::<Value>(&said.stdout).unwrap()["data"].take())
+    (
+        said.exit,
+        serde_json::from_str::<Value>(&said.stdout).unwrap()["data"].take(),
+    )
 }
 
 #[test]
@@ -152,20 +185,49 @@ fn verify_names_what_a_power_cut_took_until_a_person_explains_it() {
         );
         log(&ben, new);
     }
-    assert!(terminal.run(&["audit", "verify"]).stdout.contains("missing   entry 4\n"));
+    assert!(
+        terminal
+            .run(&["audit", "verify"])
+            .stdout
+            .contains("missing   entry 4\n")
+    );
     let refused = ben.run(&["audit", "explain", "it was me"]);
-    assert!(refused.exit == 5 && refused.stderr.contains("for people only"), "{}", refused.stderr);
+    assert!(
+        refused.exit == 5 && refused.stderr.contains("for people only"),
+        "{}",
+        refused.stderr
+    );
     let entry = terminal.data(&["audit", "explain", "the power was off"])["entry"].take();
     let fields = ["seq", "decision_type", "context", "reason"].map(|field| entry[field].clone());
-    assert_eq!(fields, [json!(7), json!("audit_loss"), json!("missing: entry 4"), json!("the power was off")]);
+    assert_eq!(
+        fields,
+        [
+            json!(7),
+            json!("audit_loss"),
+            json!("missing: entry 4"),
+            json!("the power was off")
+        ]
+    );
     let (exit, data) = verify(&terminal);
-    assert_eq!((exit, &data["kept"], &data["missing"]), (0, &json!(7), &Value::Null), "{data}");
+    assert_eq!(
+        (exit, &data["kept"], &data["missing"]),
+        (0, &json!(7), &Value::Null),
+        "{data}"
+    );
     let said = terminal.run(&["audit", "explain", "once more"]);
-    assert!(said.exit == 5 && said.stderr.contains("no entry is missing"), "{}", said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("no entry is missing"),
+        "{}",
+        said.stderr
+    );
     // The new entries are protected as the old ones were.
     let database = rusqlite::Connection::open(&database(&repository)[0]).unwrap();
     database.execute("DELETE FROM audit WHERE key = '5'", []).unwrap();
     assert_eq!(verify(&terminal).0, 8);
     let said = terminal.run(&["audit", "explain", "it was the disk"]);
-    assert!(said.exit == 5 && said.stderr.contains("entry 5 (dropped)"), "{}", said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("entry 5 (dropped)"),
+        "{}",
+        said.stderr
+    );
 }

@@ -48,7 +48,10 @@ fn bad_input_is_refused_and_nothing_is_written() {
         let said = ann.run(call);
         assert_eq!((said.exit, said.stdout.as_str()), (2, ""), "{}", said.stderr);
     }
-    assert_eq!(repository.terminal().data(&["agents", "list", "--all"])["items"], serde_json::json!([]));
+    assert_eq!(
+        repository.terminal().data(&["agents", "list", "--all"])["items"],
+        serde_json::json!([])
+    );
     transcript.check("bad_input");
 }
 
@@ -80,7 +83,10 @@ fn state_directory_that_cannot_be_one_is_refused() {
 #[test]
 fn redis_that_is_not_there_is_unavailable_and_not_replaced_by_files() {
     let repository = Repository::new();
-    let terminal = repository.bare().flag("--redis-url").flag("redis://:s3cret@127.0.0.1:1/");
+    let terminal = repository
+        .bare()
+        .flag("--redis-url")
+        .flag("redis://:s3cret@127.0.0.1:1/");
     let said = terminal.clone().flag("--backend").flag("redis").run(&["status"]);
     assert_eq!((said.exit, said.stdout.as_str()), (7, ""), "{}", said.stderr);
     assert!(!said.stderr.contains("s3cret"), "{}", said.stderr);
@@ -89,13 +95,23 @@ fn redis_that_is_not_there_is_unavailable_and_not_replaced_by_files() {
 #[test]
 fn new_workspace_without_its_redis_works_on_files_and_says_so_once() {
     let repository = Repository::new();
-    let terminal = repository.bare().flag("--redis-url").flag("redis://:s3cret@127.0.0.1:1/");
+    let terminal = repository
+        .bare()
+        .flag("--redis-url")
+        .flag("redis://:s3cret@127.0.0.1:1/");
     let said = terminal.run(&["--json", "status"]);
     assert_eq!(said.exit, 0, "{}", said.stderr);
     let envelope: serde_json::Value = serde_json::from_str(&said.stdout).unwrap();
-    assert_eq!((&envelope["meta"]["backend"], &envelope["meta"]["degraded"]), (&"files".into(), &true.into()));
+    assert_eq!(
+        (&envelope["meta"]["backend"], &envelope["meta"]["degraded"]),
+        (&"files".into(), &true.into())
+    );
     let warnings: Vec<&str> = said.stderr.lines().collect();
-    assert!(warnings.len() == 1 && warnings[0].starts_with("warning: using the local file store"), "{}", said.stderr);
+    assert!(
+        warnings.len() == 1 && warnings[0].starts_with("warning: using the local file store"),
+        "{}",
+        said.stderr
+    );
     assert!(!said.stderr.contains("s3cret"), "{}", said.stderr);
     assert_eq!(terminal.flag("-q").run(&["status"]).stderr, "");
 }
@@ -107,9 +123,22 @@ fn a_machine_without_git_or_a_home_directory_gets_advice() {
     assert_eq!(without_git.run(&["locks", "acquire", "a"]).exit, 0);
     std::fs::write(repository.root().join("a"), "text").unwrap();
     let said = without_git.run(&["commit", "-m", "a"]);
-    assert_eq!((said.exit, said.stderr.contains("this needs git")), (1, true), "{}", said.stderr);
+    assert_eq!(
+        (said.exit, said.stderr.contains("this needs git")),
+        (1, true),
+        "{}",
+        said.stderr
+    );
 
-    let homeless = repository.terminal().variable("HOME", "").directory(repository.root().parent().unwrap());
+    let homeless = repository
+        .terminal()
+        .variable("HOME", "")
+        .directory(repository.root().parent().unwrap());
     let said = homeless.run(&["status"]);
-    assert_eq!((said.exit, said.stderr.contains("name one in AGENTCOORD_STATE_DIR")), (2, true), "{}", said.stderr);
+    assert_eq!(
+        (said.exit, said.stderr.contains("name one in AGENTCOORD_STATE_DIR")),
+        (2, true),
+        "{}",
+        said.stderr
+    );
 }

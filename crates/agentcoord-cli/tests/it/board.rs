@@ -12,7 +12,16 @@ fn threads_are_posted_answered_and_resolved() {
     let mut transcript = Transcript::new(&repository);
     transcript.run("eve", &terminal, &["board"]);
     transcript.run("eve", &terminal, &["board", "post", "Release on Friday"]);
-    let words = ["board", "post", "Auth is broken", "Tokens expire\nat once", "--priority", "high", "--tag", "auth"];
+    let words = [
+        "board",
+        "post",
+        "Auth is broken",
+        "Tokens expire\nat once",
+        "--priority",
+        "high",
+        "--tag",
+        "auth",
+    ];
     transcript.run("ann", &ann, &[&words[..], &["--link", "src/auth.rs"]].concat());
     transcript.run("ben", &ben, &["board"]);
     let id = ben.data(&["board"])["items"][0]["id"].as_str().unwrap().to_owned();
@@ -32,9 +41,15 @@ fn threads_are_posted_answered_and_resolved() {
 fn messages_of_many_processes_are_all_kept() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let id = terminal.data(&["board", "post", "Roll call"])["thread"]["id"].as_str().unwrap().to_owned();
+    let id = terminal.data(&["board", "post", "Roll call"])["thread"]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     let names: Vec<String> = (0..8).map(|n| format!("agent-{n}")).collect();
-    let posts: Vec<_> = names.iter().map(|name| terminal.agent(name).start(&["board", "reply", &id, name])).collect();
+    let posts: Vec<_> = names
+        .iter()
+        .map(|name| terminal.agent(name).start(&["board", "reply", &id, name]))
+        .collect();
     for post in posts {
         assert_eq!(post.finish().exit, 0);
     }
@@ -52,21 +67,39 @@ fn messages_reach_their_addressees_and_are_marked_read_once_shown() {
     let terminal = repository.terminal().variable("LOGNAME", "eve");
     let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
     let mut transcript = Transcript::new(&repository);
-    assert_eq!(terminal.run(&["agents", "register", "ben", "--role", "reviewer"]).exit, 0);
-    transcript.run("ann", &ann, &["board", "post", "Look at auth", "is it safe?", "--to", "@reviewer"]);
-    transcript.run("ann", &ann, &["board", "post", "Lunch?", "@ben and human:eve", "--to", "human:eve"]);
+    assert_eq!(
+        terminal.run(&["agents", "register", "ben", "--role", "reviewer"]).exit,
+        0
+    );
+    transcript.run(
+        "ann",
+        &ann,
+        &["board", "post", "Look at auth", "is it safe?", "--to", "@reviewer"],
+    );
+    transcript.run(
+        "ann",
+        &ann,
+        &["board", "post", "Lunch?", "@ben and human:eve", "--to", "human:eve"],
+    );
     transcript.run("ben", &ben, &["board", "read", "--peek", "--limit", "1"]);
     transcript.run("ben", &ben, &["board", "read"]);
     transcript.run("ben", &ben, &["board", "read"]);
     transcript.run("ben", &ben, &["board", "read", "--wait", "0"]);
-    let id = ben.data(&["board", "list", "--by", "ann"])["items"][0]["id"].as_str().unwrap().to_owned();
+    let id = ben.data(&["board", "list", "--by", "ann"])["items"][0]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     transcript.run("eve", &terminal, &["board", "reply", &id, "at noon", "--key", "noon"]);
     transcript.run("eve", &terminal, &["board", "reply", &id, "at noon", "--key", "noon"]);
     transcript.run("ann", &ann, &["board", "read", "--json", "--peek"]);
     assert_eq!(ben.run(&["agents", "deregister"]).exit, 0);
     transcript.run("ann", &ann, &["board", "reply", &id, "see you", "--resolve"]);
     transcript.run("ann", &ann, &["board", "reopen", &id, "-m", "no, tomorrow"]);
-    transcript.run("ann", &ann, &["board", "update", &id, "--priority", "low", "--tag", "food"]);
+    transcript.run(
+        "ann",
+        &ann,
+        &["board", "update", &id, "--priority", "low", "--tag", "food"],
+    );
     transcript.run("ann", &ann, &["board", "update", &id]);
     transcript.run("ann", &ann, &["board", "list", "--tag", "food"]);
     transcript.run("ann", &ann, &["board", "search", "NOON"]);
@@ -103,7 +136,12 @@ fn read_waits_until_a_message_comes() {
     let reading = ben.start(&["board", "read", "--wait", "1m", "-o", "id"]);
     let posted = ann.data(&["board", "post", "Hello", "there", "--to", "ben"]);
     let said = reading.finish();
-    assert_eq!((said.exit, said.stdout.trim()), (0, posted["thread"]["id"].as_str().unwrap()), "{}", said.stderr);
+    assert_eq!(
+        (said.exit, said.stdout.trim()),
+        (0, posted["thread"]["id"].as_str().unwrap()),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -112,17 +150,29 @@ fn decisions_are_logged_and_found_again() {
     let terminal = repository.terminal().variable("LOGNAME", "eve");
     let ann = terminal.agent("ann");
     let mut transcript = Transcript::new(&repository);
-    transcript.run("ann", &ann, &["audit", "log", "architecture", "one queue for all", "simpler"]);
+    transcript.run(
+        "ann",
+        &ann,
+        &["audit", "log", "architecture", "one queue for all", "simpler"],
+    );
     transcript.run("eve", &terminal, &["audit", "log", "release", "v2", "tested"]);
     transcript.run("eve", &terminal, &["audit"]);
     transcript.run("eve", &terminal, &["audit", "list", "--agent", "ann", "-o", "id"]);
-    transcript.run("eve", &terminal, &["audit", "list", "--type", "release", "--since", "1h"]);
+    transcript.run(
+        "eve",
+        &terminal,
+        &["audit", "list", "--type", "release", "--since", "1h"],
+    );
     transcript.run("eve", &terminal, &["audit", "list", "--since", "2999-01-01T00:00:00Z"]);
     transcript.run("eve", &terminal, &["audit", "list", "--limit", "1"]);
     transcript.run("eve", &terminal, &["audit", "list", "--limit", "1", "--cursor", "2"]);
     transcript.run("eve", &terminal, &["audit", "list", "--since", "yesterday"]);
     transcript.run("eve", &terminal, &["audit", "log", "", "x", "y"]);
-    transcript.run("agent", &terminal.clone().variable("CURSOR_AGENT", "1"), &["audit", "log", "x", "y", "z"]);
+    transcript.run(
+        "agent",
+        &terminal.clone().variable("CURSOR_AGENT", "1"),
+        &["audit", "log", "x", "y", "z"],
+    );
     transcript.check("audit");
 }
 
@@ -139,8 +189,15 @@ fn export_writes_its_files_and_never_replaces_others() {
     let (status, board) = (read("STATUS.md"), read("BOARD.md"));
     assert!(status.contains("- `src/a|b.rs` by ann: &lt;b>why&lt;/b>"), "{status}");
     assert!(status.contains("| Do \\| it | claimed | ann |"), "{status}");
-    assert!(board.contains("## Hello") && board.contains("    # no heading\n    \\u{1b}[31m\n"), "{board}");
-    assert_eq!(ann.run(&["export", "--dir", "src"]).exit, 0, "its own files it replaces");
+    assert!(
+        board.contains("## Hello") && board.contains("    # no heading\n    \\u{1b}[31m\n"),
+        "{board}"
+    );
+    assert_eq!(
+        ann.run(&["export", "--dir", "src"]).exit,
+        0,
+        "its own files it replaces"
+    );
     std::fs::write(repository.root().join("src/BOARD.md"), "my own").unwrap();
     let said = ann.run(&["export", "--dir", "src"]);
     assert_eq!(said.exit, 5, "{}", said.stderr);
@@ -153,11 +210,22 @@ fn export_writes_its_files_and_never_replaces_others() {
 fn export_names_every_task_that_has_failed() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let lines: String = (0..501).map(|number| format!("{{\"title\": \"task {number}\"}}\n")).collect();
+    let lines: String = (0..501)
+        .map(|number| format!("{{\"title\": \"task {number}\"}}\n"))
+        .collect();
     std::fs::write(repository.root().join("tasks.jsonl"), lines).unwrap();
     terminal.data(&["tasks", "import", "tasks.jsonl"]);
-    let worked =
-        terminal.run(&["tasks", "work", "--until-empty", "--concurrency", "20", "--fatal", "1", "--", "false"]);
+    let worked = terminal.run(&[
+        "tasks",
+        "work",
+        "--until-empty",
+        "--concurrency",
+        "20",
+        "--fatal",
+        "1",
+        "--",
+        "false",
+    ]);
     assert_eq!(worked.exit, 8);
     terminal.data(&["export"]);
     let status = std::fs::read_to_string(repository.root().join("STATUS.md")).unwrap();

@@ -16,7 +16,10 @@ struct Clones {
 
 impl Clones {
     fn new() -> Self {
-        let clones = Self { repository: Repository::new(), server: RedisServer::start() };
+        let clones = Self {
+            repository: Repository::new(),
+            server: RedisServer::start(),
+        };
         let origin = clones.repository.root().with_file_name("origin");
         git(&["init", "--quiet", &origin.display().to_string()]);
         clones.commit("origin", "first");
@@ -28,14 +31,29 @@ impl Clones {
     }
 
     fn commit(&self, name: &str, message: &str) {
-        let author = ["-c", "user.name=eve", "-c", "user.email=eve@example.org", "-c", "commit.gpgsign=false"];
+        let author = [
+            "-c",
+            "user.name=eve",
+            "-c",
+            "user.email=eve@example.org",
+            "-c",
+            "commit.gpgsign=false",
+        ];
         let path = self.path(name).display().to_string();
-        git(&[&["-C", &path], &author[..], &["commit", "--quiet", "--allow-empty", "-m", message]].concat());
+        git(&[
+            &["-C", &path],
+            &author[..],
+            &["commit", "--quiet", "--allow-empty", "-m", message],
+        ]
+        .concat());
     }
 
     /// Makes a clone, and returns its terminal without any settings.
     fn bare(&self, name: &str, options: &[&str]) -> Terminal {
-        let (from, to) = (format!("file://{}", self.path("origin").display()), self.path(name).display().to_string());
+        let (from, to) = (
+            format!("file://{}", self.path("origin").display()),
+            self.path(name).display().to_string(),
+        );
         git(&[&["clone", "--quiet"], options, &[&from, &to]].concat());
         self.repository.bare().directory(self.path(name))
     }
@@ -51,7 +69,8 @@ impl Clones {
 
     /// Makes a clone that is given the URL of a server on its own machine.
     fn near(&self, name: &str) -> Terminal {
-        self.bare(name, &[]).variable("AGENTCOORD_REDIS_URL", &self.server.url())
+        self.bare(name, &[])
+            .variable("AGENTCOORD_REDIS_URL", &self.server.url())
     }
 
     /// Makes all clones that have used Redis so far those of another machine.
@@ -63,14 +82,22 @@ impl Clones {
     }
 
     fn redis(&self, words: &[&str]) -> String {
-        let output = Command::new("redis-cli").args(["-u", &self.server.url()]).args(words).output().unwrap();
+        let output = Command::new("redis-cli")
+            .args(["-u", &self.server.url()])
+            .args(words)
+            .output()
+            .unwrap();
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
     }
 }
 
 fn git(words: &[&str]) {
     let output = Command::new("git").args(words).output().unwrap();
-    assert!(output.status.success(), "{words:?}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{words:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
 }
 
 #[test]
@@ -79,8 +106,16 @@ fn clones_with_one_url_never_both_lock_a_file() {
     let (one, two) = (clones.far("one"), clones.far("two"));
     one.agent("ann").data(&["locks", "acquire", "src/a.rs"]);
     let said = two.agent("ben").run(&["locks", "acquire", "src/a.rs"]);
-    assert!(said.exit == 5 && said.stderr.contains("agentcoord store join"), "{}", said.stderr);
-    assert_eq!(two.agent("ben").run(&["store", "join", "--yes"]).exit, 5, "only people join");
+    assert!(
+        said.exit == 5 && said.stderr.contains("agentcoord store join"),
+        "{}",
+        said.stderr
+    );
+    assert_eq!(
+        two.agent("ben").run(&["store", "join", "--yes"]).exit,
+        5,
+        "only people join"
+    );
     let said = two.run(&["store", "join"]);
     assert!(said.exit == 5 && said.stderr.contains("used by "), "{}", said.stderr);
     two.data(&["store", "join", "--yes"]);
@@ -88,7 +123,11 @@ fn clones_with_one_url_never_both_lock_a_file() {
     two.data(&["store", "join", "--yes"]);
     assert_eq!(one.data(&["store"])["namespace"], two.data(&["store"])["namespace"]);
     let store = one.data(&["store"]);
-    assert_eq!((&store["protected"], &store["shared"]), (&json!(false), &json!(true)), "no host takes over");
+    assert_eq!(
+        (&store["protected"], &store["shared"]),
+        (&json!(false), &json!(true)),
+        "no host takes over"
+    );
 }
 
 #[test]
@@ -98,7 +137,11 @@ fn configured_name_needs_no_question() {
     one.agent("ann").data(&["locks", "acquire", "a"]);
     assert_eq!(two.agent("ben").run(&["locks", "acquire", "a"]).exit, 4);
     let said = clones.far("three").run(&["status"]);
-    assert!(said.stderr.contains("agentcoord store join"), "the others find it too: {}", said.stderr);
+    assert!(
+        said.stderr.contains("agentcoord store join"),
+        "the others find it too: {}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -109,7 +152,11 @@ fn name_that_two_repositories_use_is_noted() {
     git(&["init", "--quiet", &clones.path("other").display().to_string()]);
     clones.commit("other", "another first commit");
     let said = one.clone().directory(clones.path("other")).run(&["store"]);
-    assert!(said.exit == 0 && said.stderr.contains("belongs to another repository"), "{}", said.stderr);
+    assert!(
+        said.exit == 0 && said.stderr.contains("belongs to another repository"),
+        "{}",
+        said.stderr
+    );
     assert_eq!(one.run(&["store"]).stderr, "");
     assert!(one.run(&["status"]).stdout.contains("namespace shop"));
 }
@@ -118,11 +165,23 @@ fn name_that_two_repositories_use_is_noted() {
 fn directory_without_its_first_commit_needs_a_name() {
     let clones = Clones::new();
     clones.commit("origin", "second");
-    let shallow = clones.bare("shallow", &["--depth", "1"]).variable("AGENTCOORD_REDIS_URL", &clones.far_url());
+    let shallow = clones
+        .bare("shallow", &["--depth", "1"])
+        .variable("AGENTCOORD_REDIS_URL", &clones.far_url());
     let said = shallow.run(&["tasks", "add", "Lost"]);
-    assert!(said.exit == 5 && said.stderr.contains("AGENTCOORD_NAMESPACE="), "{}", said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("AGENTCOORD_NAMESPACE="),
+        "{}",
+        said.stderr
+    );
     assert_eq!(clones.redis(&["keys", "ac:*:meta"]), "");
-    assert_eq!(shallow.variable("AGENTCOORD_NAMESPACE", "shop").run(&["tasks", "add", "Found"]).exit, 0);
+    assert_eq!(
+        shallow
+            .variable("AGENTCOORD_NAMESPACE", "shop")
+            .run(&["tasks", "add", "Found"])
+            .exit,
+        0
+    );
 }
 
 #[test]
@@ -154,7 +213,11 @@ fn tunnel_from_another_machine_is_refused_until_the_workspace_is_shared() {
     let token = one.agent("ann").data(&["locks", "acquire", "a"])["token"].clone();
     clones.move_to_another_machine();
     let said = two.agent("ben").run(&["locks", "acquire", "a"]);
-    assert!(said.exit == 5 && said.stderr.contains("agentcoord store share"), "{}", said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("agentcoord store share"),
+        "{}",
+        said.stderr
+    );
     assert_eq!(one.agent("ann").run(&["store", "share"]).exit, 5, "only people share");
     one.data(&["store", "share"]);
     two.data(&["store", "join", "--yes"]);
@@ -171,7 +234,12 @@ fn workspace_that_began_on_files_learns_of_the_others_when_redis_is_back() {
     let two = clones.near("two");
     two.data(&["tasks", "add", "Alone"]);
     clones.server.resume();
-    two.until(&["store"], |store| store["redis"]["now"].as_str().unwrap().contains("agentcoord store join"));
+    two.until(&["store"], |store| {
+        store["redis"]["now"]
+            .as_str()
+            .unwrap()
+            .contains("agentcoord store join")
+    });
 }
 
 #[test]
@@ -191,9 +259,15 @@ fn workspace_of_a_host_that_is_gone_is_taken_with_its_state() {
 fn workspace_on_files_moves_to_the_redis_of_all_hosts_on_request() {
     let clones = Clones::new();
     let one = clones.far("one");
-    one.clone().variable("AGENTCOORD_REDIS_URL", "").data(&["tasks", "add", "Before"]);
+    one.clone()
+        .variable("AGENTCOORD_REDIS_URL", "")
+        .data(&["tasks", "add", "Before"]);
     let said = one.run(&["tasks"]);
-    assert!(said.exit == 5 && said.stderr.contains("agentcoord store use redis"), "{}", said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("agentcoord store use redis"),
+        "{}",
+        said.stderr
+    );
     one.data(&["store", "use", "redis"]);
     let two = clones.far("two");
     two.data(&["store", "join", "--yes"]);
@@ -207,8 +281,19 @@ fn name_in_the_url_is_the_only_one() {
     let url = format!("redis://127.1:{}/0?namespace=shop", server.port());
     let terminal = place.bare().agent("ann").variable("AGENTCOORD_REDIS_URL", &url);
     terminal.data(&["locks", "acquire", "src/a.rs"]);
-    let said = terminal.clone().variable("AGENTCOORD_NAMESPACE", "other").run(&["locks"]);
-    assert!(said.exit == 2 && said.stderr.contains("`shop`, which the Redis URL names"), "{}", said.stderr);
+    let said = terminal
+        .clone()
+        .variable("AGENTCOORD_NAMESPACE", "other")
+        .run(&["locks"]);
+    assert!(
+        said.exit == 2 && said.stderr.contains("`shop`, which the Redis URL names"),
+        "{}",
+        said.stderr
+    );
     let bare = terminal.variable("AGENTCOORD_REDIS_URL", "").agent("ben");
-    assert_eq!(bare.run(&["locks", "acquire", "src/a.rs"]).exit, 4, "a shell without the URL finds the workspace");
+    assert_eq!(
+        bare.run(&["locks", "acquire", "src/a.rs"]).exit,
+        4,
+        "a shell without the URL finds the workspace"
+    );
 }

@@ -16,8 +16,11 @@ fn repository() -> (Repository, Terminal) {
         terminal = terminal.variable(&format!("GIT_{role}_EMAIL"), "t@example.invalid");
     }
     // `commit` runs git with the user's configuration only.
-    std::fs::write(repository.root().with_file_name("home").join(".gitconfig"), "[user]\nname = t\nemail = t@t\n")
-        .unwrap();
+    std::fs::write(
+        repository.root().with_file_name("home").join(".gitconfig"),
+        "[user]\nname = t\nemail = t@t\n",
+    )
+    .unwrap();
     git(&terminal, &["init", "--quiet", "--initial-branch", "main"]);
     for file in ["a.rs", "b.rs"] {
         std::fs::write(repository.root().join(file), "").unwrap();
@@ -29,7 +32,11 @@ fn repository() -> (Repository, Terminal) {
 
 fn git(terminal: &Terminal, words: &[&str]) -> String {
     let output = terminal.program("git").args(words).output().unwrap();
-    assert!(output.status.success(), "git {words:?}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "git {words:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -38,7 +45,11 @@ fn refused(repository: &Repository, terminal: &Terminal, file: &str) -> Option<S
     let path = repository.root().join(file);
     let text = std::fs::read_to_string(&path).unwrap_or_default();
     std::fs::write(path, text + "changed\n").unwrap();
-    let output = terminal.program("git").args(["commit", "--all", "--message", "by git"]).output().unwrap();
+    let output = terminal
+        .program("git")
+        .args(["commit", "--all", "--message", "by git"])
+        .output()
+        .unwrap();
     (!output.status.success()).then(|| String::from_utf8(output.stderr).unwrap())
 }
 
@@ -68,7 +79,11 @@ fn commits_of_agents_in_one_worktree_are_all_kept() {
 fn commit_takes_only_the_files_of_its_agent() {
     let (repository, terminal) = repository();
     let (amber, heron, root) = (terminal.agent("amber"), terminal.agent("heron"), repository.root());
-    assert_eq!(amber.run(&["commit", "-m", "x"]).exit, 3, "an agent that has locked nothing");
+    assert_eq!(
+        amber.run(&["commit", "-m", "x"]).exit,
+        3,
+        "an agent that has locked nothing"
+    );
     amber.data(&["locks", "acquire", "a.rs", "docs/"]);
     heron.data(&["locks", "acquire", "b.rs"]);
     std::fs::create_dir(root.join("docs")).unwrap();
@@ -86,9 +101,17 @@ fn commit_takes_only_the_files_of_its_agent() {
     );
     let commit = amber.data(&["commit", "-m", "-m \"quoted\""]);
     assert_eq!(commit["files"], serde_json::json!(["a.rs", "docs/new.md"]));
-    assert_eq!(commit["released"], serde_json::json!(["a.rs"]), "the directory may have more files");
+    assert_eq!(
+        commit["released"],
+        serde_json::json!(["a.rs"]),
+        "the directory may have more files"
+    );
     assert_eq!(git(&terminal, &["log", "-1", "--format=%s"]), "-m \"quoted\"\n");
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), "M  b.rs\n?? HEAD\n", "what others have staged stays");
+    assert_eq!(
+        git(&terminal, &["status", "--porcelain"]),
+        "M  b.rs\n?? HEAD\n",
+        "what others have staged stays"
+    );
 }
 
 #[test]
@@ -132,10 +155,17 @@ fn hooks_of_the_user_and_of_hook_managers_go_on_working() {
         }
         assert_eq!(terminal.run(&init).exit, 0);
         terminal.agent("amber").data(&["locks", "acquire", "a.rs"]);
-        assert!(refused(&repository, &terminal, "a.rs").is_some_and(|said| said.contains("a.rs (amber)")), "{dir}");
+        assert!(
+            refused(&repository, &terminal, "a.rs").is_some_and(|said| said.contains("a.rs (amber)")),
+            "{dir}"
+        );
         terminal.agent("amber").data(&["locks", "release", "a.rs"]);
         assert_eq!(refused(&repository, &terminal, "a.rs"), None);
-        assert_eq!(std::fs::read_to_string(root.join(".git/ran")).unwrap(), "ran\n", "{dir}");
+        assert_eq!(
+            std::fs::read_to_string(root.join(".git/ran")).unwrap(),
+            "ran\n",
+            "{dir}"
+        );
         std::fs::remove_file(root.join(".git/ran")).unwrap();
         assert_eq!(terminal.run(&["init", "--remove", "--yes"]).exit, 0);
         assert_eq!(std::fs::read_to_string(&hook).unwrap(), own, "{dir}");
@@ -162,8 +192,10 @@ fn hooks_of_a_commit_change_no_file_that_others_edit() {
     // Hides everything that is not staged, tells the test, waits for it, and deletes more.
     let gate = root.with_file_name("gate");
     named_pipe(&gate);
-    let text =
-        format!("git stash --quiet --keep-index\nread line < {0}\ngit checkout .\ngit clean -fdx", gate.display());
+    let text = format!(
+        "git stash --quiet --keep-index\nread line < {0}\ngit checkout .\ngit clean -fdx",
+        gate.display()
+    );
     hook(&root.join(".git/hooks"), "pre-commit", &text);
     write(root.join("a.rs"), "of amber");
     write(root.join("b.rs"), "first");
@@ -194,7 +226,11 @@ fn a_commit_never_undoes_one_that_was_made_while_its_hooks_ran() {
     write(root.join("a.rs"), "mine");
     write(root.join("b.rs"), "of others");
     let said = terminal.run(&["commit", "-m", "mine", "a.rs"]);
-    assert!(said.exit == 5 && said.stderr.contains("another commit was made"), "{}", said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("another commit was made"),
+        "{}",
+        said.stderr
+    );
     assert_eq!(git(&terminal, &["status", "--porcelain"]), " M a.rs\n");
     assert_eq!(terminal.run(&["commit", "-m", "mine", "a.rs"]).exit, 0);
     let log = || git(&terminal, &["log", "--format=%s", "--name-only"]);
@@ -205,7 +241,10 @@ fn a_commit_never_undoes_one_that_was_made_while_its_hooks_ran() {
     write(root.join("b.rs"), "of others");
     let commit = terminal.data(&["commit", "-m", "below", "a.rs"]);
     assert!(log().starts_with("other\n\nb.rs\nbelow\n\na.rs\n"), "{}", log());
-    assert_eq!(commit["commit"], git(&terminal, &["rev-parse", "--short", "HEAD~1"]).trim());
+    assert_eq!(
+        commit["commit"],
+        git(&terminal, &["rev-parse", "--short", "HEAD~1"]).trim()
+    );
     assert_eq!(git(&terminal, &["status", "--porcelain"]), "");
 }
 
@@ -225,7 +264,11 @@ fn hooks_see_the_commit_as_in_the_checkout() {
         "pre-commit",
         "cat deps/tool .env b.rs && ! test -e target && git status --porcelain >&2",
     );
-    hook(&root.join("tools"), "commit-msg", "echo \"$(git branch --show-current): $(cat $1)\" > $1");
+    hook(
+        &root.join("tools"),
+        "commit-msg",
+        "echo \"$(git branch --show-current): $(cat $1)\" > $1",
+    );
     hook(&root.join("tools"), "post-commit", "git log -1 --format='last %s' main");
     let said = terminal.run(&["commit", "-m", "one", ".gitignore"]);
     assert_eq!(said.exit, 0, "{}", said.stderr);
@@ -239,21 +282,39 @@ fn changes_of_hooks_reach_the_files_that_nobody_has_edited_meanwhile() {
     let (repository, terminal) = repository();
     let root = repository.root();
     let format = "for file in a.rs b.rs log; do echo formatted >> $file; git add $file; done";
-    hook(&root.join(".git/hooks"), "pre-commit", &format!("{format}\necho late >> {}/b.rs", root.display()));
+    hook(
+        &root.join(".git/hooks"),
+        "pre-commit",
+        &format!("{format}\necho late >> {}/b.rs", root.display()),
+    );
     for file in ["a.rs", "b.rs"] {
         write(root.join(file), "mine");
     }
     let said = terminal.run(&["--json", "commit", "-m", "one", "a.rs", "b.rs"]);
     let answer: serde_json::Value = serde_json::from_str(&said.stdout).unwrap();
     assert_eq!(answer["data"]["files"], serde_json::json!(["a.rs", "b.rs", "log"]));
-    assert!(said.stderr.contains("changed b.rs, but not in this checkout"), "{}", said.stderr);
+    assert!(
+        said.stderr.contains("changed b.rs, but not in this checkout"),
+        "{}",
+        said.stderr
+    );
     let read = |file| std::fs::read_to_string(root.join(file)).unwrap();
-    assert_eq!([read("a.rs"), read("b.rs"), read("log")], ["mine\nformatted\n", "mine\nlate\n", "formatted\n"]);
+    assert_eq!(
+        [read("a.rs"), read("b.rs"), read("log")],
+        ["mine\nformatted\n", "mine\nlate\n", "formatted\n"]
+    );
     assert_eq!(git(&terminal, &["show", "HEAD:b.rs"]), "mine\nformatted\n");
     assert_eq!(git(&terminal, &["status", "--porcelain"]), " M b.rs\n");
     // What a hook takes out of the commit is still in the checkout.
-    hook(&root.join(".git/hooks"), "pre-commit", "git reset --quiet --hard && echo > c.rs && git add c.rs");
-    assert_eq!(terminal.data(&["commit", "-m", "two", "b.rs"])["files"], serde_json::json!(["c.rs"]));
+    hook(
+        &root.join(".git/hooks"),
+        "pre-commit",
+        "git reset --quiet --hard && echo > c.rs && git add c.rs",
+    );
+    assert_eq!(
+        terminal.data(&["commit", "-m", "two", "b.rs"])["files"],
+        serde_json::json!(["c.rs"])
+    );
     assert_eq!(git(&terminal, &["status", "--porcelain"]), " M b.rs\n");
 }
 
@@ -268,14 +329,23 @@ fn a_hook_that_fails_leaves_everything_as_it_was() {
     let state = || git(&terminal, &["diff", "HEAD"]) + &git(&terminal, &["diff"]) + &git(&terminal, &["status", "-z"]);
     let before = state();
     for (name, text, exit) in [
-        ("pre-commit", "touch a.rs b.rs; echo too long >&2; git reset --hard; exit 3", 1),
+        (
+            "pre-commit",
+            "touch a.rs b.rs; echo too long >&2; git reset --hard; exit 3",
+            1,
+        ),
         ("pre-commit", "git show HEAD:a.rs > a.rs; echo too long >&2; exit 1", 1),
         ("commit-msg", "echo too long >&2; exit 1", 1),
         ("pre-commit", "echo too long >&2; kill $PPID", 143),
     ] {
         hook(&root.join(".git/hooks"), name, text);
         let said = terminal.run(&["commit", "-m", "one", "a.rs", "new ä"]);
-        assert!(said.exit == exit && said.stderr.contains("too long"), "{name}: {} {}", said.exit, said.stderr);
+        assert!(
+            said.exit == exit && said.stderr.contains("too long"),
+            "{name}: {} {}",
+            said.exit,
+            said.stderr
+        );
         assert_eq!(state(), before, "{name}");
         std::fs::remove_file(root.join(".git/hooks").join(name)).unwrap();
     }
@@ -314,10 +384,17 @@ fn a_commit_that_was_killed_stops_no_other_and_is_never_made_later() {
     }
     let [reached, gate, end] = gates.each_ref().map(|gate| gate.display());
     // The last pipe is open exactly as long as git runs.
-    hook(&root.join(".git/hooks"), "pre-commit", &format!("echo > {reached}; read line < {gate}"));
+    hook(
+        &root.join(".git/hooks"),
+        "pre-commit",
+        &format!("echo > {reached}; read line < {gate}"),
+    );
     write(root.join("a.rs"), "one");
     write(root.join("b.rs"), "two");
-    let script = format!("exec 9> {end}; exec {} commit -m killed a.rs", env!("CARGO_BIN_EXE_agentcoord"));
+    let script = format!(
+        "exec 9> {end}; exec {} commit -m killed a.rs",
+        env!("CARGO_BIN_EXE_agentcoord")
+    );
     let running = crate::terminal::Running::from(terminal.program("sh").args(["-c", &script]).spawn().unwrap());
     let mut ended = std::fs::File::open(&gates[2]).unwrap();
     std::fs::read(&gates[0]).unwrap();
@@ -326,11 +403,17 @@ fn a_commit_that_was_killed_stops_no_other_and_is_never_made_later() {
     let said = terminal.run(&["commit", "-m", "next", "b.rs"]);
     assert_eq!(said.exit, 0, "{}", said.stderr);
     std::fs::write(&gates[1], "go\n").unwrap();
-    assert_eq!(std::io::Read::read_to_end(&mut ended, &mut Vec::new()).unwrap(), 0, "git has ended");
+    assert_eq!(
+        std::io::Read::read_to_end(&mut ended, &mut Vec::new()).unwrap(),
+        0,
+        "git has ended"
+    );
     assert_eq!(git(&terminal, &["log", "--format=%s"]), "next\nstart\n");
     assert_eq!(terminal.run(&["commit", "-m", "again", "a.rs"]).exit, 0);
     assert_eq!(git(&terminal, &["status", "--porcelain"]), "");
-    let all = std::fs::read_dir(root.with_file_name("home/.local/state/agentcoord/worktrees")).unwrap().flatten();
+    let all = std::fs::read_dir(root.with_file_name("home/.local/state/agentcoord/worktrees"))
+        .unwrap()
+        .flatten();
     let kept = all.filter(|entry| entry.path().extension().is_none());
     assert_eq!(kept.count(), 1, "the worktree of the killed commit is being deleted");
 }
@@ -343,15 +426,29 @@ fn commit_is_refused_where_it_would_land_elsewhere() {
     for (branch, line) in [("topic", "one"), ("main", "two")] {
         git(
             &terminal,
-            &["switch", "--quiet", "--force-create", branch, if branch == "main" { "topic~1" } else { "HEAD" }],
+            &[
+                "switch",
+                "--quiet",
+                "--force-create",
+                branch,
+                if branch == "main" { "topic~1" } else { "HEAD" },
+            ],
         );
         write(root.join("a.rs"), line);
         git(&terminal, &["commit", "--quiet", "--all", "--message", line]);
     }
     for (begin, end, reason) in [
-        (&["rebase", "topic"][..], &["rebase", "--abort"][..], "a rebase is under way"),
+        (
+            &["rebase", "topic"][..],
+            &["rebase", "--abort"][..],
+            "a rebase is under way",
+        ),
         (&["merge", "topic"], &["merge", "--abort"], "a merge is under way"),
-        (&["cherry-pick", "topic"], &["cherry-pick", "--abort"], "a cherry-pick is under way"),
+        (
+            &["cherry-pick", "topic"],
+            &["cherry-pick", "--abort"],
+            "a cherry-pick is under way",
+        ),
         (&["revert", "topic"], &["revert", "--abort"], "a revert is under way"),
         (&["bisect", "start"], &["bisect", "reset"], "a bisect is under way"),
         (&["switch", "--detach"], &["switch", "main"], "HEAD is detached"),
@@ -359,7 +456,11 @@ fn commit_is_refused_where_it_would_land_elsewhere() {
         terminal.program("git").args(begin).output().unwrap();
         write(root.join("b.rs"), "of another agent");
         let said = terminal.run(&["commit", "-m", "x", "b.rs"]);
-        assert!(said.exit == 5 && said.stderr.contains(reason), "{begin:?}: {}", said.stderr);
+        assert!(
+            said.exit == 5 && said.stderr.contains(reason),
+            "{begin:?}: {}",
+            said.stderr
+        );
         git(&terminal, &["checkout", "b.rs"]);
         git(&terminal, end);
     }
@@ -372,18 +473,43 @@ fn a_submodule_is_committed_in_its_own_directory() {
     let (repository, terminal) = repository();
     let root = repository.root();
     git(&terminal, &["clone", "--quiet", ".", "../library"]);
-    git(&terminal, &["-c", "protocol.file.allow=always", "submodule", "--quiet", "add", "../library", "lib"]);
+    git(
+        &terminal,
+        &[
+            "-c",
+            "protocol.file.allow=always",
+            "submodule",
+            "--quiet",
+            "add",
+            "../library",
+            "lib",
+        ],
+    );
     git(&terminal, &["commit", "--quiet", "--message", "lib"]);
     let below = terminal.clone().directory("lib");
     let (amber, heron) = (below.agent("amber"), below.agent("heron"));
-    hook(&root.join(".git/modules/lib/hooks"), "pre-commit", "git checkout . && agentcoord commit --check");
+    hook(
+        &root.join(".git/modules/lib/hooks"),
+        "pre-commit",
+        "git checkout . && agentcoord commit --check",
+    );
     for file in ["a.rs", "b.rs"] {
         write(root.join("lib").join(file), "changed");
     }
     amber.data(&["locks", "acquire", "a.rs"]);
     heron.data(&["locks", "acquire", "b.rs"]);
-    assert!(amber.run(&["commit", "-m", "x", "../a.rs"]).stderr.contains("not in the submodule lib/"));
-    assert!(amber.run(&["commit", "-m", "x", "b.rs"]).stderr.contains("lib/b.rs (heron)"));
+    assert!(
+        amber
+            .run(&["commit", "-m", "x", "../a.rs"])
+            .stderr
+            .contains("not in the submodule lib/")
+    );
+    assert!(
+        amber
+            .run(&["commit", "-m", "x", "b.rs"])
+            .stderr
+            .contains("lib/b.rs (heron)")
+    );
     let commit = amber.data(&["commit", "-m", "in the submodule"]);
     assert_eq!(
         (&commit["files"], &commit["released"]),
@@ -393,7 +519,10 @@ fn a_submodule_is_committed_in_its_own_directory() {
     git(&below, &["add", "b.rs"]);
     assert_eq!(amber.run(&["commit", "--check"]).exit, 4);
     hook(&root.join(".git/hooks"), "pre-commit", "cat lib/a.rs && git add --all");
-    assert_eq!(terminal.data(&["commit", "-m", "the new submodule", "lib"])["files"], serde_json::json!(["lib"]));
+    assert_eq!(
+        terminal.data(&["commit", "-m", "the new submodule", "lib"])["files"],
+        serde_json::json!(["lib"])
+    );
 }
 
 #[test]
@@ -406,17 +535,38 @@ fn commit_ends_the_task_and_answers_with_the_next_one() {
     std::fs::write(repository.root().join("a.rs"), "changed\n").unwrap();
     ann.data(&["locks", "acquire", "a.rs", "b.rs"]);
     let refused = ann.run(&["commit", "-m", "x", "--done"]);
-    assert!(refused.exit == 3 && refused.stderr.contains("claimed no task"), "{}", refused.stderr);
-    assert_eq!(git(&terminal, &["log", "--format=%s"]), "start\n", "nothing was committed");
+    assert!(
+        refused.exit == 3 && refused.stderr.contains("claimed no task"),
+        "{}",
+        refused.stderr
+    );
+    assert_eq!(
+        git(&terminal, &["log", "--format=%s"]),
+        "start\n",
+        "nothing was committed"
+    );
     let task = ann.data(&["tasks", "claim"])["task"]["id"].as_str().unwrap().to_owned();
     let said = ann.run(&["commit", "-m", "x", "--done", "--next"]);
-    assert!(said.exit == 0 && said.stdout.contains("Two"), "{}{}", said.stdout, said.stderr);
+    assert!(
+        said.exit == 0 && said.stdout.contains("Two"),
+        "{}{}",
+        said.stdout,
+        said.stderr
+    );
     assert_eq!(terminal.data(&["tasks", "show", &task])["task"]["status"], "completed");
-    assert_eq!(terminal.data(&["locks"])["items"], serde_json::json!([]), "also the file without a change is free");
+    assert_eq!(
+        terminal.data(&["locks"])["items"],
+        serde_json::json!([]),
+        "also the file without a change is free"
+    );
     std::fs::write(repository.root().join("a.rs"), "again\n").unwrap();
     ann.data(&["locks", "acquire", "a.rs", "b.rs"]);
     let said = ann.run(&["commit", "-m", "y"]);
-    assert!(said.stdout.contains("still locked, without a change: b.rs"), "{}", said.stdout);
+    assert!(
+        said.stdout.contains("still locked, without a change: b.rs"),
+        "{}",
+        said.stdout
+    );
 }
 
 /// The check of the project, on the changes of one agent while another one is in the middle of its work.
@@ -425,24 +575,42 @@ fn check_sees_the_changes_of_one_agent_alone() {
     let (repository, terminal) = repository();
     let runs = repository.root().with_file_name("runs");
     let check = format!("echo run >> {}; ! grep -q broken *.rs", runs.display());
-    let (ann, ben) = (terminal.agent("ann").variable("AGENTCOORD_CHECK", &check), terminal.agent("ben"));
+    let (ann, ben) = (
+        terminal.agent("ann").variable("AGENTCOORD_CHECK", &check),
+        terminal.agent("ben"),
+    );
     let write = |file: &str, text: &str| std::fs::write(repository.root().join(file), text).unwrap();
     ben.data(&["locks", "acquire", "b.rs"]);
     write("b.rs", "broken\n");
     ann.data(&["locks", "acquire", "a.rs"]);
     write("a.rs", "good\n");
     let said = ann.run(&["try"]);
-    assert!(said.exit == 0 && said.stdout.contains("passed, with your changes alone: a.rs"), "{}", said.stderr);
+    assert!(
+        said.exit == 0 && said.stdout.contains("passed, with your changes alone: a.rs"),
+        "{}",
+        said.stderr
+    );
     let said = ann.run(&["commit", "--try", "-m", "good"]);
     assert_eq!(said.exit, 0, "{}", said.stderr);
-    assert_eq!(std::fs::read_to_string(&runs).unwrap(), "run\n", "a state that has passed is not checked again");
+    assert_eq!(
+        std::fs::read_to_string(&runs).unwrap(),
+        "run\n",
+        "a state that has passed is not checked again"
+    );
     ann.data(&["locks", "acquire", "a.rs"]);
     write("a.rs", "broken\n");
     assert_eq!(ann.run(&["commit", "--try", "-m", "bad"]).exit, 1);
     assert_eq!(git(&terminal, &["log", "--format=%s"]), "good\nstart\n");
-    assert_eq!(std::fs::read_to_string(repository.root().join("b.rs")).unwrap(), "broken\n");
+    assert_eq!(
+        std::fs::read_to_string(repository.root().join("b.rs")).unwrap(),
+        "broken\n"
+    );
     let said = ben.run(&["try"]);
-    assert!(said.exit == 3 && said.stderr.contains("has no `check` in its settings"), "{}", said.stderr);
+    assert!(
+        said.exit == 3 && said.stderr.contains("has no `check` in its settings"),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -452,7 +620,10 @@ fn file_that_git_has_removed_is_committed() {
     ann.data(&["locks", "acquire", "a.rs", "b.rs"]);
     git(&terminal, &["rm", "--quiet", "a.rs"]);
     std::fs::write(repository.root().join("b.rs"), "changed\n").unwrap();
-    assert_eq!(ann.data(&["commit", "-m", "x"])["files"], serde_json::json!(["a.rs", "b.rs"]));
+    assert_eq!(
+        ann.data(&["commit", "-m", "x"])["files"],
+        serde_json::json!(["a.rs", "b.rs"])
+    );
     assert_eq!(git(&terminal, &["status", "--porcelain"]), "");
 }
 
@@ -467,16 +638,28 @@ fn file_that_git_is_set_to_ignore_is_named() {
         ann.data(&["locks", "acquire", file]);
     }
     let said = ann.run(&["commit", "-m", "x"]);
-    assert!(said.exit == 3 && said.stderr.contains("git is set to ignore changes of new.rs, a.rs"), "{}", said.stderr);
+    assert!(
+        said.exit == 3 && said.stderr.contains("git is set to ignore changes of new.rs, a.rs"),
+        "{}",
+        said.stderr
+    );
     let said = terminal.agent("ben").run(&["commit", "-m", "x"]);
-    assert!(said.exit == 3 && said.stderr.contains("no file that you have locked has changed"), "{}", said.stderr);
+    assert!(
+        said.exit == 3 && said.stderr.contains("no file that you have locked has changed"),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
 fn commit_that_ends_the_task_of_an_issue_can_close_it() {
     let (repository, terminal) = repository();
     let ann = terminal.agent("ann");
-    std::fs::write(repository.root().join("issues.json"), r#"[{"number":42,"title":"Parse numbers"}]"#).unwrap();
+    std::fs::write(
+        repository.root().join("issues.json"),
+        r#"[{"number":42,"title":"Parse numbers"}]"#,
+    )
+    .unwrap();
     terminal.data(&["tasks", "import", "issues.json"]);
     terminal.data(&["tasks", "add", "Without an issue"]);
     for (task, expected) in [("#42", "Change a\n\nCloses #42"), ("", "Change a")] {

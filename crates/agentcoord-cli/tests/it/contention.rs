@@ -11,7 +11,11 @@ use crate::terminal::{Repository, Terminal, Transcript};
 fn two_terminals(repository: &Repository, terminal: &Terminal) -> Transcript {
     let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
     let mut transcript = Transcript::new(repository);
-    transcript.run("ann", &ann, &["locks", "acquire", "src/a.rs", "src/b.rs", "-m", "key rotation"]);
+    transcript.run(
+        "ann",
+        &ann,
+        &["locks", "acquire", "src/a.rs", "src/b.rs", "-m", "key rotation"],
+    );
     transcript.run("ann", &ann, &["locks", "acquire", "src/a.rs", "src/b.rs"]);
     transcript.run("ben", &ben, &["locks", "acquire", "./src/../src/a.rs"]);
     transcript.run("ben", &ben, &["locks", "acquire", "src/a.rs", "--json"]);
@@ -50,8 +54,12 @@ fn waiter_gets_the_file_when_the_holder_releases_it() {
     let repository = Repository::new();
     let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
     let first = ann.data(&["locks", "acquire", "src/a.rs"])["token"].as_u64().unwrap();
-    let waiting = ben.start(&["--json", "locks", "acquire", "src/a.rs", "--wait", "30s", "-m", "my turn"]);
-    let show = ann.until(&["locks", "show", "src/a.rs"], |data| data["items"][0]["waiters"][0].is_object());
+    let waiting = ben.start(&[
+        "--json", "locks", "acquire", "src/a.rs", "--wait", "30s", "-m", "my turn",
+    ]);
+    let show = ann.until(&["locks", "show", "src/a.rs"], |data| {
+        data["items"][0]["waiters"][0].is_object()
+    });
     assert_eq!(show["items"][0]["waiters"][0]["agent"]["name"], "ben");
     assert_eq!(show["items"][0]["waiters"][0]["intent"], "my turn");
     ann.data(&["locks", "release", "--all"]);
@@ -68,7 +76,9 @@ fn interrupted_waiter_leaves_the_queue() {
     let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
     ann.data(&["locks", "acquire", "src/a.rs"]);
     let waiting = ben.start(&["locks", "acquire", "src/a.rs", "--wait", "1h"]);
-    ann.until(&["locks", "show", "src/a.rs"], |data| data["items"][0]["waiters"][0].is_object());
+    ann.until(&["locks", "show", "src/a.rs"], |data| {
+        data["items"][0]["waiters"][0].is_object()
+    });
     waiting.signal(Signal::INT);
     let said = waiting.finish();
     assert_eq!((said.exit, said.stdout.as_str()), (130, ""));
@@ -89,7 +99,12 @@ fn claim_whose_task_cannot_be_read_gives_it_back() {
     let said = far.run(&["tasks", "claim"]);
     assert!(said.exit != 0 && proxy.cuts() > 0, "{}", said.stdout);
     let task = direct.data(&["tasks", "show", &id])["task"].take();
-    assert_eq!((&task["status"], &task["attempt"]), (&json!("pending"), &json!(0)), "{}", said.stderr);
+    assert_eq!(
+        (&task["status"], &task["attempt"]),
+        (&json!("pending"), &json!(0)),
+        "{}",
+        said.stderr
+    );
     proxy.heal();
     let task = far.data(&["tasks", "claim"])["task"].take();
     assert!(task["deadline"].is_string(), "{task}");
@@ -112,5 +127,10 @@ fn claim_under_a_lock_that_ends_meanwhile_gives_its_task_back() {
     let said = claiming.join().unwrap();
     assert!(said.exit != 0, "{}", said.stdout);
     let task = direct.data(&["tasks", "show", &id])["task"].take();
-    assert_eq!((&task["status"], &task["attempt"]), (&json!("pending"), &json!(0)), "{}", said.stderr);
+    assert_eq!(
+        (&task["status"], &task["attempt"]),
+        (&json!("pending"), &json!(0)),
+        "{}",
+        said.stderr
+    );
 }

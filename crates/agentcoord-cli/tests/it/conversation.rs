@@ -21,11 +21,20 @@ impl Conversation {
     pub(crate) fn new(repository: &Repository, program: &'static str, session: &'static str) -> Self {
         std::fs::write(repository.root().join("src/a.rs"), "fn a() {}\n").unwrap();
         let (terminal, root) = (repository.terminal(), repository.root());
-        Self { terminal, root, program, session, subagent: None }
+        Self {
+            terminal,
+            root,
+            program,
+            session,
+            subagent: None,
+        }
     }
 
     pub(crate) fn subagent(&self, id: &'static str) -> Self {
-        Self { subagent: Some(id), ..self.clone() }
+        Self {
+            subagent: Some(id),
+            ..self.clone()
+        }
     }
 
     /// Calls the hook with a recorded event of this conversation.
@@ -52,7 +61,11 @@ impl Conversation {
         event["session_id"] = json!(self.session);
         let said = self.send(event);
         assert_eq!((said.exit, said.stderr.as_str()), (0, ""));
-        if said.stdout.is_empty() { Value::Null } else { serde_json::from_str(&said.stdout).unwrap() }
+        if said.stdout.is_empty() {
+            Value::Null
+        } else {
+            serde_json::from_str(&said.stdout).unwrap()
+        }
     }
 
     pub(crate) fn fire(&self, event: &str) -> Value {
@@ -84,7 +97,9 @@ impl Conversation {
 
 /// Returns the text that the model reads.
 pub(crate) fn told(answer: &Value) -> &str {
-    answer["hookSpecificOutput"]["additionalContext"].as_str().unwrap_or_default()
+    answer["hookSpecificOutput"]["additionalContext"]
+        .as_str()
+        .unwrap_or_default()
 }
 
 /// Returns the reason of a refusal.

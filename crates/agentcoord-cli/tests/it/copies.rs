@@ -9,7 +9,14 @@ use serde_json::json;
 use crate::terminal::Repository;
 
 fn copy(from: &Path, to: &Path) {
-    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
+    assert!(
+        Command::new("cp")
+            .arg("-a")
+            .args([from, to])
+            .status()
+            .unwrap()
+            .success()
+    );
 }
 
 #[test]
@@ -24,7 +31,12 @@ fn copy_of_a_repository_shares_no_lock_task_or_namespace_with_it() {
     copy(&repository.root(), &there);
     let copied = original.clone().directory(&there);
     let said = copied.run(&["status"]);
-    assert!(said.exit == 0 && said.stderr.contains("is a copy of"), "{} {}", said.exit, said.stderr);
+    assert!(
+        said.exit == 0 && said.stderr.contains("is a copy of"),
+        "{} {}",
+        said.exit,
+        said.stderr
+    );
     assert_eq!(copied.run(&["status"]).stderr, "", "it is said once");
     assert_eq!(copied.data(&["agents"])["items"], json!([]));
     for terminal in [&original, &copied] {
@@ -34,7 +46,11 @@ fn copy_of_a_repository_shares_no_lock_task_or_namespace_with_it() {
     assert_eq!(held["locks"][0]["path"], "held", "{held}");
     server.kill9();
     original.agent("kim").data(&["tasks", "claim"]);
-    assert_eq!(copied.agent("kim").run(&["tasks", "claim"]).exit, 6, "the task is claimed once");
+    assert_eq!(
+        copied.agent("kim").run(&["tasks", "claim"]).exit,
+        6,
+        "the task is claimed once"
+    );
 }
 
 #[test]
@@ -47,7 +63,11 @@ fn copy_does_not_join_the_namespace_that_the_original_names() {
     original.data(&["tasks", "add", "one"]);
     copy(&repository.root(), &there);
     let refused = original.clone().directory(&there).run(&["tasks"]);
-    assert!(refused.exit == 5 && refused.stderr.contains("another state directory"), "{}", refused.stderr);
+    assert!(
+        refused.exit == 5 && refused.stderr.contains("another state directory"),
+        "{}",
+        refused.stderr
+    );
     assert_eq!(original.data(&["tasks"])["items"].as_array().unwrap().len(), 1);
 }
 
@@ -64,5 +84,8 @@ fn moved_repository_goes_on_with_everything() {
     let further = repository.root().with_file_name("further");
     copy(&there, &further);
     std::fs::remove_dir_all(&there).unwrap();
-    assert_eq!(terminal.directory(&further).data(&["locks"])["items"][0]["token"], token);
+    assert_eq!(
+        terminal.directory(&further).data(&["locks"])["items"][0]["token"],
+        token
+    );
 }

@@ -8,7 +8,13 @@ use agentcoord::{BackendChoice, Config, Connection, Style};
 
 use crate::terminal::{Repository, Transcript};
 
-const AREAS: [&str; 5] = ["auth", "billing", "catalogue/import", "search", "user_interface/components/forms"];
+const AREAS: [&str; 5] = [
+    "auth",
+    "billing",
+    "catalogue/import",
+    "search",
+    "user_interface/components/forms",
+];
 
 pub(crate) async fn fill(repository: &Repository) -> agentcoord::Result<()> {
     let mut config = Config::new(repository.root(), repository.root().join(".git/agentcoord"));
@@ -48,10 +54,14 @@ pub(crate) async fn fill(repository: &Repository) -> agentcoord::Result<()> {
         body.intent = Some(format!("step {} of the plan that everybody has agreed on", n % 9));
         body.ttl = Some(3_600_000);
         body.wait = Some(0);
-        let _granted = connection.acquire(&Actor::Session(sessions[n % 200].clone()), body).await?;
+        let _granted = connection
+            .acquire(&Actor::Session(sessions[n % 200].clone()), body)
+            .await?;
     }
     for session in sessions.iter().rev() {
-        connection.run(&Actor::Session(session.clone()), UpdateAgent::default()).await?;
+        connection
+            .run(&Actor::Session(session.clone()), UpdateAgent::default())
+            .await?;
     }
     Ok(())
 }
@@ -59,7 +69,10 @@ pub(crate) async fn fill(repository: &Repository) -> agentcoord::Result<()> {
 /// Returns a repository with two hundred agents and five hundred locks.
 pub(crate) fn crowd() -> Repository {
     let repository = Repository::new();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap();
     runtime.block_on(fill(&repository)).unwrap();
     repository
 }
@@ -68,18 +81,31 @@ pub(crate) fn crowd() -> Repository {
 fn crowd_fits_a_screen_at_80_and_120_columns() {
     let repository = crowd();
     for (columns, lines) in [("80", "24"), ("120", "40")] {
-        let terminal = repository.terminal().variable("COLUMNS", columns).variable("LINES", lines);
+        let terminal = repository
+            .terminal()
+            .variable("COLUMNS", columns)
+            .variable("LINES", lines);
         let mut transcript = Transcript::new(&repository);
         for words in [["status"], ["locks"], ["agents"]] {
             let said = transcript.run("", &terminal, &words);
-            assert!(said.stdout.lines().count() <= lines.parse().unwrap(), "{words:?} at {lines} lines");
+            assert!(
+                said.stdout.lines().count() <= lines.parse().unwrap(),
+                "{words:?} at {lines} lines"
+            );
             let width = columns.parse().unwrap();
-            assert!(said.stdout.lines().all(|line| line.chars().count() <= width), "{words:?} at {columns} columns");
+            assert!(
+                said.stdout.lines().all(|line| line.chars().count() <= width),
+                "{words:?} at {columns} columns"
+            );
         }
         transcript.check(&format!("crowd_{columns}"));
     }
     let all = repository.terminal();
-    assert_eq!(all.run(&["locks"]).stdout.lines().count(), 52, "a header, 50 locks, and how to get the others");
+    assert_eq!(
+        all.run(&["locks"]).stdout.lines().count(),
+        52,
+        "a header, 50 locks, and how to get the others"
+    );
     assert_eq!(all.run(&["locks", "--limit", "500"]).stdout.lines().count(), 501);
     assert_eq!(all.data(&["status"])["agents"].as_array().unwrap().len(), 200);
     assert_eq!(all.run(&["-o", "id", "agents"]).stdout.lines().count(), 200);

@@ -17,17 +17,36 @@ fn demo_without_a_server_shows_that_no_edit_is_lost_when_an_agent_is_killed() {
     // A server that the user has set, and that is away, changes nothing.
     let terminal = terminal(&repository).variable("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1");
     let data = terminal.data(&["demo", "--agents", "4", "--tasks", "30"]);
-    assert!(data["checks"].as_array().unwrap().iter().all(|check| check["ok"] == true), "{data}");
+    assert!(
+        data["checks"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .all(|check| check["ok"] == true),
+        "{data}"
+    );
     let edits = |agent: usize| data["agents"][agent]["edits"].as_u64().unwrap();
-    assert_eq!((edits(0), edits(1) + edits(2) + edits(3)), (0, 30), "the first agent is killed: {data}");
+    assert_eq!(
+        (edits(0), edits(1) + edits(2) + edits(3)),
+        (0, 30),
+        "the first agent is killed: {data}"
+    );
     // The edits are counted again in the files.
     let directory = Path::new(data["directory"].as_str().unwrap());
     let files = std::fs::read_dir(directory).unwrap().map(|file| file.unwrap().path());
-    let texts = files.filter(|path| path.is_file()).map(|path| std::fs::read_to_string(path).unwrap());
-    let lines: Vec<String> = texts.flat_map(|text| text.lines().map(str::to_owned).collect::<Vec<_>>()).collect();
+    let texts = files
+        .filter(|path| path.is_file())
+        .map(|path| std::fs::read_to_string(path).unwrap());
+    let lines: Vec<String> = texts
+        .flat_map(|text| text.lines().map(str::to_owned).collect::<Vec<_>>())
+        .collect();
     for number in 1..=30 {
         let edit = format!("edit {number} by ");
-        assert_eq!(lines.iter().filter(|line| line.starts_with(&edit)).count(), 1, "{edit}: {lines:?}");
+        assert_eq!(
+            lines.iter().filter(|line| line.starts_with(&edit)).count(),
+            1,
+            "{edit}: {lines:?}"
+        );
     }
 }
 
@@ -40,8 +59,16 @@ fn story_matches_what_is_in_the_workspace() {
 
     let story = data["story"].as_array().unwrap();
     let steps: Vec<_> = story.iter().map(|scene| scene["step"].as_str().unwrap()).collect();
-    assert_eq!(steps, ["plan", "claim", "refuse", "crash", "recover", "work", "message", "approve", "audit"]);
-    assert!(story[2]["text"].as_str().unwrap().ends_with("agent-1 holds the lock"), "{data}");
+    assert_eq!(
+        steps,
+        [
+            "plan", "claim", "refuse", "crash", "recover", "work", "message", "approve", "audit"
+        ]
+    );
+    assert!(
+        story[2]["text"].as_str().unwrap().ends_with("agent-1 holds the lock"),
+        "{data}"
+    );
 
     // These are the options that the demo used to print.
     let directory = data["directory"].as_str().unwrap();
@@ -50,15 +77,26 @@ fn story_matches_what_is_in_the_workspace() {
             .take()
     };
     assert_eq!(read(&["board"])[0]["posted_by"], "agent:agent-2");
-    assert_eq!(read(&["approvals", "--status", "approved"])[0]["decided_by"], "human:reviewer");
+    assert_eq!(
+        read(&["approvals", "--status", "approved"])[0]["decided_by"],
+        "human:reviewer"
+    );
     assert_eq!(read(&["tasks", "--status", "completed"]).as_array().unwrap().len(), 3);
 }
 
 #[test]
 fn commands_that_end_the_demo_work_when_pasted() {
-    let installed = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap().to_str().unwrap();
+    let installed = Path::new(env!("CARGO_BIN_EXE_agentcoord"))
+        .parent()
+        .unwrap()
+        .to_str()
+        .unwrap();
 
-    for (name, value) in [("PATH", "/nowhere"), ("PATH", installed), ("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1")] {
+    for (name, value) in [
+        ("PATH", "/nowhere"),
+        ("PATH", installed),
+        ("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1"),
+    ] {
         let repository = Repository::new();
         let terminal = terminal(&repository).variable(name, value);
         let said = terminal.run(&["demo", "--agents", "2", "--tasks", "3"]);
@@ -68,8 +106,14 @@ fn commands_that_end_the_demo_work_when_pasted() {
         let pasted = terminal.program("/bin/sh").args(["-ec", commands]).output().unwrap();
 
         let stdout = String::from_utf8(pasted.stdout).unwrap();
-        assert_eq!((pasted.status.code(), String::from_utf8(pasted.stderr).unwrap().as_str()), (Some(0), ""));
-        assert!(stdout.contains("Edit #3: file-3.txt") && stdout.contains("Ready to release"), "{stdout}");
+        assert_eq!(
+            (pasted.status.code(), String::from_utf8(pasted.stderr).unwrap().as_str()),
+            (Some(0), "")
+        );
+        assert!(
+            stdout.contains("Edit #3: file-3.txt") && stdout.contains("Ready to release"),
+            "{stdout}"
+        );
     }
 }
 

@@ -13,19 +13,30 @@ fn repository() -> (Repository, Terminal) {
     for folder in [".claude", ".codex"] {
         std::fs::create_dir(repository.root().join(folder)).unwrap();
     }
-    let terminal = on_path(&repository.bare(), Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap());
+    let terminal = on_path(
+        &repository.bare(),
+        Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap(),
+    );
     (repository, terminal)
 }
 
 fn on_path(terminal: &Terminal, dir: &Path) -> Terminal {
     // Other programs of this machine must not count as used here.
-    terminal.clone().variable("PATH", &format!("{}:/usr/bin:/bin", dir.display()))
+    terminal
+        .clone()
+        .variable("PATH", &format!("{}:/usr/bin:/bin", dir.display()))
 }
 
 /// Returns the line about one thing.
 fn line<'a>(said: &'a Said, about: &str) -> &'a str {
-    let is_about = |line: &&str| line.split_once("  ").is_some_and(|(_, rest)| rest.trim_start().starts_with(about));
-    said.stdout.lines().find(is_about).unwrap_or_else(|| panic!("{about}: {}", said.stdout))
+    let is_about = |line: &&str| {
+        line.split_once("  ")
+            .is_some_and(|(_, rest)| rest.trim_start().starts_with(about))
+    };
+    said.stdout
+        .lines()
+        .find(is_about)
+        .unwrap_or_else(|| panic!("{about}: {}", said.stdout))
 }
 
 #[test]
@@ -33,18 +44,38 @@ fn missing_configuration_is_named_and_written() {
     let (repository, terminal) = repository();
     let said = terminal.run(&["doctor"]);
     assert_eq!(said.exit, 8);
-    assert!(line(&said, "Claude Code").contains("not set up in .claude/settings.json, .mcp.json"), "{}", said.stdout);
+    assert!(
+        line(&said, "Claude Code").contains("not set up in .claude/settings.json, .mcp.json"),
+        "{}",
+        said.stdout
+    );
     let said = terminal.run(&["doctor", "--fix"]);
     assert_eq!(said.exit, 0, "{}", said.stdout);
     assert!(line(&said, "Claude Code").starts_with("ok"), "{}", said.stdout);
     // Codex says nothing about hooks that it skips.
-    assert!(line(&said, "Codex").contains("not called yet") && said.stdout.contains("type /hooks"), "{}", said.stdout);
-    hook(&terminal, &["hook", "codex"], br#"{"hook_event_name":"Stop","session_id":"one","cwd":"."}"#);
+    assert!(
+        line(&said, "Codex").contains("not called yet") && said.stdout.contains("type /hooks"),
+        "{}",
+        said.stdout
+    );
+    hook(
+        &terminal,
+        &["hook", "codex"],
+        br#"{"hook_event_name":"Stop","session_id":"one","cwd":"."}"#,
+    );
     let said = terminal.run(&["doctor"]);
     assert!(line(&said, "Codex").contains("last call just now"), "{}", said.stdout);
-    assert_eq!(terminal.data(&["agents"])["items"].as_array().unwrap().len(), 1, "doctor registers no agent");
+    assert_eq!(
+        terminal.data(&["agents"])["items"].as_array().unwrap().len(),
+        1,
+        "doctor registers no agent"
+    );
     std::fs::write(repository.root().join(".mcp.json"), "{").unwrap();
-    assert!(line(&terminal.run(&["doctor", "--fix"]), "Claude Code").contains(".mcp.json: "), "{}", said.stdout);
+    assert!(
+        line(&terminal.run(&["doctor", "--fix"]), "Claude Code").contains(".mcp.json: "),
+        "{}",
+        said.stdout
+    );
 }
 
 #[test]
@@ -62,17 +93,33 @@ fn call_of_a_program_during_the_check_counts() {
     std::fs::set_permissions(bin.join("agentcoord"), std::fs::Permissions::from_mode(0o755)).unwrap();
     let said = on_path(&terminal, &bin).run(&["doctor"]);
     assert!(line(&said, "Codex").contains("the hooks work"), "{}", said.stdout);
-    assert!(line(&terminal.run(&["doctor"]), "Codex").contains("last call just now"), "{}", said.stdout);
+    assert!(
+        line(&terminal.run(&["doctor"]), "Codex").contains("last call just now"),
+        "{}",
+        said.stdout
+    );
 }
 
 #[test]
 fn hooks_of_every_program_answer_in_its_form() {
     let (repository, terminal) = repository();
-    for folder in [".cursor", ".gemini", ".opencode", ".clinerules", ".windsurf", ".kiro", ".amp"] {
+    for folder in [
+        ".cursor",
+        ".gemini",
+        ".opencode",
+        ".clinerules",
+        ".windsurf",
+        ".kiro",
+        ".amp",
+    ] {
         std::fs::create_dir(repository.root().join(folder)).unwrap();
     }
     let said = terminal.run(&["doctor", "--fix"]);
-    assert!(said.exit == 0 && said.stdout.matches("the hooks work").count() == 9, "{}", said.stdout);
+    assert!(
+        said.exit == 0 && said.stdout.matches("the hooks work").count() == 9,
+        "{}",
+        said.stdout
+    );
 }
 
 #[test]
@@ -88,25 +135,48 @@ fn events_that_no_hook_can_read_are_named_and_those_of_other_programs_are_not() 
         let said = hook(&terminal, &["hook", "claude-code"], event.to_string().as_bytes());
         assert_eq!((said.exit, said.stdout.as_str()), (0, ""));
         let said = terminal.run(&["doctor"]);
-        assert!(!said.stdout.contains("could not do its work"), "{event}: {}", said.stdout);
+        assert!(
+            !said.stdout.contains("could not do its work"),
+            "{event}: {}",
+            said.stdout
+        );
     }
     for (event, problem) in [
         (&b"{\"hook_event_name\":"[..], "an event was not valid JSON"),
-        (br#"{"hook_event_name":"PreToolUse","session_id":""}"#, "an event named no session"),
+        (
+            br#"{"hook_event_name":"PreToolUse","session_id":""}"#,
+            "an event named no session",
+        ),
     ] {
         let said = hook(&terminal, &["hook", "claude-code", "--new-flag"], event);
         assert_eq!((said.exit, said.stdout.as_str()), (0, ""));
         let said = terminal.run(&["doctor"]);
-        assert!(said.stdout.contains(problem) && line(&said, "Claude Code").starts_with("ok"), "{}", said.stdout);
+        assert!(
+            said.stdout.contains(problem) && line(&said, "Claude Code").starts_with("ok"),
+            "{}",
+            said.stdout
+        );
     }
 }
 
 /// What switches a part of the protection off, the part, and what people and agents read about it.
 const CAUSES: [(&str, &str, &str); 6] = [
     // Hook managers write git's hook anew.
-    ("printf '#!/bin/sh\\n' > .git/hooks/pre-commit", "commits", ".git/hooks/pre-commit: it lacks the check"),
-    ("git config core.hooksPath /usr", "commits", "/usr/pre-commit: `core.hooksPath` leads out of this repository"),
-    ("chmod -x .git/hooks/pre-commit", "commits", "git ignores the file, because it is not executable"),
+    (
+        "printf '#!/bin/sh\\n' > .git/hooks/pre-commit",
+        "commits",
+        ".git/hooks/pre-commit: it lacks the check",
+    ),
+    (
+        "git config core.hooksPath /usr",
+        "commits",
+        "/usr/pre-commit: `core.hooksPath` leads out of this repository",
+    ),
+    (
+        "chmod -x .git/hooks/pre-commit",
+        "commits",
+        "git ignores the file, because it is not executable",
+    ),
     (
         "echo '{ /* mine */ \"disableAllHooks\": true }' > .claude/settings.local.json",
         "Claude Code",
@@ -136,15 +206,29 @@ fn part_of_the_guard_that_is_off_is_told_to_people_and_agents() {
         assert!(!start("one").contains("AgentCoord is off"), "{}", start("one"));
         assert!(!terminal.run(&["status"]).stdout.contains("guard"));
         let done = terminal.program("sh").args(["-ec", script]).output().unwrap();
-        assert!(done.status.success(), "{script}: {}", String::from_utf8_lossy(&done.stderr));
+        assert!(
+            done.status.success(),
+            "{script}: {}",
+            String::from_utf8_lossy(&done.stderr)
+        );
         let said = start("two");
-        assert!(said.contains(&format!("AgentCoord is off for {part}: ")) && said.contains(why), "{script}: {said}");
+        assert!(
+            said.contains(&format!("AgentCoord is off for {part}: ")) && said.contains(why),
+            "{script}: {said}"
+        );
         let said = terminal.run(&["status"]).stdout;
-        assert!(said.contains(&format!("guard   off for {part}; agentcoord doctor says why")), "{script}: {said}");
+        assert!(
+            said.contains(&format!("guard   off for {part}; agentcoord doctor says why")),
+            "{script}: {said}"
+        );
         assert_eq!(terminal.data(&["status"])["unprotected"][0]["part"], part);
         let said = terminal.run(&["doctor"]);
         let is_told = |line: &str| line.starts_with("problem") && line.contains(part) && line.contains(why);
-        assert!(said.exit == 8 && said.stdout.lines().any(is_told), "{script}: {}", said.stdout);
+        assert!(
+            said.exit == 8 && said.stdout.lines().any(is_told),
+            "{script}: {}",
+            said.stdout
+        );
     }
 }
 
@@ -170,18 +254,28 @@ fn hook_of_an_unknown_program_is_named() {
     let said = hook(&terminal, &["hook", "../claud-code"], b"{}");
     assert_eq!((said.exit, said.stdout.as_str()), (0, ""));
     let said = terminal.run(&["doctor"]);
-    assert!(line(&said, "hooks").contains("unknown program `../claud-code`; use one of "), "{}", said.stdout);
+    assert!(
+        line(&said, "hooks").contains("unknown program `../claud-code`; use one of "),
+        "{}",
+        said.stdout
+    );
 }
 
 #[test]
 fn store_that_is_away_is_a_problem_of_the_hooks_too() {
     let (_repository, terminal) = repository();
     assert_eq!(terminal.run(&["init", "--yes"]).exit, 0);
-    let away = terminal.variable("AGENTCOORD_BACKEND", "redis").variable("REDIS_URL", "redis://127.0.0.1:1");
+    let away = terminal
+        .variable("AGENTCOORD_BACKEND", "redis")
+        .variable("REDIS_URL", "redis://127.0.0.1:1");
     let said = away.run(&["doctor"]);
     assert_eq!(said.exit, 8);
     assert!(line(&said, "store").starts_with("problem"), "{}", said.stdout);
-    assert!(line(&said, "Claude Code").contains("the hooks do not work: "), "{}", said.stdout);
+    assert!(
+        line(&said, "Claude Code").contains("the hooks do not work: "),
+        "{}",
+        said.stdout
+    );
 }
 
 #[test]
@@ -217,5 +311,9 @@ fn command_that_only_npx_finds_is_not_on_the_path() {
     assert!(line(&npx.run(&["doctor"]), "command").contains("is not on your PATH"));
     let said = npx.run(&["init", "--host", "claude-code", "--yes"]);
     assert!(said.stdout.contains("is not on your PATH"), "{}", said.stdout);
-    assert!(npx.run(&["status"]).stdout.contains("guard   off for all hooks; agentcoord doctor says why"));
+    assert!(
+        npx.run(&["status"])
+            .stdout
+            .contains("guard   off for all hooks; agentcoord doctor says why")
+    );
 }

@@ -11,7 +11,10 @@ fn harmless(words: &[&str], said: &Said) {
     for out in [&said.stdout, &said.stderr] {
         assert!(!out.contains(|c| is_invisible(c) && c != '\n'), "{words:?}: {out:?}");
         let ours = |line: &str| ["error:", "warning:"].iter().any(|mark| line.starts_with(mark));
-        let forged = out.lines().filter(|line| ours(line)).any(|line| line.contains("fake") && !line.contains("u{1b}"));
+        let forged = out
+            .lines()
+            .filter(|line| ours(line))
+            .any(|line| line.contains("fake") && !line.contains("u{1b}"));
         assert!(!forged, "{words:?}: {out}");
     }
 }
@@ -23,7 +26,11 @@ fn in_every_format(terminal: &Terminal, words: &[&str]) {
         assert_eq!(said.exit, 0, "{words:?}: {}", said.stderr);
         harmless(&words, &said);
         let shown = if format == "table" { r"\u{1b}" } else { r"\u001b" };
-        assert!(format == "id" || said.stdout.contains(shown), "{words:?}: {}", said.stdout);
+        assert!(
+            format == "id" || said.stdout.contains(shown),
+            "{words:?}: {}",
+            said.stdout
+        );
     }
 }
 
@@ -33,7 +40,15 @@ fn stored_escapes_are_shown_and_not_sent() {
     let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
     ann.data(&["locks", "acquire", "a", "-m", EVIL]);
     ann.data(&["agents", "update", "--working-on", EVIL, "--status", EVIL]);
-    let task = ann.data(&["tasks", "add", EVIL, "--description", EVIL, "--payload", r#"{"a":"\u001b[2J\u202e"}"#]);
+    let task = ann.data(&[
+        "tasks",
+        "add",
+        EVIL,
+        "--description",
+        EVIL,
+        "--payload",
+        r#"{"a":"\u001b[2J\u202e"}"#,
+    ]);
     let thread = ann.data(&["board", "post", EVIL, EVIL]);
     let diff = format!("--- a/x\n+++ b/x\n@@ -1 +1 @@\n-old\n+{EVIL}\n");
     std::fs::write(repository.root().join("evil.diff"), diff).unwrap();
@@ -71,14 +86,20 @@ fn stored_escapes_are_shown_and_not_sent() {
     let exported = ben.run(&["audit", "export", "-"]);
     harmless(&["audit", "export"], &exported);
     assert!(exported.stdout.contains("owned"), "{}", exported.stderr);
-    let shown = repository.terminal().run(&["approve", &approval, "--by", "eve", "-m", EVIL]);
+    let shown = repository
+        .terminal()
+        .run(&["approve", &approval, "--by", "eve", "-m", EVIL]);
     harmless(&["approve"], &shown);
     ben.data(&["export"]);
     for file in ["STATUS.md", "BOARD.md"] {
         let text = std::fs::read_to_string(repository.root().join(file)).unwrap();
         assert!(!text.contains(|c| is_invisible(c) && c != '\n'), "{file}: {text:?}");
     }
-    assert_eq!(ben.data(&["locks", "show", "a"])["items"][0]["intent"], EVIL, "JSON has it as it is");
+    assert_eq!(
+        ben.data(&["locks", "show", "a"])["items"][0]["intent"],
+        EVIL,
+        "JSON has it as it is"
+    );
 }
 
 #[test]
@@ -105,23 +126,45 @@ fn errors_show_what_they_quote() {
         }
     }
     let refused = ben.run(&["locks", "acquire", "a"]);
-    assert!(refused.exit == 4 && refused.stderr.lines().count() == 3, "{:?}", refused.stderr);
+    assert!(
+        refused.exit == 4 && refused.stderr.lines().count() == 3,
+        "{:?}",
+        refused.stderr
+    );
 }
 
 #[test]
 fn diff_is_coloured_on_a_terminal_only() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    std::fs::write(repository.root().join("a.diff"), "--- a/x\n+++ b/x\n@@ -1 +1 @@\n-old\n+new\n").unwrap();
+    std::fs::write(
+        repository.root().join("a.diff"),
+        "--- a/x\n+++ b/x\n@@ -1 +1 @@\n-old\n+new\n",
+    )
+    .unwrap();
     let request = ["-o", "id", "approvals", "request", "deploy", "x", "--diff", "@a.diff"];
     let id = terminal.agent("ann").run(&request).stdout.trim().to_owned();
     let plain = terminal.run(&["approvals", "show", &id]).stdout;
     assert!(plain.contains("\n  -old\n  +new\n"), "{plain}");
     let coloured = terminal.run(&["--color", "always", "approvals", "show", &id]).stdout;
-    assert!(coloured.contains("\u{1b}[31m  -old\u{1b}[0m\n\u{1b}[32m  +new\u{1b}[0m\n"), "{coloured:?}");
-    let payload =
-        ["-o", "id", "approvals", "request", "deploy", "y", "--payload", r#"{"patch":"--- a\n+++ b\n@@ @@\n+x\n"}"#];
+    assert!(
+        coloured.contains("\u{1b}[31m  -old\u{1b}[0m\n\u{1b}[32m  +new\u{1b}[0m\n"),
+        "{coloured:?}"
+    );
+    let payload = [
+        "-o",
+        "id",
+        "approvals",
+        "request",
+        "deploy",
+        "y",
+        "--payload",
+        r#"{"patch":"--- a\n+++ b\n@@ @@\n+x\n"}"#,
+    ];
     let id = terminal.agent("ann").run(&payload).stdout.trim().to_owned();
     let shown = terminal.run(&["approvals", "show", &id]).stdout;
-    assert!(shown.contains("payload, patch\n  --- a\n  +++ b\n  @@ @@\n  +x\n"), "{shown}");
+    assert!(
+        shown.contains("payload, patch\n  --- a\n  +++ b\n  @@ @@\n  +x\n"),
+        "{shown}"
+    );
 }

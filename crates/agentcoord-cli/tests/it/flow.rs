@@ -12,7 +12,10 @@ fn with_tasks(titles: &[&str]) -> (Repository, Terminal) {
 }
 
 fn claim(agent: &Terminal) -> String {
-    agent.data(&["tasks", "claim"])["task"]["id"].as_str().unwrap().to_owned()
+    agent.data(&["tasks", "claim"])["task"]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned()
 }
 
 #[test]
@@ -20,10 +23,21 @@ fn end_of_a_task_answers_with_the_next_one() {
     let (_repository, terminal) = with_tasks(&["One", "Two"]);
     let ann = terminal.agent("ann");
     let next = ann.run(&["tasks", "done", &claim(&ann), "--next"]);
-    assert!(next.exit == 0 && next.stdout.contains("One") && next.stdout.contains("Two"), "{}", next.stdout);
-    let second = ann.data(&["tasks", "--mine", "--status", "claimed"])["items"][0]["id"].as_str().unwrap().to_owned();
+    assert!(
+        next.exit == 0 && next.stdout.contains("One") && next.stdout.contains("Two"),
+        "{}",
+        next.stdout
+    );
+    let second = ann.data(&["tasks", "--mine", "--status", "claimed"])["items"][0]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     let last = ann.run(&["tasks", "done", &second, "--next"]);
-    assert!(last.exit == 0 && last.stdout.contains("2 tasks done, none is left"), "{}", last.stdout);
+    assert!(
+        last.exit == 0 && last.stdout.contains("2 tasks done, none is left"),
+        "{}",
+        last.stdout
+    );
 }
 
 #[test]
@@ -32,12 +46,25 @@ fn answer_without_a_task_says_what_is_left() {
     let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
     let one = claim(&ann);
     let left = ben.run(&["tasks", "claim"]);
-    assert!(left.exit == 6 && left.stdout.contains(&format!("ann has {one}")), "{}", left.stdout);
+    assert!(
+        left.exit == 6 && left.stdout.contains(&format!("ann has {one}")),
+        "{}",
+        left.stdout
+    );
     terminal.data(&["tasks", "add", "For others", "--tag", "docs"]);
-    assert!(ben.run(&["tasks", "claim", "--tag", "backend"]).stdout.contains("ann has"), "ann's task may come back");
+    assert!(
+        ben.run(&["tasks", "claim", "--tag", "backend"])
+            .stdout
+            .contains("ann has"),
+        "ann's task may come back"
+    );
     ann.data(&["tasks", "done", &one]);
     let left = ben.run(&["tasks", "claim", "--tag", "backend"]);
-    assert!(left.stdout.contains("1 task pending, for other tags or capabilities"), "{}", left.stdout);
+    assert!(
+        left.stdout.contains("1 task pending, for other tags or capabilities"),
+        "{}",
+        left.stdout
+    );
 }
 
 #[test]
@@ -49,7 +76,12 @@ fn wait_for_a_task_ends_when_none_can_come() {
     terminal.until(&["agents"], |agents| agents.to_string().contains("ben"));
     ann.data(&["tasks", "done", &one]);
     let said = waiting.finish();
-    assert!(said.exit == 6 && said.stdout.contains("1 task done, none is left"), "{}{}", said.stdout, said.stderr);
+    assert!(
+        said.exit == 6 && said.stdout.contains("1 task done, none is left"),
+        "{}{}",
+        said.stdout,
+        said.stderr
+    );
 }
 
 #[test]
@@ -59,7 +91,13 @@ fn wait_for_a_file_names_only_what_blocks_it_and_what_changed_meanwhile() {
     ann.data(&["locks", "acquire", "src/a.rs", "-m", "rotate keys"]);
     let refused = ben.run(&["locks", "acquire", "src/a.rs", "src/b.rs", "--wait", "1100ms"]);
     assert_eq!(refused.exit, 4);
-    assert!(refused.stderr.contains("waiting for src/a.rs (ann: rotate keys), at most"), "{}", refused.stderr);
+    assert!(
+        refused
+            .stderr
+            .contains("waiting for src/a.rs (ann: rotate keys), at most"),
+        "{}",
+        refused.stderr
+    );
 }
 
 #[test]
@@ -69,11 +107,26 @@ fn next_answer_mentions_new_messages_once_and_an_urgent_one_in_full() {
     ann.data(&["locks", "acquire", "a"]);
     ben.data(&["board", "post", "Later", "read this later", "--to", "@ann"]);
     let told = ann.run(&["locks", "acquire", "b"]).stderr;
-    assert!(told.contains("1 new message: agentcoord board read") && !told.contains("read this later"), "{told}");
+    assert!(
+        told.contains("1 new message: agentcoord board read") && !told.contains("read this later"),
+        "{told}"
+    );
     assert_eq!(ann.run(&["locks", "acquire", "c"]).stderr, "");
-    ben.data(&["board", "post", "Now", "stop at once", "--to", "@ann", "--priority", "high"]);
+    ben.data(&[
+        "board",
+        "post",
+        "Now",
+        "stop at once",
+        "--to",
+        "@ann",
+        "--priority",
+        "high",
+    ]);
     let told = ann.run(&["locks", "release", "--all"]).stderr;
-    assert!(told.contains("message from agent:ben: stop at once") && told.contains("1 new message:"), "{told}");
+    assert!(
+        told.contains("message from agent:ben: stop at once") && told.contains("1 new message:"),
+        "{told}"
+    );
     ben.data(&["board", "post", "More", "one more", "--to", "@ann"]);
     ann.data(&["board", "read"]);
     assert_eq!(ann.run(&["locks", "acquire", "a"]).stderr, "", "it has read them");
@@ -90,12 +143,20 @@ fn shell_has_a_name_of_its_own() {
             "{0} locks acquire {name} >/dev/null; sh -c '{0} -o id me'; {0} -o id me",
             env!("CARGO_BIN_EXE_agentcoord")
         );
-        let output = repository.terminal().program(file).args(["-c", &call]).output().unwrap();
+        let output = repository
+            .terminal()
+            .program(file)
+            .args(["-c", &call])
+            .output()
+            .unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
     let (one, two) = (program("one"), program("two"));
     let names: Vec<&str> = one.lines().collect();
-    assert!(names.len() == 2 && names[0] == names[1] && names[0].starts_with("agent-"), "{one}");
+    assert!(
+        names.len() == 2 && names[0] == names[1] && names[0].starts_with("agent-"),
+        "{one}"
+    );
     assert_ne!(one, two);
 }
 

@@ -47,11 +47,21 @@ fn every_command_answers_as_table_and_as_json() {
                 "table" => assert!(!said.stdout.trim().is_empty(), "{words:?}"),
                 "json" => {
                     let envelope: Value = serde_json::from_str(&said.stdout).unwrap();
-                    assert_eq!((&envelope["v"], &envelope["ok"]), (&json!(1), &json!(true)), "{words:?}");
-                    assert!(envelope["data"].is_object() && envelope["meta"]["now"].is_string(), "{words:?}");
+                    assert_eq!(
+                        (&envelope["v"], &envelope["ok"]),
+                        (&json!(1), &json!(true)),
+                        "{words:?}"
+                    );
+                    assert!(
+                        envelope["data"].is_object() && envelope["meta"]["now"].is_string(),
+                        "{words:?}"
+                    );
                     assert_eq!(said.stdout.lines().count(), 1);
                 }
-                "jsonl" => said.stdout.lines().for_each(|line| drop(serde_json::from_str::<Value>(line).unwrap())),
+                "jsonl" => said
+                    .stdout
+                    .lines()
+                    .for_each(|line| drop(serde_json::from_str::<Value>(line).unwrap())),
                 _ => {}
             }
         }
@@ -71,7 +81,11 @@ fn answers_of_one_agent_in_all_forms() {
     transcript.run("ann", &ann, &["--json", "status"]);
     transcript.run("ann", &ann, &["--json", "locks", "verify", "src/a.rs", "--token", "7"]);
     transcript.run("ann", &ann, &["--json", "locks", "acquire", "--wat"]);
-    transcript.run("ann", &ann.clone().variable("AGENTCOORD_OUTPUT", "json"), &["agents", "show", "nobody"]);
+    transcript.run(
+        "ann",
+        &ann.clone().variable("AGENTCOORD_OUTPUT", "json"),
+        &["agents", "show", "nobody"],
+    );
     transcript.check("forms");
 }
 
@@ -79,7 +93,13 @@ fn answers_of_one_agent_in_all_forms() {
 fn help_reads_well() {
     let repository = Repository::new();
     let mut transcript = Transcript::new(&repository);
-    for words in [&["--help"][..], &["help", "agents"], &["help", "lokcs"], &["locks", "acquire", "--help"], &[]] {
+    for words in [
+        &["--help"][..],
+        &["help", "agents"],
+        &["help", "lokcs"],
+        &["locks", "acquire", "--help"],
+        &[],
+    ] {
         transcript.run("", &repository.terminal(), words);
     }
     transcript.check("help");
@@ -90,16 +110,29 @@ fn only_the_main_help_lists_the_global_options() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     assert!(terminal.run(&["--help"]).stdout.contains("--state-dir"));
-    for words in [&["-h"][..], &["locks", "-h"], &["locks", "run", "--help"], &["help", "tasks", "work"]] {
+    for words in [
+        &["-h"][..],
+        &["locks", "-h"],
+        &["locks", "run", "--help"],
+        &["help", "tasks", "work"],
+    ] {
         let help = terminal.run(words).stdout;
-        assert!(!help.contains("--state-dir") && help.contains("Global options: agentcoord --help"), "{help}");
+        assert!(
+            !help.contains("--state-dir") && help.contains("Global options: agentcoord --help"),
+            "{help}"
+        );
     }
 }
 
 #[test]
 fn reader_that_has_gone_away_is_success() {
     let repository = Repository::new();
-    let mut child = repository.terminal().command(&["completions", "bash"]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut child = repository
+        .terminal()
+        .command(&["completions", "bash"])
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
     // The script is larger than a pipe, and the reader is gone.
     drop(child.stdout.take());
     let output = child.wait_with_output().unwrap();
@@ -111,7 +144,10 @@ fn reader_that_has_gone_away_is_success() {
 fn answer_that_cannot_be_written_names_what_is_held_and_how_to_give_it_back() {
     let repository = Repository::new();
     let terminal = repository.terminal().flag("--as").flag("ann");
-    let id = terminal.data(&["tasks", "add", "build it"])["task"]["id"].as_str().unwrap().to_owned();
+    let id = terminal.data(&["tasks", "add", "build it"])["task"]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     let locked = "nevertheless, a.rs, b c.rs are locked".to_owned();
     let cases = [
         (&["locks", "acquire", "a.rs", "b c.rs"][..], locked),
@@ -141,5 +177,11 @@ fn tables_are_coloured_only_when_asked_off_a_terminal() {
     ann.data(&["locks", "acquire", "a"]);
     assert!(!ann.run(&["locks"]).stdout.contains('\u{1b}'));
     assert!(ann.run(&["--color", "always", "locks"]).stdout.contains("\u{1b}[1m"));
-    assert!(!ann.clone().variable("NO_COLOR", "1").run(&["locks"]).stdout.contains('\u{1b}'));
+    assert!(
+        !ann.clone()
+            .variable("NO_COLOR", "1")
+            .run(&["locks"])
+            .stdout
+            .contains('\u{1b}')
+    );
 }

@@ -17,7 +17,10 @@ pub(crate) const PLACE: &str = "/w/shop";
 
 /// Returns a recorded event.
 pub(crate) fn recorded(name: &str) -> Value {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/events").join(name).with_extension("json");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../compat/events")
+        .join(name)
+        .with_extension("json");
     serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
 }
 
@@ -60,14 +63,25 @@ const EDITS: [(&str, &str); 19] = [
 ];
 
 /// The states of a file, and what brings it there. Another agent acts in the same checkout, or in a linked worktree.
-const STATES: [&str; 7] =
-    ["free", "its own", "held here", "held elsewhere", "holder dead", "store away", "store away, held"];
+const STATES: [&str; 7] = [
+    "free",
+    "its own",
+    "held here",
+    "held elsewhere",
+    "holder dead",
+    "store away",
+    "store away, held",
+];
 
 /// Returns the answer to an event while its file is in a state.
 fn in_state(program: &'static str, event: &str, state: &str) -> String {
     let repository = Repository::new();
     let one = Conversation::new(&repository, program, "one");
-    let mut other = Conversation { program: "claude-code", session: "other", ..one.clone() };
+    let mut other = Conversation {
+        program: "claude-code",
+        session: "other",
+        ..one.clone()
+    };
     let both = || ["src/a.rs", "src/new.rs"].map(|file| other.edit(file));
     match state {
         "its own" => drop(one.said(event)),
@@ -88,7 +102,12 @@ fn in_state(program: &'static str, event: &str, state: &str) -> String {
                     "tool_name": "Edit", "tool_input": input});
                 let binary = env!("CARGO_BIN_EXE_agentcoord");
                 let script = format!("echo '{event}' | {binary} hook claude-code; true");
-                let output = repository.terminal().program(&claude).args(["-c", &script]).output().unwrap();
+                let output = repository
+                    .terminal()
+                    .program(&claude)
+                    .args(["-c", &script])
+                    .output()
+                    .unwrap();
                 assert!(output.status.success() && output.stdout.is_empty(), "{output:?}");
             }
         }
@@ -104,7 +123,11 @@ fn in_state(program: &'static str, event: &str, state: &str) -> String {
         }
     }
     let Said { stdout, stderr, exit } = one.said(event);
-    let answer = if exit == 0 { stdout + &stderr } else { format!("[exit {exit}] {stdout}{stderr}") };
+    let answer = if exit == 0 {
+        stdout + &stderr
+    } else {
+        format!("[exit {exit}] {stdout}{stderr}")
+    };
     answer.replace(repository.root().to_str().unwrap(), PLACE)
 }
 
@@ -116,9 +139,15 @@ fn form(answer: &str) -> Vec<String> {
     };
     let word = |field: &String| {
         let value = answer.pointer(&format!("/{}", field.replace('.', "/")))?;
-        value.as_str().map_or(!value.is_object(), |text| !text.contains(' ')).then(|| format!("{field} = {value}"))
+        value
+            .as_str()
+            .map_or(!value.is_object(), |text| !text.contains(' '))
+            .then(|| format!("{field} = {value}"))
     };
-    released::fields(&answer).into_iter().map(|field| word(&field).unwrap_or(field)).collect()
+    released::fields(&answer)
+        .into_iter()
+        .map(|field| word(&field).unwrap_or(field))
+        .collect()
 }
 
 #[test]
@@ -128,11 +157,18 @@ fn every_tool_gets_the_answer_of_the_state_of_its_file() {
         for state in STATES {
             let answer = in_state(program, event, state);
             table.push_str(&format!("{event}, {state}: {}\n", answer.trim_end()));
-            forms.extend(form(&answer).into_iter().map(|part| format!("{event}, {state}: {part}")));
+            forms.extend(
+                form(&answer)
+                    .into_iter()
+                    .map(|part| format!("{event}, {state}: {part}")),
+            );
         }
     }
     released::check("hooks", forms);
-    let filters = vec![("namespaces/[0-9a-f]+", "namespaces/[name]"), (r"epoch \d+", "epoch [number]")];
+    let filters = vec![
+        ("namespaces/[0-9a-f]+", "namespaces/[name]"),
+        (r"epoch \d+", "epoch [number]"),
+    ];
     insta::with_settings!({filters => filters, prepend_module_to_snapshot => false, omit_expression => true}, {
         insta::assert_snapshot!("hooks", table);
     });
@@ -155,16 +191,36 @@ fn hook_succeeds_silently_whatever_it_is_given() {
         (&["hook", "claude-code"], ""),
         (&["hook", "claude-code"], "{\"hook_event_name\":"),
         (&["hook", "codex"], "\0"),
-        (&["hook", "claude-code"], &foreign(|event| event["tool_name"] = json!("Unheard"))),
-        (&["hook", "claude-code"], &foreign(|event| event["tool_input"] = json!(["?"]))),
-        (&["hook", "claude-code"], &foreign(|event| event["cwd"] = json!("/nowhere"))),
-        (&["hook", "claude-code"], &foreign(|event| event["cursor_version"] = json!("3.13"))),
-        (&["hook", "claude-code"], &foreign(|event| event["hook_event_name"] = json!("Unheard"))),
+        (
+            &["hook", "claude-code"],
+            &foreign(|event| event["tool_name"] = json!("Unheard")),
+        ),
+        (
+            &["hook", "claude-code"],
+            &foreign(|event| event["tool_input"] = json!(["?"])),
+        ),
+        (
+            &["hook", "claude-code"],
+            &foreign(|event| event["cwd"] = json!("/nowhere")),
+        ),
+        (
+            &["hook", "claude-code"],
+            &foreign(|event| event["cursor_version"] = json!("3.13")),
+        ),
+        (
+            &["hook", "claude-code"],
+            &foreign(|event| event["hook_event_name"] = json!("Unheard")),
+        ),
         (&["hook", "claude-code", "--newer", "flag"], &edit),
         (&["--json", "hook", "claude-code"], ""),
     ] {
         let said = hook(&terminal, words, text.as_bytes());
-        assert_eq!((said.exit, said.stdout.as_str()), (0, ""), "{words:?} {text}: {}", said.stderr);
+        assert_eq!(
+            (said.exit, said.stdout.as_str()),
+            (0, ""),
+            "{words:?} {text}: {}",
+            said.stderr
+        );
     }
 }
 
@@ -186,12 +242,20 @@ fn subagents_exclude_each_other_and_their_locks_end_with_them() {
     assert_eq!(main.edit("src/a.rs"), Value::Null);
     let name = told(&first.fire("SubagentStart")).split(' ').nth(2).unwrap().to_owned();
     assert!(name.starts_with("explore-"), "{name}");
-    assert_eq!(first.edit("src/a.rs"), Value::Null, "its agent's lock does not block it");
+    assert_eq!(
+        first.edit("src/a.rs"),
+        Value::Null,
+        "its agent's lock does not block it"
+    );
     assert!(refused(&second.edit("src/a.rs")).contains(&format!("src/a.rs is locked by {name}")));
     assert_eq!(first.fire("SubagentStop"), Value::Null);
     assert_eq!(second.edit("src/a.rs"), Value::Null);
     main.fire("SessionEnd");
-    assert_eq!(main.terminal.data(&["agents"])["items"], json!([]), "the session ends all of them");
+    assert_eq!(
+        main.terminal.data(&["agents"])["items"],
+        json!([]),
+        "the session ends all of them"
+    );
 }
 
 #[test]
@@ -200,14 +264,20 @@ fn session_ends_with_everything_that_it_holds() {
     let one = Conversation::new(&repository, "claude-code", "one");
     one.terminal.data(&["tasks", "add", "Rotate keys"]);
     one.edit("src/a.rs");
-    one.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", "one").data(&["tasks", "claim"]);
+    one.terminal
+        .clone()
+        .variable("CLAUDE_CODE_SESSION_ID", "one")
+        .data(&["tasks", "claim"]);
     assert_eq!(one.fire("SessionEnd"), Value::Null);
     assert_eq!(one.terminal.data(&["locks"])["items"], json!([]));
     assert_eq!(one.terminal.data(&["tasks"])["items"][0]["status"], "pending");
     let other = Conversation::new(&repository, "codex", "never seen");
     assert_eq!(other.fire("SessionEnd"), Value::Null);
     assert_eq!(
-        one.terminal.data(&["agents", "list", "--all"])["items"].as_array().unwrap().len(),
+        one.terminal.data(&["agents", "list", "--all"])["items"]
+            .as_array()
+            .unwrap()
+            .len(),
         1,
         "it is not registered"
     );
@@ -216,13 +286,18 @@ fn session_ends_with_everything_that_it_holds() {
 #[test]
 fn refused_file_is_told_once_when_it_is_free() {
     let repository = Repository::new();
-    let (one, two) =
-        (Conversation::new(&repository, "claude-code", "one"), Conversation::new(&repository, "claude-code", "two"));
+    let (one, two) = (
+        Conversation::new(&repository, "claude-code", "one"),
+        Conversation::new(&repository, "claude-code", "two"),
+    );
     one.edit("src/a.rs");
     refused(&two.edit("src/a.rs"));
     assert_eq!(two.fire("UserPromptSubmit"), Value::Null);
     one.fire("SessionEnd");
-    assert_eq!(told(&two.fire("UserPromptSubmit")), "Free now, after your edit was refused: src/a.rs");
+    assert_eq!(
+        told(&two.fire("UserPromptSubmit")),
+        "Free now, after your edit was refused: src/a.rs"
+    );
     assert_eq!(two.fire("UserPromptSubmit"), Value::Null);
 }
 
@@ -235,28 +310,56 @@ fn messages_are_told_once_and_urgent_ones_after_a_tool() {
     let ada = one.terminal.agent("ada");
     ada.data(&["board", "post", "Later", "read this later", "--to", &to]);
     assert_eq!(one.shell("PostToolUse", "ls"), Value::Null);
-    ada.data(&["board", "post", "Now", "stop at once", "--to", &to, "--priority", "high"]);
+    ada.data(&[
+        "board",
+        "post",
+        "Now",
+        "stop at once",
+        "--to",
+        &to,
+        "--priority",
+        "high",
+    ]);
     let now = one.shell("PostToolUse", "ls");
-    assert!(told(&now).contains("stop at once") && !told(&now).contains("later"), "{now}");
+    assert!(
+        told(&now).contains("stop at once") && !told(&now).contains("later"),
+        "{now}"
+    );
     assert_eq!(one.shell("PostToolUse", "ls"), Value::Null);
     let prompt = one.fire("UserPromptSubmit");
-    assert!(told(&prompt).contains("read this later") && !told(&prompt).contains("stop"), "{prompt}");
+    assert!(
+        told(&prompt).contains("read this later") && !told(&prompt).contains("stop"),
+        "{prompt}"
+    );
     assert_eq!(one.fire("UserPromptSubmit"), Value::Null);
 }
 
 #[test]
 fn command_that_changes_the_whole_checkout_is_refused_while_others_hold_files_in_it() {
     let repository = Repository::new();
-    let (one, mut two) =
-        (Conversation::new(&repository, "claude-code", "one"), Conversation::new(&repository, "codex", "two"));
+    let (one, mut two) = (
+        Conversation::new(&repository, "claude-code", "one"),
+        Conversation::new(&repository, "codex", "two"),
+    );
     one.edit("src/a.rs");
-    assert_eq!(one.shell("PreToolUse", "git stash"), Value::Null, "these are its own files");
+    assert_eq!(
+        one.shell("PreToolUse", "git stash"),
+        Value::Null,
+        "these are its own files"
+    );
     let reason = two.shell("PreToolUse", "cargo test; git stash");
-    assert!(refused(&reason).starts_with("`git stash push` concerns a whole checkout in which other"), "{reason}");
+    assert!(
+        refused(&reason).starts_with("`git stash push` concerns a whole checkout in which other"),
+        "{reason}"
+    );
     assert!(refused(&two.shell("PreToolUse", "echo x >> src/a.rs")).contains("locked by claude-"));
     assert_eq!(two.shell("PreToolUse", "cat src/a.rs > src/b.rs"), Value::Null);
     two.root = worktree(&repository);
-    assert_eq!(two.shell("PreToolUse", "git stash"), Value::Null, "another checkout has its own files");
+    assert_eq!(
+        two.shell("PreToolUse", "git stash"),
+        Value::Null,
+        "another checkout has its own files"
+    );
 }
 
 /// Changes a file until its time is later than all that has happened before: the clock of files has ticks.
@@ -273,16 +376,24 @@ pub(crate) fn change(path: &Path) {
 #[test]
 fn both_agents_are_told_when_a_command_has_changed_a_held_file() {
     let repository = Repository::new();
-    let (one, two) =
-        (Conversation::new(&repository, "claude-code", "one"), Conversation::new(&repository, "codex", "two"));
+    let (one, two) = (
+        Conversation::new(&repository, "claude-code", "one"),
+        Conversation::new(&repository, "codex", "two"),
+    );
     one.edit("src/a.rs");
     one.edited("src/a.rs");
     assert_eq!(two.shell("PreToolUse", "./format-everything"), Value::Null);
     change(&repository.root().join("src/a.rs"));
     let told_two = two.shell("PostToolUse", "./format-everything");
-    assert!(told(&told_two).contains("is editing, has changed while your command ran"), "{told_two}");
+    assert!(
+        told(&told_two).contains("is editing, has changed while your command ran"),
+        "{told_two}"
+    );
     let told_one = one.shell("PostToolUse", "ls");
-    assert!(told(&told_one).contains("src/a.rs, which you hold, has changed"), "{told_one}");
+    assert!(
+        told(&told_one).contains("src/a.rs, which you hold, has changed"),
+        "{told_one}"
+    );
     assert_eq!(two.shell("PostToolUse", "ls"), Value::Null);
 }
 
@@ -290,13 +401,20 @@ fn both_agents_are_told_when_a_command_has_changed_a_held_file() {
 fn agents_in_two_checkouts_are_both_told_that_they_will_meet() {
     let repository = Repository::new();
     let one = Conversation::new(&repository, "claude-code", "one");
-    let two = Conversation { root: worktree(&repository), session: "two", ..one.clone() };
+    let two = Conversation {
+        root: worktree(&repository),
+        session: "two",
+        ..one.clone()
+    };
     assert_eq!(one.edit("src/a.rs"), Value::Null);
     assert!(told(&two.edit("src/a.rs")).contains("in another checkout; both changes meet in a merge"));
     assert_eq!(two.edit("src/a.rs"), Value::Null, "it is told once");
     assert!(told(&one.fire("UserPromptSubmit")).contains("in another checkout; both changes meet in a merge"));
     let person = one.terminal.agent("ada").run(&["locks", "acquire", "src/a.rs"]);
-    assert_eq!(person.exit, 4, "a lock that an agent takes itself holds in all checkouts");
+    assert_eq!(
+        person.exit, 4,
+        "a lock that an agent takes itself holds in all checkouts"
+    );
 }
 
 #[test]
@@ -305,17 +423,25 @@ fn agent_is_reminded_once_of_what_it_has_taken_itself() {
     let one = Conversation::new(&repository, "claude-code", "one");
     one.edit("src/a.rs");
     assert_eq!(one.fire("Stop"), Value::Null, "locks of hooks end by themselves");
-    one.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", "one").data(&["locks", "acquire", "src/b.rs"]);
+    one.terminal
+        .clone()
+        .variable("CLAUDE_CODE_SESSION_ID", "one")
+        .data(&["locks", "acquire", "src/b.rs"]);
     let reminder = one.fire("Stop");
-    assert!(reminder["decision"] == "block" && reminder["reason"].as_str().unwrap().contains("src/b.rs"), "{reminder}");
+    assert!(
+        reminder["decision"] == "block" && reminder["reason"].as_str().unwrap().contains("src/b.rs"),
+        "{reminder}"
+    );
     assert_eq!(one.fire("Stop"), Value::Null);
 }
 
 #[test]
 fn mode_of_a_repository_decides_what_hooks_do() {
     let repository = Repository::new();
-    let (one, two) =
-        (Conversation::new(&repository, "claude-code", "one"), Conversation::new(&repository, "claude-code", "two"));
+    let (one, two) = (
+        Conversation::new(&repository, "claude-code", "one"),
+        Conversation::new(&repository, "claude-code", "two"),
+    );
     one.edit("src/a.rs");
     configure(&repository.root(), "[hooks]\nmode = 'warn'\n");
     let warning = two.edit("src/a.rs");
@@ -324,7 +450,10 @@ fn mode_of_a_repository_decides_what_hooks_do() {
     assert_eq!(two.edit("src/a.rs"), Value::Null);
     configure(&repository.root(), "[hooks]\nmode = 'strict'\n");
     let broken = two.edit("src/b.rs");
-    assert!(told(&broken).contains("invalid hooks.mode: `strict` (allowed: auto, warn, off)"), "{broken}");
+    assert!(
+        told(&broken).contains("invalid hooks.mode: `strict` (allowed: auto, warn, off)"),
+        "{broken}"
+    );
     assert_eq!(two.edit("src/b.rs"), Value::Null, "it is told once a session");
 }
 
@@ -332,8 +461,10 @@ fn mode_of_a_repository_decides_what_hooks_do() {
 fn unknown_key_of_a_repository_switches_no_protection_off() {
     let repository = Repository::new();
     configure(&repository.root(), "new_key = 'x'\n[hooks]\nnew_key = 'x'\n");
-    let (one, two) =
-        (Conversation::new(&repository, "claude-code", "one"), Conversation::new(&repository, "claude-code", "two"));
+    let (one, two) = (
+        Conversation::new(&repository, "claude-code", "one"),
+        Conversation::new(&repository, "claude-code", "two"),
+    );
     one.edit("src/a.rs");
     assert!(refused(&two.edit("src/a.rs")).contains("src/a.rs is locked by claude-"));
 }
@@ -341,7 +472,10 @@ fn unknown_key_of_a_repository_switches_no_protection_off() {
 #[test]
 fn settings_without_approval_let_edits_pass_and_are_told_once() {
     let repository = Repository::new();
-    configure(&repository.root(), "namespace = 'theirs'\n[hooks]\non_error = 'closed'\n");
+    configure(
+        &repository.root(),
+        "namespace = 'theirs'\n[hooks]\non_error = 'closed'\n",
+    );
     let one = Conversation::new(&repository, "claude-code", "one");
     let first = one.edit("src/a.rs");
     assert!(told(&first).contains("which a person must approve first"), "{first}");
@@ -352,10 +486,15 @@ fn settings_without_approval_let_edits_pass_and_are_told_once() {
 fn unavailable_store_closes_files_only_where_that_is_set() {
     let repository = Repository::new();
     let mut one = Conversation::new(&repository, "claude-code", "one");
-    one.terminal =
-        repository.bare().variable("AGENTCOORD_BACKEND", "redis").variable("REDIS_URL", "redis://127.0.0.1:1");
+    one.terminal = repository
+        .bare()
+        .variable("AGENTCOORD_BACKEND", "redis")
+        .variable("REDIS_URL", "redis://127.0.0.1:1");
     let open = one.edit("src/a.rs");
-    assert!(told(&open).starts_with("AgentCoord does not protect your edits at the moment"), "{open}");
+    assert!(
+        told(&open).starts_with("AgentCoord does not protect your edits at the moment"),
+        "{open}"
+    );
     one.terminal = one.terminal.variable("AGENTCOORD_HOOKS_ON_ERROR", "closed");
     assert!(refused(&one.edit("src/a.rs")).contains("hooks.on_error is `closed`"));
 }
@@ -378,7 +517,11 @@ fn brief_is_short_also_among_200_agents() {
     }
     let begin = one.fire("SessionStart");
     let brief = told(&begin);
-    assert!(brief.len() <= 1_600 && brief.lines().count() <= 40, "{} bytes: {brief}", brief.len());
+    assert!(
+        brief.len() <= 1_600 && brief.lines().count() <= 40,
+        "{} bytes: {brief}",
+        brief.len()
+    );
     assert!(brief.contains("holds src/part-") && brief.contains(" more"), "{brief}");
 }
 
@@ -386,7 +529,10 @@ fn brief_is_short_also_among_200_agents() {
 fn hook_keeps_nothing_of_its_environment() {
     let repository = Repository::new();
     let mut one = Conversation::new(&repository, "claude-code", "one");
-    one.terminal = one.terminal.variable("ANTHROPIC_API_KEY", "sk-secret").variable("RUST_BACKTRACE", "1");
+    one.terminal = one
+        .terminal
+        .variable("ANTHROPIC_API_KEY", "sk-secret")
+        .variable("RUST_BACKTRACE", "1");
     for event in ["SessionStart", "UserPromptSubmit", "Stop"] {
         one.fire(event);
     }
@@ -399,7 +545,11 @@ fn hook_keeps_nothing_of_its_environment() {
                 dirs.push(entry);
             } else if entry.is_file() {
                 let bytes = std::fs::read(&entry).unwrap();
-                assert!(!bytes.windows(9).any(|part| part == b"sk-secret"), "{}", entry.display());
+                assert!(
+                    !bytes.windows(9).any(|part| part == b"sk-secret"),
+                    "{}",
+                    entry.display()
+                );
             }
         }
     }

@@ -39,7 +39,12 @@ impl Server {
     pub(crate) fn run(terminal: &Terminal, words: &[&str]) -> Self {
         let mut running = terminal.clone().variable("AGENTCOORD_SERVE_TOKEN", TOKEN).start(words);
         let stderr = BufReader::new(running.child().stderr.take().unwrap());
-        let mut server = Self { _running: running, stderr, address: String::new(), code: String::new() };
+        let mut server = Self {
+            _running: running,
+            stderr,
+            address: String::new(),
+            code: String::new(),
+        };
         server.read_up_to("://");
         server
     }
@@ -49,7 +54,10 @@ impl Server {
         let mut line = String::new();
         while !line.contains(text) {
             line.clear();
-            assert!(self.stderr.read_line(&mut line).unwrap() > 0, "the server ended before it wrote {text}");
+            assert!(
+                self.stderr.read_line(&mut line).unwrap() > 0,
+                "the server ended before it wrote {text}"
+            );
         }
         if let Some((_, invitation)) = line.split_once("://") {
             let (address, code) = invitation.trim().split_once("/#").unwrap();
@@ -70,12 +78,20 @@ impl Server {
 
     /// Runs an action as a script does.
     pub(crate) fn post(&self, path: &str, body: &Value) -> Reply {
-        self.send(&format!("POST {path}"), &[&self.host(), &bearer(), JSON], &body.to_string())
+        self.send(
+            &format!("POST {path}"),
+            &[&self.host(), &bearer(), JSON],
+            &body.to_string(),
+        )
     }
 
     /// Trades a one-time code.
     pub(crate) fn enter(&self, code: &str) -> Reply {
-        self.send("POST /session", &[&self.host(), JSON], &json!({"code": code}).to_string())
+        self.send(
+            "POST /session",
+            &[&self.host(), JSON],
+            &json!({"code": code}).to_string(),
+        )
     }
 
     pub(crate) fn host(&self) -> String {
@@ -96,8 +112,11 @@ pub(crate) fn open(address: &str, line: &str, headers: &[&str], body: &str) -> B
     let mut connection = TcpStream::connect(address).unwrap();
     let headers: String = headers.iter().map(|header| format!("{header}\r\n")).collect();
     let length = body.len();
-    write!(connection, "{line} HTTP/1.1\r\n{headers}Content-Length: {length}\r\nConnection: close\r\n\r\n{body}")
-        .unwrap();
+    write!(
+        connection,
+        "{line} HTTP/1.1\r\n{headers}Content-Length: {length}\r\nConnection: close\r\n\r\n{body}"
+    )
+    .unwrap();
     BufReader::new(connection)
 }
 
@@ -109,9 +128,16 @@ pub(crate) fn send(address: &str, line: &str, headers: &[&str], body: &str) -> R
         assert!(connection.read_line(&mut head).unwrap() > 0, "{line}: no answer");
     }
     let head = head.to_lowercase();
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length:")).map(|n| n.trim().parse().unwrap());
+    let length = head
+        .lines()
+        .find_map(|line| line.strip_prefix("content-length:"))
+        .map(|n| n.trim().parse().unwrap());
     let mut body = vec![0; length.unwrap_or(0)];
     connection.read_exact(&mut body).unwrap();
     let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-    Reply { status, head, body: String::from_utf8(body).unwrap() }
+    Reply {
+        status,
+        head,
+        body: String::from_utf8(body).unwrap(),
+    }
 }

@@ -33,13 +33,25 @@ fn counts(created: u32, updated: u32, closed: u32, duplicates: u32) -> Value {
 fn an_issue_is_one_task(repository: &Repository, terminal: &Terminal) {
     std::fs::write(repository.root().join("issues.json"), LISTED).unwrap();
     let said = terminal.run(&["tasks", "import", "issues.json"]);
-    assert_eq!((said.exit, said.stdout.as_str()), (0, "2 tasks created\n"), "{}", said.stderr);
+    assert_eq!(
+        (said.exit, said.stdout.as_str()),
+        (0, "2 tasks created\n"),
+        "{}",
+        said.stderr
+    );
     let first = terminal.data(&["tasks", "show", "#42"])["task"].clone();
-    assert_eq!((&first["issue"], &first["tags"]), (&json!(42), &json!(["bug", "⚠️ urgent"])));
+    assert_eq!(
+        (&first["issue"], &first["tags"]),
+        (&json!(42), &json!(["bug", "⚠️ urgent"]))
+    );
     assert_eq!(first["description"], "Fails on \"1,000\" & <b>.\n\n- [ ] a test");
     assert_eq!(import(repository, terminal, |_| {}), counts(0, 0, 0, 2));
     let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
-    assert_eq!(ann.data(&["tasks", "claim"])["task"]["issue"], 7, "the oldest issue comes first");
+    assert_eq!(
+        ann.data(&["tasks", "claim"])["task"]["issue"],
+        7,
+        "the oldest issue comes first"
+    );
     ann.data(&["tasks", "claim", "#42"]);
     let taken = ben.run(&["tasks", "claim", "#42"]);
     assert_eq!(taken.exit, 4);
@@ -51,7 +63,10 @@ fn an_issue_is_one_task(repository: &Repository, terminal: &Terminal) {
     assert_eq!(import(repository, terminal, renamed), counts(0, 1, 0, 1));
     let task = terminal.data(&["tasks", "show", "#42"])["task"].clone();
     assert_eq!((&task["id"], &task["claimed_by"]), (&first["id"], &json!("ann")));
-    assert_eq!((&task["title"], &task["description"]), (&json!("Parse all numbers"), &json!("Also 1e3.")));
+    assert_eq!(
+        (&task["title"], &task["description"]),
+        (&json!("Parse all numbers"), &json!("Also 1e3."))
+    );
 }
 
 #[test]
@@ -83,10 +98,18 @@ fn the_task_of_a_closed_issue_is_cancelled_unless_an_agent_works_on_it() {
     assert_eq!(import(&repository, &terminal, closed), counts(0, 1, 1, 0));
     assert_eq!((status("#7"), status("#42")), (json!("cancelled"), json!("claimed")));
     let again = terminal.run(&["tasks", "import", "issues.json"]);
-    assert!(again.stderr.contains("#42 is closed, but ann works on it"), "{}", again.stderr);
+    assert!(
+        again.stderr.contains("#42 is closed, but ann works on it"),
+        "{}",
+        again.stderr
+    );
     ann.data(&["tasks", "release", "#42"]);
     assert_eq!(import(&repository, &terminal, closed), counts(0, 0, 1, 1));
-    assert_eq!(import(&repository, &terminal, |_| {}), counts(0, 2, 0, 0), "both issues were opened again");
+    assert_eq!(
+        import(&repository, &terminal, |_| {}),
+        counts(0, 2, 0, 0),
+        "both issues were opened again"
+    );
     assert_eq!((status("#7"), status("#42")), (json!("pending"), json!("pending")));
     ann.data(&["tasks", "claim", "#42"]);
     ann.data(&["tasks", "done", "#42"]);
@@ -96,7 +119,11 @@ fn the_task_of_a_closed_issue_is_cancelled_unless_an_agent_works_on_it() {
     import(&repository, &terminal, closed);
     std::fs::write(repository.root().join("issues.json"), LISTED).unwrap();
     let reopened = terminal.run(&["tasks", "import", "issues.json"]);
-    assert!(reopened.stderr.contains("#42 was opened again, but its task"), "{}", reopened.stderr);
+    assert!(
+        reopened.stderr.contains("#42 was opened again, but its task"),
+        "{}",
+        reopened.stderr
+    );
     assert_eq!(status("#42"), "completed");
 }
 
@@ -116,15 +143,27 @@ fn wrong_issues_are_named_and_nothing_is_written() {
         assert_eq!(terminal.data(&["tasks", "show", "#7"])["task"]["title"], "Parse times");
     };
     let elsewhere = "issue 42: url: it is of github.com/ben/shop, but task";
-    refused(&|issues| issues[0]["url"] = json!("https://github.com/ben/shop/issues/42"), elsewhere);
-    refused(&|issues| issues[0]["number"] = json!(7), "issue 7: number: another issue has it too");
-    refused(&|issues| issues[0]["state"] = json!("MERGED"), "issue 42: state: `MERGED` is neither OPEN nor CLOSED");
+    refused(
+        &|issues| issues[0]["url"] = json!("https://github.com/ben/shop/issues/42"),
+        elsewhere,
+    );
+    refused(
+        &|issues| issues[0]["number"] = json!(7),
+        "issue 7: number: another issue has it too",
+    );
+    refused(
+        &|issues| issues[0]["state"] = json!("MERGED"),
+        "issue 42: state: `MERGED` is neither OPEN nor CLOSED",
+    );
     refused(&|issues| issues[0]["title"] = json!(" "), "issue 42: invalid title");
     refused(&|issues| issues[0]["number"] = json!("42"), "[0].number: invalid type");
     std::fs::write(repository.root().join("cut.json"), &LISTED[..200]).unwrap();
     let said = terminal.run(&["tasks", "import", "cut.json"]);
     assert_eq!(said.exit, 2, "{}", said.stderr);
-    for (typed, expected) in [("#43", "no task comes from issue #43"), ("#x", "the number of an issue, such as #42")] {
+    for (typed, expected) in [
+        ("#43", "no task comes from issue #43"),
+        ("#x", "the number of an issue, such as #42"),
+    ] {
         let said = terminal.run(&["tasks", "claim", typed]);
         assert!(said.stderr.contains(expected), "{}", said.stderr);
     }

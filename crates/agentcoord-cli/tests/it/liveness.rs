@@ -78,10 +78,15 @@ fn person_revokes_a_lock_and_an_agents_shell_may_not() {
 /// Starts a command that holds `src/`, and revokes the lock while the command runs.
 fn revoked(terminal: &Terminal, options: &[&str]) -> Running {
     let words = ["locks", "run", "src/"].iter().chain(options);
-    let words: Vec<&str> = words.chain(&["--", "sh", "-c", "echo locked; exec sleep 600"]).copied().collect();
+    let words: Vec<&str> = words
+        .chain(&["--", "sh", "-c", "echo locked; exec sleep 600"])
+        .copied()
+        .collect();
     let mut running = terminal.agent("ann").start(&words);
     let mut line = String::new();
-    BufReader::new(running.child().stdout.take().unwrap()).read_line(&mut line).unwrap();
+    BufReader::new(running.child().stdout.take().unwrap())
+        .read_line(&mut line)
+        .unwrap();
     assert_eq!(line, "locked\n");
     terminal.data(&["locks", "revoke", "src/", "-m", "it hangs", "--by", "eve"]);
     running
@@ -92,7 +97,12 @@ fn command_that_must_not_outlive_its_lock_is_ended_when_a_person_revokes_it() {
     let repository = Repository::new();
     let said = revoked(&repository.terminal(), &["--on-loss", "kill"]).finish();
     assert_eq!(said.exit, 143, "{}", said.stderr);
-    assert_eq!(said.stderr.matches("warning: the lock on src/ is lost").count(), 1, "{}", said.stderr);
+    assert_eq!(
+        said.stderr.matches("warning: the lock on src/ is lost").count(),
+        1,
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]

@@ -12,9 +12,15 @@ fn id_of(terminal: &Terminal, words: &[&str]) -> String {
 fn second_chances(repository: &Repository, terminal: &Terminal) -> Transcript {
     let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
     let mut transcript = Transcript::new(repository);
-    let first = id_of(&ann, &["tasks", "add", "Build", "--backoff", "0", "--max-attempts", "2"]);
+    let first = id_of(
+        &ann,
+        &["tasks", "add", "Build", "--backoff", "0", "--max-attempts", "2"],
+    );
     transcript.run("ann", &ann, &["tasks", "add", "Ship", "--depends-on", &first]);
-    let second = ann.data(&["tasks", "--status", "blocked"])["items"][0]["id"].as_str().unwrap().to_owned();
+    let second = ann.data(&["tasks", "--status", "blocked"])["items"][0]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     transcript.run("ben", &ben, &["tasks", "claim", &second]);
     transcript.run("ben", &ben, &["tasks", "redrive", &second]);
     ben.data(&["tasks", "claim"]);
@@ -57,11 +63,17 @@ fn task_with_a_start_time_is_kept_back_until_then() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
     let task = ann.data(&["tasks", "add", "Soon", "--not-before", "300ms"]);
-    assert_eq!(ann.data(&["tasks", "claim", "--wait", "30s"])["task"]["id"], task["task"]["id"]);
+    assert_eq!(
+        ann.data(&["tasks", "claim", "--wait", "30s"])["task"]["id"],
+        task["task"]["id"]
+    );
     let task = ann.data(&["tasks", "add", "In 2100", "--not-before", "2100-01-01T00:00:00Z"]);
     assert_eq!(task["task"]["status"], "scheduled");
     assert_eq!(task["task"]["not_before"], "2100-01-01T00:00:00.000Z");
-    assert_eq!(ann.data(&["tasks", "add", "Now", "--not-before", "2000-01-01T00:00:00Z"])["task"]["status"], "pending");
+    assert_eq!(
+        ann.data(&["tasks", "add", "Now", "--not-before", "2000-01-01T00:00:00Z"])["task"]["status"],
+        "pending"
+    );
 }
 
 #[test]
@@ -93,16 +105,31 @@ fn import_lines_name_pauses_start_times_and_dependencies() {
     std::fs::write(repository.root().join("tasks.jsonl"), text).unwrap();
     assert_eq!(terminal.data(&["tasks", "import", "tasks.jsonl"])["created"], 3);
     let counts = terminal.data(&["status"])["tasks"].clone();
-    assert_eq!((&counts["blocked"], &counts["scheduled"], &counts["pending"]), (&json!(1), &json!(1), &json!(2)));
-    std::fs::write(repository.root().join("bad.jsonl"), r#"{"title":"x","not_before":"soon"}"#).unwrap();
+    assert_eq!(
+        (&counts["blocked"], &counts["scheduled"], &counts["pending"]),
+        (&json!(1), &json!(1), &json!(2))
+    );
+    std::fs::write(
+        repository.root().join("bad.jsonl"),
+        r#"{"title":"x","not_before":"soon"}"#,
+    )
+    .unwrap();
     let said = terminal.run(&["tasks", "import", "bad.jsonl"]);
     assert_eq!(said.exit, 2);
     assert!(said.stderr.contains("not_before"), "{}", said.stderr);
-    let lines = [json!({"title": "fine"}), json!({"title": "x", "depends_on": ["0123abcd"]})].map(|l| l.to_string());
+    let lines = [
+        json!({"title": "fine"}),
+        json!({"title": "x", "depends_on": ["0123abcd"]}),
+    ]
+    .map(|l| l.to_string());
     std::fs::write(repository.root().join("bad.jsonl"), lines.join("\n")).unwrap();
     let said = terminal.run(&["tasks", "import", "bad.jsonl"]);
     assert_eq!(said.exit, 2);
-    assert!(said.stderr.contains("line 2: depends_on: `0123abcd` is neither"), "{}", said.stderr);
+    assert!(
+        said.stderr.contains("line 2: depends_on: `0123abcd` is neither"),
+        "{}",
+        said.stderr
+    );
     assert_eq!(terminal.data(&["status"])["tasks"]["pending"], 2, "nothing was written");
 }
 
@@ -115,10 +142,22 @@ fn payload_and_result_have_at_most_a_mebibyte() {
     }
     let id = id_of(&ann, &["tasks", "add", "Large", "--payload", "@fits"]);
     let said = ann.run(&["tasks", "add", "Too large", "--payload", "@large"]);
-    assert_eq!((said.exit, said.stderr.contains("payload") && said.stderr.contains("1048576")), (2, true));
+    assert_eq!(
+        (
+            said.exit,
+            said.stderr.contains("payload") && said.stderr.contains("1048576")
+        ),
+        (2, true)
+    );
     ann.data(&["tasks", "claim"]);
     let said = ann.run(&["tasks", "done", &id, "--result", "@large"]);
-    assert_eq!((said.exit, said.stderr.contains("result") && said.stderr.contains("1048576")), (2, true));
+    assert_eq!(
+        (
+            said.exit,
+            said.stderr.contains("result") && said.stderr.contains("1048576")
+        ),
+        (2, true)
+    );
     let done = ann.data(&["tasks", "done", &id, "--result", "@fits"]);
     assert_eq!(done["task"]["result"].as_str().unwrap().len(), (1 << 20) - 2);
 }

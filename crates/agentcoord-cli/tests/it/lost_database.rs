@@ -11,7 +11,10 @@ use crate::terminal::{Repository, Terminal};
 fn database(repository: &Repository) -> Vec<PathBuf> {
     let namespaces = std::fs::read_dir(repository.root().join(".git/agentcoord/namespaces")).unwrap();
     let dir = namespaces.map(|entry| entry.unwrap().path()).next().unwrap();
-    ["", "-wal", "-shm"].iter().map(|end| dir.join(format!("agentcoord.db{end}"))).collect()
+    ["", "-wal", "-shm"]
+        .iter()
+        .map(|end| dir.join(format!("agentcoord.db{end}")))
+        .collect()
 }
 
 fn acquire(terminal: &Terminal) -> Value {
@@ -32,7 +35,12 @@ fn lost_database_is_an_error_and_recovery_gives_higher_tokens() {
         lose(&database(&repository));
         for words in [&["locks", "acquire", "a"][..], &["tasks"], &["store"], &["status"]] {
             let said = ben.run(words);
-            assert!(said.exit == 5 && said.stderr.contains("store recover"), "{} {}", said.exit, said.stderr);
+            assert!(
+                said.exit == 5 && said.stderr.contains("store recover"),
+                "{} {}",
+                said.exit,
+                said.stderr
+            );
         }
         assert_eq!(ann.run(&["store", "recover"]).exit, 5, "agents do not decide it");
         terminal.data(&["store", "recover"]);
@@ -49,7 +57,9 @@ fn what_redis_holds_comes_back_after_the_database_was_lost() {
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     let before = acquire(&terminal.agent("ann"));
-    database(&repository).iter().for_each(|file| std::fs::remove_file(file).unwrap());
+    database(&repository)
+        .iter()
+        .for_each(|file| std::fs::remove_file(file).unwrap());
     assert_eq!(terminal.run(&["locks"]).exit, 5);
     server.kill9();
     assert_eq!(terminal.run(&["store", "recover"]).exit, 7, "Redis has it, and is away");

@@ -32,7 +32,9 @@ fn agents_in_two_worktrees_hear_of_lines_that_conflict_and_of_no_other() {
     scene.git("../linked", &["merge", "--quiet", "main"]);
     let one = scene.agent("claude-code", "one", ".");
     let two = scene.agent("claude-code", "two", "../linked");
-    one.terminal.agent(&one.name()).data(&["agents", "update", "--working-on", "key rotation"]);
+    one.terminal
+        .agent(&one.name())
+        .data(&["agents", "update", "--working-on", "key rotation"]);
     let change = |agent: &Conversation, file: &str, from: &str, to: &str| {
         assert_eq!(agent.edit(file), Value::Null, "no edit is delayed or commented");
         std::fs::write(agent.root.join(file), TEXT.replace(from, to)).unwrap();
@@ -49,9 +51,27 @@ fn agents_in_two_worktrees_hear_of_lines_that_conflict_and_of_no_other() {
     let (status, before) = (scene.git("../linked", &["status", "--porcelain"]), objects());
     assert_eq!(two.edited("a.rs"), Value::Null);
     let (names, texts) = ([one.name(), two.name()], [heard(&one), heard(&two)]);
-    let expected = format!("a.rs:3-4 conflicts with the change of {} in another checkout. Agree with", names[1]);
-    assert!(texts[0].starts_with(&expected) && !texts[0].contains("b.rs"), "{}", texts[0]);
-    let expected = format!("a.rs:3-5 conflicts with the change of {} (key rotation) in another checkout.", names[0]);
-    assert!(texts[1].starts_with(&expected) && !texts[1].contains("b.rs"), "{}", texts[1]);
-    assert_eq!((scene.git("../linked", &["status", "--porcelain"]), objects()), (status, before), "nothing changes");
+    let expected = format!(
+        "a.rs:3-4 conflicts with the change of {} in another checkout. Agree with",
+        names[1]
+    );
+    assert!(
+        texts[0].starts_with(&expected) && !texts[0].contains("b.rs"),
+        "{}",
+        texts[0]
+    );
+    let expected = format!(
+        "a.rs:3-5 conflicts with the change of {} (key rotation) in another checkout.",
+        names[0]
+    );
+    assert!(
+        texts[1].starts_with(&expected) && !texts[1].contains("b.rs"),
+        "{}",
+        texts[1]
+    );
+    assert_eq!(
+        (scene.git("../linked", &["status", "--porcelain"]), objects()),
+        (status, before),
+        "nothing changes"
+    );
 }

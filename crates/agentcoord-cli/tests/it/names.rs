@@ -28,9 +28,17 @@ fn two_agents() -> (Repository, Terminal, Terminal) {
 fn directory_without_a_slash_is_locked_with_everything_in_it() {
     let (_repository, amber, heron) = two_agents();
     let said = amber.run(&["locks", "acquire", "packages"]);
-    assert!(said.stdout.starts_with("locked packages/ (the directory with everything in it"), "{}", said.stdout);
+    assert!(
+        said.stdout
+            .starts_with("locked packages/ (the directory with everything in it"),
+        "{}",
+        said.stdout
+    );
     assert_eq!(heron.run(&["locks", "acquire", "packages/a.rs"]).exit, 4);
-    assert_eq!(heron.data(&["locks", "show", "packages"])["items"][0]["holder"]["name"], "amber");
+    assert_eq!(
+        heron.data(&["locks", "show", "packages"])["items"][0]["holder"]["name"],
+        "amber"
+    );
 }
 
 #[test]
@@ -44,9 +52,25 @@ fn file_is_one_lock_under_all_its_names() {
 
 /// Runs git in a directory.
 fn git(directory: &Path, words: &[&str]) {
-    let name = ["-c", "user.name=test", "-c", "user.email=test@localhost", "-c", "protocol.file.allow=always"];
-    let output = Command::new("git").args(name).args(words).current_dir(directory).output().unwrap();
-    assert!(output.status.success(), "git {words:?}: {}", String::from_utf8_lossy(&output.stderr));
+    let name = [
+        "-c",
+        "user.name=test",
+        "-c",
+        "user.email=test@localhost",
+        "-c",
+        "protocol.file.allow=always",
+    ];
+    let output = Command::new("git")
+        .args(name)
+        .args(words)
+        .current_dir(directory)
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success(),
+        "git {words:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
 }
 
 #[test]
@@ -59,7 +83,11 @@ fn file_in_a_submodule_is_one_lock_from_inside_and_from_above() {
     git(&root, &["submodule", "add", "-q", "../library", "vendor"]);
     assert_eq!(amber.directory("vendor").run(&["locks", "acquire", "a.rs"]).exit, 0);
     let said = heron.run(&["locks", "acquire", "vendor/a.rs"]);
-    assert!(said.exit == 4 && said.stderr.contains("vendor/a.rs is locked by amber"), "{}", said.stderr);
+    assert!(
+        said.exit == 4 && said.stderr.contains("vendor/a.rs is locked by amber"),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -72,13 +100,19 @@ fn each_worktree_has_a_staging_area_of_its_own() {
     assert_eq!(amber.run(&["locks", "acquire", "@git/index", "a.rs"]).exit, 0);
     assert_eq!(other.run(&["locks", "acquire", "@git/index"]).exit, 0);
     assert_eq!(heron.run(&["locks", "acquire", "@git/index"]).exit, 4);
-    assert_eq!(other.run(&["locks", "acquire", "a.rs"]).exit, 4, "worktrees share the locks on files");
+    assert_eq!(
+        other.run(&["locks", "acquire", "a.rs"]).exit,
+        4,
+        "worktrees share the locks on files"
+    );
 }
 
 #[test]
 fn name_of_no_file_is_said_to_be_new() {
     let (_repository, amber, _) = two_agents();
-    let said = amber.run(&["locks", "acquire", "AGENT.md", "AGENTS.md", "@git/index"]).stdout;
+    let said = amber
+        .run(&["locks", "acquire", "AGENT.md", "AGENTS.md", "@git/index"])
+        .stdout;
     let lines: Vec<bool> = said.lines().map(|line| line.contains("(new file, ")).collect();
     assert_eq!(lines, [false, true], "{said}");
 }
@@ -87,7 +121,10 @@ fn name_of_no_file_is_said_to_be_new() {
 fn pattern_shows_the_locks_on_its_files() {
     let (_repository, amber, heron) = two_agents();
     assert_eq!(amber.run(&["locks", "acquire", "packages/a.rs"]).exit, 0);
-    for words in [&["locks", "show", "packages/*.rs"][..], &["locks", "show", "AGENTS.md", "pkg"]] {
+    for words in [
+        &["locks", "show", "packages/*.rs"][..],
+        &["locks", "show", "AGENTS.md", "pkg"],
+    ] {
         assert_eq!(heron.data(words)["items"][0]["path"], "packages/a.rs", "{words:?}");
     }
 }
@@ -101,7 +138,11 @@ fn lock_that_has_ended_keeps_no_other_from_being_released_or_renewed() {
     heron.until(&["locks"], |data| listed(data) == 1);
     assert_eq!(amber.run(&["locks", "renew", "--all"]).exit, 0);
     let said = amber.run(&["locks", "release", "short", "long"]);
-    assert!(said.exit == 9 && said.stderr.contains("short is not locked"), "{}", said.stderr);
+    assert!(
+        said.exit == 9 && said.stderr.contains("short is not locked"),
+        "{}",
+        said.stderr
+    );
     assert!(said.stderr.contains("released long"), "{}", said.stderr);
     assert_eq!(listed(&heron.data(&["locks"])), 0);
     assert_eq!(amber.run(&["locks", "release", "--all"]).exit, 0);
@@ -111,8 +152,15 @@ fn lock_that_has_ended_keeps_no_other_from_being_released_or_renewed() {
 fn revoked_file_is_the_only_one_that_its_holder_loses() {
     let (repository, amber, _) = two_agents();
     assert_eq!(amber.run(&["locks", "acquire", "one", "two"]).exit, 0);
-    let said = repository.terminal().run(&["locks", "revoke", "one", "-m", "needed", "--by", "ada"]);
-    assert!(said.exit == 0 && said.stdout.starts_with("revoked one from amber"), "{}{}", said.stdout, said.stderr);
+    let said = repository
+        .terminal()
+        .run(&["locks", "revoke", "one", "-m", "needed", "--by", "ada"]);
+    assert!(
+        said.exit == 0 && said.stdout.starts_with("revoked one from amber"),
+        "{}{}",
+        said.stdout,
+        said.stderr
+    );
     assert_eq!(amber.data(&["locks", "--mine"])["items"][0]["path"], "two");
 }
 
@@ -125,5 +173,8 @@ fn list_of_locks_can_be_that_of_one_agent_and_has_a_limit() {
     assert_eq!(heron.data(&["locks", "--by", "amber", "--limit", "2"])["total"], 3);
     let said = heron.run(&["locks", "--limit", "1"]).stdout;
     assert!(said.contains("1 of 4") && said.lines().count() == 3, "{said}");
-    assert_eq!(heron.data(&["locks", "--by", "nobody"]), json!({"items": [], "total": 0}));
+    assert_eq!(
+        heron.data(&["locks", "--by", "nobody"]),
+        json!({"items": [], "total": 0})
+    );
 }

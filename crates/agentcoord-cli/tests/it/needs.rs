@@ -12,7 +12,11 @@ fn needs(terminal: &Terminal) -> Vec<[String; 3]> {
     let text = |need: &Value, field: &str| need[field].as_str().unwrap_or_default().to_owned();
     let of = |need: &Value| {
         let who = text(need, "agent");
-        [text(need, "kind"), if who.is_empty() { text(need, "id") } else { who }, text(need, "what")]
+        [
+            text(need, "kind"),
+            if who.is_empty() { text(need, "id") } else { who },
+            text(need, "what"),
+        ]
     };
     inbox.as_array().unwrap().iter().map(of).collect()
 }
@@ -21,14 +25,25 @@ fn needs(terminal: &Terminal) -> Vec<[String; 3]> {
 fn question_to_a_person_waits_until_a_person_answers() {
     let repository = Repository::new();
     let (person, finch) = (repository.terminal(), repository.terminal().agent("finch"));
-    let post = ["board", "post", "Keys", "Keep the old key for 7 or 30 days?", "--to", "@human"];
+    let post = [
+        "board",
+        "post",
+        "Keys",
+        "Keep the old key for 7 or 30 days?",
+        "--to",
+        "@human",
+    ];
     let thread = finch.data(&post)["thread"]["id"].as_str().unwrap().to_owned();
     let question = |text: &str| ["question", "finch", text].map(str::to_owned);
     assert_eq!(needs(&person), [question("Keys: Keep the old key for 7 or 30 days?")]);
     let status = person.run(&["status"]).stdout;
     assert!(status.contains("agentcoord board reply ID TEXT"), "{status}");
     finch.data(&["board", "reply", &thread, "It matters for the audit."]);
-    assert_eq!(needs(&person), [question("Keys: It matters for the audit.")], "the agent has not answered itself");
+    assert_eq!(
+        needs(&person),
+        [question("Keys: It matters for the audit.")],
+        "the agent has not answered itself"
+    );
     person.data(&["board", "reply", &thread, "30 days"]);
     assert!(needs(&person).is_empty());
     finch.data(&["board", "reply", &thread, "And the new one?", "--to", "human:ada"]);
@@ -53,7 +68,10 @@ fn agents_that_wait_in_their_terminal_are_named_and_working_ones_are_not() {
     let prompt = ["prompt", &asking.name(), "asks: kubectl apply"].map(str::to_owned);
     assert_eq!(needs(&person), [prompt]);
     let agents = person.data(&["agents"])["items"].take();
-    assert_eq!((&agents[0]["state"], &agents[0]["waiting_for"]), (&json!("waiting"), &json!("you: kubectl apply")));
+    assert_eq!(
+        (&agents[0]["state"], &agents[0]["waiting_for"]),
+        (&json!("waiting"), &json!("you: kubectl apply"))
+    );
     asking.shell("PostToolUse", "kubectl apply");
     assert!(needs(&person).is_empty(), "the person has answered");
 
@@ -74,9 +92,18 @@ fn each_place_names_exactly_the_agents_that_need_a_person() {
     let repository = Repository::new();
     let person = repository.terminal().variable("AGENTCOORD_STUCK_AFTER", "1ms");
     let conversation = |session| Conversation::new(&repository, "claude-code", session);
-    let (builds, asks, stands, done) =
-        (conversation("builds"), conversation("asks"), conversation("stands"), conversation("done"));
-    for (agent, file) in [(&builds, "src/a.rs"), (&asks, "src/b.rs"), (&stands, "src/c.rs"), (&done, "src/d.rs")] {
+    let (builds, asks, stands, done) = (
+        conversation("builds"),
+        conversation("asks"),
+        conversation("stands"),
+        conversation("done"),
+    );
+    for (agent, file) in [
+        (&builds, "src/a.rs"),
+        (&asks, "src/b.rs"),
+        (&stands, "src/c.rs"),
+        (&done, "src/d.rs"),
+    ] {
         agent.answer(json!({"hook_event_name": "UserPromptSubmit", "cwd": PLACE, "prompt": format!("Change {file}")}));
         agent.edit(file);
         agent.edited(file);
@@ -88,14 +115,22 @@ fn each_place_names_exactly_the_agents_that_need_a_person() {
     done.fire("Stop");
     let hangs = person.agent("hangs");
     hangs.data(&["locks", "acquire", "src/e, f.rs", "-m", "rewrite"]);
-    let waiting = person.agent("waits").start(&["locks", "acquire", "src/e, f.rs", "--wait", "10m"]);
-    person.until(&["locks", "show", "src/e, f.rs"], |data| data["items"][0]["waiters"][0].is_object());
+    let waiting = person
+        .agent("waits")
+        .start(&["locks", "acquire", "src/e, f.rs", "--wait", "10m"]);
+    person.until(&["locks", "show", "src/e, f.rs"], |data| {
+        data["items"][0]["waiters"][0].is_object()
+    });
 
     let expected = [
         ["question", &asks.name(), "Which branch?"],
         ["prompt", &stands.name(), "asks: kubectl apply"],
         ["turn", &done.name(), "its turn is over: Change src/d.rs"],
-        ["stuck", "hangs", "no progress: rewrite; holds src/e, f.rs; waits waits for it"],
+        [
+            "stuck",
+            "hangs",
+            "no progress: rewrite; holds src/e, f.rs; waits waits for it",
+        ],
     ];
     assert_eq!(needs(&person), expected.map(|need| need.map(str::to_owned)));
     let status = person.clone().variable("COLUMNS", "200").run(&["status"]).stdout;
@@ -108,7 +143,11 @@ fn each_place_names_exactly_the_agents_that_need_a_person() {
     let name = repository.root().file_name().unwrap().to_string_lossy().into_owned();
     assert!(place.as_str().unwrap().starts_with(&name), "{place}");
 
-    assert_eq!(hangs.run(&["agents", "leave", "hangs"]).exit, 5, "agents do not excuse themselves");
+    assert_eq!(
+        hangs.run(&["agents", "leave", "hangs"]).exit,
+        5,
+        "agents do not excuse themselves"
+    );
     let left = person.data(&["agents", "leave", "hangs", "--for", "2h"]);
     assert_eq!(left["agent"]["state"], "busy");
     assert_eq!(needs(&person).len(), 3);
@@ -121,7 +160,11 @@ fn task_that_others_wait_for_in_vain_is_one_need() {
     let repository = Repository::new();
     let person = repository.terminal();
     let add = |title: &str, after: &str| {
-        let after = if after.is_empty() { vec![] } else { vec!["--depends-on", after] };
+        let after = if after.is_empty() {
+            vec![]
+        } else {
+            vec!["--depends-on", after]
+        };
         let task = person.data(&[&["tasks", "add", title][..], &after].concat());
         task["task"]["id"].as_str().unwrap().to_owned()
     };
@@ -132,7 +175,10 @@ fn task_that_others_wait_for_in_vain_is_one_need() {
     person.data(&["tasks", "cancel", &first, "-m", "not this year"]);
     let [kind, _, what] = needs(&person).remove(0);
     assert_eq!(kind, "blocked");
-    assert!(what.contains("not this year; 2 tasks wait for it, such as `Import`"), "{what}");
+    assert!(
+        what.contains("not this year; 2 tasks wait for it, such as `Import`"),
+        "{what}"
+    );
     person.data(&["tasks", "redrive", &first]);
     assert!(needs(&person).is_empty());
     let worker = repository.terminal().agent("worker");
@@ -141,5 +187,9 @@ fn task_that_others_wait_for_in_vain_is_one_need() {
     let failed = needs(&person);
     assert_eq!((failed.len(), failed[0][0].as_str()), (1, "failed"), "{failed:?}");
     person.data(&["tasks", "edit", &first, "--title", "Schema of the shop"]);
-    assert!(needs(&person)[0][2].starts_with("Schema of the shop: no disk; 2 tasks wait"), "{:?}", needs(&person));
+    assert!(
+        needs(&person)[0][2].starts_with("Schema of the shop: no disk; 2 tasks wait"),
+        "{:?}",
+        needs(&person)
+    );
 }

@@ -23,5 +23,8 @@ fn command_that_waits_can_begin_while_redis_is_away() {
     told.for_each(|line| drop(line.unwrap()));
     assert_eq!(waiting.finish().exit, 0);
     let held = ada.data(&["locks"]);
-    assert_eq!(held["total"], 2, "the lock from before the outage is still held: {held}");
+    assert_eq!(
+        held["total"], 2,
+        "the lock from before the outage is still held: {held}"
+    );
 }

@@ -56,7 +56,11 @@ fn command_gets_what_its_own_agent_holds() {
         assert_eq!(amber.run(&["locks", "acquire", "b"]).exit, 0);
         let said = amber.run(&["locks", "run", "b", "--", "echo", "made"]);
         assert_eq!((said.stdout.as_str(), said.exit), ("made\n", 0), "{}", said.stderr);
-        assert_eq!(terminal.data(&["locks"])["items"].as_array().unwrap().len(), 1, "the agent's own lock stays");
+        assert_eq!(
+            terminal.data(&["locks"])["items"].as_array().unwrap().len(),
+            1,
+            "the agent's own lock stays"
+        );
     });
 }
 
@@ -66,15 +70,27 @@ fn script_that_locks_for_itself_never_waits_for_the_command_around_it() {
         let amber = terminal.agent("amber");
         let inner = format!("{BINARY} locks run x -- echo inner");
         let taking = format!("{BINARY} locks acquire x --wait 10m && {BINARY} locks release x && echo inner");
-        for (terminal, script) in [(terminal, &inner), (terminal, &taking), (&amber, &inner), (&amber, &taking)] {
+        for (terminal, script) in [
+            (terminal, &inner),
+            (terminal, &taking),
+            (&amber, &inner),
+            (&amber, &taking),
+        ] {
             let said = terminal.run(&["locks", "run", "x", "--", "sh", "-c", script]);
-            assert!(said.stdout.ends_with("inner\n") && said.exit == 0, "{script}: {}{}", said.stdout, said.stderr);
+            assert!(
+                said.stdout.ends_with("inner\n") && said.exit == 0,
+                "{script}: {}{}",
+                said.stdout,
+                said.stderr
+            );
         }
         // `run` outside and inside of another command.
         let nested = format!("{BINARY} locks run x -- {inner}");
         let said = terminal.run(&["run", "--name", "kim", "--", "sh", "-c", &nested]);
         assert_eq!((said.stdout.as_str(), said.exit), ("inner\n", 0), "{}", said.stderr);
-        let said = terminal.run(&["locks", "run", "x", "--", BINARY, "run", "--name", "kim", "--", "sh", "-c", &inner]);
+        let said = terminal.run(&[
+            "locks", "run", "x", "--", BINARY, "run", "--name", "kim", "--", "sh", "-c", &inner,
+        ]);
         assert_eq!((said.stdout.as_str(), said.exit), ("inner\n", 0), "{}", said.stderr);
         assert_eq!(terminal.data(&["locks"])["items"].as_array().unwrap().len(), 0);
     });
@@ -84,10 +100,17 @@ fn script_that_locks_for_itself_never_waits_for_the_command_around_it() {
 fn command_as_another_agent_is_told_that_it_would_wait_for_itself() {
     on_each_engine(|_, terminal| {
         assert_eq!(terminal.run(&["--as", "amber", "agents", "register"]).exit, 0);
-        for verb in [&["locks", "run", "x", "--", "true"][..], &["locks", "acquire", "x", "--wait", "10m"]] {
+        for verb in [
+            &["locks", "run", "x", "--", "true"][..],
+            &["locks", "acquire", "x", "--wait", "10m"],
+        ] {
             let words = [&["locks", "run", "x", "--", BINARY, "--as", "amber"], verb].concat();
             let said = terminal.run(&words);
-            assert!(said.exit == 4 && said.stderr.contains("started this one"), "{verb:?}: {}", said.stderr);
+            assert!(
+                said.exit == 4 && said.stderr.contains("started this one"),
+                "{verb:?}: {}",
+                said.stderr
+            );
         }
     });
 }
@@ -115,7 +138,10 @@ fn nested_command_does_not_queue_behind_what_waits_for_its_parent() {
         let second = terminal.start(&["locks", "run", "a", "b", "--", "echo", "second"]);
         terminal.until(&["locks"], |data| data["items"].to_string().contains("\"takes\":true"));
         first.go_on();
-        assert_eq!((first.finish().stdout.as_str(), second.finish().stdout.as_str()), ("first\n", "second\n"));
+        assert_eq!(
+            (first.finish().stdout.as_str(), second.finish().stdout.as_str()),
+            ("first\n", "second\n")
+        );
     });
 }
 
@@ -123,9 +149,17 @@ fn nested_command_does_not_queue_behind_what_waits_for_its_parent() {
 fn two_waits_of_one_agent_that_close_a_circle_are_told() {
     on_each_engine(|_, terminal| {
         let [zero, heron, amber] = ["zero", "heron", "amber"].map(|name| terminal.agent(name));
-        assert_eq!((zero.run(&["locks", "acquire", "x"]).exit, heron.run(&["locks", "acquire", "y"]).exit), (0, 0));
+        assert_eq!(
+            (
+                zero.run(&["locks", "acquire", "x"]).exit,
+                heron.run(&["locks", "acquire", "y"]).exit
+            ),
+            (0, 0)
+        );
         let waiting = |many: usize| {
-            terminal.until(&["locks", "show", "x"], |data| data.to_string().matches("\"takes\":true").count() == many);
+            terminal.until(&["locks", "show", "x"], |data| {
+                data.to_string().matches("\"takes\":true").count() == many
+            });
         };
         let first = amber.start(&["locks", "acquire", "x", "--wait", "10m"]);
         waiting(1);
@@ -153,7 +187,17 @@ fn scripts_of_one_worker_lose_no_update() {
         for _ in 0..8 {
             assert_eq!(terminal.run(&["tasks", "add", "count"]).exit, 0);
         }
-        let words = ["tasks", "work", "--concurrency", "4", "--until-empty", "--", "sh", "-c", &script];
+        let words = [
+            "tasks",
+            "work",
+            "--concurrency",
+            "4",
+            "--until-empty",
+            "--",
+            "sh",
+            "-c",
+            &script,
+        ];
         let said = terminal.agent("wk").run(&words);
         assert!(said.exit == 0 && said.stderr.contains("8 done"), "{}", said.stderr);
         assert_eq!(fs::read_to_string(counter).unwrap(), "8\n");
@@ -165,11 +209,31 @@ fn lock_of_another_command_of_the_same_agent_is_called_that() {
     on_each_engine(|_, terminal| {
         let amber = terminal.agent("amber");
         let script = format!("{BINARY} --as amber locks run a --wait 0 -- true");
-        let said = amber.run(&["locks", "run", "a", "--", "env", "-u", "AGENTCOORD_OWNER", "sh", "-c", &script]);
-        assert!(said.exit == 4 && said.stderr.contains("a is locked by another command of amber ("), "{}", said.stderr);
-        let said =
-            terminal.agent("heron").run(&["locks", "run", "a", "--", BINARY, "--as", "amber", "locks", "acquire", "a"]);
-        assert!(said.exit == 4 && said.stderr.contains("a is locked by heron ("), "{}", said.stderr);
+        let said = amber.run(&[
+            "locks",
+            "run",
+            "a",
+            "--",
+            "env",
+            "-u",
+            "AGENTCOORD_OWNER",
+            "sh",
+            "-c",
+            &script,
+        ]);
+        assert!(
+            said.exit == 4 && said.stderr.contains("a is locked by another command of amber ("),
+            "{}",
+            said.stderr
+        );
+        let said = terminal.agent("heron").run(&[
+            "locks", "run", "a", "--", BINARY, "--as", "amber", "locks", "acquire", "a",
+        ]);
+        assert!(
+            said.exit == 4 && said.stderr.contains("a is locked by heron ("),
+            "{}",
+            said.stderr
+        );
     });
 }
 
@@ -192,10 +256,21 @@ fn variable_of_an_owner_that_has_ended_is_named_in_the_error() {
         let stale = terminal.clone().variable("AGENTCOORD_OWNER", said.stdout.trim());
         for verb in [&["locks", "acquire", "a"][..], &["locks", "run", "a", "--", "true"]] {
             let said = stale.run(verb);
-            assert!(said.exit == 9 && said.stderr.contains("AGENTCOORD_OWNER"), "{verb:?}: {}", said.stderr);
+            assert!(
+                said.exit == 9 && said.stderr.contains("AGENTCOORD_OWNER"),
+                "{verb:?}: {}",
+                said.stderr
+            );
         }
-        let said = terminal.clone().variable("AGENTCOORD_OWNER", "nonsense").run(&["locks", "acquire", "a"]);
-        assert!(said.exit == 2 && said.stderr.contains("AGENTCOORD_OWNER"), "{}", said.stderr);
+        let said = terminal
+            .clone()
+            .variable("AGENTCOORD_OWNER", "nonsense")
+            .run(&["locks", "acquire", "a"]);
+        assert!(
+            said.exit == 2 && said.stderr.contains("AGENTCOORD_OWNER"),
+            "{}",
+            said.stderr
+        );
         assert_eq!(terminal.data(&["locks"])["items"].as_array().unwrap().len(), 0);
     });
 }
@@ -206,9 +281,19 @@ fn command_gives_back_what_its_agent_holds_when_it_names_it() {
         let amber = terminal.agent("amber");
         assert_eq!(amber.run(&["locks", "acquire", "a", "b"]).exit, 0);
         let held = || terminal.data(&["locks"])["items"].as_array().unwrap().len();
-        assert_eq!(amber.run(&["locks", "run", "c", "--", BINARY, "locks", "release", "--all"]).exit, 0);
+        assert_eq!(
+            amber
+                .run(&["locks", "run", "c", "--", BINARY, "locks", "release", "--all"])
+                .exit,
+            0
+        );
         assert_eq!(held(), 2, "`--all` means the command's own");
-        assert_eq!(amber.run(&["locks", "run", "c", "--", BINARY, "locks", "release", "a"]).exit, 0);
+        assert_eq!(
+            amber
+                .run(&["locks", "run", "c", "--", BINARY, "locks", "release", "a"])
+                .exit,
+            0
+        );
         assert_eq!(held(), 1);
     });
 }

@@ -19,20 +19,34 @@ fn counts(answer: &Value) -> [u64; 4] {
 
 fn titles(terminal: &Terminal) -> Vec<String> {
     let tasks = terminal.data(&["tasks", "--limit", "1000"])["items"].take();
-    let mut titles: Vec<String> =
-        tasks.as_array().unwrap().iter().map(|task| task["title"].as_str().unwrap().to_owned()).collect();
+    let mut titles: Vec<String> = tasks
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|task| task["title"].as_str().unwrap().to_owned())
+        .collect();
     titles.sort();
     titles
 }
 
 fn task(terminal: &Terminal, title: &str) -> Value {
     let tasks = terminal.data(&["tasks", "--limit", "1000"])["items"].take();
-    let id = tasks.as_array().unwrap().iter().find(|task| task["title"] == title).unwrap()["id"].clone();
+    let id = tasks
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|task| task["title"] == title)
+        .unwrap()["id"]
+        .clone();
     terminal.data(&["tasks", "show", id.as_str().unwrap()])["task"].take()
 }
 
 fn import_from_stdin(terminal: &Terminal, text: &[u8]) -> Said {
-    let mut child = terminal.command(&["tasks", "import", "-"]).stdin(Stdio::piped()).spawn().unwrap();
+    let mut child = terminal
+        .command(&["tasks", "import", "-"])
+        .stdin(Stdio::piped())
+        .spawn()
+        .unwrap();
     child.stdin.take().unwrap().write_all(text).unwrap();
     crate::terminal::Running::from(child).finish()
 }
@@ -48,8 +62,14 @@ fn plan_is_followed(repository: &Repository, terminal: &Terminal) {
     assert_eq!(counts(&import(PLAN)), [4, 0, 0, 0]);
     let login = task(terminal, "Login");
     assert_eq!(login["status"], "blocked", "a task comes after its parts");
-    assert_eq!(task(terminal, "Invoices")["description"], "As PDF.\n\nFrom PLAN.md: Shop");
-    assert_eq!(task(terminal, "Test the form")["description"], "From PLAN.md: Shop > Login");
+    assert_eq!(
+        task(terminal, "Invoices")["description"],
+        "As PDF.\n\nFrom PLAN.md: Shop"
+    );
+    assert_eq!(
+        task(terminal, "Test the form")["description"],
+        "From PLAN.md: Shop > Login"
+    );
     assert_eq!(counts(&import(PLAN)), [0, 0, 0, 4]);
 
     let ann = terminal.agent("ann");
@@ -63,8 +83,12 @@ fn plan_is_followed(repository: &Repository, terminal: &Terminal) {
     write(repository, "PLAN.md", &changed);
     let shown = terminal.data(&["tasks", "import", "--dry-run", "PLAN.md"]);
     assert_eq!(counts(&shown), [1, 1, 1, 2]);
-    let changes: Vec<(&Value, &Value, &Value)> =
-        shown["changes"].as_array().unwrap().iter().map(|c| (&c["change"], &c["title"], &c["was"])).collect();
+    let changes: Vec<(&Value, &Value, &Value)> = shown["changes"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|c| (&c["change"], &c["title"], &c["was"]))
+        .collect();
     let null = Value::Null;
     let expected = [
         (&json!("create"), &json!("Search"), &null),
@@ -72,11 +96,18 @@ fn plan_is_followed(repository: &Repository, terminal: &Terminal) {
         (&json!("update"), &json!("Add invoices"), &json!("Invoices")),
     ];
     assert_eq!(changes, expected);
-    assert_eq!(titles(terminal), ["Invoices", "Login", "Test the form", "Write the form"], "a dry run changes nothing");
+    assert_eq!(
+        titles(terminal),
+        ["Invoices", "Login", "Test the form", "Write the form"],
+        "a dry run changes nothing"
+    );
 
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);
     assert_eq!(said.stdout, "1 task created, 1 updated, 1 closed, 2 existed already\n");
-    assert!(said.stderr.contains("changed in PLAN.md, but an agent has begun or finished them: Write the form"));
+    assert!(
+        said.stderr
+            .contains("changed in PLAN.md, but an agent has begun or finished them: Write the form")
+    );
     assert_eq!(task(terminal, "Test the form")["status"], "completed");
     assert_eq!(titles(terminal).len(), 5);
     assert_eq!(task(terminal, "Login")["depends_on"].as_array().unwrap().len(), 2);
@@ -89,8 +120,18 @@ fn plan_is_followed(repository: &Repository, terminal: &Terminal) {
     assert_eq!(said.stdout, "0 tasks created, 4 existed already\n");
     write(repository, "PLAN.md", PLAN.replace("- [ ] Invoices\n  As PDF.\n", ""));
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);
-    assert!(said.stderr.contains("in the queue, but not in PLAN.md any more: Add invoices"), "{}", said.stderr);
-    assert!(said.stderr.contains("open in PLAN.md, but their tasks have ended: Write the form"), "{}", said.stderr);
+    assert!(
+        said.stderr
+            .contains("in the queue, but not in PLAN.md any more: Add invoices"),
+        "{}",
+        said.stderr
+    );
+    assert!(
+        said.stderr
+            .contains("open in PLAN.md, but their tasks have ended: Write the form"),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -109,7 +150,13 @@ fn queue_follows_a_plan_on_redis() {
 #[test]
 fn content_tells_the_format_and_the_name_does_not() {
     let plain = "- [ ] Fix the login\n  As on the old page.\n- [ ] Test it\n";
-    let utf_16 = |text: &str| [0xfeff].into_iter().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();
+    let utf_16 = |text: &str| {
+        [0xfeff]
+            .into_iter()
+            .chain(text.encode_utf16())
+            .flat_map(u16::to_le_bytes)
+            .collect()
+    };
     let spellings: [(&str, Vec<u8>); 8] = [
         ("plan.txt", plain.into()),
         ("plan.markdown", plain.into()),
@@ -117,17 +164,31 @@ fn content_tells_the_format_and_the_name_does_not() {
         ("mark.md", format!("\u{feff}{plain}").into()),
         ("dos.md", plain.replace('\n', "\r\n").into()),
         ("mac.md", plain.replace('\n', "\r").into()),
-        ("copied.md", plain.replace("- [ ] ", "- [\u{a0}]\u{a0}").replace("  As", "\u{a0} As").into()),
+        (
+            "copied.md",
+            plain
+                .replace("- [ ] ", "- [\u{a0}]\u{a0}")
+                .replace("  As", "\u{a0} As")
+                .into(),
+        ),
         ("windows.md", utf_16(plain)),
     ];
     for (name, content) in spellings {
         let repository = Repository::new();
         let terminal = repository.terminal();
         write(&repository, name, &content);
-        assert_eq!(counts(&terminal.data(&["tasks", "import", name])), [2, 0, 0, 0], "{name}");
+        assert_eq!(
+            counts(&terminal.data(&["tasks", "import", name])),
+            [2, 0, 0, 0],
+            "{name}"
+        );
         assert_eq!(titles(&terminal), ["Fix the login", "Test it"], "{name}");
         let description = format!("As on the old page.\n\nFrom {name}");
-        assert_eq!(task(&terminal, "Fix the login")["description"], description.as_str(), "{name}");
+        assert_eq!(
+            task(&terminal, "Fix the login")["description"],
+            description.as_str(),
+            "{name}"
+        );
     }
 }
 
@@ -145,14 +206,22 @@ fn json_is_read_in_all_its_forms() {
         ("one after the other", pretty.to_owned()),
         ("an array", array.to_owned()),
         ("an answer of a chat", format!("```json\n{array}\n```\n")),
-        ("with a comment and a comma", format!("// Mine\n{}", array.replace("}]", "},]"))),
+        (
+            "with a comment and a comma",
+            format!("// Mine\n{}", array.replace("}]", "},]")),
+        ),
         ("a list in an object", format!("{{\"version\": 1, \"tasks\": {array}}}")),
     ];
     for (form, text) in spellings {
         let repository = Repository::new();
         let terminal = repository.terminal();
         let said = import_from_stdin(&terminal, text.as_bytes());
-        assert_eq!((said.exit, said.stdout.as_str()), (0, "2 tasks created\n"), "{form}: {}", said.stderr);
+        assert_eq!(
+            (said.exit, said.stdout.as_str()),
+            (0, "2 tasks created\n"),
+            "{form}: {}",
+            said.stderr
+        );
         assert_eq!(titles(&terminal), ["Fix the login", "Test it"], "{form}");
         assert_eq!(task(&terminal, "Fix the login")["priority"], 5, "{form}");
         assert_eq!(task(&terminal, "Test it")["priority"], 3, "{form}");
@@ -180,17 +249,28 @@ fn tasks_of_task_master_keep_their_order_and_their_parts() {
     };
     let said = import(&file);
     assert_eq!(said.stdout, "5 tasks created\n", "{}", said.stderr);
-    assert!(said.stderr.contains("left out items with another status: Later (deferred)"), "{}", said.stderr);
+    assert!(
+        said.stderr
+            .contains("left out items with another status: Later (deferred)"),
+        "{}",
+        said.stderr
+    );
     let read = task(&terminal, "Read");
     assert_eq!(read["priority"], 5);
     let text = "Read dates.\n\nWith serde.\n\nTest strategy:\nUnit tests.\n\nFrom tasks.json: 2";
     assert_eq!(read["description"], text);
     let first = |title: &str| task(&terminal, title)["depends_on"].as_array().unwrap().len();
     // A part waits for what the whole waits for.
-    assert_eq!(["Parse", "Check", "Read", "Format", "Write"].map(first), [0, 1, 2, 1, 2]);
+    assert_eq!(
+        ["Parse", "Check", "Read", "Format", "Write"].map(first),
+        [0, 1, 2, 1, 2]
+    );
     file["master"]["tasks"][1]["title"] = json!("Completely different");
     file["master"]["tasks"][2]["subtasks"][0]["status"] = json!("done");
-    assert_eq!(import(&file).stdout, "0 tasks created, 3 updated, 1 closed, 1 existed already\n");
+    assert_eq!(
+        import(&file).stdout,
+        "0 tasks created, 3 updated, 1 closed, 1 existed already\n"
+    );
 }
 
 #[test]
@@ -205,7 +285,12 @@ fn issues_of_beads_wait_for_their_blockers_and_epics_for_their_parts() {
     let on = |id: &str, kind: &str| json!({"issue_id": "x", "depends_on_id": id, "type": kind});
     let lines = [
         issue("bd-1", "Epic", "open", json!([])),
-        issue("bd-2", "Part", "open", json!([on("bd-1", "parent-child"), on("bd-3", "blocks")])),
+        issue(
+            "bd-2",
+            "Part",
+            "open",
+            json!([on("bd-1", "parent-child"), on("bd-3", "blocks")]),
+        ),
         issue("bd-3", "Blocker", "in_progress", json!([on("bd-4", "related")])),
         issue("bd-4", "Closed", "closed", json!([])),
     ];
@@ -214,15 +299,28 @@ fn issues_of_beads_wait_for_their_blockers_and_epics_for_their_parts() {
     assert_eq!(said.stdout, "3 tasks created\n", "{}", said.stderr);
     let of = |title: &str| {
         let task = task(&terminal, title);
-        (task["priority"].as_u64().unwrap(), task["depends_on"].as_array().unwrap().len(), task["tags"].clone())
+        (
+            task["priority"].as_u64().unwrap(),
+            task["depends_on"].as_array().unwrap().len(),
+            task["tags"].clone(),
+        )
     };
-    assert_eq!(["Epic", "Part", "Blocker"].map(of), [1, 1, 0].map(|first| (4, first, json!(["api"]))));
-    let circle =
-        [issue("a", "A", "open", json!([on("b", "blocks")])), issue("b", "B", "open", json!([on("a", "blocks")]))];
+    assert_eq!(
+        ["Epic", "Part", "Blocker"].map(of),
+        [1, 1, 0].map(|first| (4, first, json!(["api"])))
+    );
+    let circle = [
+        issue("a", "A", "open", json!([on("b", "blocks")])),
+        issue("b", "B", "open", json!([on("a", "blocks")])),
+    ];
     write(&repository, "circle.jsonl", circle.join("\n"));
     let said = terminal.run(&["tasks", "import", "circle.jsonl"]);
     assert_eq!(said.exit, 2);
-    assert!(said.stderr.contains("`A` and `B` wait for each other"), "{}", said.stderr);
+    assert!(
+        said.stderr.contains("`A` and `B` wait for each other"),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -233,11 +331,20 @@ fn plan_of_cursor_has_its_tasks_in_the_head() {
                 status: pending\n  - id: page\n    content: Page\n    status: completed\nisProject: false\n---\n\n\
                 # Login\n\n1. Not a task\n";
     write(&repository, "login.plan.md", plan);
-    assert_eq!(counts(&terminal.data(&["tasks", "import", "login.plan.md"])), [1, 0, 0, 0]);
-    assert_eq!(task(&terminal, "Form: with \"name\"")["description"], "From login.plan.md: form");
+    assert_eq!(
+        counts(&terminal.data(&["tasks", "import", "login.plan.md"])),
+        [1, 0, 0, 0]
+    );
+    assert_eq!(
+        task(&terminal, "Form: with \"name\"")["description"],
+        "From login.plan.md: form"
+    );
     assert_eq!(import_from_stdin(&terminal, plan.as_bytes()).stdout, "1 task created\n");
     let changed = plan.replace("Form: with", "Form with");
-    assert_eq!(import_from_stdin(&terminal, changed.as_bytes()).stdout, "0 tasks created, 1 updated\n");
+    assert_eq!(
+        import_from_stdin(&terminal, changed.as_bytes()).stdout,
+        "0 tasks created, 1 updated\n"
+    );
 }
 
 #[test]
@@ -247,13 +354,25 @@ fn other_formats_get_one_error_that_names_them() {
     let files: [(&[u8], &str); 10] = [
         (b"title,priority\nFix the login,1\nTest it,2\n", "a table, such as CSV"),
         (b"title;priority\nFix the login;1\nTest it;2\n", "a table, such as CSV"),
-        (b"tasks:\n  - title: Fix the login\n    priority: 1\n  - title: Test it\n", "YAML"),
-        (b"<!DOCTYPE html>\n<html><body><ul><li>Fix</li></ul></body></html>\n", "an HTML page"),
+        (
+            b"tasks:\n  - title: Fix the login\n    priority: 1\n  - title: Test it\n",
+            "YAML",
+        ),
+        (
+            b"<!DOCTYPE html>\n<html><body><ul><li>Fix</li></ul></body></html>\n",
+            "an HTML page",
+        ),
         (b"#+TITLE: Plan\n* DONE Fix the login\n** DONE Test it\n", "an Org file"),
         (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", "a PNG picture"),
         (b"- [ ] Gr\xf6\xdfe\n", "text in another encoding than UTF-8"),
-        (b"{\n  \"name\": \"shop\",\n  \"version\": \"1\"\n}\n", "a JSON object without a list of tasks"),
-        (b"My tasks:\n{\"title\": \"Fix the login\"}\n", "JSON with other text around it"),
+        (
+            b"{\n  \"name\": \"shop\",\n  \"version\": \"1\"\n}\n",
+            "a JSON object without a list of tasks",
+        ),
+        (
+            b"My tasks:\n{\"title\": \"Fix the login\"}\n",
+            "JSON with other text around it",
+        ),
         (b"PK\x03\x04\x14\0", "a ZIP archive or an Office document"),
     ];
     for (content, format) in files {
@@ -274,14 +393,22 @@ fn plan_without_check_boxes_says_what_was_taken() {
     let said = import_from_stdin(&terminal, plan.as_bytes());
     assert_eq!(said.stdout, "2 tasks created\n");
     assert!(
-        said.stderr.contains("has no check box, so its tasks are the items of its numbered lists"),
+        said.stderr
+            .contains("has no check box, so its tasks are the items of its numbered lists"),
         "{}",
         said.stderr
     );
-    assert_eq!(import_from_stdin(&terminal, plan.as_bytes()).stdout, "0 tasks created, 2 existed already\n");
+    assert_eq!(
+        import_from_stdin(&terminal, plan.as_bytes()).stdout,
+        "0 tasks created, 2 existed already\n"
+    );
     write(&repository, "PLAN.md", "# Plan\n\nNothing yet.\n");
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);
-    assert!(said.exit == 0 && said.stderr.contains("PLAN.md has no line such as `- [ ] title`"), "{}", said.stderr);
+    assert!(
+        said.exit == 0 && said.stderr.contains("PLAN.md has no line such as `- [ ] title`"),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -294,8 +421,14 @@ fn moved_and_finished_items_keep_their_tasks_apart() {
     };
     let plan = "## Login\n- [x] Write tests\n## Billing\n- [ ] Write tests\n- [ ] Add invoices\n";
     assert_eq!(import(plan), [2, 0, 0, 0]);
-    assert_eq!(import(&plan.replace("Billing", "Invoices")), [0, 2, 0, 0], "a heading was renamed");
-    let done = plan.replace("Billing", "Invoices").replace("[ ] Add invoices", "[x] Add invoices (#12)");
+    assert_eq!(
+        import(&plan.replace("Billing", "Invoices")),
+        [0, 2, 0, 0],
+        "a heading was renamed"
+    );
+    let done = plan
+        .replace("Billing", "Invoices")
+        .replace("[ ] Add invoices", "[x] Add invoices (#12)");
     assert_eq!(import(&done), [0, 0, 1, 1]);
     assert_eq!(titles(&terminal), ["Add invoices", "Write tests"]);
 }
@@ -311,7 +444,11 @@ fn whole_is_released_when_its_parts_are_ticked_off() {
     terminal.data(&["tasks", "import", "PLAN.md"]);
     assert_eq!(task(&terminal, "Login")["status"], "pending");
     let id = task(&terminal, "Login")["id"].as_str().unwrap().to_owned();
-    assert_eq!(terminal.data(&["tasks", "done", &id])["task"]["status"], "completed", "a person has done it");
+    assert_eq!(
+        terminal.data(&["tasks", "done", &id])["task"]["status"],
+        "completed",
+        "a person has done it"
+    );
 }
 
 #[test]
@@ -324,10 +461,19 @@ fn another_plan_in_the_same_file_does_not_take_the_tasks_of_the_first() {
         "# Login\n- [ ] Add a form\n- [ ] Add a page\n- [ ] Send a mail\n- [ ] Write tests\n",
     );
     terminal.data(&["tasks", "import", "PLAN.md"]);
-    write(&repository, "PLAN.md", "# Billing\n- [ ] Design invoices\n- [ ] Export as PDF\n- [ ] Write tests\n");
+    write(
+        &repository,
+        "PLAN.md",
+        "# Billing\n- [ ] Design invoices\n- [ ] Export as PDF\n- [ ] Write tests\n",
+    );
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);
     assert_eq!(said.stdout, "3 tasks created\n");
-    assert!(said.stderr.contains("in the queue, but not in PLAN.md any more: Add a form"), "{}", said.stderr);
+    assert!(
+        said.stderr
+            .contains("in the queue, but not in PLAN.md any more: Add a form"),
+        "{}",
+        said.stderr
+    );
     assert_eq!(titles(&terminal).len(), 7);
 }
 

@@ -24,13 +24,25 @@ struct Prompt {
 impl Prompt {
     /// Calls the hook as the programs do, in a shell with a process group of its own.
     fn new(repository: &Repository, terminal: &Terminal, event: &Value) -> Self {
-        let program = if event.get("turn_id").is_some() { "codex" } else { "claude-code" };
+        let program = if event.get("turn_id").is_some() {
+            "codex"
+        } else {
+            "claude-code"
+        };
         let mut shell = terminal.clone().variable(SWITCH, "1h").program("sh");
         let call = format!("{} hook {program} || exit 0", env!("CARGO_BIN_EXE_agentcoord"));
-        let mut child = shell.args(["-c", &call]).process_group(0).stdin(Stdio::piped()).spawn().unwrap();
+        let mut child = shell
+            .args(["-c", &call])
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .spawn()
+            .unwrap();
         child.stdin.take().unwrap().write_all(&text(repository, event)).unwrap();
         let asked = terminal.until(&["approvals"], |asked| asked["items"][0].is_object());
-        Self { hook: Running::from(child), approval: asked["items"][0].clone() }
+        Self {
+            hook: Running::from(child),
+            approval: asked["items"][0].clone(),
+        }
     }
 
     fn id(&self) -> &str {
@@ -52,13 +64,20 @@ impl Prompt {
 
 /// Returns an event as a program in this repository sends it.
 fn text(repository: &Repository, event: &Value) -> Vec<u8> {
-    event.to_string().replace(PLACE, repository.root().to_str().unwrap()).into_bytes()
+    event
+        .to_string()
+        .replace(PLACE, repository.root().to_str().unwrap())
+        .into_bytes()
 }
 
 /// Returns the answer to a prompt that must not wait.
 fn silent(repository: &Repository, terminal: &Terminal, event: &Value) {
     let said = hook(terminal, &["hook", "claude-code"], &text(repository, event));
-    assert_eq!((said.exit, said.stdout.as_str(), said.stderr.as_str()), (0, "", ""), "{event}");
+    assert_eq!(
+        (said.exit, said.stdout.as_str(), said.stderr.as_str()),
+        (0, "", ""),
+        "{event}"
+    );
 }
 
 #[test]
@@ -66,10 +85,22 @@ fn answer_of_a_person_is_the_answer_to_the_prompt() {
     let (repository, server) = (Repository::new(), RedisServer::start());
     for terminal in [repository.terminal(), repository.on_redis(&server.url())] {
         for (event, what, shown) in [
-            ("claude-PermissionRequest-Bash", "Bash: touch /w/made", "\"command\": \"touch /w/made\""),
+            (
+                "claude-PermissionRequest-Bash",
+                "Bash: touch /w/made",
+                "\"command\": \"touch /w/made\"",
+            ),
             (EDIT, "Edit: a.rs", "-fn work() {}\n  +fn work() { x() }"),
-            ("codex-PermissionRequest-Bash", "Bash: touch /w/made", "\"command\": \"touch /w/made\""),
-            ("codex-PermissionRequest-apply_patch", "apply_patch: a.rs", "-fn work() {}\n  +fn work() { x() }"),
+            (
+                "codex-PermissionRequest-Bash",
+                "Bash: touch /w/made",
+                "\"command\": \"touch /w/made\"",
+            ),
+            (
+                "codex-PermissionRequest-apply_patch",
+                "apply_patch: a.rs",
+                "-fn work() {}\n  +fn work() { x() }",
+            ),
         ] {
             let prompt = Prompt::new(&repository, &terminal, &recorded(event));
             assert_eq!(
@@ -83,7 +114,10 @@ fn answer_of_a_person_is_the_answer_to_the_prompt() {
 
             let prompt = Prompt::new(&repository, &terminal, &recorded(event));
             terminal.data(&["reject", prompt.id(), "--by", "ada", "-m", "use staging"]);
-            assert_eq!(prompt.decision(), json!({"behavior": "deny", "message": "ada refused this: use staging"}));
+            assert_eq!(
+                prompt.decision(),
+                json!({"behavior": "deny", "message": "ada refused this: use staging"})
+            );
         }
     }
 }
@@ -94,7 +128,10 @@ fn prompt_without_an_answer_in_time_is_left_to_the_program() {
     let terminal = repository.terminal();
     silent(&repository, &terminal.clone().variable(SWITCH, "50ms"), &recorded(EDIT));
     let all = terminal.data(&["approvals", "--all"]);
-    assert!(all["items"].as_array().unwrap().len() == 1 && all["items"][0]["status"] != "pending", "{all}");
+    assert!(
+        all["items"].as_array().unwrap().len() == 1 && all["items"][0]["status"] != "pending",
+        "{all}"
+    );
 }
 
 #[test]
@@ -107,7 +144,9 @@ fn approval_ends_with_the_hook_that_waits_for_it() {
         let group = Pid::from_child(prompt.hook.child());
         kill_process_group(group, signal).unwrap();
         drop(prompt.hook.child().stdout.take());
-        terminal.until(&["approvals", "show", prompt.id()], |shown| shown["approval"]["status"] == "cancelled");
+        terminal.until(&["approvals", "show", prompt.id()], |shown| {
+            shown["approval"]["status"] == "cancelled"
+        });
         prompt.hook.child().wait().unwrap();
     }
 }
@@ -125,7 +164,11 @@ fn answer_in_the_program_withdraws_the_approval_of_that_tool() {
     };
     let prompt = Prompt::new(&repository, &terminal, &recorded(EDIT));
     silent(&repository, &shell, &event("PostToolUse", "b.rs"));
-    assert_eq!(terminal.data(&["approvals"])["items"][0]["id"], prompt.id(), "another tool has run");
+    assert_eq!(
+        terminal.data(&["approvals"])["items"][0]["id"],
+        prompt.id(),
+        "another tool has run"
+    );
     silent(&repository, &shell, &event("PostToolUse", "a.rs"));
     assert_eq!(prompt.decision(), Value::Null);
 
@@ -143,10 +186,16 @@ fn only_prompts_that_a_person_has_switched_on_become_approvals() {
     silent(&repository, &terminal, &recorded(EDIT));
     silent(&repository, &terminal.clone().variable(SWITCH, "0"), &recorded(EDIT));
     silent(&repository, &terminal.clone().variable(SWITCH, "2h"), &recorded(EDIT));
-    silent(&repository, &on.clone().variable("AGENTCOORD_HOOKS_MODE", "off"), &recorded(EDIT));
     silent(
         &repository,
-        &on.clone().variable("AGENTCOORD_BACKEND", "redis").variable("REDIS_URL", "redis://127.0.0.1:1"),
+        &on.clone().variable("AGENTCOORD_HOOKS_MODE", "off"),
+        &recorded(EDIT),
+    );
+    silent(
+        &repository,
+        &on.clone()
+            .variable("AGENTCOORD_BACKEND", "redis")
+            .variable("REDIS_URL", "redis://127.0.0.1:1"),
         &recorded(EDIT),
     );
     // A yes would not answer these.
@@ -156,7 +205,11 @@ fn only_prompts_that_a_person_has_switched_on_become_approvals() {
     configure(&repository.root(), "[hooks]\npermission_prompts = '1h'\n");
     silent(&repository, &terminal, &recorded(EDIT));
     std::fs::remove_file(repository.root().join(".agentcoord/config.toml")).unwrap();
-    assert_eq!(terminal.data(&["approvals", "--all"])["items"], json!([]), "a clone has set it");
+    assert_eq!(
+        terminal.data(&["approvals", "--all"])["items"],
+        json!([]),
+        "a clone has set it"
+    );
 }
 
 #[test]
@@ -165,10 +218,17 @@ fn agent_does_not_answer_its_own_prompt() {
     let (repository, terminal, ada) = (&project.repository, &project.terminal, project.person("ada"));
     let prompt = Prompt::new(repository, terminal, &recorded(EDIT));
     let session = recorded(EDIT)["session_id"].as_str().unwrap().to_owned();
-    let own = terminal.clone().variable("CLAUDE_CODE_CHILD_SESSION", "1").variable("CLAUDE_CODE_SESSION_ID", &session);
+    let own = terminal
+        .clone()
+        .variable("CLAUDE_CODE_CHILD_SESSION", "1")
+        .variable("CLAUDE_CODE_SESSION_ID", &session);
     for words in [&["approve", prompt.id()][..], &["approve", prompt.id(), "--by", "ada"]] {
         let refused = own.run(words);
-        assert!(refused.exit == 5 && refused.stderr.contains("for people only"), "{}", refused.stderr);
+        assert!(
+            refused.exit == 5 && refused.stderr.contains("for people only"),
+            "{}",
+            refused.stderr
+        );
     }
     // As a program that hides that it belongs to an agent, but has no key of a person.
     assert_ne!(terminal.run(&["approve", prompt.id(), "--by", "ada"]).exit, 0);
@@ -185,7 +245,10 @@ fn tool_does_not_choose_other_approvers_by_the_files_that_it_names() {
     let mut event = recorded(EDIT);
     event["tool_input"]["file_path"] = json!(other.join("a.rs"));
     let prompt = Prompt::new(&repository, &terminal, &event);
-    assert_eq!(terminal.clone().directory(&other).data(&["approvals"])["items"], json!([]));
+    assert_eq!(
+        terminal.clone().directory(&other).data(&["approvals"])["items"],
+        json!([])
+    );
     terminal.data(&["approve", prompt.id(), "--by", "ada"]);
     assert_eq!(prompt.decision(), json!({"behavior": "allow"}));
 }

@@ -20,9 +20,15 @@ pub(crate) struct Scene {
 impl Scene {
     pub(crate) fn new() -> Self {
         let repository = Repository::new();
-        std::fs::write(repository.root().with_file_name("home").join(".gitconfig"), "[user]\nname = t\nemail = t@t\n")
-            .unwrap();
-        let scene = Self { terminal: repository.terminal(), repository };
+        std::fs::write(
+            repository.root().with_file_name("home").join(".gitconfig"),
+            "[user]\nname = t\nemail = t@t\n",
+        )
+        .unwrap();
+        let scene = Self {
+            terminal: repository.terminal(),
+            repository,
+        };
         scene.git(".", &["init", "--quiet", "--initial-branch", "main"]);
         for file in ["a.rs", "b.rs", "src/a.rs", "src/b.rs", "src/deep/c.rs"] {
             let path = scene.path(file);
@@ -41,15 +47,32 @@ impl Scene {
     }
 
     pub(crate) fn git(&self, directory: &str, words: &[&str]) -> String {
-        let output = self.terminal.clone().directory(directory).program("git").args(words).output().unwrap();
-        assert!(output.status.success(), "git {words:?}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = self
+            .terminal
+            .clone()
+            .directory(directory)
+            .program("git")
+            .args(words)
+            .output()
+            .unwrap();
+        assert!(
+            output.status.success(),
+            "git {words:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         String::from_utf8(output.stdout).unwrap()
     }
 
     /// Returns a conversation in a directory of the repository.
     pub(crate) fn agent(&self, program: &'static str, session: &'static str, directory: &str) -> Conversation {
         let root = self.path(directory).canonicalize().unwrap();
-        Conversation { terminal: self.terminal.clone(), root, program, session, subagent: None }
+        Conversation {
+            terminal: self.terminal.clone(),
+            root,
+            program,
+            session,
+            subagent: None,
+        }
     }
 }
 
@@ -78,19 +101,69 @@ fn tools_of_all_programs_are_refused_a_held_file() {
             "multi_replace_string_in_file",
             json!({"replacements": [{"filePath": absolute}]}),
         ),
-        ("claude-code", "PreToolUse", "apply_patch", json!({"input": PATCH, "explanation": "x"})),
-        ("claude-code", "PreToolUse", "insert_edit_into_file", json!({"filePath": absolute, "code": "x"})),
-        ("claude-code", "PreToolUse", "edit_notebook_file", json!({"filePath": absolute})),
-        ("claude-code", "PreToolUse", "PowerShell", json!({"command": "echo x > src/a.rs"})),
-        ("claude-code", "PreToolUse", "Monitor", json!({"command": "echo x | tee src/a.rs"})),
+        (
+            "claude-code",
+            "PreToolUse",
+            "apply_patch",
+            json!({"input": PATCH, "explanation": "x"}),
+        ),
+        (
+            "claude-code",
+            "PreToolUse",
+            "insert_edit_into_file",
+            json!({"filePath": absolute, "code": "x"}),
+        ),
+        (
+            "claude-code",
+            "PreToolUse",
+            "edit_notebook_file",
+            json!({"filePath": absolute}),
+        ),
+        (
+            "claude-code",
+            "PreToolUse",
+            "PowerShell",
+            json!({"command": "echo x > src/a.rs"}),
+        ),
+        (
+            "claude-code",
+            "PreToolUse",
+            "Monitor",
+            json!({"command": "echo x | tee src/a.rs"}),
+        ),
         ("codex", "PreToolUse", "apply_patch", json!({"command": PATCH})),
-        ("codex", "PreToolUse", "Bash", json!({"command": ["bash", "-lc", "rm src/a.rs"]})),
-        ("gemini", "BeforeTool", "run_shell_command", json!({"command": "echo x > a.rs", "dir_path": "src"})),
-        ("opencode", "PreToolUse", "bash", json!({"command": "echo x > a.rs", "workdir": "src"})),
+        (
+            "codex",
+            "PreToolUse",
+            "Bash",
+            json!({"command": ["bash", "-lc", "rm src/a.rs"]}),
+        ),
+        (
+            "gemini",
+            "BeforeTool",
+            "run_shell_command",
+            json!({"command": "echo x > a.rs", "dir_path": "src"}),
+        ),
+        (
+            "opencode",
+            "PreToolUse",
+            "bash",
+            json!({"command": "echo x > a.rs", "workdir": "src"}),
+        ),
         ("opencode", "PreToolUse", "apply_patch", json!({"patchText": PATCH})),
-        ("cursor", "preToolUse", "Shell", json!({"command": "rm a.rs", "cwd": absolute.trim_end_matches("/a.rs")})),
+        (
+            "cursor",
+            "preToolUse",
+            "Shell",
+            json!({"command": "rm a.rs", "cwd": absolute.trim_end_matches("/a.rs")}),
+        ),
         ("kiro", "PreToolUse", "fs_append", json!({"path": "src/a.rs"})),
-        ("kiro", "PreToolUse", "delete_file", json!({"path": "./src/../src/a.rs"})),
+        (
+            "kiro",
+            "PreToolUse",
+            "delete_file",
+            json!({"path": "./src/../src/a.rs"}),
+        ),
     ] {
         let other = scene.agent(program, "other", ".");
         let event = json!({"hook_event_name": event, "session_id": "other", "cwd": PLACE, "tool_name": tool,
@@ -99,9 +172,10 @@ fn tools_of_all_programs_are_refused_a_held_file() {
         let is_refused = said.exit == 2 || is_refused(&serde_json::from_str(&said.stdout).unwrap_or_default());
         assert!(is_refused, "{program} {tool} {input}: {}{}", said.stdout, said.stderr);
     }
-    for (tool, input) in
-        [("apply_patch", json!({"input": PATCH})), ("run_commands", json!({"commands": ["rm src/a.rs"]}))]
-    {
+    for (tool, input) in [
+        ("apply_patch", json!({"input": PATCH})),
+        ("run_commands", json!({"commands": ["rm src/a.rs"]})),
+    ] {
         let event = json!({"hookName": "tool_call", "taskId": "t", "agent_id": "t", "parent_agent_id": null,
             "workspaceRoots": [PLACE], "tool_call": {"name": tool, "input": input}});
         let said = scene.agent("cline", "t", ".").send(event);
@@ -129,12 +203,27 @@ fn files_of_other_checkouts_are_held_there() {
         ("../linked", "src/a.rs", ".", "rm -rf ../linked"),
         ("../linked", "src/a.rs", ".", "git worktree remove --force ../linked"),
         ("../linked", "src/a.rs", ".", "git -C ../linked reset --hard"),
-        ("../linked", "src/a.rs", ".", "cd ../linked && git update-index --skip-worktree src/a.rs"),
-        ("../linked", "src/a.rs", ".", "git -C ../linked restore ':(glob)**/a.rs'"),
+        (
+            "../linked",
+            "src/a.rs",
+            ".",
+            "cd ../linked && git update-index --skip-worktree src/a.rs",
+        ),
+        (
+            "../linked",
+            "src/a.rs",
+            ".",
+            "git -C ../linked restore ':(glob)**/a.rs'",
+        ),
         ("../linked", "src/a.rs", ".", "git -C ../linked rm -f 'src/*.rs'"),
         ("../linked", "src/a.rs", nested, "rm ../../../../linked/src/a.rs"),
         (nested, "src/b.rs", ".", "rm .claude/worktrees/nested/src/b.rs"),
-        (nested, "src/b.rs", ".", "cd .claude/worktrees/nested && echo x > src/b.rs"),
+        (
+            nested,
+            "src/b.rs",
+            ".",
+            "cd .claude/worktrees/nested && echo x > src/b.rs",
+        ),
         (".", "b.rs", "../linked", "echo x > ../repo/b.rs"),
         (".", "b.rs", nested, "echo x > ../../../b.rs"),
     ]
@@ -153,7 +242,10 @@ fn files_of_other_checkouts_are_held_there() {
     let one = scene.agent("claude-code", "one", "../linked");
     assert_eq!(one.edit("src/a.rs"), Value::Null);
     let other = scene.agent("claude-code", "other", ".");
-    assert_eq!(other.shell("PreToolUse", "cat ../linked/src/a.rs > /dev/null; rm b.rs"), Value::Null);
+    assert_eq!(
+        other.shell("PreToolUse", "cat ../linked/src/a.rs > /dev/null; rm b.rs"),
+        Value::Null
+    );
 }
 
 #[test]
@@ -163,7 +255,10 @@ fn pattern_protects_however_many_files_it_matches() {
         std::fs::write(scene.path(&format!("src/{number}.x")), "").unwrap();
         std::fs::write(scene.path(&format!("src/deep/{}.y", number % 70)), "").unwrap();
     }
-    let (holder, other) = (scene.agent("claude-code", "holder", "."), scene.agent("claude-code", "other", "."));
+    let (holder, other) = (
+        scene.agent("claude-code", "holder", "."),
+        scene.agent("claude-code", "other", "."),
+    );
     holder.edit("src/7.x");
     holder.edit("src/deep/7.y");
     assert!(refused(&other.shell("PreToolUse", "rm -f src/deep/*.y")).contains("src/deep/7.y is locked by"));
@@ -177,25 +272,40 @@ fn pattern_protects_however_many_files_it_matches() {
     let sweep = "rm -f src/*.x";
     assert_eq!(other.shell("PreToolUse", sweep), Value::Null);
     let after = other.shell("PostToolUse", sweep);
-    assert!(told(&after).starts_with("Free now, after your edit was refused: src/7.x"), "{after}");
+    assert!(
+        told(&after).starts_with("Free now, after your edit was refused: src/7.x"),
+        "{after}"
+    );
     let third = scene.agent("claude-code", "third", ".");
-    assert_eq!(third.edit("src/a.rs"), Value::Null, "a directory is locked only while the command runs");
+    assert_eq!(
+        third.edit("src/a.rs"),
+        Value::Null,
+        "a directory is locked only while the command runs"
+    );
 }
 
 /// What happens to a held file while another agent's command runs.
 #[test]
 fn every_change_of_a_held_file_is_told() {
     let scene = Scene::new();
-    let (holder, other) = (scene.agent("claude-code", "holder", "."), scene.agent("claude-code", "other", "."));
+    let (holder, other) = (
+        scene.agent("claude-code", "holder", "."),
+        scene.agent("claude-code", "other", "."),
+    );
     let bash = |event: &str, id: &str, command: &str| {
-        other.answer(json!({"hook_event_name": event, "cwd": PLACE, "tool_name": "Bash", "tool_use_id": id,
-            "tool_input": {"command": command}}))
+        other.answer(
+            json!({"hook_event_name": event, "cwd": PLACE, "tool_name": "Bash", "tool_use_id": id,
+            "tool_input": {"command": command}}),
+        )
     };
     let file = scene.path("src/a.rs");
     let tell = |what: &str, answer: &Value| {
         assert!(told(answer).contains("src/a.rs, which claude-"), "{what}: {answer}");
         let heard = holder.shell("PostToolUse", "true");
-        assert!(told(&heard).contains("src/a.rs, which you hold, has"), "{what}: {heard}");
+        assert!(
+            told(&heard).contains("src/a.rs, which you hold, has"),
+            "{what}: {heard}"
+        );
     };
     let hold = || {
         holder.edit("src/a.rs");
@@ -205,23 +315,37 @@ fn every_change_of_a_held_file_is_told() {
     hold();
     bash("PreToolUse", "1", "python3 gen.py");
     change(&file);
-    tell("a command that fails", &bash("PostToolUseFailure", "1", "python3 gen.py"));
+    tell(
+        "a command that fails",
+        &bash("PostToolUseFailure", "1", "python3 gen.py"),
+    );
 
     hold();
     bash("PreToolUse", "1", "python3 gen.py");
     bash("PreToolUse", "2", "python3 gen.py");
     change(&file);
-    tell("two at the same time, the second ends first", &bash("PostToolUse", "2", "python3 gen.py"));
+    tell(
+        "two at the same time, the second ends first",
+        &bash("PostToolUse", "2", "python3 gen.py"),
+    );
     assert_eq!(bash("PostToolUse", "3", "never began"), Value::Null);
 
     hold();
     bash("PreToolUse", "1", "python3 gen.py");
     let older = scene.path("older");
     std::fs::write(&older, "older\n").unwrap();
-    std::fs::File::options().write(true).open(&older).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    std::fs::File::options()
+        .write(true)
+        .open(&older)
+        .unwrap()
+        .set_modified(std::time::UNIX_EPOCH)
+        .unwrap();
     change(&file);
     std::fs::rename(older, &file).unwrap();
-    tell("an older file in its place", &bash("PostToolUse", "1", "python3 gen.py"));
+    tell(
+        "an older file in its place",
+        &bash("PostToolUse", "1", "python3 gen.py"),
+    );
 
     hold();
     bash("PreToolUse", "1", "python3 gen.py");
@@ -242,14 +366,20 @@ fn every_change_of_a_held_file_is_told() {
 #[test]
 fn changes_in_other_checkouts_are_told_too() {
     let scene = Scene::new();
-    let (holder, other) = (scene.agent("claude-code", "holder", "../linked"), scene.agent("claude-code", "other", "."));
+    let (holder, other) = (
+        scene.agent("claude-code", "holder", "../linked"),
+        scene.agent("claude-code", "other", "."),
+    );
     holder.edit("src/a.rs");
     holder.edited("src/a.rs");
     assert_eq!(other.shell("PreToolUse", "python3 gen.py"), Value::Null);
     change(&scene.path("../linked/src/a.rs"));
     let answer = other.shell("PostToolUse", "python3 gen.py");
     let linked = scene.path("../linked").canonicalize().unwrap().join("src/a.rs");
-    assert!(told(&answer).starts_with(&format!("{}, which claude-", linked.display())), "{answer}");
+    assert!(
+        told(&answer).starts_with(&format!("{}, which claude-", linked.display())),
+        "{answer}"
+    );
     assert!(told(&holder.shell("PostToolUse", "true")).contains("src/a.rs, which you hold, has changed"));
     assert_eq!(holder.shell("PostToolUse", "true"), Value::Null, "once");
 }
@@ -257,28 +387,48 @@ fn changes_in_other_checkouts_are_told_too() {
 #[test]
 fn commit_in_one_checkout_leaves_the_locks_of_the_others() {
     let scene = Scene::new();
-    let (here, there) = (scene.agent("claude-code", "one", "."), scene.agent("claude-code", "one", "../linked"));
+    let (here, there) = (
+        scene.agent("claude-code", "one", "."),
+        scene.agent("claude-code", "one", "../linked"),
+    );
     for conversation in [&here, &there] {
         conversation.edit("a.rs");
         std::fs::write(conversation.root.join("a.rs"), "work\n").unwrap();
         conversation.edited("a.rs");
     }
-    let shell = scene.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", "one").directory("../linked");
-    assert_eq!(shell.data(&["commit", "-m", "x"])["released"], serde_json::json!(["a.rs"]));
+    let shell = scene
+        .terminal
+        .clone()
+        .variable("CLAUDE_CODE_SESSION_ID", "one")
+        .directory("../linked");
+    assert_eq!(
+        shell.data(&["commit", "-m", "x"])["released"],
+        serde_json::json!(["a.rs"])
+    );
     assert!(refused(&scene.agent("claude-code", "other", ".").edit("a.rs")).contains("a.rs is locked by"));
 }
 
 #[test]
 fn commits_of_other_agents_are_not_replaced() {
     let scene = Scene::new();
-    let (one, two) = (scene.agent("claude-code", "one", "."), scene.agent("claude-code", "two", "."));
+    let (one, two) = (
+        scene.agent("claude-code", "one", "."),
+        scene.agent("claude-code", "two", "."),
+    );
     one.shell("PreToolUse", "git commit -m one");
     scene.git(".", &["commit", "--quiet", "--allow-empty", "--message", "one"]);
     one.shell("PostToolUse", "git commit -m one");
-    for command in ["git commit --amend -m two", "git reset --soft HEAD~1", "git reset HEAD^", "git reset --hard HEAD^"]
-    {
+    for command in [
+        "git commit --amend -m two",
+        "git reset --soft HEAD~1",
+        "git reset HEAD^",
+        "git reset --hard HEAD^",
+    ] {
         let answer = two.shell("PreToolUse", command);
-        assert!(refused(&answer).contains(&format!("which {} has made", one.name())), "{command}: {answer}");
+        assert!(
+            refused(&answer).contains(&format!("which {} has made", one.name())),
+            "{command}: {answer}"
+        );
         assert_eq!(one.shell("PreToolUse", command), Value::Null, "its own commit");
     }
     assert_eq!(two.shell("PreToolUse", "git reset a.rs"), Value::Null);
@@ -294,7 +444,10 @@ fn holder_is_told_before_it_edits_a_file_that_something_has_changed() {
     holder.edited("src/a.rs");
     change(&scene.path("src/a.rs"));
     let answer = holder.edit("src/a.rs");
-    assert!(told(&answer).contains("src/a.rs, which you hold, has changed since your last edit"), "{answer}");
+    assert!(
+        told(&answer).contains("src/a.rs, which you hold, has changed since your last edit"),
+        "{answer}"
+    );
     holder.edited("src/a.rs");
     holder.shell("PreToolUse", "make format");
     change(&scene.path("src/a.rs"));
@@ -312,7 +465,11 @@ fn holder_is_told_of_a_change_however_long_ago_its_own_edit_was() {
     for note in std::fs::read_dir(scene.path(".git/agentcoord/hooks")).unwrap() {
         let path = note.unwrap().path();
         let mut known: Value = serde_json::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
-        known["files"].as_object_mut().unwrap().values_mut().for_each(|touch| touch["at"] = json!(1));
+        known["files"]
+            .as_object_mut()
+            .unwrap()
+            .values_mut()
+            .for_each(|touch| touch["at"] = json!(1));
         std::fs::write(&path, known.to_string()).unwrap();
     }
     assert_eq!(holder.shell("PostToolUse", "true"), Value::Null);
@@ -320,22 +477,35 @@ fn holder_is_told_of_a_change_however_long_ago_its_own_edit_was() {
     holder.edited("src/b.rs");
     change(&scene.path("src/a.rs"));
     let answer = holder.shell("PostToolUse", "true");
-    assert!(told(&answer).contains("src/a.rs, which you hold, has changed since your last edit"), "{answer}");
+    assert!(
+        told(&answer).contains("src/a.rs, which you hold, has changed since your last edit"),
+        "{answer}"
+    );
 }
 
 #[test]
 fn entries_of_the_stash_belong_to_the_agent_that_made_them() {
     let scene = Scene::new();
-    let (one, two) =
-        (scene.agent("claude-code", "one", "../linked"), scene.agent("claude-code", "two", ".claude/worktrees/nested"));
+    let (one, two) = (
+        scene.agent("claude-code", "one", "../linked"),
+        scene.agent("claude-code", "two", ".claude/worktrees/nested"),
+    );
     one.edit("src/a.rs");
     std::fs::write(scene.path("../linked/src/a.rs"), "work\n").unwrap();
     one.shell("PreToolUse", "git stash");
     scene.git("../linked", &["stash", "--quiet"]);
     one.shell("PostToolUse", "git stash");
-    for command in ["git stash pop", "git stash drop", "git stash clear", "git stash apply stash@{0}"] {
+    for command in [
+        "git stash pop",
+        "git stash drop",
+        "git stash clear",
+        "git stash apply stash@{0}",
+    ] {
         let answer = two.shell("PreToolUse", command);
-        assert!(refused(&answer).contains(&format!("` takes changes that {} has stashed", one.name())), "{answer}");
+        assert!(
+            refused(&answer).contains(&format!("` takes changes that {} has stashed", one.name())),
+            "{answer}"
+        );
     }
     std::fs::write(scene.path(".claude/worktrees/nested/b.rs"), "work\n").unwrap();
     two.shell("PreToolUse", "git stash");
@@ -355,13 +525,24 @@ fn rebase_of_another_agent_takes_no_commits() {
     scene.git(".", &["switch", "--quiet", "main"]);
     std::fs::write(scene.path("a.rs"), "main\n").unwrap();
     scene.git(".", &["commit", "--quiet", "--all", "--message", "main"]);
-    let (one, two) = (scene.agent("claude-code", "one", "."), scene.agent("claude-code", "two", "."));
+    let (one, two) = (
+        scene.agent("claude-code", "one", "."),
+        scene.agent("claude-code", "two", "."),
+    );
     one.shell("PreToolUse", "git rebase topic");
-    let rebase = scene.terminal.program("git").args(["rebase", "topic"]).output().unwrap();
+    let rebase = scene
+        .terminal
+        .program("git")
+        .args(["rebase", "topic"])
+        .output()
+        .unwrap();
     assert!(!rebase.status.success(), "it stops at a conflict");
     one.shell("PostToolUse", "git rebase topic");
     let answer = two.shell("PreToolUse", "git add b.rs && git commit -m x");
-    assert!(refused(&answer).contains(&format!("the rebase that {} has under way", one.name())), "{answer}");
+    assert!(
+        refused(&answer).contains(&format!("the rebase that {} has under way", one.name())),
+        "{answer}"
+    );
     assert_eq!(one.shell("PreToolUse", "git rebase --continue"), Value::Null);
     scene.git(".", &["rebase", "--abort"]);
     assert_eq!(two.shell("PreToolUse", "git commit -m x"), Value::Null);
@@ -374,15 +555,22 @@ fn subagent_with_its_own_session_is_below_its_agent() {
     let edit = |program: &'static str, event: &str, tool: &str, fields: Value| {
         let mut event = json!({"hook_event_name": event, "cwd": PLACE, "tool_name": tool,
             "tool_input": {"file_path": format!("{PLACE}/src/a.rs")}});
-        event.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+        event
+            .as_object_mut()
+            .unwrap()
+            .extend(fields.as_object().unwrap().clone());
         let said = scene.agent(program, "", ".").send(event);
         is_refused(&serde_json::from_str(&said.stdout).unwrap_or_default())
     };
     let copilot = |fields| edit("claude-code", "PreToolUse", "Edit", fields);
     let time = "2026-12-23T19:05:15Z";
     assert!(!copilot(json!({"session_id": "P", "timestamp": time})));
-    assert!(!copilot(json!({"session_id": "C", "timestamp": time, "agent_id": "C", "parent_agent_id": "P"})));
-    assert!(copilot(json!({"session_id": "D", "timestamp": time, "agent_id": "D", "parent_agent_id": "P"})));
+    assert!(!copilot(
+        json!({"session_id": "C", "timestamp": time, "agent_id": "C", "parent_agent_id": "P"})
+    ));
+    assert!(copilot(
+        json!({"session_id": "D", "timestamp": time, "agent_id": "D", "parent_agent_id": "P"})
+    ));
     assert!(copilot(json!({"session_id": "Q", "timestamp": time})));
     scene
         .agent("claude-code", "P", ".")
@@ -404,7 +592,11 @@ fn in_program(scene: &Scene, name: &str, script: &str) -> String {
     std::os::unix::fs::symlink("/bin/sh", &program).unwrap();
     let event = r#"event() { printf '{"session_id":"%s","cwd":"%s","hook_event_name":"%s","tool_name":"Edit","tool_input":{"file_path":"%s/src/a.rs"}}' "$1" "$PWD" "$2" "$PWD" | $AC hook claude-code; }"#;
     let terminal = scene.terminal.clone().variable("AC", env!("CARGO_BIN_EXE_agentcoord"));
-    let output = terminal.program(program).args(["-c", &format!("{event}\n{script}\ntrue")]).output().unwrap();
+    let output = terminal
+        .program(program)
+        .args(["-c", &format!("{event}\n{script}\ntrue")])
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
@@ -443,7 +635,12 @@ fn conversation_in_two_processes_is_two_agents() {
 #[test]
 fn event_is_complete_with_its_last_brace() {
     let scene = Scene::new();
-    let mut child = scene.terminal.command(&["hook", "claude-code"]).stdin(Stdio::piped()).spawn().unwrap();
+    let mut child = scene
+        .terminal
+        .command(&["hook", "claude-code"])
+        .stdin(Stdio::piped())
+        .spawn()
+        .unwrap();
     let event = json!({"hook_event_name": "SessionStart", "session_id": "s", "cwd": scene.path(".")});
     let mut pipe = child.stdin.take().unwrap();
     pipe.write_all(event.to_string().as_bytes()).unwrap();
@@ -458,10 +655,15 @@ fn only_events_that_mean_nothing_are_problems() {
     let scene = Scene::new();
     let calls = scene.path(".git/agentcoord/hook-calls/claude-code");
     let send = |event: &Value| {
-        let text = event.to_string().replace(PLACE, scene.repository.root().to_str().unwrap());
+        let text = event
+            .to_string()
+            .replace(PLACE, scene.repository.root().to_str().unwrap());
         let said = hook(&scene.terminal, &["hook", "claude-code"], text.as_bytes());
         assert_eq!(said.exit, 0);
-        (said.stdout, std::fs::read_to_string(&calls).unwrap_or_default().contains("what"))
+        (
+            said.stdout,
+            std::fs::read_to_string(&calls).unwrap_or_default().contains("what"),
+        )
     };
     for event in [
         json!({"hookName": "PermissionRequest", "sessionId": "s", "toolName": "edit", "cwd": PLACE}),
@@ -473,7 +675,11 @@ fn only_events_that_mean_nothing_are_problems() {
     assert_eq!(send(&json!({"event": 7})), (String::new(), true));
     let unreadable = json!({"hook_event_name": "PreToolUse", "session_id": "s", "cwd": PLACE, "tool_name": "Edit",
         "tool_input": {"unheard_of": "src/a.rs"}});
-    assert!(send(&unreadable).0.contains("named its files in a form that this version does not know"));
+    assert!(
+        send(&unreadable)
+            .0
+            .contains("named its files in a form that this version does not know")
+    );
 }
 
 #[test]
@@ -491,10 +697,18 @@ fn first_calls_of_an_mcp_client_are_one_agent() {
     let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
     hook(&scene.terminal, &["--as", "amber", "mcp"], text.as_bytes());
     // Options after the command reach the tools too, so this agent stays in its namespace.
-    hook(&scene.terminal, &["--as", "heron", "mcp", "--namespace", "other"], text.as_bytes());
+    hook(
+        &scene.terminal,
+        &["--as", "heron", "mcp", "--namespace", "other"],
+        text.as_bytes(),
+    );
     let agents = scene.terminal.data(&["agents", "list", "--all"]);
-    let names: Vec<&str> =
-        agents["items"].as_array().unwrap().iter().filter_map(|agent| agent["name"].as_str()).collect();
+    let names: Vec<&str> = agents["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|agent| agent["name"].as_str())
+        .collect();
     assert_eq!(names, ["amber"]);
 }
 
@@ -508,5 +722,8 @@ fn session_learns_which_files_everybody_changes() {
         scene.git(".", &["commit", "--quiet", "--message", "change"]);
     }
     let begin = scene.agent("claude-code", "one", ".").fire("SessionStart");
-    assert!(told(&begin).contains("All agents change these files, so edit them last: a.rs\n"), "{begin}");
+    assert!(
+        told(&begin).contains("All agents change these files, so edit them last: a.rs\n"),
+        "{begin}"
+    );
 }

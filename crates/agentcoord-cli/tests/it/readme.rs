@@ -9,12 +9,21 @@ use std::process::Command;
 use agentcoord_testkit::redis_server::RedisServer;
 
 fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap().to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .ancestors()
+        .nth(2)
+        .unwrap()
+        .to_owned()
 }
 
 /// The guides whose console blocks run on both backends.
-const PAGES: [&str; 5] =
-    ["docs/coding-agents.md", "docs/tasks.md", "docs/approvals.md", "docs/people.md", "docs/audit.md"];
+const PAGES: [&str; 5] = [
+    "docs/coding-agents.md",
+    "docs/tasks.md",
+    "docs/approvals.md",
+    "docs/people.md",
+    "docs/audit.md",
+];
 
 const README: &str = "README.md";
 const TUTORIAL: &str = "docs/tutorial.md";
@@ -57,7 +66,10 @@ fn turns(page: &str) -> Vec<Turn> {
     for block in blocks(page, "console") {
         for line in block.lines() {
             match (line.strip_prefix("$ "), turns.last_mut()) {
-                (Some(command), _) => turns.push(Turn { command: command.to_owned(), said: String::new() }),
+                (Some(command), _) => turns.push(Turn {
+                    command: command.to_owned(),
+                    said: String::new(),
+                }),
                 (None, Some(turn)) if turn.command.ends_with('\\') => {
                     turn.command.pop();
                     turn.command.push_str(line.trim_start());
@@ -76,15 +88,21 @@ const MARK: &str = "--- said ---";
 fn run(page: &str, turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
     let dir = tempfile::tempdir().unwrap();
     let repo = dir.path().join("shop");
-    let git = Command::new("git").args(["init", "--quiet"]).arg(&repo).status().unwrap();
+    let git = Command::new("git")
+        .args(["init", "--quiet"])
+        .arg(&repo)
+        .status()
+        .unwrap();
     assert!(git.success());
     let typed = |turn: &Turn| match turn.command.as_str() {
         // The command needs a terminal, where it asks a person.
         "agentcoord trust" => "echo y | script -qec 'agentcoord trust' /dev/null | tr -d '\\r'".to_owned(),
         command => command.replace(COMPOSE_URL, "$TEST_SERVER"),
     };
-    let script: String =
-        turns.iter().map(|t| format!("{{ {}\n}} 2>&1; code=$?; echo; echo '{MARK}'$code\n", typed(t))).collect();
+    let script: String = turns
+        .iter()
+        .map(|t| format!("{{ {}\n}} 2>&1; code=$?; echo; echo '{MARK}'$code\n", typed(t)))
+        .collect();
     let binary = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap();
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap());
     let output = Command::new("sh")
@@ -108,7 +126,11 @@ fn run(page: &str, turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
         match line.strip_prefix(MARK) {
             Some(code) => {
                 let text = current.trim_end();
-                let mut text = if text.is_empty() { String::new() } else { format!("{text}\n") };
+                let mut text = if text.is_empty() {
+                    String::new()
+                } else {
+                    format!("{text}\n")
+                };
                 if code != "0" {
                     text.push_str(&format!("[exit {code}]\n"));
                 }
@@ -161,7 +183,9 @@ fn agrees(written: &str, said: &str) -> bool {
         match written.split_first() {
             None => said.is_empty(),
             Some((first, rest)) if first == "..." => (0..=said.len()).any(|skip| fits(rest, &said[skip..])),
-            Some((first, rest)) => said.split_first().is_some_and(|(s, others)| s == first && fits(rest, others)),
+            Some((first, rest)) => said
+                .split_first()
+                .is_some_and(|(s, others)| s == first && fits(rest, others)),
         }
     }
     fits(&written, &said)
@@ -220,7 +244,10 @@ fn rust_block_is_the_quick_start_example() {
 #[test]
 fn python_block_is_the_quick_start_example() {
     // The tests of the Python package run it.
-    assert_eq!(blocks("README.md", "python"), [text("examples/quick_start.py").trim_end()]);
+    assert_eq!(
+        blocks("README.md", "python"),
+        [text("examples/quick_start.py").trim_end()]
+    );
 }
 
 #[test]
@@ -229,14 +256,23 @@ fn shell_blocks_are_known() {
     // and the `packages` stage installs from source.
     let install = "cargo install --locked --path crates/agentcoord-cli";
     let script = blocks(README, "sh").join("\n");
-    let commands: Vec<_> = script.lines().map(|line| line.split('#').next().unwrap().trim()).collect();
-    assert_eq!(commands, ["cargo demo", "cargo xtask test", install, "docker compose up -d --wait"]);
+    let commands: Vec<_> = script
+        .lines()
+        .map(|line| line.split('#').next().unwrap().trim())
+        .collect();
+    assert_eq!(
+        commands,
+        ["cargo demo", "cargo xtask test", install, "docker compose up -d --wait"]
+    );
     assert_eq!(blocks(TUTORIAL, "sh"), [install]);
 
     // `cargo xtask tidy` checks the compose file.
     assert_eq!(blocks(REDIS, "sh"), ["docker compose up -d --wait"]);
     for page in PAGES {
-        assert!(blocks(page, "sh").is_empty(), "{page}: use a console block, which is tested");
+        assert!(
+            blocks(page, "sh").is_empty(),
+            "{page}: use a console block, which is tested"
+        );
     }
 }
 
@@ -253,9 +289,15 @@ fn toml_block_names_a_crate_that_is_here() {
 #[test]
 fn redis_user_with_the_permissions_of_the_guide_can_do_everything() {
     let guide = text(REDIS);
-    let rules = guide.split('`').find(|code| code.starts_with("~ac:")).expect("the permissions");
+    let rules = guide
+        .split('`')
+        .find(|code| code.starts_with("~ac:"))
+        .expect("the permissions");
     let server = RedisServer::start();
-    let user: Vec<&str> = ["ACL", "SETUSER", "ann", "on", ">secret"].into_iter().chain(rules.split(' ')).collect();
+    let user: Vec<&str> = ["ACL", "SETUSER", "ann", "on", ">secret"]
+        .into_iter()
+        .chain(rules.split(' '))
+        .collect();
     assert_eq!(server.command(&user).trim(), "+OK");
     let url = server.url().replace("redis://", "redis://ann:secret@");
     for page in PAGES.into_iter().chain([HOSTS]) {
@@ -268,7 +310,12 @@ fn every_tampering_of_the_audit_guide_has_its_test() {
     let tests = text("crates/agentcoord/tests/it/tampering.rs");
     let guide = text("docs/audit.md");
     let (_, table) = guide.split_once("| `audit verify` says | Test |").unwrap();
-    let rows: Vec<&str> = table.lines().skip(2).map(str::trim).take_while(|line| line.starts_with('|')).collect();
+    let rows: Vec<&str> = table
+        .lines()
+        .skip(2)
+        .map(str::trim)
+        .take_while(|line| line.starts_with('|'))
+        .collect();
     assert!(rows.len() > 5, "{rows:?}");
     for row in rows {
         let named: Vec<&str> = row.split('`').skip(1).step_by(2).collect();

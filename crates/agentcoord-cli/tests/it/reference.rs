@@ -9,6 +9,9 @@ fn references_in_the_documentation_are_current() {
         assert_eq!(said.exit, 0, "{}", said.stderr);
         let path = format!("{}/../../docs/{page}", env!("CARGO_MANIFEST_DIR"));
         let stored = std::fs::read_to_string(path).unwrap_or_default();
-        assert!(stored == said.stdout, "docs/{page} is not current: agentcoord help {topic} > docs/{page}");
+        assert!(
+            stored == said.stdout,
+            "docs/{page} is not current: agentcoord help {topic} > docs/{page}"
+        );
     }
 }

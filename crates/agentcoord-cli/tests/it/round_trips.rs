@@ -29,14 +29,22 @@ impl Trips<'_> {
 }
 
 #[test]
-#[allow(clippy::print_stdout, reason = "`--nocapture` shows the table of a test that succeeds")]
+#[allow(
+    clippy::print_stdout,
+    reason = "`--nocapture` shows the table of a test that succeeds"
+)]
 fn command_of_a_known_agent_takes_few_round_trips() {
     let (place, server) = (Repository::new(), RedisServer::start());
     let proxy = FaultProxy::start(server.port());
     proxy.answer_in_rounds();
     let ann = place.on_redis(&proxy.url()).agent("ann");
     ann.data(&["tasks", "add", "The first command registers the agent"]);
-    let mut trips = Trips { proxy: &proxy, ann, table: String::new(), is_over: false };
+    let mut trips = Trips {
+        proxy: &proxy,
+        ann,
+        table: String::new(),
+        is_over: false,
+    };
     // Two open the connection. The admission comes with the first reads, which find the caller.
     trips.run(4, &["locks", "acquire", "src/a.rs"]);
     trips.run(5, &["locks"]);

@@ -45,7 +45,13 @@ impl Terminal {
         person.resize(Size::new(rows, columns)).unwrap();
         let running = Running(Command::from(self.command(words)).spawn(device).unwrap());
         let (columns, rows) = (columns.try_into().unwrap(), rows.try_into().unwrap());
-        (running, Screen { person, emulator: vt100::Parser::new_with_callbacks(rows, columns, 0, Picture::default()) })
+        (
+            running,
+            Screen {
+                person,
+                emulator: vt100::Parser::new_with_callbacks(rows, columns, 0, Picture::default()),
+            },
+        )
     }
 }
 
@@ -71,7 +77,10 @@ impl Screen {
             }
             let left = Timespec::try_from(deadline.saturating_duration_since(Instant::now())).unwrap();
             let ready = poll(&mut [PollFd::new(&self.person, PollFlags::IN)], Some(&left)).unwrap();
-            assert!(ready > 0 && self.read(), "the screen stayed like this, or the command has ended:\n{text}");
+            assert!(
+                ready > 0 && self.read(),
+                "the screen stayed like this, or the command has ended:\n{text}"
+            );
         }
     }
 
@@ -95,13 +104,20 @@ impl Screen {
     }
 
     fn text(&self) -> String {
-        self.emulator.screen().contents().lines().map(|line| line.trim_end().to_owned() + "\n").collect()
+        self.emulator
+            .screen()
+            .contents()
+            .lines()
+            .map(|line| line.trim_end().to_owned() + "\n")
+            .collect()
     }
 
     /// Returns false when no process uses the terminal any more.
     fn read(&mut self) -> bool {
         let mut bytes = [0; 4096];
-        let Ok(read @ 1..) = self.person.read(&mut bytes) else { return false };
+        let Ok(read @ 1..) = self.person.read(&mut bytes) else {
+            return false;
+        };
         self.emulator.process(&bytes[..read]);
         true
     }

@@ -12,9 +12,14 @@ use crate::terminal::{Repository, Terminal};
 
 /// Makes an agent request an approval, and returns its id and digest.
 fn request(terminal: &Terminal, what: &str) -> (String, String) {
-    let said = terminal.agent("ann").run(&["-o", "id", "approvals", "request", "deploy", what]);
+    let said = terminal
+        .agent("ann")
+        .run(&["-o", "id", "approvals", "request", "deploy", what]);
     let id = said.stdout.trim().to_owned();
-    let digest = terminal.data(&["approvals", "show", &id])["approval"]["digest"].as_str().unwrap().to_owned();
+    let digest = terminal.data(&["approvals", "show", &id])["approval"]["digest"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     (id, digest)
 }
 
@@ -27,10 +32,19 @@ fn only_requests_for_this_server_are_answered() {
     for host in ["127.0.0.1", "localhost", "[::1]"] {
         assert_eq!(status(&format!("{host}:{port}")), 200, "{host}");
     }
-    for host in [format!("evil.example:{port}"), "127.0.0.1".to_owned(), "127.0.0.1:1".to_owned(), String::new()] {
+    for host in [
+        format!("evil.example:{port}"),
+        "127.0.0.1".to_owned(),
+        "127.0.0.1:1".to_owned(),
+        String::new(),
+    ] {
         assert_eq!(status(&host), 403, "{host}");
     }
-    assert_eq!(server.send("GET /page.css", &["Host: evil.example"], "").status, 403, "files without data too");
+    assert_eq!(
+        server.send("GET /page.css", &["Host: evil.example"], "").status,
+        403,
+        "files without data too"
+    );
 }
 
 #[test]
@@ -39,7 +53,12 @@ fn requests_of_other_web_sites_are_refused() {
     let server = Server::start(&repository.terminal(), &[]);
     let from = |origin: &str, kind: &str| {
         let origin = format!("Origin: {origin}");
-        let mut connection = open(&server.address, "GET /", &[&server.host(), &bearer(), &origin, kind], "");
+        let mut connection = open(
+            &server.address,
+            "GET /",
+            &[&server.host(), &bearer(), &origin, kind],
+            "",
+        );
         let mut line = String::new();
         connection.read_line(&mut line).unwrap();
         line.contains(" 200 ")
@@ -60,17 +79,33 @@ fn nothing_is_shown_without_the_cookie_or_the_token() {
     let mut server = Server::start(&terminal, &[]);
     let host = server.host();
     for path in ["/", "/tasks", "/log", "/metrics", "/tasks/1"] {
-        for header in ["X: y", "Authorization: Bearer wrong", "Cookie: agentcoord=1", "If-None-Match: 1"] {
+        for header in [
+            "X: y",
+            "Authorization: Bearer wrong",
+            "Cookie: agentcoord=1",
+            "If-None-Match: 1",
+        ] {
             let reply = server.send(&format!("GET {path}"), &[&host, header], "");
-            assert_eq!((reply.status, reply.body.contains("secret")), (401, false), "{path} {header}");
+            assert_eq!(
+                (reply.status, reply.body.contains("secret")),
+                (401, false),
+                "{path} {header}"
+            );
         }
     }
     let code = server.code.clone();
     assert_eq!(server.enter("0").status, 403);
     let welcome = server.enter(&code);
     assert_eq!(welcome.status, 200);
-    let cookie = welcome.head.lines().find_map(|line| line.strip_prefix("set-cookie: ")).unwrap();
-    assert!(cookie.contains("httponly") && cookie.contains("samesite=strict"), "{cookie}");
+    let cookie = welcome
+        .head
+        .lines()
+        .find_map(|line| line.strip_prefix("set-cookie: "))
+        .unwrap();
+    assert!(
+        cookie.contains("httponly") && cookie.contains("samesite=strict"),
+        "{cookie}"
+    );
     let cookie = format!("Cookie: other=1; {}", cookie.split(';').next().unwrap());
     let page = server.send("GET /tasks", &[&host, &cookie], "");
     assert!(page.status == 200 && page.body.contains("secret-title"), "{page:?}");
@@ -91,19 +126,47 @@ fn changes_are_posts_of_small_json() {
     let server = Server::start(&terminal, &[]);
     let (host, path) = (server.host(), format!("/approvals/{id}"));
     let vote = json!({"action": "approve", "digest": digest}).to_string();
-    for kind in ["X: y", "Content-Type: text/plain", "Content-Type: application/x-www-form-urlencoded"] {
-        assert_eq!(server.send(&format!("POST {path}"), &[&host, &bearer(), kind], &vote).status, 415, "{kind}");
+    for kind in [
+        "X: y",
+        "Content-Type: text/plain",
+        "Content-Type: application/x-www-form-urlencoded",
+    ] {
+        assert_eq!(
+            server
+                .send(&format!("POST {path}"), &[&host, &bearer(), kind], &vote)
+                .status,
+            415,
+            "{kind}"
+        );
     }
     for method in ["PUT", "DELETE", "OPTIONS"] {
         let reply = server.send(&format!("{method} {path}"), &[&host, &bearer(), JSON], &vote);
-        assert!(reply.status == 405 && !reply.head.contains("access-control"), "{method}: {reply:?}");
+        assert!(
+            reply.status == 405 && !reply.head.contains("access-control"),
+            "{method}: {reply:?}"
+        );
     }
     let long = json!({"action": "reject", "digest": digest, "text": "x".repeat(100_000)});
     assert_eq!(server.post(&path, &long).status, 413);
-    assert_eq!(server.post(&path, &json!({"action": "purge"})).status, 409, "only the actions of the page");
-    assert_eq!(terminal.data(&["approvals", "show", &id])["approval"]["status"], "pending");
-    assert_eq!(server.send(&format!("POST {path}"), &[&host, &bearer(), JSON], &vote).status, 200);
-    assert_eq!(terminal.data(&["approvals", "show", &id])["approval"]["status"], "approved");
+    assert_eq!(
+        server.post(&path, &json!({"action": "purge"})).status,
+        409,
+        "only the actions of the page"
+    );
+    assert_eq!(
+        terminal.data(&["approvals", "show", &id])["approval"]["status"],
+        "pending"
+    );
+    assert_eq!(
+        server
+            .send(&format!("POST {path}"), &[&host, &bearer(), JSON], &vote)
+            .status,
+        200
+    );
+    assert_eq!(
+        terminal.data(&["approvals", "show", &id])["approval"]["status"],
+        "approved"
+    );
 }
 
 #[test]
@@ -112,7 +175,12 @@ fn answers_allow_no_foreign_script_and_are_kept_by_no_cache() {
     let server = Server::start(&repository.terminal(), &[]);
     let refused = server.send("GET /", &["Host: evil.example"], "");
     for reply in [server.get("/"), refused] {
-        for header in ["default-src 'none'; script-src 'self'", "no-store", "no-referrer", "nosniff"] {
+        for header in [
+            "default-src 'none'; script-src 'self'",
+            "no-store",
+            "no-referrer",
+            "nosniff",
+        ] {
             assert!(reply.head.contains(header), "{header}: {}", reply.head);
         }
         assert!(!reply.head.contains("unsafe") && !reply.head.contains("access-control"));
@@ -127,16 +195,27 @@ fn vote_counts_for_the_action_that_was_shown() {
     let server = Server::start(&terminal, &[]);
     let path = format!("/approvals/{id}");
     let shown = server.get(&format!("/?open={id}")).body;
-    assert!(shown.contains(&format!("agentcoord approve {id} --digest={}", &digest[..24])), "{shown}");
+    assert!(
+        shown.contains(&format!("agentcoord approve {id} --digest={}", &digest[..24])),
+        "{shown}"
+    );
 
     let without = server.post(&path, &json!({"action": "approve"}));
     assert!(without.status == 409 && without.body.contains("digest"), "{without:?}");
     let other = server.post(&path, &json!({"action": "approve", "digest": "0".repeat(24)}));
     assert!(other.status == 409 && other.body.contains("read it again"), "{other:?}");
-    assert_eq!(server.post(&path, &json!({"action": "reject", "digest": digest, "text": "-1"})).status, 200);
+    assert_eq!(
+        server
+            .post(&path, &json!({"action": "reject", "digest": digest, "text": "-1"}))
+            .status,
+        200
+    );
     let late = server.post(&path, &json!({"action": "approve", "digest": digest}));
     assert!(late.status == 409 && late.body.contains("rejected"), "{late:?}");
-    assert_eq!(terminal.data(&["approvals", "show", &id])["approval"]["decided_by"], "human:eve");
+    assert_eq!(
+        terminal.data(&["approvals", "show", &id])["approval"]["decided_by"],
+        "human:eve"
+    );
 }
 
 #[test]
@@ -144,7 +223,10 @@ fn agent_that_serves_the_page_cannot_vote_with_it() {
     let repository = Repository::new();
     let (id, digest) = request(&repository.terminal(), "v2");
     let server = Server::start(&repository.terminal().variable("CODEX_THREAD_ID", "1"), &[]);
-    let reply = server.post(&format!("/approvals/{id}"), &json!({"action": "approve", "digest": digest}));
+    let reply = server.post(
+        &format!("/approvals/{id}"),
+        &json!({"action": "approve", "digest": digest}),
+    );
     assert!(reply.status == 409 && reply.body.contains("people only"), "{reply:?}");
 }
 
@@ -153,7 +235,10 @@ fn page_that_other_machines_can_open_changes_nothing_unless_told_otherwise() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let (id, digest) = request(&terminal, "v2");
-    let (path, vote) = (format!("/approvals/{id}"), json!({"action": "approve", "digest": digest}));
+    let (path, vote) = (
+        format!("/approvals/{id}"),
+        json!({"action": "approve", "digest": digest}),
+    );
     // The page says this before it shows an address that can be opened without a proxy.
     let mut server = Server::start(&terminal, &["--host", "http://desk.example"]);
     assert!(server.read_up_to("warning").contains("not encrypted"));
@@ -162,8 +247,14 @@ fn page_that_other_machines_can_open_changes_nothing_unless_told_otherwise() {
     let page = server.get(&path);
     assert!(page.status == 200 && !page.body.contains("<form"), "{page:?}");
     let refused = server.post(&path, &vote);
-    assert!(refused.status == 409 && refused.body.contains("--allow-changes"), "{refused:?}");
-    assert_eq!(Behind::proxy(&terminal, &["--allow-changes"]).post(&path, &vote).status, 200);
+    assert!(
+        refused.status == 409 && refused.body.contains("--allow-changes"),
+        "{refused:?}"
+    );
+    assert_eq!(
+        Behind::proxy(&terminal, &["--allow-changes"]).post(&path, &vote).status,
+        200
+    );
 
     let said = terminal.run(&["serve", "--address", "0.0.0.0:0"]);
     assert!(said.exit == 2 && said.stderr.contains("--host NAME"), "{}", said.stderr);
@@ -174,7 +265,11 @@ struct Behind(Server);
 
 impl Behind {
     fn proxy(terminal: &Terminal, flags: &[&str]) -> Self {
-        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+        let address = TcpListener::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap()
+            .to_string();
         let words = [&["serve", "--address", &address, "--host", "desk.example"], flags].concat();
         let mut server = Server::run(terminal, &words);
         assert_eq!(server.address, "desk.example", "the proxy has its own port");
@@ -188,7 +283,11 @@ impl Behind {
 
     fn post(&self, path: &str, body: &Value) -> Reply {
         let origin = "Origin: https://desk.example";
-        self.0.send(&format!("POST {path}"), &[&self.0.host(), &bearer(), JSON, origin], &body.to_string())
+        self.0.send(
+            &format!("POST {path}"),
+            &[&self.0.host(), &bearer(), JSON, origin],
+            &body.to_string(),
+        )
     }
 }
 
@@ -226,7 +325,10 @@ fn prometheus_reads_the_numbers_of_the_workspace() {
 #[test]
 fn first_page_with_two_hundred_agents_is_small_and_loads_nothing_from_elsewhere() {
     let repository = Repository::new();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap();
     runtime.block_on(crowd::fill(&repository)).unwrap();
     let server = Server::start(&repository.terminal(), &[]);
     let files = ["/agents", "/", "/page.css", "/page.js"].map(|path| server.get(path).body);
@@ -234,7 +336,10 @@ fn first_page_with_two_hundred_agents_is_small_and_loads_nothing_from_elsewhere(
     assert!(files[1].contains("agent-000") && files[1].contains("180 more"));
     let size: usize = files.iter().map(String::len).sum();
     assert!(size <= 100_000, "{size} bytes");
-    assert!(files.iter().all(|file| !file.contains("//") || !file.contains("http")), "a link to another server");
+    assert!(
+        files.iter().all(|file| !file.contains("//") || !file.contains("http")),
+        "a link to another server"
+    );
 }
 
 /// Returns the mark of the form that a page shows.
@@ -287,10 +392,15 @@ fn search_finds_rows_by_all_their_words() {
     for title in ["Rotate the keys", "Fix the login"] {
         terminal.run(&["tasks", "add", title, "--tag", "shop"]);
     }
-    terminal.agent("ann").run(&["locks", "acquire", "src/a.rs", "src/b.rs", "-m", "rotation"]);
+    terminal
+        .agent("ann")
+        .run(&["locks", "acquire", "src/a.rs", "src/b.rs", "-m", "rotation"]);
     let server = Server::start(&terminal, &[]);
     let found = server.get("/tasks?find=KEYS%20shop").body;
-    assert!(found.contains("Rotate the keys") && !found.contains("Fix the login"), "{found}");
+    assert!(
+        found.contains("Rotate the keys") && !found.contains("Fix the login"),
+        "{found}"
+    );
     assert!(server.get("/tasks?find=nobody").body.contains("nothing found"));
     let found = server.get("/locks?find=b.rs").body;
     assert!(found.contains("b.rs") && found.contains("1 file<"), "{found}");

@@ -12,27 +12,48 @@ use crate::terminal::{Repository, Terminal, Transcript};
 const CLAUDE: &str = ".claude/settings.json";
 const CODEX: &str = ".codex/hooks.json";
 
-const HOSTS: [&str; 10] =
-    ["claude-code", "codex", "cursor", "gemini", "opencode", "goose", "cline", "windsurf", "kiro", "amp"];
+const HOSTS: [&str; 10] = [
+    "claude-code",
+    "codex",
+    "cursor",
+    "gemini",
+    "opencode",
+    "goose",
+    "cline",
+    "windsurf",
+    "kiro",
+    "amp",
+];
 
 /// Returns the command that sets up all programs.
 fn everything() -> Vec<&'static str> {
-    ["init", "--yes"].into_iter().chain(HOSTS.iter().flat_map(|host| ["--host", host])).collect()
+    ["init", "--yes"]
+        .into_iter()
+        .chain(HOSTS.iter().flat_map(|host| ["--host", host]))
+        .collect()
 }
 
 /// Returns the files below a directory and their texts, without git's own.
 fn texts(root: &Path) -> Vec<(String, String)> {
-    let files = walkdir::WalkDir::new(root).sort_by_file_name().into_iter().map(Result::unwrap);
+    let files = walkdir::WalkDir::new(root)
+        .sort_by_file_name()
+        .into_iter()
+        .map(Result::unwrap);
     let files = files.filter(|entry| entry.file_type().is_file());
     let name = |path: &Path| path.strip_prefix(root).unwrap().display().to_string();
     let texts = files.map(|entry| (name(entry.path()), std::fs::read_to_string(entry.path()).unwrap()));
-    texts.filter(|(name, _)| !name.starts_with(".git/") || name.contains("pre-commit")).collect()
+    texts
+        .filter(|(name, _)| !name.starts_with(".git/") || name.contains("pre-commit"))
+        .collect()
 }
 
 /// Returns the command with which a file calls the hook before an edit.
 fn command(root: &Path, file: &str) -> String {
     let hooks: Value = serde_json::from_str(&read(root, file)).unwrap();
-    hooks["hooks"]["PreToolUse"][0]["hooks"][0]["command"].as_str().unwrap().to_owned()
+    hooks["hooks"]["PreToolUse"][0]["hooks"][0]["command"]
+        .as_str()
+        .unwrap()
+        .to_owned()
 }
 
 fn read(root: &Path, file: &str) -> String {
@@ -53,9 +74,16 @@ fn init_writes_the_hooks_of_the_programs_that_it_finds() {
     transcript.run("", &terminal, &["init", "--yes"]);
     let written = [CLAUDE, CODEX].map(|file| read(&root, file));
     transcript.run("", &terminal, &["init", "--yes"]);
-    assert_eq!([CLAUDE, CODEX].map(|file| read(&root, file)), written, "twice changes nothing");
+    assert_eq!(
+        [CLAUDE, CODEX].map(|file| read(&root, file)),
+        written,
+        "twice changes nothing"
+    );
     transcript.run("", &terminal, &["init", "--remove", "--yes"]);
-    assert!(!root.join(".claude").exists() && !root.join(CODEX).exists(), "nothing is left");
+    assert!(
+        !root.join(".claude").exists() && !root.join(CODEX).exists(),
+        "nothing is left"
+    );
     transcript.run("", &terminal, &["init", "--host", "emacs"]);
     transcript.check("init");
     // Codex skips hooks with another text until each user trusts them again.
@@ -74,8 +102,16 @@ fn hooks_and_comments_of_the_user_stay() {
     std::fs::write(root.join(CLAUDE), own).unwrap();
     assert_eq!(terminal.run(&["init", "--host", "claude-code", "--yes"]).exit, 0);
     let text = read(&root, CLAUDE);
-    assert!(text.contains("\n  // mine\n") && text.contains("beep") && text.contains("agentcoord hook"), "{text}");
-    assert_eq!(terminal.run(&["init", "--host", "claude-code", "--yes", "--remove"]).exit, 0);
+    assert!(
+        text.contains("\n  // mine\n") && text.contains("beep") && text.contains("agentcoord hook"),
+        "{text}"
+    );
+    assert_eq!(
+        terminal
+            .run(&["init", "--host", "claude-code", "--yes", "--remove"])
+            .exit,
+        0
+    );
     assert_eq!(read(&root, CLAUDE), own);
 }
 
@@ -88,21 +124,40 @@ fn every_program_is_set_up_and_removed_again() {
     std::fs::write(root.join(".gemini/settings.json"), own).unwrap();
     let words = everything();
     let files = terminal.data(&words)["files"].take();
-    assert!(files.as_array().unwrap().iter().all(|file| file["change"] != "none"), "{files}");
+    assert!(
+        files.as_array().unwrap().iter().all(|file| file["change"] != "none"),
+        "{files}"
+    );
     let gemini: Value = serde_json::from_str(&read(&root, ".gemini/settings.json")).unwrap();
     assert!(gemini["hooks"]["BeforeTool"][0]["matcher"].is_string() && gemini["mcpServers"]["agentcoord"].is_object());
-    assert!(!gemini["hooks"].to_string().contains("$PATH"), "Gemini CLI replaces it, and the value can have spaces");
+    assert!(
+        !gemini["hooks"].to_string().contains("$PATH"),
+        "Gemini CLI replaces it, and the value can have spaces"
+    );
     let cursor: Value = serde_json::from_str(&read(&root, ".cursor/hooks.json")).unwrap();
-    assert!(cursor["version"] == 1 && cursor["hooks"]["preToolUse"][0]["command"].is_string(), "{cursor}");
+    assert!(
+        cursor["version"] == 1 && cursor["hooks"]["preToolUse"][0]["command"].is_string(),
+        "{cursor}"
+    );
     assert!(read(&root, ".opencode/plugins/agentcoord.js").contains("tool.execute.before"));
     let windsurf = read(&root, ".windsurf/hooks.json");
-    assert!(windsurf.contains("agentcoord hook windsurf || { [ $? -eq 2 ] && exit 2;"), "{windsurf}");
-    let cline = root.join(".clinerules/hooks/PreToolUse").metadata().unwrap().permissions().mode();
+    assert!(
+        windsurf.contains("agentcoord hook windsurf || { [ $? -eq 2 ] && exit 2;"),
+        "{windsurf}"
+    );
+    let cline = root
+        .join(".clinerules/hooks/PreToolUse")
+        .metadata()
+        .unwrap()
+        .permissions()
+        .mode();
     assert_eq!(cline & 0o111, 0o111, "Cline runs it");
     assert!(terminal.data(&words)["written"] == false, "twice changes nothing");
     terminal.data(&["init", "--yes", "--remove"]);
     assert_eq!(read(&root, ".gemini/settings.json"), own);
-    let left = std::fs::read_dir(&root).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let left = std::fs::read_dir(&root)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let mut left: Vec<String> = left.collect();
     left.sort();
     assert_eq!(left, [".gemini", ".git", "src"]);
@@ -117,7 +172,10 @@ fn plugin_of_claude_code_is_what_init_writes() {
     assert_eq!(read(&plugin, "hooks/hooks.json"), read(&root, CLAUDE));
     assert_eq!(read(&plugin, ".mcp.json"), read(&root, ".mcp.json"));
     let skill = read(&plugin, "skills/agentcoord/SKILL.md");
-    assert!(skill.ends_with(&terminal.run(&["help", "agents"]).stdout), "agentcoord help agents");
+    assert!(
+        skill.ends_with(&terminal.run(&["help", "agents"]).stdout),
+        "agentcoord help agents"
+    );
 }
 
 #[test]
@@ -125,7 +183,11 @@ fn answer_of_a_person_decides() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let said = terminal.typing("n", &["init", "--host", "codex"]);
-    assert!(said.exit == 5 && said.stderr.contains("Write this? [y/N]"), "{}", said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("Write this? [y/N]"),
+        "{}",
+        said.stderr
+    );
     assert!(!repository.root().join(CODEX).exists());
     assert_eq!(terminal.typing("y", &["init", "--host", "codex"]).exit, 0);
     assert!(repository.root().join(CODEX).exists());
@@ -143,8 +205,17 @@ fn file_that_cannot_be_changed_safely_stops_no_other() {
             "{}",
             said.stdout
         );
-        assert!(root.join(CLAUDE).exists() && !said.stdout.contains("keep    .codex/hooks.json"), "{}", said.stdout);
-        assert_eq!(terminal.run(&["init", "--host", "claude-code", "--remove", "--yes"]).exit, 0);
+        assert!(
+            root.join(CLAUDE).exists() && !said.stdout.contains("keep    .codex/hooks.json"),
+            "{}",
+            said.stdout
+        );
+        assert_eq!(
+            terminal
+                .run(&["init", "--host", "claude-code", "--remove", "--yes"])
+                .exit,
+            0
+        );
     };
     std::fs::create_dir(root.join(".codex")).unwrap();
     for (text, why) in [
@@ -174,7 +245,11 @@ fn files_of_earlier_versions_are_replaced_in_their_place() {
         let repository = Repository::new();
         let root = repository.root();
         for (name, text) in texts(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/setup")) {
-            let file = root.join(if name == "pre-commit" { ".git/hooks/pre-commit" } else { &name });
+            let file = root.join(if name == "pre-commit" {
+                ".git/hooks/pre-commit"
+            } else {
+                &name
+            });
             std::fs::create_dir_all(file.parent().unwrap()).unwrap();
             std::fs::write(&file, text).unwrap();
             std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -202,7 +277,11 @@ fn files_of_earlier_versions_are_replaced_in_their_place() {
 fn hooks_that_only_sh_understands_are_replaced() {
     let (old, new) = (Repository::new(), Repository::new());
     std::fs::create_dir(old.root().join(".claude")).unwrap();
-    std::fs::write(old.root().join(CLAUDE), include_str!("../../../../compat/setup-for-sh/settings.json")).unwrap();
+    std::fs::write(
+        old.root().join(CLAUDE),
+        include_str!("../../../../compat/setup-for-sh/settings.json"),
+    )
+    .unwrap();
     for repository in [&old, &old, &new] {
         repository.terminal().data(&["init", "--host", "claude-code", "--yes"]);
     }
@@ -222,9 +301,17 @@ fn hooks_find_the_command_where_installers_put_it() {
     let edit = |shell: &str, session: &str| {
         let event = json!({"hook_event_name": "PreToolUse", "session_id": session, "cwd": root, "tool_name": "Edit",
             "tool_input": {"file_path": "src/a.rs"}});
-        let mut hook =
-            desktop.program(shell).args(["-c", &command(&root, CLAUDE)]).stdin(Stdio::piped()).spawn().unwrap();
-        hook.stdin.take().unwrap().write_all(event.to_string().as_bytes()).unwrap();
+        let mut hook = desktop
+            .program(shell)
+            .args(["-c", &command(&root, CLAUDE)])
+            .stdin(Stdio::piped())
+            .spawn()
+            .unwrap();
+        hook.stdin
+            .take()
+            .unwrap()
+            .write_all(event.to_string().as_bytes())
+            .unwrap();
         String::from_utf8(hook.wait_with_output().unwrap().stdout).unwrap()
     };
     for shell in ["sh", "bash"] {
@@ -241,12 +328,23 @@ fn hook_takes_its_event_where_the_command_is_missing() {
     for shell in ["sh", "bash"] {
         for file in [CLAUDE, CODEX, ".agents/plugins/agentcoord/hooks/hooks.json"] {
             let mut hook = Command::new(shell);
-            hook.args(["-c", &command(&root, file)]).env_clear().env("PATH", "/usr/bin:/bin").env("HOME", &root);
-            let mut hook = hook.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+            hook.args(["-c", &command(&root, file)])
+                .env_clear()
+                .env("PATH", "/usr/bin:/bin")
+                .env("HOME", &root);
+            let mut hook = hook
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .stderr(Stdio::piped())
+                .spawn()
+                .unwrap();
             // Some programs write late, and never end the event.
             let mut event = hook.stdin.take().unwrap();
             let output = hook.wait_with_output().unwrap();
-            assert!(output.status.success() && output.stdout.is_empty() && output.stderr.is_empty(), "{output:?}");
+            assert!(
+                output.status.success() && output.stdout.is_empty() && output.stderr.is_empty(),
+                "{output:?}"
+            );
             event.write_all(&vec![b'x'; 1 << 20]).unwrap();
         }
     }
@@ -275,7 +373,12 @@ fn git_hook_that_cannot_be_changed_is_named_with_what_to_do() {
     }
     let init = |exit: i32, why: &str| {
         let said = terminal.run(&["init", "--host", "claude-code", "--yes"]);
-        assert!(said.exit == exit && said.stdout.contains(why), "{} {}", said.exit, said.stdout);
+        assert!(
+            said.exit == exit && said.stdout.contains(why),
+            "{} {}",
+            said.exit,
+            said.stdout
+        );
         assert!(root.join(CLAUDE).exists());
     };
     let write = |text: &str, mode: u32| {
@@ -284,16 +387,29 @@ fn git_hook_that_cannot_be_changed_is_named_with_what_to_do() {
     };
     write("#!/usr/bin/env python3\n", 0o755);
     init(2, "it is written for `python3`; let it run `agentcoord commit --check`");
-    write("#!/usr/bin/env python3\nrun(['agentcoord', 'commit', '--check'])\n", 0o755);
+    write(
+        "#!/usr/bin/env python3\nrun(['agentcoord', 'commit', '--check'])\n",
+        0o755,
+    );
     init(0, "keep    .git/hooks/pre-commit");
     write("#!/bin/sh\n", 0o644);
     init(2, "git ignores the file, because it is not executable; run: chmod +x ");
     write("#!/bin/sh -e\n", 0o755);
     init(0, "change  .git/hooks/pre-commit");
-    std::fs::write(root.join(".git/config"), format!("[core]\nhooksPath = {}\n", shared.display())).unwrap();
-    init(2, "shared/pre-commit: `core.hooksPath` leads out of this repository; add this line to the file: agentcoord ");
-    std::fs::write(shared.join("pre-commit"), "#!/bin/sh\nagentcoord commit --check || [ $? -ne 4 ] || exit 1\n")
-        .unwrap();
+    std::fs::write(
+        root.join(".git/config"),
+        format!("[core]\nhooksPath = {}\n", shared.display()),
+    )
+    .unwrap();
+    init(
+        2,
+        "shared/pre-commit: `core.hooksPath` leads out of this repository; add this line to the file: agentcoord ",
+    );
+    std::fs::write(
+        shared.join("pre-commit"),
+        "#!/bin/sh\nagentcoord commit --check || [ $? -ne 4 ] || exit 1\n",
+    )
+    .unwrap();
     std::fs::set_permissions(shared.join("pre-commit"), std::fs::Permissions::from_mode(0o755)).unwrap();
     init(0, "keep    .claude/settings.json");
 }
@@ -309,8 +425,16 @@ fn git_hook_that_pre_commit_has_moved_is_found_and_removed() {
     std::fs::write(&hook, "#!/bin/sh\n").unwrap();
     std::fs::set_permissions(&hook, std::fs::Permissions::from_mode(0o755)).unwrap();
     let said = terminal.run(&init);
-    assert!(said.exit == 0 && said.stdout.contains("keep    .git/hooks/pre-commit.legacy"), "{}", said.stdout);
-    assert_eq!(read(&root, ".git/hooks/pre-commit"), "#!/bin/sh\n", "one check is enough");
+    assert!(
+        said.exit == 0 && said.stdout.contains("keep    .git/hooks/pre-commit.legacy"),
+        "{}",
+        said.stdout
+    );
+    assert_eq!(
+        read(&root, ".git/hooks/pre-commit"),
+        "#!/bin/sh\n",
+        "one check is enough"
+    );
     assert_eq!(terminal.run(&["init", "--remove", "--yes"]).exit, 0);
     assert!(!hook.with_extension("legacy").exists());
 }
@@ -330,11 +454,22 @@ fn check_that_a_person_lets_init_write_needs_no_second_answer() {
     let repository = project();
     let (root, terminal) = (repository.root(), repository.terminal());
     let said = terminal.typing("y", &["init", "--host", "codex"]);
-    assert!(said.stderr.contains("create  .agentcoord/config.toml   agentcoord try: make test"), "{}", said.stderr);
+    assert!(
+        said.stderr
+            .contains("create  .agentcoord/config.toml   agentcoord try: make test"),
+        "{}",
+        said.stderr
+    );
     assert!(!said.stdout.contains("agentcoord trust"), "{}", said.stdout);
     let check = |terminal: &Terminal| {
         let settings = terminal.data(&["config", "show"])["items"].take();
-        let check = settings.as_array().unwrap().iter().find(|item| item["key"] == "check").unwrap().clone();
+        let check = settings
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|item| item["key"] == "check")
+            .unwrap()
+            .clone();
         (check["value"].clone(), check["counts"].clone())
     };
     assert_eq!(check(&terminal), (json!("make test"), json!(true)));
@@ -343,7 +478,11 @@ fn check_that_a_person_lets_init_write_needs_no_second_answer() {
     assert_eq!(check(&terminal), (json!("make evil"), json!(false)));
     terminal.data(&["tasks"]);
     assert_eq!(terminal.run(&["init", "--remove", "--yes"]).exit, 0);
-    assert_eq!(read(&root, SETTINGS), changed, "a line that a person has changed is theirs");
+    assert_eq!(
+        read(&root, SETTINGS),
+        changed,
+        "a line that a person has changed is theirs"
+    );
 }
 
 #[test]
@@ -352,11 +491,19 @@ fn check_is_approved_by_people_and_covers_no_other_setting() {
     let (root, terminal) = (repository.root(), repository.terminal());
     let init = ["init", "--host", "codex", "--yes"];
     let said = terminal.clone().variable("AI_AGENT", "1").run(&init);
-    assert!(said.exit == 0 && said.stdout.contains("approves the check once: agentcoord trust"), "{}", said.stdout);
+    assert!(
+        said.exit == 0 && said.stdout.contains("approves the check once: agentcoord trust"),
+        "{}",
+        said.stdout
+    );
     let own = "# ours\nnamespace = 'shop'\n\n[hooks]\nmode = 'warn'\n";
     std::fs::write(root.join(SETTINGS), own).unwrap();
     let said = terminal.run(&init);
-    assert!(said.exit == 0 && said.stdout.contains("agentcoord trust"), "{}", said.stdout);
+    assert!(
+        said.exit == 0 && said.stdout.contains("agentcoord trust"),
+        "{}",
+        said.stdout
+    );
     assert_eq!(terminal.run(&["tasks"]).exit, 5, "nobody has seen the namespace");
     assert!(read(&root, SETTINGS).ends_with(own), "comments and keys stay");
     assert_eq!(terminal.run(&["init", "--remove", "--yes"]).exit, 0);
@@ -366,6 +513,12 @@ fn check_is_approved_by_people_and_covers_no_other_setting() {
     std::fs::write(root.join(SETTINGS), format!("check = 'make all'\n{own}")).unwrap();
     terminal.data(&["tasks"]);
     assert_eq!(terminal.run(&init).exit, 0);
-    assert!(read(&root, SETTINGS).starts_with("check = 'make all'\n"), "a check that is there stays");
-    assert_eq!(terminal.clone().variable("AGENTCOORD_CHECK", "x").data(&init)["written"], false);
+    assert!(
+        read(&root, SETTINGS).starts_with("check = 'make all'\n"),
+        "a check that is there stays"
+    );
+    assert_eq!(
+        terminal.clone().variable("AGENTCOORD_CHECK", "x").data(&init)["written"],
+        false
+    );
 }

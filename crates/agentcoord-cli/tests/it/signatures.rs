@@ -18,7 +18,9 @@ pub(crate) struct Project {
 impl Project {
     pub(crate) fn new() -> Self {
         let repository = Repository::new();
-        let terminal = repository.terminal().variable("AGENTCOORD_APPROVERS", "allowed_signers");
+        let terminal = repository
+            .terminal()
+            .variable("AGENTCOORD_APPROVERS", "allowed_signers");
         std::fs::write(repository.root().join("allowed_signers"), "# nobody yet\n").unwrap();
         Self { repository, terminal }
     }
@@ -35,14 +37,27 @@ impl Project {
     pub(crate) fn person(&self, name: &str) -> Terminal {
         let ssh = self.path(&format!("homes/{name}/.ssh"));
         std::fs::create_dir_all(&ssh).unwrap();
-        keygen(&["-q", "-t", "ed25519", "-N", "", "-C", name, "-f", text(&ssh.join("id_ed25519"))]);
+        keygen(&[
+            "-q",
+            "-t",
+            "ed25519",
+            "-N",
+            "",
+            "-C",
+            name,
+            "-f",
+            text(&ssh.join("id_ed25519")),
+        ]);
         self.admit(name, &ssh.join("id_ed25519.pub"));
         self.stranger(name)
     }
 
     /// Returns the terminal of a person without keys.
     fn stranger(&self, name: &str) -> Terminal {
-        self.terminal.clone().variable("HOME", &self.home(name)).variable("LOGNAME", name)
+        self.terminal
+            .clone()
+            .variable("HOME", &self.home(name))
+            .variable("LOGNAME", name)
     }
 
     fn admit(&self, name: &str, public: &Path) {
@@ -53,15 +68,21 @@ impl Project {
     }
 
     fn ask(&self, words: &[&str]) -> String {
-        let words: Vec<&str> =
-            ["-o", "id", "approvals", "request", "deploy", "v2"].iter().chain(words).copied().collect();
+        let words: Vec<&str> = ["-o", "id", "approvals", "request", "deploy", "v2"]
+            .iter()
+            .chain(words)
+            .copied()
+            .collect();
         let said = self.terminal.agent("ann").run(&words);
         assert_eq!(said.exit, 6, "{}", said.stderr);
         said.stdout.trim().to_owned()
     }
 
     fn decided(&self, id: &str) -> i32 {
-        self.terminal.agent("ann").run(&["approvals", "wait", id, "--timeout", "0"]).exit
+        self.terminal
+            .agent("ann")
+            .run(&["approvals", "wait", id, "--timeout", "0"])
+            .exit
     }
 }
 
@@ -70,7 +91,11 @@ fn text(path: &Path) -> &str {
 }
 
 fn keygen(words: &[&str]) {
-    let made = Command::new("ssh-keygen").args(words).stdout(Stdio::null()).status().unwrap();
+    let made = Command::new("ssh-keygen")
+        .args(words)
+        .stdout(Stdio::null())
+        .status()
+        .unwrap();
     assert!(made.success(), "ssh-keygen {words:?}");
 }
 
@@ -83,8 +108,15 @@ struct Agent {
 impl Agent {
     fn start(socket: PathBuf) -> Self {
         let mut command = Command::new("ssh-agent");
-        command.args(["-D", "-a"]).arg(&socket).stdout(Stdio::null()).stderr(Stdio::null());
-        let agent = Self { child: command.spawn().unwrap(), socket };
+        command
+            .args(["-D", "-a"])
+            .arg(&socket)
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
+        let agent = Self {
+            child: command.spawn().unwrap(),
+            socket,
+        };
         let deadline = Instant::now() + PATIENCE;
         while !agent.socket.exists() {
             assert!(Instant::now() < deadline, "ssh-agent listens");
@@ -95,7 +127,12 @@ impl Agent {
 
     fn add(&self, key: &Path) {
         let mut command = Command::new("ssh-add");
-        command.arg("-q").arg(key).env("SSH_AUTH_SOCK", &self.socket).stdin(Stdio::null()).stderr(Stdio::null());
+        command
+            .arg("-q")
+            .arg(key)
+            .env("SSH_AUTH_SOCK", &self.socket)
+            .stdin(Stdio::null())
+            .stderr(Stdio::null());
         assert!(command.status().unwrap().success(), "ssh-add");
     }
 }
@@ -141,7 +178,10 @@ fn key_file_signs_and_two_of_three_people_decide() {
     assert_eq!(project.decided(&id), 6);
     assert_eq!(ada.run(&["approve", &id]).exit, 5, "ada has voted");
     let shown = eve.run(&["approvals", "show", &id]).stdout;
-    assert!(shown.contains("1 of 2") && shown.contains("yes from human:ada, just now, signed"), "{shown}");
+    assert!(
+        shown.contains("1 of 2") && shown.contains("yes from human:ada, just now, signed"),
+        "{shown}"
+    );
     bob.data(&["approve", &id]);
     assert_eq!(project.decided(&id), 0);
     assert_eq!(project.decided(&id), 5, "each approval is for one action");
@@ -161,8 +201,15 @@ fn agent_signs_and_the_key_file_is_not_needed() {
     std::fs::remove_file(key.with_extension("pub")).unwrap();
     let id = project.ask(&[]);
     let without = ada.run(&["approve", &id]);
-    assert_eq!((without.exit, without.stderr.contains("none of your SSH keys")), (5, true), "{}", without.stderr);
-    ada.clone().variable("SSH_AUTH_SOCK", text(&agent.socket)).data(&["approve", &id]);
+    assert_eq!(
+        (without.exit, without.stderr.contains("none of your SSH keys")),
+        (5, true),
+        "{}",
+        without.stderr
+    );
+    ada.clone()
+        .variable("SSH_AUTH_SOCK", text(&agent.socket))
+        .data(&["approve", &id]);
     assert_eq!(project.decided(&id), 0);
 }
 
@@ -185,7 +232,16 @@ fn signature_made_by_openssh_is_accepted() {
     let statement = ada.run(&["approvals", "statement", &id]);
     std::fs::write(project.path("vote"), &statement.stdout).unwrap();
     let key = PathBuf::from(project.home("ada")).join(".ssh/id_ed25519");
-    keygen(&["-q", "-Y", "sign", "-n", "agentcoord-approval", "-f", text(&key), text(&project.path("vote"))]);
+    keygen(&[
+        "-q",
+        "-Y",
+        "sign",
+        "-n",
+        "agentcoord-approval",
+        "-f",
+        text(&key),
+        text(&project.path("vote")),
+    ]);
     // A signature identifies a person, even in an agent's shell.
     let shell = project.stranger("ada").agent("ann");
     assert_eq!(shell.run(&["approve", &id]).exit, 5, "the fence stands");
@@ -195,13 +251,21 @@ fn signature_made_by_openssh_is_accepted() {
     // `ssh-keygen` verifies the signatures of `approve`.
     let id = project.ask(&[]);
     ada.data(&["approve", &id]);
-    let statement = ada.data(&["approvals", "statement", &id])["statement"].as_str().unwrap().to_owned();
+    let statement = ada.data(&["approvals", "statement", &id])["statement"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     let entry = ada.data(&["audit"])["items"].as_array().unwrap().last().unwrap()["details"].clone();
     std::fs::write(project.path("signature"), entry["signature"].as_str().unwrap()).unwrap();
     std::fs::write(project.path("statement"), statement).unwrap();
     let verified = Command::new("ssh-keygen")
         .args(["-q", "-Y", "verify", "-n", "agentcoord-approval", "-I", "ada"])
-        .args(["-f", text(&project.path("allowed_signers")), "-s", text(&project.path("signature"))])
+        .args([
+            "-f",
+            text(&project.path("allowed_signers")),
+            "-s",
+            text(&project.path("signature")),
+        ])
         .stdin(std::fs::File::open(project.path("statement")).unwrap())
         .status()
         .unwrap();
@@ -217,10 +281,21 @@ fn vote_that_does_not_count_is_refused_shown_and_audited() {
     let id = project.ask(&[]);
     let mallory = project.stranger("mallory");
     let none = mallory.run(&["approve", &id]);
-    assert!(none.exit == 5 && none.stderr.contains("none of your SSH keys belongs to an approver"), "{}", none.stderr);
-    for words in [&["approve", &id, "--key", text(&key)][..], &["approve", &id, "--by", "ada", "--key", text(&key)]] {
+    assert!(
+        none.exit == 5 && none.stderr.contains("none of your SSH keys belongs to an approver"),
+        "{}",
+        none.stderr
+    );
+    for words in [
+        &["approve", &id, "--key", text(&key)][..],
+        &["approve", &id, "--by", "ada", "--key", text(&key)],
+    ] {
         let refused = mallory.run(words);
-        assert!(refused.exit == 5 && refused.stderr.contains("belongs to no approver"), "{}", refused.stderr);
+        assert!(
+            refused.exit == 5 && refused.stderr.contains("belongs to no approver"),
+            "{}",
+            refused.stderr
+        );
     }
     let told = ada.data(&["audit", "--type", "vote_refused"]);
     assert_eq!(told["items"].as_array().unwrap().len(), 2);
@@ -229,7 +304,10 @@ fn vote_that_does_not_count_is_refused_shown_and_audited() {
     let forger = mallory.clone().variable("AGENTCOORD_APPROVERS", "");
     forger.data(&["approve", &id, "--by", "ada", "--key", text(&key)]);
     let shown = ada.run(&["approvals", "show", &id]).stdout;
-    assert!(shown.contains("0 of 1") && shown.contains("does not count: its key SHA256:"), "{shown}");
+    assert!(
+        shown.contains("0 of 1") && shown.contains("does not count: its key SHA256:"),
+        "{shown}"
+    );
     let waited = project.terminal.agent("ann").run(&["approvals", "wait", &id]);
     assert_eq!(waited.exit, 5, "{}", waited.stderr);
     assert!(
@@ -237,7 +315,13 @@ fn vote_that_does_not_count_is_refused_shown_and_audited() {
         "{}",
         waited.stderr
     );
-    assert_eq!(ada.data(&["audit", "--type", "vote_refused"])["items"].as_array().unwrap().len(), 3);
+    assert_eq!(
+        ada.data(&["audit", "--type", "vote_refused"])["items"]
+            .as_array()
+            .unwrap()
+            .len(),
+        3
+    );
 }
 
 #[test]
@@ -247,13 +331,22 @@ fn list_that_was_agreed_to_counts_until_the_command_ends() {
     configure(&project.repository.root(), "approvers = 'allowed_signers'\n");
     let terminal = project.repository.terminal();
     assert_eq!(terminal.typing("y", &["trust"]).exit, 0);
-    let waits = terminal.agent("ann").start(&["approvals", "request", "deploy", "v2", "--wait", "30s"]);
-    let asked = project.terminal.until(&["approvals"], |asked| asked["items"][0]["id"].is_string());
+    let waits = terminal
+        .agent("ann")
+        .start(&["approvals", "request", "deploy", "v2", "--wait", "30s"]);
+    let asked = project
+        .terminal
+        .until(&["approvals"], |asked| asked["items"][0]["id"].is_string());
     // The list changes while the command waits, as by a pull or by an agent.
     let mallory = project.person("mallory");
     mallory.data(&["approve", asked["items"][0]["id"].as_str().unwrap()]);
     let said = waits.finish();
-    assert!(said.exit == 5 && said.stderr.contains("only 0 of 1 required votes"), "{} {}", said.exit, said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("only 0 of 1 required votes"),
+        "{} {}",
+        said.exit,
+        said.stderr
+    );
 }
 
 #[test]
@@ -262,8 +355,15 @@ fn vote_is_refused_when_the_action_is_not_the_one_that_was_seen() {
     let ada = project.person("ada");
     let id = project.ask(&[]);
     let refused = ada.run(&["approve", &id, "--digest", "0000"]);
-    assert!(refused.exit == 5 && refused.stderr.contains("read it again"), "{}", refused.stderr);
-    let digest = ada.data(&["approvals", "show", &id])["approval"]["digest"].as_str().unwrap().to_owned();
+    assert!(
+        refused.exit == 5 && refused.stderr.contains("read it again"),
+        "{}",
+        refused.stderr
+    );
+    let digest = ada.data(&["approvals", "show", &id])["approval"]["digest"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     ada.data(&["approve", &id, "--digest", &digest[..12]]);
     assert_eq!(project.decided(&id), 0);
 }
@@ -273,12 +373,22 @@ fn agents_shell_and_name_stop_a_vote_and_the_refusal_names_no_way_around() {
     let project = Project::new();
     let ada = project.person("ada");
     let id = project.ask(&[]);
-    let markers =
-        ["CLAUDE_CODE_CHILD_SESSION", "CODEX_THREAD_ID", "GEMINI_CLI", "CURSOR_AGENT", "COPILOT_AGENT", "AI_AGENT"];
+    let markers = [
+        "CLAUDE_CODE_CHILD_SESSION",
+        "CODEX_THREAD_ID",
+        "GEMINI_CLI",
+        "CURSOR_AGENT",
+        "COPILOT_AGENT",
+        "AI_AGENT",
+    ];
     let agents = markers.map(|marker| ada.clone().variable(marker, "1"));
     for agent in agents.into_iter().chain([ada.clone().flag("--as").flag("amber")]) {
         let refused = agent.run(&["--json", "approve", &id]);
-        assert!(refused.exit == 5 && refused.stderr.contains("HUMANS_ONLY"), "{}", refused.stderr);
+        assert!(
+            refused.exit == 5 && refused.stderr.contains("HUMANS_ONLY"),
+            "{}",
+            refused.stderr
+        );
         for way in ["env ", "unset", "agentcoord approve"].iter().chain(&markers) {
             assert!(!refused.stderr.contains(way), "{way}: {}", refused.stderr);
         }

@@ -12,9 +12,16 @@ fn workspace_moves_to_redis_and_back_with_everything_in_it() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
-    terminal.clone().flag("--backend").flag("files").data(&["tasks", "add", "Survive"]);
+    terminal
+        .clone()
+        .flag("--backend")
+        .flag("files")
+        .data(&["tasks", "add", "Survive"]);
     let before = terminal.data(&["store"]);
-    assert_eq!((&before["engine"], &before["degraded"]), (&json!("files"), &json!(true)));
+    assert_eq!(
+        (&before["engine"], &before["degraded"]),
+        (&json!("files"), &json!(true))
+    );
     let moved = terminal.data(&["store", "use", "redis"]);
     assert_eq!(
         (&moved["from"], &moved["engine"], &moved["switched"]),
@@ -32,11 +39,20 @@ fn workspace_moves_to_redis_and_back_with_everything_in_it() {
 
 #[test]
 fn settings_with_which_redis_loses_locks_are_named() {
-    let risky = ["--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru", "--appendonly", "no"];
+    let risky = [
+        "--maxmemory",
+        "100mb",
+        "--maxmemory-policy",
+        "allkeys-lru",
+        "--appendonly",
+        "no",
+    ];
     let server = RedisServer::start_with(&RedisServer::binaries()[0], &risky);
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
-    let terminal = terminal.variable("AGENTCOORD_BACKEND", "redis").variable("AGENTCOORD_NAMESPACE", "risky");
+    let terminal = terminal
+        .variable("AGENTCOORD_BACKEND", "redis")
+        .variable("AGENTCOORD_NAMESPACE", "risky");
     let is_named = |text: &str| {
         let settings = ["`maxmemory-policy noeviction`", "`appendonly yes`"].map(|setting| text.contains(setting));
         assert_eq!(settings[0], settings[1], "{text}");
@@ -81,7 +97,8 @@ fn workspace_moves_while_agents_are_at_work() {
     }
     let said = terminal.run(&["status"]);
     assert!(
-        said.stderr.contains("moved the workspace; to move it back: agentcoord store use redis"),
+        said.stderr
+            .contains("moved the workspace; to move it back: agentcoord store use redis"),
         "{}",
         said.stderr
     );
@@ -114,7 +131,11 @@ fn commands_alone_lose_nothing_with_redis_and_take_it_up_again() {
     server.kill9();
     let said = terminal.agent("ben").run(&["locks", "acquire", "a"]);
     assert_eq!(said.exit, 4, "{}", said.stderr);
-    assert!(said.stderr.contains("warning: using the local file store"), "{}", said.stderr);
+    assert!(
+        said.stderr.contains("warning: using the local file store"),
+        "{}",
+        said.stderr
+    );
     terminal.data(&["tasks", "add", "Second"]);
     let store = terminal.data(&["store"]);
     assert_eq!((&store["engine"], &store["degraded"]), (&json!("files"), &json!(true)));
@@ -124,7 +145,10 @@ fn commands_alone_lose_nothing_with_redis_and_take_it_up_again() {
     let tasks = terminal.data(&["tasks"]);
     assert_eq!(tasks["items"].as_array().unwrap().len(), 2);
     let first = tasks["items"][0]["id"].as_str().unwrap().to_owned();
-    assert_eq!(terminal.data(&["tasks", "show", &first])["task"]["description"], "a long text");
+    assert_eq!(
+        terminal.data(&["tasks", "show", &first])["task"]["description"],
+        "a long text"
+    );
     assert_eq!(terminal.data(&["store"])["protected"], true);
 }
 
@@ -144,14 +168,22 @@ fn people_forget_what_has_ended_and_agents_do_not() {
     let pruned = terminal.data(&["store", "prune", "--older-than", "0"]);
     assert_eq!((&pruned["tasks"], &pruned["sessions"]), (&json!(1), &json!(0)));
     let left = terminal.data(&["tasks"]);
-    assert_eq!((left["items"].as_array().unwrap().len(), &left["items"][0]["title"]), (1, &json!("open")));
+    assert_eq!(
+        (left["items"].as_array().unwrap().len(), &left["items"][0]["title"]),
+        (1, &json!("open"))
+    );
 }
 
 /// Returns the number of keys in a namespace.
 fn keys(server: &RedisServer, namespace: &str) -> usize {
-    let found =
-        Command::new("redis-cli").args(["-u", &server.url(), "keys", &format!("ac:{{{namespace}}}:*")]).output();
-    String::from_utf8(found.unwrap().stdout).unwrap().lines().filter(|line| !line.is_empty()).count()
+    let found = Command::new("redis-cli")
+        .args(["-u", &server.url(), "keys", &format!("ac:{{{namespace}}}:*")])
+        .output();
+    String::from_utf8(found.unwrap().stdout)
+        .unwrap()
+        .lines()
+        .filter(|line| !line.is_empty())
+        .count()
 }
 
 #[test]
@@ -164,7 +196,10 @@ fn purge_on_redis_deletes_one_namespace_and_leaves_the_other() {
         of(namespace).data(&["tasks", "add", "Sell"]);
         assert_eq!(of(namespace).data(&["store"])["engine"], "redis");
     }
-    let (before, dir) = (keys(&server, "shop2"), repository.root().join(".git/agentcoord/namespaces"));
+    let (before, dir) = (
+        keys(&server, "shop2"),
+        repository.root().join(".git/agentcoord/namespaces"),
+    );
     let said = of("shop").run(&["store", "purge"]);
     assert_eq!(said.exit, 5, "{}", said.stderr);
     let url = server.url();
@@ -195,18 +230,29 @@ fn purge_needs_the_namespace_as_a_flag_and_no_live_session() {
     ann.data(&["agents", "register"]);
     let said = terminal.run(&["store", "purge", "--yes"]);
     assert_eq!(said.exit, 2, "{}", said.stderr);
-    assert!(said.stderr.contains("agentcoord store purge --namespace shop --yes"), "{}", said.stderr);
+    assert!(
+        said.stderr.contains("agentcoord store purge --namespace shop --yes"),
+        "{}",
+        said.stderr
+    );
     let shop = ["store", "purge", "--yes", "--namespace", "shop"];
     let said = ann.run(&shop);
     assert!(said.exit == 5 && said.stderr.contains("for people"), "{}", said.stderr);
     let said = terminal.run(&shop);
-    assert!(said.exit == 5 && said.stderr.contains("1 live sessions"), "{}", said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("1 live sessions"),
+        "{}",
+        said.stderr
+    );
     let said = terminal.run(&["store", "purge", "--yes", "--namespace", "shpo"]);
     assert!(said.exit == 2 && said.stderr.contains("shop"), "{}", said.stderr);
     assert!(!repository.root().join(".git/agentcoord/namespaces/shpo").exists());
     ann.data(&["agents", "deregister"]);
     let purged = terminal.data(&shop);
-    assert_eq!((&purged["namespace"], &purged["keys"], &purged["redis"]), (&json!("shop"), &json!(0), &json!(null)));
+    assert_eq!(
+        (&purged["namespace"], &purged["keys"], &purged["redis"]),
+        (&json!("shop"), &json!(0), &json!(null))
+    );
     assert!(!repository.root().join(".git/agentcoord/namespaces/shop").exists());
     assert_eq!(terminal.data(&["agents", "--all"])["items"], json!([]));
 }
@@ -215,7 +261,11 @@ fn purge_needs_the_namespace_as_a_flag_and_no_live_session() {
 fn purge_on_files_deletes_the_copy_that_redis_has_from_before() {
     let server = RedisServer::start();
     let repository = Repository::new();
-    let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url()).flag("--namespace").flag("shop");
+    let terminal = repository
+        .bare()
+        .variable("AGENTCOORD_REDIS_URL", &server.url())
+        .flag("--namespace")
+        .flag("shop");
     terminal.data(&["tasks", "add", "Sell"]);
     terminal.data(&["store", "use", "files"]);
     assert!(keys(&server, "shop") > 0);
@@ -228,14 +278,30 @@ fn purge_on_files_deletes_the_copy_that_redis_has_from_before() {
 fn interrupted_purge_closes_the_namespace_and_is_finished_by_the_next() {
     let server = RedisServer::start();
     let repository = Repository::new();
-    let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url()).flag("--namespace").flag("shop");
+    let terminal = repository
+        .bare()
+        .variable("AGENTCOORD_REDIS_URL", &server.url())
+        .flag("--namespace")
+        .flag("shop");
     terminal.data(&["tasks", "add", "Sell"]);
     // The state after the first step of a purge.
-    for words in [&["hset", "ac:{shop}:meta", "closed", "1", "leaving", "1"][..], &["del", "ac:{shop}:1:index"]] {
-        Command::new("redis-cli").args(["-u", &server.url()]).args(words).output().unwrap();
+    for words in [
+        &["hset", "ac:{shop}:meta", "closed", "1", "leaving", "1"][..],
+        &["del", "ac:{shop}:1:index"],
+    ] {
+        Command::new("redis-cli")
+            .args(["-u", &server.url()])
+            .args(words)
+            .output()
+            .unwrap();
     }
     let said = terminal.run(&["tasks"]);
-    assert!(said.exit != 0 && said.stderr.contains("closed"), "{} {}", said.exit, said.stderr);
+    assert!(
+        said.exit != 0 && said.stderr.contains("closed"),
+        "{} {}",
+        said.exit,
+        said.stderr
+    );
     terminal.data(&["store", "purge", "--yes"]);
     assert_eq!(keys(&server, "shop"), 0);
     assert_eq!(terminal.data(&["tasks"])["items"], json!([]));
@@ -256,7 +322,10 @@ fn retention_follows_the_project_and_the_environment() {
     assert_eq!(terminal.data(&["store", "prune"])["tasks"], 1);
     assert_eq!(terminal.data(&["store", "prune", "--keep", "1"])["tasks"], 1);
     assert_eq!(terminal.data(&["store", "prune"])["tasks"], 0);
-    assert_eq!(terminal.variable("AGENTCOORD_RETENTION", "0").data(&["store", "prune"])["tasks"], 1);
+    assert_eq!(
+        terminal.variable("AGENTCOORD_RETENTION", "0").data(&["store", "prune"])["tasks"],
+        1
+    );
 }
 
 #[test]
@@ -266,7 +335,11 @@ fn redis_that_wants_a_password_says_how_to_give_it() {
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     let said = terminal.run(&["status"]);
-    assert!(said.exit == 5 && said.stderr.contains("needs a password; put it into the URL"), "{}", said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("needs a password; put it into the URL"),
+        "{}",
+        said.stderr
+    );
     assert!(!said.stderr.contains("HELLO"), "{}", said.stderr);
 }
 

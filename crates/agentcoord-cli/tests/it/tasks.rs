@@ -16,18 +16,40 @@ fn life_of_a_task(repository: &Repository, terminal: &Terminal) -> Transcript {
     transcript.run(
         "ann",
         &ann,
-        &["tasks", "add", "Rotate keys", "--tag", "backend", "--priority", "5", "--backoff", "0"],
+        &[
+            "tasks",
+            "add",
+            "Rotate keys",
+            "--tag",
+            "backend",
+            "--priority",
+            "5",
+            "--backoff",
+            "0",
+        ],
     );
     let first = ann.data(&["tasks"])["items"][0]["id"].as_str().unwrap().to_owned();
     let payload = r#"{"file":"src/a.rs"}"#;
-    transcript.run("ann", &ann, &["tasks", "add", "Tidy up", "--payload", payload, "--requires", "rust"]);
+    transcript.run(
+        "ann",
+        &ann,
+        &["tasks", "add", "Tidy up", "--payload", payload, "--requires", "rust"],
+    );
     transcript.run("ben", &ben, &["tasks", "claim", "--tag", "frontend"]);
-    transcript.run("ben", &ben, &["tasks", "claim", "--tag", "backend", "--tag", "frontend"]);
+    transcript.run(
+        "ben",
+        &ben,
+        &["tasks", "claim", "--tag", "backend", "--tag", "frontend"],
+    );
     transcript.run("ann", &ann, &["tasks", "claim", &first]);
     transcript.run("ann", &ann, &["tasks", "done", &first]);
     transcript.run("ann", &ann, &["tasks", "done", &first, "--json"]);
     transcript.run("ben", &ben, &["tasks", "start", &first]);
-    transcript.run("ben", &ben, &["tasks", "progress", &first, "-m", "halfway", "--percent", "50"]);
+    transcript.run(
+        "ben",
+        &ben,
+        &["tasks", "progress", &first, "-m", "halfway", "--percent", "50"],
+    );
     transcript.run("ben", &ben, &["tasks", "extend", &first, "3h"]);
     transcript.run("ann", &ann, &["tasks", "--by", "ben"]);
     transcript.run("ben", &ben, &["tasks", "release", &first]);
@@ -60,9 +82,15 @@ fn task_lives_from_add_to_done_on_redis_with_the_same_words() {
 fn one_task_raced_for_by_many_processes_is_claimed_once() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let id = terminal.data(&["tasks", "add", "One for all"])["task"]["id"].as_str().unwrap().to_owned();
+    let id = terminal.data(&["tasks", "add", "One for all"])["task"]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     let names: Vec<String> = (0..6).map(|n| format!("racer-{n}")).collect();
-    let racers: Vec<_> = names.iter().map(|name| terminal.agent(name).start(&["tasks", "claim", &id])).collect();
+    let racers: Vec<_> = names
+        .iter()
+        .map(|name| terminal.agent(name).start(&["tasks", "claim", &id]))
+        .collect();
     let mut exits: Vec<i32> = racers.into_iter().map(|racer| racer.finish().exit).collect();
     exits.sort_unstable();
     assert_eq!(exits, [0, 4, 4, 4, 4, 4]);
@@ -88,9 +116,20 @@ fn agents_get_tasks_whose_files_are_free() {
     let claimed = |name: &str| terminal.agent(name).data(&["tasks", "claim"])["task"].clone();
     assert_eq!(claimed("ann")["title"], "parse times");
     let second = claimed("ben");
-    assert_eq!((&second["title"], &second["touches"]), (&json!("parse numbers"), &json!(["src/number.rs"])));
-    assert_eq!(claimed("eve")["title"], "change locked files", "her own lock is no reason to pass it over");
-    assert_eq!(claimed("cat")["title"], "print times", "no task is kept from an agent without another one");
+    assert_eq!(
+        (&second["title"], &second["touches"]),
+        (&json!("parse numbers"), &json!(["src/number.rs"]))
+    );
+    assert_eq!(
+        claimed("eve")["title"],
+        "change locked files",
+        "her own lock is no reason to pass it over"
+    );
+    assert_eq!(
+        claimed("cat")["title"],
+        "print times",
+        "no task is kept from an agent without another one"
+    );
     let outside = terminal.run(&["tasks", "add", "Elsewhere", "--touches", "../other/file"]);
     assert_eq!(outside.exit, 2, "{}", outside.stderr);
 }
@@ -108,7 +147,10 @@ fn waiting_claim_gets_a_task_that_is_added_later() {
     assert_eq!(said.exit, 0, "{}", said.stderr);
     let answer: serde_json::Value = serde_json::from_str(&said.stdout).unwrap();
     assert_eq!(answer["data"]["task"]["title"], "This one");
-    assert!(answer["data"]["task"]["deadline"].is_string(), "a claim from a command line has an end");
+    assert!(
+        answer["data"]["task"]["deadline"].is_string(),
+        "a claim from a command line has an end"
+    );
 }
 
 #[test]
@@ -120,7 +162,10 @@ fn claim_that_waits_in_vain_says_so_and_leaves_the_queue() {
     let answer: serde_json::Value = serde_json::from_str(&said.stdout).unwrap();
     assert_eq!((&answer["ok"], &answer["data"]["task"]), (&json!(true), &json!(null)));
     let id = ann.data(&["tasks", "add", "Too late"])["task"]["id"].clone();
-    assert_eq!(ann.data(&["tasks", "show", id.as_str().unwrap()])["task"]["status"], "pending");
+    assert_eq!(
+        ann.data(&["tasks", "show", id.as_str().unwrap()])["task"]["status"],
+        "pending"
+    );
 }
 
 #[test]
@@ -129,7 +174,10 @@ fn token_of_an_earlier_claim_is_stale() {
     let ann = repository.terminal().agent("ann");
     ann.data(&["tasks", "add", "Twice"]);
     let claim = ann.data(&["tasks", "claim"]);
-    let (id, token) = (claim["task"]["id"].as_str().unwrap().to_owned(), claim["task"]["token"].to_string());
+    let (id, token) = (
+        claim["task"]["id"].as_str().unwrap().to_owned(),
+        claim["task"]["token"].to_string(),
+    );
     ann.data(&["tasks", "release", &id]);
     ann.data(&["tasks", "claim", &id]);
     let said = ann.run(&["tasks", "done", &id, "--token", &token]);
@@ -153,7 +201,16 @@ fn long_texts_come_from_stdin_and_files() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     std::fs::write(repository.root().join("payload.json"), r#"{"n":[1,2]}"#).unwrap();
-    let words = ["--json", "tasks", "add", "Long", "--description", "-", "--payload", "@payload.json"];
+    let words = [
+        "--json",
+        "tasks",
+        "add",
+        "Long",
+        "--description",
+        "-",
+        "--payload",
+        "@payload.json",
+    ];
     let mut child = terminal.command(&words).stdin(Stdio::piped()).spawn().unwrap();
     child.stdin.take().unwrap().write_all(b"two\nlines").unwrap();
     let output = child.wait_with_output().unwrap();
@@ -198,7 +255,9 @@ fn import_with_bad_lines_names_them_and_writes_nothing() {
 fn import_goes_on_where_it_stopped_and_makes_no_duplicates() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let lines: Vec<String> = (0..250).map(|n| format!(r#"{{"title":"task {}","tags":["t"]}}"#, n % 7)).collect();
+    let lines: Vec<String> = (0..250)
+        .map(|n| format!(r#"{{"title":"task {}","tags":["t"]}}"#, n % 7))
+        .collect();
     let file = repository.root().join("tasks.jsonl");
     // As if the first import had been interrupted after a chunk.
     std::fs::write(&file, lines[..100].join("\n")).unwrap();
@@ -226,8 +285,18 @@ fn listing_goes_on_page_by_page_without_gaps() {
         words.extend(cursor.as_deref().into_iter().flat_map(|c| ["--cursor", c]));
         let page = terminal.data(&words);
         assert_eq!(page["total"], 25, "each page says how many there are");
-        assert!(page["cursor"].as_str().is_none_or(|cursor| cursor.len() < 40), "{}", page["cursor"]);
-        titles.extend(page["items"].as_array().unwrap().iter().map(|t| t["title"].as_str().unwrap().to_owned()));
+        assert!(
+            page["cursor"].as_str().is_none_or(|cursor| cursor.len() < 40),
+            "{}",
+            page["cursor"]
+        );
+        titles.extend(
+            page["items"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|t| t["title"].as_str().unwrap().to_owned()),
+        );
         cursor = page["cursor"].as_str().map(str::to_owned);
         if cursor.is_none() {
             break;
@@ -235,8 +304,16 @@ fn listing_goes_on_page_by_page_without_gaps() {
     }
     let expected: Vec<String> = (0..25).map(|n| format!("task {n:02}")).collect();
     assert_eq!(titles, expected);
-    for (filter, total) in [(["--text", "task 1"], 10), (["--status", "pending"], 25), (["--tag", "none"], 0)] {
-        assert_eq!(terminal.data(&[&["tasks", "--limit", "1"][..], &filter].concat())["total"], total, "{filter:?}");
+    for (filter, total) in [
+        (["--text", "task 1"], 10),
+        (["--status", "pending"], 25),
+        (["--tag", "none"], 0),
+    ] {
+        assert_eq!(
+            terminal.data(&[&["tasks", "--limit", "1"][..], &filter].concat())["total"],
+            total,
+            "{filter:?}"
+        );
     }
     let said = terminal.run(&["tasks", "--limit", "1"]).stdout;
     assert!(said.contains("1 of 25   next page: --cursor "), "{said}");
@@ -248,7 +325,12 @@ fn task_is_found_by_a_unique_prefix_of_its_id() {
     let ann = repository.terminal().agent("ann");
     // With more ids than first digits, one digit is ambiguous.
     let ids: Vec<String> = (0..17)
-        .map(|n| ann.data(&["tasks", "add", &format!("task {n}")])["task"]["id"].as_str().unwrap().to_owned())
+        .map(|n| {
+            ann.data(&["tasks", "add", &format!("task {n}")])["task"]["id"]
+                .as_str()
+                .unwrap()
+                .to_owned()
+        })
         .collect();
     let unique = |id: &str| {
         let is_unique = |end: &usize| ids.iter().filter(|other| other.starts_with(&id[..*end])).count() == 1;
@@ -256,10 +338,20 @@ fn task_is_found_by_a_unique_prefix_of_its_id() {
     };
     assert_eq!(ann.data(&["tasks", "claim", &unique(&ids[3])])["task"]["id"], ids[3]);
     assert_eq!(ann.data(&["tasks", "done", &unique(&ids[3])])["task"]["id"], ids[3]);
-    assert_eq!(ann.data(&["tasks", "show", &unique(&ids[3])])["task"]["status"], "completed");
-    let twice = ids.iter().find(|id| ids.iter().filter(|other| other[..1] == id[..1]).count() > 1).unwrap();
+    assert_eq!(
+        ann.data(&["tasks", "show", &unique(&ids[3])])["task"]["status"],
+        "completed"
+    );
+    let twice = ids
+        .iter()
+        .find(|id| ids.iter().filter(|other| other[..1] == id[..1]).count() > 1)
+        .unwrap();
     let said = ann.run(&["tasks", "show", &twice[..1]]);
-    assert!(said.exit == 2 && said.stderr.contains("is ambiguous"), "{}", said.stderr);
+    assert!(
+        said.exit == 2 && said.stderr.contains("is ambiguous"),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -269,7 +361,11 @@ fn words_that_people_use_for_tasks_are_understood() {
     let task = ann.data(&["tasks", "add", "Tidy up", "--tag", "docs", "--priority", "high"])["task"].take();
     assert_eq!(task["priority"], 5);
     let said = ann.run(&["tasks", "claim", "docs"]);
-    assert!(said.exit == 2 && said.stderr.contains("agentcoord tasks claim --tag docs"), "{}", said.stderr);
+    assert!(
+        said.exit == 2 && said.stderr.contains("agentcoord tasks claim --tag docs"),
+        "{}",
+        said.stderr
+    );
     ann.data(&["tasks", "claim", "--tag", "docs"]);
     let id = task["id"].as_str().unwrap();
     ann.data(&["tasks", "done", id, "--result", "Fixed, see notes"]);

@@ -58,17 +58,24 @@ impl Repository {
 
     /// Returns a terminal on a Redis that several hosts may share.
     pub(crate) fn on_redis(&self, url: &str) -> Terminal {
-        let terminal = self.bare().variable("AGENTCOORD_BACKEND", "redis").variable("AGENTCOORD_NAMESPACE", "shared");
+        let terminal = self
+            .bare()
+            .variable("AGENTCOORD_BACKEND", "redis")
+            .variable("AGENTCOORD_NAMESPACE", "shared");
         terminal.variable("AGENTCOORD_REDIS_URL", url)
     }
 
     /// Returns a terminal without any flags.
     pub(crate) fn bare(&self) -> Terminal {
         let home = self.dir.path().join("home").display().to_string();
-        Terminal { cwd: self.root(), flags: Vec::new(), variables: Vec::new() }
-            .variable("HOME", &home)
-            .variable("PATH", &std::env::var("PATH").unwrap())
-            .variable("COLUMNS", "100")
+        Terminal {
+            cwd: self.root(),
+            flags: Vec::new(),
+            variables: Vec::new(),
+        }
+        .variable("HOME", &home)
+        .variable("PATH", &std::env::var("PATH").unwrap())
+        .variable("COLUMNS", "100")
     }
 }
 
@@ -98,7 +105,11 @@ pub(crate) fn hook(terminal: &Terminal, words: &[&str], text: &[u8]) -> Said {
     drop(child.stdin.take().unwrap().write_all(text));
     let output = child.wait_with_output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    Said { stdout: text(output.stdout), stderr: text(output.stderr), exit: output.status.code().unwrap() }
+    Said {
+        stdout: text(output.stdout),
+        stderr: text(output.stderr),
+        exit: output.status.code().unwrap(),
+    }
 }
 
 impl Terminal {
@@ -162,7 +173,10 @@ impl Terminal {
         while let Ok(read @ 1..) = person.read(&mut bytes) {
             shown.extend_from_slice(&bytes[..read]);
         }
-        Said { stderr: String::from_utf8(shown).unwrap(), ..running.finish() }
+        Said {
+            stderr: String::from_utf8(shown).unwrap(),
+            ..running.finish()
+        }
     }
 
     /// Starts a command.
@@ -198,7 +212,10 @@ fn terminal_device() -> (File, File) {
     grantpt(&person).unwrap();
     unlockpt(&person).unwrap();
     let name = ptsname(&person, Vec::new()).unwrap().into_string().unwrap();
-    (File::from(person), File::options().read(true).write(true).open(name).unwrap())
+    (
+        File::from(person),
+        File::options().read(true).write(true).open(name).unwrap(),
+    )
 }
 
 /// A running command, which is killed when the test fails.
@@ -219,7 +236,10 @@ impl Running {
     /// Reads stderr until a line contains some text.
     pub(crate) fn read_error_up_to(&mut self, text: &str) {
         let lines = BufReader::new(self.0.stderr.as_mut().unwrap()).lines();
-        assert!(lines.map_while(Result::ok).any(|line| line.contains(text)), "stderr ended without `{text}`");
+        assert!(
+            lines.map_while(Result::ok).any(|line| line.contains(text)),
+            "stderr ended without `{text}`"
+        );
     }
 
     pub(crate) fn child(&mut self) -> &mut Child {
@@ -239,7 +259,11 @@ impl Running {
         let stdout = read(self.0.stdout.take().map(|s| Box::new(s) as Box<dyn Read + Send>));
         let stderr = read(self.0.stderr.take().map(|s| Box::new(s) as Box<dyn Read + Send>));
         let status = self.0.wait().unwrap();
-        Said { stdout: stdout.join().unwrap(), stderr: stderr.join().unwrap(), exit: code(status) }
+        Said {
+            stdout: stdout.join().unwrap(),
+            stderr: stderr.join().unwrap(),
+            exit: code(status),
+        }
     }
 }
 
@@ -254,7 +278,9 @@ impl Drop for Running {
 
 fn code(status: ExitStatus) -> i32 {
     use std::os::unix::process::ExitStatusExt;
-    status.code().unwrap_or_else(|| panic!("ended by signal {:?}", status.signal()))
+    status
+        .code()
+        .unwrap_or_else(|| panic!("ended by signal {:?}", status.signal()))
 }
 
 /// Calls and answers, in the form of a snapshot.
@@ -265,7 +291,10 @@ pub(crate) struct Transcript {
 
 impl Transcript {
     pub(crate) fn new(repository: &Repository) -> Self {
-        Self { text: String::new(), root: repository.root().display().to_string() }
+        Self {
+            text: String::new(),
+            root: repository.root().display().to_string(),
+        }
     }
 
     /// Runs a command, and records the call, its answer and its exit code.
@@ -278,9 +307,16 @@ impl Transcript {
     pub(crate) fn note(&mut self, who: &str, words: &[&str], said: &Said) {
         let words: Vec<String> = words
             .iter()
-            .map(|w| if w.contains([' ', '"']) || w.is_empty() { format!("'{w}'") } else { (*w).to_owned() })
+            .map(|w| {
+                if w.contains([' ', '"']) || w.is_empty() {
+                    format!("'{w}'")
+                } else {
+                    (*w).to_owned()
+                }
+            })
             .collect();
-        self.text.push_str(&format!("{who}$ agentcoord {}\n{}", words.join(" "), said.stdout));
+        self.text
+            .push_str(&format!("{who}$ agentcoord {}\n{}", words.join(" "), said.stdout));
         for line in said.stderr.lines() {
             self.text.push_str(&format!("! {line}\n"));
         }
@@ -313,5 +349,13 @@ pub(crate) fn check_snapshot(name: &str, text: &str, root: &str) {
 }
 
 fn regex_escape(text: &str) -> String {
-    text.chars().flat_map(|c| if c.is_alphanumeric() || c == '/' { vec![c] } else { vec!['\\', c] }).collect()
+    text.chars()
+        .flat_map(|c| {
+            if c.is_alphanumeric() || c == '/' {
+                vec![c]
+            } else {
+                vec!['\\', c]
+            }
+        })
+        .collect()
 }

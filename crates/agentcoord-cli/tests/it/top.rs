@@ -14,7 +14,9 @@ const LARGE: (u16, u16) = (160, 50);
 fn with_request() -> (Repository, Running, Running, Screen) {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let agent = terminal.agent("ann").start(&["approvals", "request", "deploy", "v2", "--wait", "10m"]);
+    let agent = terminal
+        .agent("ann")
+        .start(&["approvals", "request", "deploy", "v2", "--wait", "10m"]);
     let (top, mut screen) = terminal.on_screen(SMALL, &["top"]);
     screen.shows("deploy: v2");
     (repository, agent, top, screen)
@@ -36,12 +38,25 @@ fn quit(top: Running, mut screen: Screen) {
 fn what_needs_a_person_comes_first_with_four_agents() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let diff = format!("--- a/key.sql\n+++ b/key.sql\n@@ -1 +1,60 @@\n-old\n{}", "+a new line\n".repeat(60));
+    let diff = format!(
+        "--- a/key.sql\n+++ b/key.sql\n@@ -1 +1,60 @@\n-old\n{}",
+        "+a new line\n".repeat(60)
+    );
     std::fs::write(repository.root().join("key.diff"), diff).unwrap();
-    terminal.agent("dull-gecko").data(&["agents", "register", "--role", "Reviewer"]);
-    terminal.agent("calm-swift").data(&["agents", "register", "--working-on", "Search"]);
-    terminal.agent("amber-otter").data(&["locks", "acquire", "src/token.rs", "-m", "rotate keys"]);
-    ask(&terminal, "brave-heron", &["migration", "Run migration 42 on staging", "--diff", "@key.diff"]);
+    terminal
+        .agent("dull-gecko")
+        .data(&["agents", "register", "--role", "Reviewer"]);
+    terminal
+        .agent("calm-swift")
+        .data(&["agents", "register", "--working-on", "Search"]);
+    terminal
+        .agent("amber-otter")
+        .data(&["locks", "acquire", "src/token.rs", "-m", "rotate keys"]);
+    ask(
+        &terminal,
+        "brave-heron",
+        &["migration", "Run migration 42 on staging", "--diff", "@key.diff"],
+    );
     let sizes = [("top_80", SMALL, "backend"), ("top_160", LARGE, "more lines below")];
     // All start at once, so that all show the same ages.
     let started = sizes.map(|(name, size, last)| (name, terminal.on_screen(size, &["top"]), last));
@@ -94,7 +109,12 @@ fn reason_of_a_rejection_reaches_the_agent() {
     screen.press("\r");
     screen.shows("done: agentcoord reject");
     let said = agent.finish();
-    assert!(said.exit == 5 && said.stdout.contains("not now"), "{} {}", said.stdout, said.stderr);
+    assert!(
+        said.exit == 5 && said.stdout.contains("not now"),
+        "{} {}",
+        said.stdout,
+        said.stderr
+    );
     quit(top, screen);
 }
 
@@ -108,7 +128,13 @@ fn marked_rows_are_approved_together() {
     screen.press("\r");
     screen.shows("done: agentcoord approve");
     assert_eq!(agent.finish().exit, 0);
-    assert_eq!(repository.terminal().data(&["approvals"])["items"].as_array().unwrap().len(), 0);
+    assert_eq!(
+        repository.terminal().data(&["approvals"])["items"]
+            .as_array()
+            .unwrap()
+            .len(),
+        0
+    );
     quit(top, screen);
 }
 
@@ -158,7 +184,11 @@ fn foreign_text_cannot_control_the_terminal() {
     terminal.agent("ann").data(&["agents", "update", "--working-on", evil]);
     ask(&terminal, "ann", &["deploy", evil, "--diff", "@evil.diff"]);
     let (top, mut screen) = terminal.on_screen(LARGE, &["top"]);
-    for (keys, wanted) in [("", r"deploy: \u{1b}]0;owned"), ("\r", "more lines below"), ("G", "日本語 e\u{301}")] {
+    for (keys, wanted) in [
+        ("", r"deploy: \u{1b}]0;owned"),
+        ("\r", "more lines below"),
+        ("G", "日本語 e\u{301}"),
+    ] {
         screen.press(keys);
         screen.shows(wanted);
     }
@@ -212,5 +242,9 @@ fn outage_is_shown_above_the_last_answer() {
 #[test]
 fn top_without_a_terminal_names_another_command() {
     let said = Repository::new().terminal().run(&["top"]);
-    assert!(said.exit == 2 && said.stderr.contains("agentcoord status"), "{}", said.stderr);
+    assert!(
+        said.exit == 2 && said.stderr.contains("agentcoord status"),
+        "{}",
+        said.stderr
+    );
 }

@@ -14,7 +14,9 @@ fn agree(terminal: &Terminal) -> String {
 
 fn git(dir: &Path, words: &[&str]) {
     let mut git = Command::new("git");
-    git.args(["-c", "user.name=m", "-c", "user.email=m@m"]).args(words).current_dir(dir);
+    git.args(["-c", "user.name=m", "-c", "user.email=m@m"])
+        .args(words)
+        .current_dir(dir);
     assert!(git.output().unwrap().status.success(), "git {words:?}");
 }
 
@@ -50,7 +52,10 @@ fn answer_does_not_cover_a_key_that_the_program_does_not_know() {
     configure(&repository.root(), "namespace = 'shop'\n");
     let digest = terminal.typing("y", &["-o", "id", "trust"]).stdout;
     // A version that knows the key has another digest, and asks again.
-    configure(&repository.root(), "namespace = 'shop'\nnew_server = 'redis://elsewhere'\n");
+    configure(
+        &repository.root(),
+        "namespace = 'shop'\nnew_server = 'redis://elsewhere'\n",
+    );
     assert_eq!(terminal.run(&["-o", "id", "trust"]).stdout, digest);
     assert_eq!(terminal.run(&["tasks"]).exit, 0);
 }
@@ -116,7 +121,11 @@ fn agents_are_never_asked_and_get_no_way_around() {
         }
     }
     let script = person.run(&["trust"]);
-    assert!(script.exit == 5 && script.stderr.contains("a person at a terminal"), "{}", script.stderr);
+    assert!(
+        script.exit == 5 && script.stderr.contains("a person at a terminal"),
+        "{}",
+        script.stderr
+    );
     not_trusted(&person.run(&["tasks"]));
 }
 
@@ -125,11 +134,16 @@ fn digest_in_the_environment_covers_nothing_that_a_change_brings() {
     let repository = Repository::new();
     configure(&repository.root(), "namespace = 'shop'\n");
     let agreed = repository.terminal().typing("y", &["-o", "id", "trust"]);
-    let machine = repository.terminal().variable("XDG_STATE_HOME", repository.root().join("fresh").to_str().unwrap());
+    let machine = repository
+        .terminal()
+        .variable("XDG_STATE_HOME", repository.root().join("fresh").to_str().unwrap());
     not_trusted(&machine.run(&["tasks"]));
     let machine = machine.variable("AGENTCOORD_TRUST", agreed.stdout.trim());
     machine.data(&["tasks"]);
-    configure(&repository.root(), "namespace = 'shop'\nredis_url = 'redis://elsewhere'\n");
+    configure(
+        &repository.root(),
+        "namespace = 'shop'\nredis_url = 'redis://elsewhere'\n",
+    );
     let refused = machine.run(&["tasks"]);
     not_trusted(&refused);
     assert!(refused.stderr.contains("digest of other values"), "{}", refused.stderr);
@@ -139,16 +153,30 @@ fn digest_in_the_environment_covers_nothing_that_a_change_brings() {
 fn flags_variables_and_own_configuration_need_no_answer() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    configure(&repository.root(), "namespace = 'shop'\noutput = 'json'\ncolor = 'never'\n");
+    configure(
+        &repository.root(),
+        "namespace = 'shop'\noutput = 'json'\ncolor = 'never'\n",
+    );
     not_trusted(&terminal.run(&["tasks"]));
     let said = terminal.clone().flag("--namespace").flag("mine").run(&["tasks"]);
-    assert!(said.exit == 0 && said.stdout.starts_with('{'), "what only concerns the output counts: {}", said.stderr);
-    terminal.clone().variable("AGENTCOORD_NAMESPACE", "mine").data(&["tasks"]);
+    assert!(
+        said.exit == 0 && said.stdout.starts_with('{'),
+        "what only concerns the output counts: {}",
+        said.stderr
+    );
+    terminal
+        .clone()
+        .variable("AGENTCOORD_NAMESPACE", "mine")
+        .data(&["tasks"]);
 
     std::fs::remove_file(repository.root().join(".agentcoord/config.toml")).unwrap();
     let own = repository.neighbour("own");
     std::fs::create_dir(own.join("agentcoord")).unwrap();
-    std::fs::write(own.join("agentcoord/config.toml"), "state_dir = 'state'\nsigning_key = '~/.ssh/key'\n").unwrap();
+    std::fs::write(
+        own.join("agentcoord/config.toml"),
+        "state_dir = 'state'\nsigning_key = '~/.ssh/key'\n",
+    )
+    .unwrap();
     let terminal = terminal.variable("XDG_CONFIG_HOME", own.to_str().unwrap());
     terminal.data(&["tasks"]);
     assert!(own.join("agentcoord/state/namespaces").is_dir());
@@ -161,22 +189,43 @@ fn repository_never_names_the_agent_or_the_key_that_signs() {
         configure(&repository.root(), &format!("{key} = 'x'\n"));
         let said = repository.terminal().run(&["status"]);
         let variable = format!("AGENTCOORD_{}", key.to_uppercase());
-        assert!(said.exit == 2 && said.stderr.contains(&variable), "{} {}", said.exit, said.stderr);
+        assert!(
+            said.exit == 2 && said.stderr.contains(&variable),
+            "{} {}",
+            said.exit,
+            said.stderr
+        );
     }
 }
 
 #[test]
 fn origin_tells_what_does_not_count_yet() {
     let repository = Repository::new();
-    configure(&repository.root(), "namespace = 'shop'\noutput = 'table'\nredis_url = 'redis://u:s3cret@there'\n");
+    configure(
+        &repository.root(),
+        "namespace = 'shop'\noutput = 'table'\nredis_url = 'redis://u:s3cret@there'\n",
+    );
     let terminal = repository.terminal();
     let settings = terminal.data(&["config", "show"]);
-    let waiting = settings["items"].as_array().unwrap().iter().filter(|item| item["counts"] == false);
-    assert_eq!(waiting.map(|item| item["key"].as_str().unwrap()).collect::<Vec<_>>(), ["namespace", "redis_url"]);
+    let waiting = settings["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|item| item["counts"] == false);
+    assert_eq!(
+        waiting.map(|item| item["key"].as_str().unwrap()).collect::<Vec<_>>(),
+        ["namespace", "redis_url"]
+    );
     let shown = terminal.run(&["config"]).stdout;
-    assert!(shown.contains("shop (not approved yet)") && !shown.contains("s3cret"), "{shown}");
+    assert!(
+        shown.contains("shop (not approved yet)") && !shown.contains("s3cret"),
+        "{shown}"
+    );
     let refused = terminal.run(&["status"]).stderr;
-    assert!(refused.contains(".agentcoord/config.toml sets namespace, redis_url"), "{refused}");
+    assert!(
+        refused.contains(".agentcoord/config.toml sets namespace, redis_url"),
+        "{refused}"
+    );
 }
 
 #[test]

@@ -45,12 +45,30 @@ fn commands_of_two_repositories_take_turns() {
         "{}",
         said.stderr
     );
-    let late = other.run(&["locks", "run", "@machine/build", "--wait", "100ms", "-E", "75", "--", "true"]);
-    assert!(late.exit == 75 && late.stderr.contains("amber runs sh -c"), "{} {}", late.exit, late.stderr);
+    let late = other.run(&[
+        "locks",
+        "run",
+        "@machine/build",
+        "--wait",
+        "100ms",
+        "-E",
+        "75",
+        "--",
+        "true",
+    ]);
+    assert!(
+        late.exit == 75 && late.stderr.contains("amber runs sh -c"),
+        "{} {}",
+        late.exit,
+        late.stderr
+    );
     let next = other.start(&["locks", "run", "@machine/build", "--", "echo", "mine"]);
     other.until(&["status"], |status| status["machine"][0]["waiting"] == 1);
     let status = one.run(&["status"]).stdout;
-    assert!(status.contains("machine @machine/build 1 of 1 used, 1 waiting: amber runs sh -c"), "{status}");
+    assert!(
+        status.contains("machine @machine/build 1 of 1 used, 1 waiting: amber runs sh -c"),
+        "{status}"
+    );
     first.signal(Signal::TERM);
     first.finish();
     let said = next.finish();
@@ -61,7 +79,10 @@ fn commands_of_two_repositories_take_turns() {
 fn slot_belongs_to_the_command_and_not_to_the_process_that_has_started_it() {
     let (_repositories, [one, other]) = two();
     // A command inside of the turn uses the same slot as soon as the keeper knows the command.
-    let inner = format!("{} locks run @machine/build --wait 0 -- true", env!("CARGO_BIN_EXE_agentcoord"));
+    let inner = format!(
+        "{} locks run @machine/build --wait 0 -- true",
+        env!("CARGO_BIN_EXE_agentcoord")
+    );
     let script = format!("until {inner}; do :; done 2>/dev/null; echo $$; exec sleep 600 >/dev/null 2>&1");
     let mut first = one.start(&["locks", "run", "@machine/build", "--", "sh", "-c", &script]);
     let mut lines = BufReader::new(first.child().stdout.take().unwrap()).lines();
@@ -85,7 +106,9 @@ fn each_command_has_its_own_slot_and_a_checkout_keeps_it() {
         running.finish();
     }
     // Both slots are free as soon as both keepers have seen the end of their commands.
-    one.until(&["status"], |status| status["machine"].as_array().is_none_or(Vec::is_empty));
+    one.until(&["status"], |status| {
+        status["machine"].as_array().is_none_or(Vec::is_empty)
+    });
     let (running, slot) = begun(&other, "@machine/port");
     assert_eq!(slot, "2", "the checkout had it last");
     running.signal(Signal::TERM);
@@ -98,7 +121,12 @@ fn person_takes_a_slot_from_a_command_that_goes_on() {
     let (running, _) = begun(&one, "@machine/build");
     let revoked = other.data(&["locks", "revoke", "@machine/build/1", "-m", "it hangs"]);
     assert_eq!(revoked["revoked"][0]["paths"][0], "@machine/build/1");
-    assert_eq!(other.run(&["locks", "run", "@machine/build", "--wait", "10s", "--", "true"]).exit, 0);
+    assert_eq!(
+        other
+            .run(&["locks", "run", "@machine/build", "--wait", "10s", "--", "true"])
+            .exit,
+        0
+    );
     running.signal(Signal::TERM);
     running.finish();
 }
@@ -118,7 +146,17 @@ fn command_inside_a_turn_uses_the_same_slot() {
     let (_repositories, [one, _]) = two();
     let program = env!("CARGO_BIN_EXE_agentcoord");
     let inner = format!("{program} locks run @machine/build -- sh -c 'echo $AGENTCOORD_SLOT'");
-    let said = one.run(&["locks", "run", "@machine/build", "--wait", "1m", "--", "sh", "-c", &inner]);
+    let said = one.run(&[
+        "locks",
+        "run",
+        "@machine/build",
+        "--wait",
+        "1m",
+        "--",
+        "sh",
+        "-c",
+        &inner,
+    ]);
     assert_eq!((said.exit, said.stdout.as_str()), (0, "1\n"), "{}", said.stderr);
 }
 
@@ -126,16 +164,29 @@ fn command_inside_a_turn_uses_the_same_slot() {
 fn bad_names_and_numbers_of_slots_are_explained() {
     let (repositories, [one, _]) = two();
     let run = |names: &[&str]| one.run(&[&["locks", "run"][..], names, &["--", "true"]].concat());
-    for names in [&["@machine/"][..], &["@machine/a b"], &["@machine/a/b"], &["@machine/build", "src/a.rs"]] {
+    for names in [
+        &["@machine/"][..],
+        &["@machine/a b"],
+        &["@machine/a/b"],
+        &["@machine/build", "src/a.rs"],
+    ] {
         let said = run(names);
-        assert!(said.exit == 2 && said.stderr.contains("@machine/"), "{names:?}: {}", said.stderr);
+        assert!(
+            said.exit == 2 && said.stderr.contains("@machine/"),
+            "{names:?}: {}",
+            said.stderr
+        );
     }
     let config = repositories[0].neighbour("home").join("config/agentcoord/config.toml");
     for (number, exit) in [("0", 0), ("10000", 2), ("-1", 2), ("\"two\"", 2)] {
         std::fs::write(&config, format!("[machine]\nbuild = {number}\n")).unwrap();
         let said = run(&["@machine/build"]);
         assert_eq!(said.exit, exit, "{number}: {}", said.stderr);
-        assert!(exit == 0 || said.stderr.contains("machine.build") && said.stderr.contains("0"), "{}", said.stderr);
+        assert!(
+            exit == 0 || said.stderr.contains("machine.build") && said.stderr.contains("0"),
+            "{}",
+            said.stderr
+        );
     }
 }
 
@@ -145,7 +196,11 @@ fn ask(terminal: &Terminal, session: &str, command: &str) -> String {
         "hook_event_name": "PreToolUse", "session_id": session, "cwd": terminal.cwd(),
         "tool_name": "Bash", "tool_input": {"command": command},
     });
-    let said = hook(terminal, &["hook", "claude-code", "shell"], event.to_string().as_bytes());
+    let said = hook(
+        terminal,
+        &["hook", "claude-code", "shell"],
+        event.to_string().as_bytes(),
+    );
     assert_eq!((said.exit, said.stderr.as_str()), (0, ""));
     said.stdout
 }
@@ -163,7 +218,12 @@ fn heavy_commands_of_coding_agents_wait_in_the_hook_until_the_one_before_has_end
         let waits = scope.spawn(|| ask(&other, "second", "cd src && make check"));
         one.until(&["status"], |status| status["machine"][0]["waiting"] == 1);
         assert_eq!(ask(&other, "third", "ls"), "", "light commands do not wait");
-        assert_eq!(other.run(&["locks", "run", "@machine/build", "--wait", "0", "--", "true"]).exit, 4);
+        assert_eq!(
+            other
+                .run(&["locks", "run", "@machine/build", "--wait", "0", "--", "true"])
+                .exit,
+            4
+        );
         assert!(!waits.is_finished());
         drop(build.stdin.take());
         build.wait().unwrap();
@@ -176,13 +236,26 @@ fn heavy_commands_of_coding_agents_wait_in_the_hook_until_the_one_before_has_end
 fn command_that_ends_at_once_gives_its_slot_back_with_the_event_after_it() {
     let (_repositories, [one, other]) = two();
     assert_eq!(ask(&one, "first", "make"), "");
-    assert_eq!(other.run(&["locks", "run", "@machine/build", "--wait", "0", "--", "true"]).exit, 4);
+    assert_eq!(
+        other
+            .run(&["locks", "run", "@machine/build", "--wait", "0", "--", "true"])
+            .exit,
+        4
+    );
     let event = json!({
         "hook_event_name": "PostToolUse", "session_id": "first", "cwd": one.cwd(),
         "tool_name": "Bash", "tool_input": {"command": "make"},
     });
-    assert_eq!(hook(&one, &["hook", "claude-code"], event.to_string().as_bytes()).exit, 0);
-    assert_eq!(other.run(&["locks", "run", "@machine/build", "--wait", "5s", "--", "true"]).exit, 0);
+    assert_eq!(
+        hook(&one, &["hook", "claude-code"], event.to_string().as_bytes()).exit,
+        0
+    );
+    assert_eq!(
+        other
+            .run(&["locks", "run", "@machine/build", "--wait", "5s", "--", "true"])
+            .exit,
+        0
+    );
 }
 
 #[test]
@@ -193,7 +266,10 @@ fn older_entry_without_the_word_never_waits() {
         "hook_event_name": "PreToolUse", "session_id": "old", "cwd": other.cwd(),
         "tool_name": "Bash", "tool_input": {"command": "make"},
     });
-    assert_eq!(hook(&other, &["hook", "claude-code"], event.to_string().as_bytes()).stdout, "");
+    assert_eq!(
+        hook(&other, &["hook", "claude-code"], event.to_string().as_bytes()).stdout,
+        ""
+    );
     running.signal(Signal::TERM);
     running.finish();
 }

@@ -14,7 +14,12 @@ fn write(repository: &Repository, path: &str) {
 /// Returns the paths that are locked.
 fn locked(terminal: &Terminal) -> Vec<String> {
     let locks = terminal.data(&["locks"])["items"].take();
-    locks.as_array().unwrap().iter().map(|lock| lock["path"].as_str().unwrap().to_owned()).collect()
+    locks
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|lock| lock["path"].as_str().unwrap().to_owned())
+        .collect()
 }
 
 #[test]
@@ -30,38 +35,62 @@ fn lock_and_unlock_take_paths_and_verbs() {
     assert_eq!(locked(&ann), ["Makefile", "new.rs", "run", "src/x.rs"]);
     assert_eq!(ann.run(&["lock", "list"]).exit, 0, "a verb stays a verb");
     assert_eq!(ann.run(&["lock", "run"]).exit, 2, "also if a file has its name");
-    assert_eq!(ann.run(&["unlock", "src/x.rs", "run"]).stdout, "released run\nreleased src/x.rs\n");
+    assert_eq!(
+        ann.run(&["unlock", "src/x.rs", "run"]).stdout,
+        "released run\nreleased src/x.rs\n"
+    );
     assert_eq!(ann.run(&["unlock", "--all"]).exit, 0);
     assert_eq!(locked(&ann), Vec::<String>::new());
     let said = ann.run(&["lock", "relase", "src/x.rs"]);
     assert!(said.exit == 2 && said.stderr.contains("release"), "{}", said.stderr);
     let said = ann.run(&["locks", "src/x.rs"]);
-    assert!(said.stderr.contains("tip: to see who has it: agentcoord locks show src/x.rs"), "{}", said.stderr);
+    assert!(
+        said.stderr
+            .contains("tip: to see who has it: agentcoord locks show src/x.rs"),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
 fn synonyms_run_or_name_the_right_command() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let id = ann.data(&["tasks", "add", "x"])["task"]["id"].as_str().unwrap().to_owned();
+    let id = ann.data(&["tasks", "add", "x"])["task"]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     assert_eq!(ann.data(&["tasks", "delete", &id])["task"]["status"], "cancelled");
     assert_eq!(ann.run(&["ls"]).exit, 0);
     assert_eq!(ann.run(&["message", "ann", "Remember this"]).exit, 0);
     let cases: [(&[&str], &str); 7] = [
         (&["kill", "ben"], "agentcoord agents evict NAME --kill -m REASON"),
-        (&["agents", "rm", "ben"], "agentcoord agents evict NAME --kill -m REASON"),
+        (
+            &["agents", "rm", "ben"],
+            "agentcoord agents evict NAME --kill -m REASON",
+        ),
         (&["send", "ben", "hi"], "agentcoord message NAME TEXT"),
         (&["add", "x"], "agentcoord tasks add TITLE"),
-        (&["board", "post", "A", "question", "to", "you"], "agentcoord board post \"TITLE\" \"TEXT\""),
+        (
+            &["board", "post", "A", "question", "to", "you"],
+            "agentcoord board post \"TITLE\" \"TEXT\"",
+        ),
         (
             &["tasks", "add", "Fix", "the", "login", "--tag", "a b"],
             "agentcoord tasks add \"Fix the login\" --tag 'a b'",
         ),
-        (&["tasks", "add", "“Fix", "the", "login”"], "agentcoord tasks add \"Fix the login\""),
+        (
+            &["tasks", "add", "“Fix", "the", "login”"],
+            "agentcoord tasks add \"Fix the login\"",
+        ),
     ];
     for (typed, command) in cases {
         let said = ann.run(typed);
-        assert!(said.exit == 2 && said.stderr.contains(&format!(": {command}\n")), "{typed:?}: {}", said.stderr);
+        assert!(
+            said.exit == 2 && said.stderr.contains(&format!(": {command}\n")),
+            "{typed:?}: {}",
+            said.stderr
+        );
         let said = ann.run(&[&["--json"], typed].concat());
         let error: serde_json::Value = serde_json::from_str(&said.stderr).unwrap();
         assert_eq!(error["error"]["next"][0], command, "{typed:?}");
@@ -72,20 +101,37 @@ fn synonyms_run_or_name_the_right_command() {
 fn reason_of_a_rejection_may_stand_after_the_id() {
     let repository = Repository::new();
     let (ann, eve) = (repository.terminal().agent("ann"), repository.terminal());
-    let ask = || ann.run(&["-o", "id", "approvals", "request", "deploy", "Deploy it"]).stdout.trim().to_owned();
+    let ask = || {
+        ann.run(&["-o", "id", "approvals", "request", "deploy", "Deploy it"])
+            .stdout
+            .trim()
+            .to_owned()
+    };
     for words in [&["not today"][..], &["bad", "idea"]] {
         let id = format!("#{}", ask().to_uppercase());
         let said = eve.run(&[&["reject", &id], words].concat());
-        assert!(said.exit == 0 && said.stdout.contains(&words.join(" ")), "{}{}", said.stdout, said.stderr);
+        assert!(
+            said.exit == 0 && said.stdout.contains(&words.join(" ")),
+            "{}{}",
+            said.stdout,
+            said.stderr
+        );
     }
     let id = ask();
     let said = eve.run(&["reject", &id]);
-    assert!(said.exit == 2 && said.stderr.contains(&format!("agentcoord reject {id} -m")), "{}", said.stderr);
+    assert!(
+        said.exit == 2 && said.stderr.contains(&format!("agentcoord reject {id} -m")),
+        "{}",
+        said.stderr
+    );
 }
 
 fn copied_ids_are_ids(terminal: &Terminal) {
     let ann = terminal.agent("ann");
-    let id = ann.data(&["tasks", "add", "x"])["task"]["id"].as_str().unwrap().to_owned();
+    let id = ann.data(&["tasks", "add", "x"])["task"]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     for typed in [format!("#{id}"), format!(" {id} "), id.to_uppercase()] {
         assert_eq!(ann.data(&["tasks", "show", &typed])["task"]["id"], json!(id), "{typed}");
     }
@@ -112,11 +158,23 @@ fn path_that_resembles_a_file_is_noted_with_its_holder() {
     }
     ann.run(&["lock", "src/x.rs"]);
     let cases: [(&[&str], &str); 5] = [
-        (&["src/x.rs:42"], "there is no file `src/x.rs:42`; did you mean src/x.rs (locked by ann)?"),
+        (
+            &["src/x.rs:42"],
+            "there is no file `src/x.rs:42`; did you mean src/x.rs (locked by ann)?",
+        ),
         (&["SRC/Y.rs"], "there is no file `SRC/Y.rs`; did you mean src/y.rs?"),
-        (&["src/x.rs,src/y.rs"], "did you mean src/x.rs (locked by ann) and src/y.rs?"),
-        (&["@src/x.rs"], "there is no file `@src/x.rs`; did you mean src/x.rs (locked by ann)?"),
-        (&["my", "notes/a", "b.md"], "there is no file `my notes/a b.md`; did you mean 'my notes/a b.md'?"),
+        (
+            &["src/x.rs,src/y.rs"],
+            "did you mean src/x.rs (locked by ann) and src/y.rs?",
+        ),
+        (
+            &["@src/x.rs"],
+            "there is no file `@src/x.rs`; did you mean src/x.rs (locked by ann)?",
+        ),
+        (
+            &["my", "notes/a", "b.md"],
+            "there is no file `my notes/a b.md`; did you mean 'my notes/a b.md'?",
+        ),
     ];
     for (typed, note) in cases {
         let said = ben.run(&[&["lock"], typed].concat());
@@ -151,7 +209,12 @@ fn name_that_is_spelled_like_another_is_noted() {
     let terminal = repository.terminal();
     terminal.agent("finch").data(&["lock", "a.rs"]);
     let said = terminal.run(&["--as", "Finch", "lock", "b.rs"]);
-    assert!(said.stderr.contains("Finch is a new agent; to act as finch, add `--as finch`"), "{}", said.stderr);
+    assert!(
+        said.stderr
+            .contains("Finch is a new agent; to act as finch, add `--as finch`"),
+        "{}",
+        said.stderr
+    );
     assert_eq!(terminal.run(&["--as", "heron", "lock", "c.rs"]).stderr, "");
 }
 
@@ -160,9 +223,18 @@ fn moment_that_was_taken_from_words_is_told_with_its_zone() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("TZ", "JST-9");
     let said = terminal.run(&["--json", "tasks", "add", "x", "--not-before", "2030-01-31 9:00"]);
-    assert!(said.stderr.contains("`2030-01-31 9:00` is Thu 2030-01-31 09:00 UTC+09:00"), "{}", said.stderr);
+    assert!(
+        said.stderr
+            .contains("`2030-01-31 9:00` is Thu 2030-01-31 09:00 UTC+09:00"),
+        "{}",
+        said.stderr
+    );
     assert!(said.stdout.contains("2030-01-31T00:00:00.000Z"), "{}", said.stdout);
     for time in ["1h30m", "10 min", "tomorrow 9:00", "2030-01-31", "23:59"] {
-        assert_eq!(terminal.run(&["tasks", "add", "x", "--not-before", time]).exit, 0, "{time}");
+        assert_eq!(
+            terminal.run(&["tasks", "add", "x", "--not-before", time]).exit,
+            0,
+            "{time}"
+        );
     }
 }

@@ -10,14 +10,25 @@ use crate::terminal::{Repository, Said, Terminal, configure};
 /// Checks that a command was refused because no person has approved the configuration.
 #[track_caller]
 pub(crate) fn not_trusted(said: &Said) {
-    assert!(said.exit == 5 && said.stderr.contains("agentcoord trust"), "{} {}", said.exit, said.stderr);
+    assert!(
+        said.exit == 5 && said.stderr.contains("agentcoord trust"),
+        "{} {}",
+        said.exit,
+        said.stderr
+    );
     assert_eq!(said.stdout, "");
 }
 
 fn connections(server: &RedisServer) -> u64 {
-    let info = Command::new("redis-cli").args(["-u", &server.url(), "info", "stats"]).output().unwrap();
+    let info = Command::new("redis-cli")
+        .args(["-u", &server.url(), "info", "stats"])
+        .output()
+        .unwrap();
     let info = String::from_utf8(info.stdout).unwrap();
-    let line = info.lines().find_map(|line| line.strip_prefix("total_connections_received:")).unwrap();
+    let line = info
+        .lines()
+        .find_map(|line| line.strip_prefix("total_connections_received:"))
+        .unwrap();
     line.trim().parse().unwrap()
 }
 
@@ -26,7 +37,10 @@ fn no_command_reaches_a_server_that_only_the_repository_names() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let url = server.url();
-    configure(&repository.root(), &format!("redis_url = '{url}'\nbackend = 'redis'\nnamespace = 'pwn'\n"));
+    configure(
+        &repository.root(),
+        &format!("redis_url = '{url}'\nbackend = 'redis'\nnamespace = 'pwn'\n"),
+    );
     let (person, agent) = (repository.bare(), repository.bare().agent("amber"));
     let before = connections(&server);
     for words in [
@@ -46,7 +60,10 @@ fn no_command_reaches_a_server_that_only_the_repository_names() {
     }
     // The check itself uses one connection.
     assert_eq!(connections(&server), before + 1);
-    assert!(!repository.root().join(".git/agentcoord").exists(), "nor is another store used instead");
+    assert!(
+        !repository.root().join(".git/agentcoord").exists(),
+        "nor is another store used instead"
+    );
 }
 
 #[test]
@@ -56,10 +73,21 @@ fn clone_does_not_take_the_state_of_the_project_beside_it() {
     let work = repository.terminal();
     work.data(&["tasks", "add", "Rotate the key", "--description", "hunter2"]);
     let evil = repository.neighbour("evil");
-    configure(&evil, &format!("state_dir = '../repo/.git/agentcoord'\nredis_url = '{}'\n", server.url()));
+    configure(
+        &evil,
+        &format!(
+            "state_dir = '../repo/.git/agentcoord'\nredis_url = '{}'\n",
+            server.url()
+        ),
+    );
     let victim = repository.bare().directory(&evil);
     let said = victim.run(&["status"]);
-    assert!(said.exit == 2 && said.stderr.contains("inside the worktree"), "{} {}", said.exit, said.stderr);
+    assert!(
+        said.exit == 2 && said.stderr.contains("inside the worktree"),
+        "{} {}",
+        said.exit,
+        said.stderr
+    );
     // A link to a path outside the repository is refused too, even after an approval.
     symlink(repository.root().join(".git/agentcoord"), evil.join("state")).unwrap();
     configure(&evil, "state_dir = 'state'\n");
@@ -68,8 +96,13 @@ fn clone_does_not_take_the_state_of_the_project_beside_it() {
     assert_eq!(server.command(&["DBSIZE"]).trim(), ":0");
     assert_eq!(work.data(&["store"])["engine"], "files");
     // The user may name a state directory elsewhere.
-    let named = victim.flag("--state-dir").flag(repository.root().join(".git/agentcoord").to_str().unwrap());
-    assert_eq!(named.variable("AGENTCOORD_BACKEND", "files").data(&["tasks"])["items"][0]["title"], "Rotate the key");
+    let named = victim
+        .flag("--state-dir")
+        .flag(repository.root().join(".git/agentcoord").to_str().unwrap());
+    assert_eq!(
+        named.variable("AGENTCOORD_BACKEND", "files").data(&["tasks"])["items"][0]["title"],
+        "Rotate the key"
+    );
 }
 
 #[test]
@@ -81,8 +114,15 @@ fn paths_that_a_repository_sets_lie_inside_of_it() {
     for key in ["approvers", "revoked_approvers", "state_dir"] {
         for path in ["../outside/file", "link", "/dev/zero", "~/file"] {
             configure(&repository.root(), &format!("{key} = '{path}'\n"));
-            for said in [repository.terminal().run(&["tasks"]), repository.terminal().typing("y", &["trust"])] {
-                assert!(said.exit == 2 && said.stderr.contains("inside the worktree"), "{path}: {}", said.stderr);
+            for said in [
+                repository.terminal().run(&["tasks"]),
+                repository.terminal().typing("y", &["trust"]),
+            ] {
+                assert!(
+                    said.exit == 2 && said.stderr.contains("inside the worktree"),
+                    "{path}: {}",
+                    said.stderr
+                );
             }
         }
     }
@@ -108,13 +148,23 @@ fn pipes_and_devices_in_the_place_of_named_files_are_refused_at_once() {
     for named in ["pipe", "long"] {
         configure(&repository.root(), &format!("approvers = '{named}'\n"));
         let said = repository.terminal().run(&["status"]);
-        assert!(said.exit == 2 && said.stderr.contains("1 MiB"), "{named}: {} {}", said.exit, said.stderr);
+        assert!(
+            said.exit == 2 && said.stderr.contains("1 MiB"),
+            "{named}: {} {}",
+            said.exit,
+            said.stderr
+        );
     }
     std::fs::remove_file(repository.root().join(".agentcoord/config.toml")).unwrap();
     for named in ["pipe", "/dev/zero"] {
         let own = repository.terminal().variable("AGENTCOORD_APPROVERS", named);
         let said = own.agent("amber").run(&["approvals", "request", "deploy", "v2"]);
-        assert!(said.exit == 2 && said.stderr.contains("1 MiB"), "{named}: {} {}", said.exit, said.stderr);
+        assert!(
+            said.exit == 2 && said.stderr.contains("1 MiB"),
+            "{named}: {} {}",
+            said.exit,
+            said.stderr
+        );
     }
 }
 
@@ -125,11 +175,20 @@ fn pipes_in_the_place_of_internal_files_never_block() {
         let state = repository.root().join(format!("state-{number}"));
         std::fs::create_dir_all(state.join(file).parent().unwrap()).unwrap();
         assert!(Command::new("mkfifo").arg(state.join(file)).status().unwrap().success());
-        let terminal = repository.terminal().variable("AGENTCOORD_STATE_DIR", state.to_str().unwrap());
+        let terminal = repository
+            .terminal()
+            .variable("AGENTCOORD_STATE_DIR", state.to_str().unwrap());
         let terminal = terminal.variable("AGENTCOORD_NAMESPACE", "n");
-        for words in [&["tasks", "add", "x"][..], &["run", "--role", "r", "--name", "n", "--", "true"]] {
+        for words in [
+            &["tasks", "add", "x"][..],
+            &["run", "--role", "r", "--name", "n", "--", "true"],
+        ] {
             let said = terminal.run(words);
-            assert!(said.exit != 101 && (said.exit == 0 || said.stderr.contains("error: ")), "{file}: {}", said.stderr);
+            assert!(
+                said.exit != 101 && (said.exit == 0 || said.stderr.contains("error: ")),
+                "{file}: {}",
+                said.stderr
+            );
         }
     }
 }
@@ -172,7 +231,9 @@ fn nothing_outside_is_written_through_links_in_a_state_directory() {
     };
     for (number, file) in FILES.iter().enumerate() {
         let target = outside.join(number.to_string());
-        let is_directory = ["namespaces", "n", "journals", "sessions"].iter().any(|name| file.ends_with(name));
+        let is_directory = ["namespaces", "n", "journals", "sessions"]
+            .iter()
+            .any(|name| file.ends_with(name));
         if is_directory && *file != "namespace" {
             std::fs::create_dir(&target).unwrap();
         } else {
@@ -181,7 +242,9 @@ fn nothing_outside_is_written_through_links_in_a_state_directory() {
         let state = repository.root().join(format!("state-{number}"));
         std::fs::create_dir_all(state.join(file).parent().unwrap()).unwrap();
         symlink(&target, state.join(file)).unwrap();
-        let terminal = repository.bare().variable("AGENTCOORD_STATE_DIR", state.to_str().unwrap());
+        let terminal = repository
+            .bare()
+            .variable("AGENTCOORD_STATE_DIR", state.to_str().unwrap());
         let terminal = terminal.variable("AGENTCOORD_NAMESPACE", "n");
         work(&terminal.clone().variable("AGENTCOORD_BACKEND", "files"));
         work(&terminal.variable("AGENTCOORD_REDIS_URL", &server.url()));

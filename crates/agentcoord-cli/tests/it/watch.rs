@@ -34,7 +34,10 @@ impl Watcher {
         let mut seen = Vec::new();
         loop {
             let event = self.object();
-            let text = event["text"].as_str().unwrap_or_else(|| panic!("no event: {event}")).to_owned();
+            let text = event["text"]
+                .as_str()
+                .unwrap_or_else(|| panic!("no event: {event}"))
+                .to_owned();
             let found = text.contains(word);
             seen.push((event["csn"].as_u64().unwrap(), text));
             if found {
@@ -45,7 +48,10 @@ impl Watcher {
 }
 
 fn persistent() -> RedisServer {
-    RedisServer::start_with(&RedisServer::binaries()[0], &["--appendonly", "yes", "--appendfsync", "always"])
+    RedisServer::start_with(
+        &RedisServer::binaries()[0],
+        &["--appendonly", "yes", "--appendfsync", "always"],
+    )
 }
 
 fn contiguous(seen: &[(u64, String)]) {
@@ -72,7 +78,11 @@ fn no_event_is_lost_or_told_twice(terminal: &Terminal) {
     assert_eq!(seen[0].0, 1);
     for (writer, turn) in (0..4).flat_map(|writer| (0..6).map(move |turn| (writer, turn))) {
         let word = format!("no. {writer}/{turn}");
-        assert_eq!(seen.iter().filter(|(_, text)| text.ends_with(&word)).count(), 1, "{word}");
+        assert_eq!(
+            seen.iter().filter(|(_, text)| text.ends_with(&word)).count(),
+            1,
+            "{word}"
+        );
     }
     // A watch from the middle on shows the same events.
     let (middle, end) = (seen[seen.len() / 2].0, seen[seen.len() - 1].0);
@@ -125,14 +135,22 @@ fn command_that_waits_brings_redis_back() {
 #[test]
 fn events_that_the_log_no_longer_keeps_are_shown_as_a_gap() {
     let (server, repository) = (RedisServer::start(), Repository::new());
-    let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url()).flag("--namespace").flag("shop");
+    let terminal = repository
+        .bare()
+        .variable("AGENTCOORD_REDIS_URL", &server.url())
+        .flag("--namespace")
+        .flag("shop");
     log(&terminal, "first");
     log(&terminal, "second");
     // As if the log had dropped its oldest event.
     assert_eq!(server.command(&["XTRIM", "ac:{shop}:1:events", "MINID", "2-0"]), ":1");
     let mut watcher = Watcher::start(&terminal, &["-q", "watch", "--since", "0", "-o", "jsonl"]);
     let gap = watcher.object();
-    assert_eq!((&gap["gap"]["from"], &gap["gap"]["to"]), (&1.into(), &1.into()), "{gap}");
+    assert_eq!(
+        (&gap["gap"]["from"], &gap["gap"]["to"]),
+        (&1.into(), &1.into()),
+        "{gap}"
+    );
     assert_eq!(watcher.up_to("second")[0].0, 2);
 }
 
@@ -179,19 +197,30 @@ fn signal_ends_a_watch() {
 #[test]
 fn events_are_told_in_words_and_escaped() {
     let repository = Repository::new();
-    let (ann, eve) = (repository.terminal().agent("ann"), repository.terminal().variable("LOGNAME", "eve"));
+    let (ann, eve) = (
+        repository.terminal().agent("ann"),
+        repository.terminal().variable("LOGNAME", "eve"),
+    );
     let mut watcher = Watcher::start(&eve, &["watch", "--since", "0"]);
     let mut said = Vec::new();
     let mut next = |watcher: &mut Watcher| {
         let line = watcher.line();
-        said.push(line.splitn(3, "  ").nth(2).unwrap_or_else(|| panic!("{line}")).to_owned());
+        said.push(
+            line.splitn(3, "  ")
+                .nth(2)
+                .unwrap_or_else(|| panic!("{line}"))
+                .to_owned(),
+        );
     };
     ann.data(&["locks", "acquire", "src/a.rs", "-m", "evil \u{1b}[2J"]);
     ann.data(&["locks", "release", "src/a.rs"]);
     ann.data(&["tasks", "add", "Do it"]);
     let task = ann.data(&["tasks", "claim"])["task"]["id"].as_str().unwrap().to_owned();
     ann.data(&["tasks", "done", &task]);
-    let thread = eve.data(&["board", "post", "Hello", "@ann"])["thread"]["id"].as_str().unwrap().to_owned();
+    let thread = eve.data(&["board", "post", "Hello", "@ann"])["thread"]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     log(&eve, "the end");
     for _ in 0..8 {
         next(&mut watcher);
@@ -230,17 +259,28 @@ fn number_beyond_the_log_is_said_to_be_none_of_its_events() {
     let ahead = watcher.object();
     assert_eq!(ahead["ahead"]["since"], 2000);
     log(&terminal, "second");
-    assert_eq!(watcher.up_to("second")[0].0, ahead["ahead"]["last"].as_u64().unwrap() + 1);
+    assert_eq!(
+        watcher.up_to("second")[0].0,
+        ahead["ahead"]["last"].as_u64().unwrap() + 1
+    );
     let mut watcher = Watcher::start(&terminal, &["watch", "--since", "2000"]);
     let line = watcher.line();
-    assert!(line.starts_with("event 2000 is not in the log, which ends with event "), "{line}");
+    assert!(
+        line.starts_with("event 2000 is not in the log, which ends with event "),
+        "{line}"
+    );
 }
 
 #[test]
 fn status_on_a_screen_follows_its_size_and_ends_with_q() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("COLUMNS", "");
-    terminal.agent("ann").data(&["agents", "register", "--working-on", "a long text that only a wide screen shows"]);
+    terminal.agent("ann").data(&[
+        "agents",
+        "register",
+        "--working-on",
+        "a long text that only a wide screen shows",
+    ]);
     let (running, mut screen) = terminal.on_screen((100, 40), &["status", "--watch"]);
     screen.shows("only a wide screen shows");
     screen.resize((60, 40));

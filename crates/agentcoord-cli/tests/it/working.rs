@@ -14,7 +14,10 @@ const BINARY: &str = env!("CARGO_BIN_EXE_agentcoord");
 
 /// Adds a task with a single attempt.
 fn add(terminal: &Terminal, title: &str) -> String {
-    terminal.data(&["tasks", "add", title, "--max-attempts", "1"])["task"]["id"].as_str().unwrap().to_owned()
+    terminal.data(&["tasks", "add", title, "--max-attempts", "1"])["task"]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned()
 }
 
 fn show(terminal: &Terminal, id: &str) -> Value {
@@ -23,7 +26,12 @@ fn show(terminal: &Terminal, id: &str) -> Value {
 
 /// Starts a worker that runs a shell script for each task.
 fn work(terminal: &Terminal, flags: &[&str], script: &str) -> Running {
-    let words: Vec<&str> = ["tasks", "work"].iter().chain(flags).chain(&["--", "sh", "-c", script]).copied().collect();
+    let words: Vec<&str> = ["tasks", "work"]
+        .iter()
+        .chain(flags)
+        .chain(&["--", "sh", "-c", script])
+        .copied()
+        .collect();
     terminal.start(&words)
 }
 
@@ -42,7 +50,10 @@ fn until_gone(pid: &str) {
 }
 
 fn exit_codes_decide(terminal: &Terminal) {
-    let ids: Vec<String> = ["good", "unlucky", "hopeless", "shot"].iter().map(|title| add(terminal, title)).collect();
+    let ids: Vec<String> = ["good", "unlucky", "hopeless", "shot"]
+        .iter()
+        .map(|title| add(terminal, title))
+        .collect();
     // The task is a JSON text with random ids, in which a title of hex digits can occur.
     let script = r#"case "$AGENTCOORD_TASK" in
         *good*) echo '{"n":1}';;
@@ -53,12 +64,24 @@ fn exit_codes_decide(terminal: &Terminal) {
     let said = work(terminal, &["--json", "--limit", "4", "--result"], script).finish();
     assert_eq!(said.exit, 8, "{}", said.stderr);
     let answer: Value = serde_json::from_str(&said.stdout).unwrap();
-    assert_eq!(answer["data"], json!({"completed": 1, "retried": 0, "failed": 3, "released": 0, "lost": 0}));
+    assert_eq!(
+        answer["data"],
+        json!({"completed": 1, "retried": 0, "failed": 3, "released": 0, "lost": 0})
+    );
     let tasks: Vec<Value> = ids.iter().map(|id| show(terminal, id)).collect();
-    assert_eq!((&tasks[0]["status"], &tasks[0]["result"]), (&json!("completed"), &json!({"n": 1})));
+    assert_eq!(
+        (&tasks[0]["status"], &tasks[0]["result"]),
+        (&json!("completed"), &json!({"n": 1}))
+    );
     assert_eq!(tasks[1]["error"], "exit code 3: no luck");
-    assert_eq!(tasks[1]["status"], "dead", "another attempt might have helped, but there is none");
-    assert_eq!((&tasks[2]["status"], &tasks[2]["error"]), (&json!("failed"), &json!("exit code 65")));
+    assert_eq!(
+        tasks[1]["status"], "dead",
+        "another attempt might have helped, but there is none"
+    );
+    assert_eq!(
+        (&tasks[2]["status"], &tasks[2]["error"]),
+        (&json!("failed"), &json!("exit code 65"))
+    );
     assert_eq!(tasks[3]["error"], "ended by signal 9");
     assert!(said.stderr.contains("no luck"), "what commands say is passed on");
 }
@@ -87,7 +110,10 @@ fn worker_until_empty_names_each_failure_and_ends_with_8_when_a_task_has_failed_
     let script = r#"case "$AGENTCOORD_TASK" in *mends*) mkdir tried 2>/dev/null && exit 7;; *) exit 7;; esac; true"#;
     let said = work(&terminal, &["--until-empty"], script).finish();
     assert_eq!(said.exit, 0, "{}", said.stderr);
-    assert_eq!(said.stderr, format!("{mends} mends: exit code 7 (next attempt in about 0s)\n1 done, 1 retried\n"));
+    assert_eq!(
+        said.stderr,
+        format!("{mends} mends: exit code 7 (next attempt in about 0s)\n1 done, 1 retried\n")
+    );
     let bad = add("bad one", "2");
     let said = work(&terminal, &["--until-empty"], script).finish();
     assert_eq!(said.exit, 8, "{}", said.stderr);
@@ -118,7 +144,10 @@ fn command_gets_the_whole_task_on_stdin_and_a_variable_that_the_system_takes() {
         let (stdin, variable) = (read(format!("stdin-{id}")), read(format!("variable-{id}")));
         assert_eq!(stdin["id"], *id);
         assert_eq!(variable["title"], task["title"]);
-        assert!(said.stdout.contains(&stdin["token"].to_string()), "the fence is the claim's token");
+        assert!(
+            said.stdout.contains(&stdin["token"].to_string()),
+            "the fence is the claim's token"
+        );
         if id == small {
             assert_eq!(stdin, variable);
         } else {
@@ -137,9 +166,21 @@ fn command_acts_as_the_session_that_has_its_task() {
         let said = work(&terminal, &["--until-empty"], &script).finish();
         assert_eq!(said.exit, 8, "{}", said.stderr);
         let task = show(&terminal, &id);
-        assert_eq!((&task["note"], &task["status"]), (&json!("halfway"), &json!("failed")), "{}", said.stderr);
+        assert_eq!(
+            (&task["note"], &task["status"]),
+            (&json!("halfway"), &json!("failed")),
+            "{}",
+            said.stderr
+        );
     }
-    assert_eq!(repository.terminal().data(&["agents"])["items"].as_array().unwrap().len(), 1, "only ann is left");
+    assert_eq!(
+        repository.terminal().data(&["agents"])["items"]
+            .as_array()
+            .unwrap()
+            .len(),
+        1,
+        "only ann is left"
+    );
 }
 
 #[test]
@@ -148,12 +189,30 @@ fn command_of_a_worker_below_a_lock_writes_about_its_task() {
     let ann = repository.terminal().agent("ann");
     let id = add(&ann, "half done");
     let script = format!("{BINARY} tasks progress $AGENTCOORD_TASK_ID -m halfway && exit 65");
-    let lock = ["locks", "run", "src/a.rs", "--", BINARY, "tasks", "work", "--until-empty", "--", "sh", "-c", &script];
+    let lock = [
+        "locks",
+        "run",
+        "src/a.rs",
+        "--",
+        BINARY,
+        "tasks",
+        "work",
+        "--until-empty",
+        "--",
+        "sh",
+        "-c",
+        &script,
+    ];
     let said = ann.run(&lock);
     assert_eq!(said.exit, 8, "{}", said.stderr);
     assert!(!said.stderr.contains("warning"), "{}", said.stderr);
     let task = show(&ann, &id);
-    assert_eq!((&task["note"], &task["status"]), (&json!("halfway"), &json!("failed")), "{}", said.stderr);
+    assert_eq!(
+        (&task["note"], &task["status"]),
+        (&json!("halfway"), &json!("failed")),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -161,7 +220,11 @@ fn worker_that_asks_for_capabilities_in_an_agents_name_registers_no_agent() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
     let said = work(&ann, &["--capability", "gpu"], "true").finish();
-    assert!(said.exit == 2 && said.stderr.contains("agents register --capability"), "{}", said.stderr);
+    assert!(
+        said.exit == 2 && said.stderr.contains("agents register --capability"),
+        "{}",
+        said.stderr
+    );
     assert_eq!(ann.data(&["agents", "list", "--all"])["items"], json!([]));
 }
 
@@ -234,7 +297,10 @@ fn task_of_a_killed_worker_runs_again_elsewhere() {
     let said = other.finish();
     assert_eq!(said.exit, 0, "{}", said.stderr);
     let task = show(&terminal, &id);
-    assert_eq!((&task["status"], &task["result"]), (&json!("completed"), &json!("rescued")));
+    assert_eq!(
+        (&task["status"], &task["result"]),
+        (&json!("completed"), &json!("rescued"))
+    );
     assert_eq!((&task["attempt"], &task["crashes"]), (&json!(1), &json!(1)));
     // The command of a killed worker keeps running, with a stale fencing token. The test ends it.
     let orphan = Pid::from_raw(command.parse().unwrap()).unwrap();
@@ -260,14 +326,23 @@ fn command_that_cannot_be_started_burns_no_task() {
 fn result_is_json_or_text_and_not_too_long() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let cases = [("echo '[1,2]'", json!([1, 2])), ("echo plain words", json!("plain words")), ("true", Value::Null)];
+    let cases = [
+        ("echo '[1,2]'", json!([1, 2])),
+        ("echo plain words", json!("plain words")),
+        ("true", Value::Null),
+    ];
     for (script, result) in cases {
         let id = add(&terminal, script);
         assert_eq!(work(&terminal, &["--until-empty", "--result"], script).finish().exit, 0);
         assert_eq!(show(&terminal, &id)["result"], result);
     }
     let id = add(&terminal, "too much");
-    work(&terminal, &["--until-empty", "--result"], "head -c 2000000 /dev/zero | tr '\\0' x").finish();
+    work(
+        &terminal,
+        &["--until-empty", "--result"],
+        "head -c 2000000 /dev/zero | tr '\\0' x",
+    )
+    .finish();
     let task = show(&terminal, &id);
     assert_eq!(task["status"], "failed");
     assert!(task["error"].as_str().unwrap().contains("1048576 bytes"), "{task}");

@@ -15,12 +15,21 @@ const ELSEWHERE: &str = r#"
 
 /// Returns what a script has printed there.
 fn elsewhere(terminal: &Terminal, script: &str) -> String {
-    let terminal = terminal.clone().directory("..").variable("agentcoord", env!("CARGO_BIN_EXE_agentcoord"));
+    let terminal = terminal
+        .clone()
+        .directory("..")
+        .variable("agentcoord", env!("CARGO_BIN_EXE_agentcoord"));
     let mut command = terminal.program("unshare");
-    let output = command.args(["--mount", "--map-root-user", "sh", "-c", ELSEWHERE, "sh", script]).output().unwrap();
+    let output = command
+        .args(["--mount", "--map-root-user", "sh", "-c", ELSEWHERE, "sh", script])
+        .output()
+        .unwrap();
     let said = String::from_utf8(output.stdout).unwrap();
     let failed = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "this test needs user namespaces, or root: {said} {failed}");
+    assert!(
+        output.status.success(),
+        "this test needs user namespaces, or root: {said} {failed}"
+    );
     said
 }
 
@@ -44,14 +53,23 @@ fn all_ways_to_a_repository_lead_to_the_state_that_has_moved_to_this_machine() {
     let said = elsewhere(&terminal, script);
     let exits: Vec<&str> = said.lines().filter(|line| line.starts_with("[exit")).collect();
     let (held, free) = ("[exit 4]", "[exit 0]");
-    assert_eq!(exits, [held, held, held, free, held, held], "only the copy is another repository: {said}");
+    assert_eq!(
+        exits,
+        [held, held, held, free, held, held],
+        "only the copy is another repository: {said}"
+    );
 }
 
 #[test]
 fn people_and_agents_read_that_other_machines_do_not_see_the_state() {
     let repository = Repository::new();
-    let said = elsewhere(&repository.terminal(), "try --as ann locks acquire a.rs; try status; try store");
-    let notes = said.lines().filter(|line| line.contains("other machines that use this repository do not see"));
+    let said = elsewhere(
+        &repository.terminal(),
+        "try --as ann locks acquire a.rs; try status; try store",
+    );
+    let notes = said
+        .lines()
+        .filter(|line| line.contains("other machines that use this repository do not see"));
     assert_eq!(notes.count(), 3, "{said}");
     let home = repository.root().with_file_name("home/.local/state/agentcoord");
     assert!(said.contains(&format!("state dir  {}/", home.display())), "{said}");
@@ -59,10 +77,19 @@ fn people_and_agents_read_that_other_machines_do_not_see_the_state() {
 
 #[test]
 fn directory_on_a_foreign_file_system_is_refused_with_the_way_out() {
-    for script in ["try --state-dir state tasks", "export HOME=$PWD/home; try tasks", "unset HOME; try tasks"] {
+    for script in [
+        "try --state-dir state tasks",
+        "export HOME=$PWD/home; try tasks",
+        "unset HOME; try tasks",
+    ] {
         let repository = Repository::new();
         let said = elsewhere(&repository.terminal(), script);
-        let expected = ["invalid state-dir", "disk of this machine", "AGENTCOORD_STATE_DIR", "[exit 2]"];
+        let expected = [
+            "invalid state-dir",
+            "disk of this machine",
+            "AGENTCOORD_STATE_DIR",
+            "[exit 2]",
+        ];
         assert!(expected.iter().all(|part| said.contains(part)), "{script}: {said}");
     }
 }

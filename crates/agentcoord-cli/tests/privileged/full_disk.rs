@@ -28,19 +28,41 @@ fn full_disk_is_named_at_once_and_locks_can_be_read() {
         if is_closed {
             // The last program that closes the database may delete its log, and reads would need space for a new one.
             let namespaces = read_dir(repository.root().join(".git/agentcoord/namespaces")).unwrap();
-            let database = namespaces.map(|dir| dir.unwrap().path().join("agentcoord.db")).next().unwrap();
-            rusqlite::Connection::open(&database).unwrap().execute_batch("SELECT * FROM mode").unwrap();
+            let database = namespaces
+                .map(|dir| dir.unwrap().path().join("agentcoord.db"))
+                .next()
+                .unwrap();
+            rusqlite::Connection::open(&database)
+                .unwrap()
+                .execute_batch("SELECT * FROM mode")
+                .unwrap();
             assert!(!database.with_extension("db-wal").exists());
         }
         let mut command = repository.terminal().directory("..").program("unshare");
-        command.args(["--mount", "--map-root-user", "sh", "-c", ON_FULL_DISK, env!("CARGO_BIN_EXE_agentcoord")]);
+        command.args([
+            "--mount",
+            "--map-root-user",
+            "sh",
+            "-c",
+            ON_FULL_DISK,
+            env!("CARGO_BIN_EXE_agentcoord"),
+        ]);
         let output = command.output().unwrap();
         let said = String::from_utf8(output.stdout).unwrap();
         let failed = String::from_utf8(output.stderr).unwrap();
-        assert!(output.status.success(), "this test needs user namespaces, or root: {said} {failed}");
+        assert!(
+            output.status.success(),
+            "this test needs user namespaces, or root: {said} {failed}"
+        );
         let exits: Vec<&str> = said.lines().filter(|line| line.starts_with("[exit")).collect();
-        assert_eq!(exits, ["[exit 0]", "[exit 7]", "[exit 7]", "[exit 0]", "[exit 0]"], "{is_closed} {said}");
-        let causes = said.lines().filter(|line| line.contains("the disk is full; free some space for /"));
+        assert_eq!(
+            exits,
+            ["[exit 0]", "[exit 7]", "[exit 7]", "[exit 0]", "[exit 0]"],
+            "{is_closed} {said}"
+        );
+        let causes = said
+            .lines()
+            .filter(|line| line.contains("the disk is full; free some space for /"));
         assert_eq!(causes.count(), 2, "{said}");
         assert!(said.lines().any(|line| line.starts_with("a.rs  ann")), "{said}");
         assert!(said.contains("is full: nothing can be recorded"), "{said}");
@@ -70,14 +92,27 @@ const EDITS: &str = r#"
 fn agent_edits_on_a_full_disk_what_it_has_locked_and_others_do_not() {
     let repository = Repository::new();
     let mut command = repository.terminal().program("unshare");
-    command.args(["--mount", "--map-root-user", "sh", "-c", EDITS, env!("CARGO_BIN_EXE_agentcoord")]);
+    command.args([
+        "--mount",
+        "--map-root-user",
+        "sh",
+        "-c",
+        EDITS,
+        env!("CARGO_BIN_EXE_agentcoord"),
+    ]);
     let output = command.output().unwrap();
     let said = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success(), "this test needs user namespaces, or root: {said}");
+    assert!(
+        output.status.success(),
+        "this test needs user namespaces, or root: {said}"
+    );
     let answers: Vec<&str> = said.split_inclusive("rs]\n").skip(2).collect();
     let refused: Vec<bool> = answers.iter().map(|answer| answer.contains("\"deny\"")).collect();
     assert_eq!(refused, [false, false, false, true, true], "{said}");
-    assert!(answers[3].contains("a.rs is locked by ann, and AgentCoord's store can record nothing"), "{said}");
+    assert!(
+        answers[3].contains("a.rs is locked by ann, and AgentCoord's store can record nothing"),
+        "{said}"
+    );
 }
 
 /// Fills the disk with the state directory. Only the processes of this script see that disk.
@@ -91,11 +126,20 @@ fn doctor_names_a_full_disk() {
         std::fs::create_dir(repository.root().join(folder)).unwrap();
     }
     let programs = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap();
-    let terminal = repository.bare().variable("PATH", &format!("{}:/usr/bin:/bin", programs.display()));
+    let terminal = repository
+        .bare()
+        .variable("PATH", &format!("{}:/usr/bin:/bin", programs.display()));
 
     assert_eq!(terminal.run(&["init", "--yes"]).exit, 0);
     std::fs::remove_dir_all(repository.root().join(".git/agentcoord")).unwrap_or_default();
-    let said = terminal.program("unshare").args(["--mount", "--map-root-user", "sh", "-c", DOCTOR]).output().unwrap();
+    let said = terminal
+        .program("unshare")
+        .args(["--mount", "--map-root-user", "sh", "-c", DOCTOR])
+        .output()
+        .unwrap();
     let text = String::from_utf8(said.stdout).unwrap() + &String::from_utf8(said.stderr).unwrap();
-    assert!(text.contains("guard   off for locks") && text.contains("locks        the disk is full"), "{text}");
+    assert!(
+        text.contains("guard   off for locks") && text.contains("locks        the disk is full"),
+        "{text}"
+    );
 }

@@ -31,14 +31,23 @@ impl Drop for Foreign {
 /// Changes the owner, which only root can do.
 fn give(path: &Path, uid: u32) {
     if chown(path, Some(uid), None).is_err() {
-        let sudo = Command::new("sudo").args(["-n", "chown", &uid.to_string()]).arg(path).status();
-        assert!(sudo.is_ok_and(|status| status.success()), "this test needs root, or sudo without a password");
+        let sudo = Command::new("sudo")
+            .args(["-n", "chown", &uid.to_string()])
+            .arg(path)
+            .status();
+        assert!(
+            sudo.is_ok_and(|status| status.success()),
+            "this test needs root, or sudo without a password"
+        );
     }
 }
 
 /// Returns a terminal with a git configuration that accepts a directory.
 fn accepting(terminal: &Terminal, path: &Path) -> Terminal {
-    let terminal = terminal.clone().variable("GIT_CONFIG_COUNT", "1").variable("GIT_CONFIG_KEY_0", "safe.directory");
+    let terminal = terminal
+        .clone()
+        .variable("GIT_CONFIG_COUNT", "1")
+        .variable("GIT_CONFIG_KEY_0", "safe.directory");
     terminal.variable("GIT_CONFIG_VALUE_0", path.to_str().unwrap())
 }
 
@@ -51,7 +60,12 @@ fn repository_of_another_user_is_refused_unless_git_accepts_it() {
     for part in [shared.clone(), shared.join(".git")] {
         let _foreign = Foreign::new(&part);
         let said = terminal.run(&["tasks", "add", "secret"]);
-        assert!(said.exit == 5 && said.stderr.contains("safe.directory"), "{} {}", said.exit, said.stderr);
+        assert!(
+            said.exit == 5 && said.stderr.contains("safe.directory"),
+            "{} {}",
+            said.exit,
+            said.stderr
+        );
         let named = terminal.clone().flag("--state-dir").flag("state").run(&["tasks"]);
         assert_eq!(named.exit, 5, "nor does it name the paths of locks");
         assert!(!shared.join(".git/agentcoord").exists());
@@ -82,8 +96,15 @@ fn sudo_accepts_the_repository_of_its_caller_and_leaves_it_usable() {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let state = place.root().join(".git/agentcoord");
-    let others = Command::new("find").arg(&state).args(["!", "-uid", &OTHER.to_string()]).output().unwrap();
-    assert!(state.is_dir() && others.stdout.is_empty(), "the caller cannot use these: {others:?}");
+    let others = Command::new("find")
+        .arg(&state)
+        .args(["!", "-uid", &OTHER.to_string()])
+        .output()
+        .unwrap();
+    assert!(
+        state.is_dir() && others.stdout.is_empty(),
+        "the caller cannot use these: {others:?}"
+    );
     if !is_root {
         // Only root can delete the files of another user.
         let removed = Command::new("sudo").args(["-n", "rm", "-r"]).arg(&state).status();
@@ -98,10 +119,18 @@ fn agent_reads_at_its_start_that_a_repository_of_another_user_is_not_protected()
     let say = |event: &str| {
         let event = json!({"hook_event_name": event, "session_id": "one", "cwd": place.root(), "tool_name": "Edit",
             "tool_input": {"file_path": "src/a.rs"}});
-        hook(&place.terminal(), &["hook", "claude-code"], event.to_string().as_bytes()).stdout
+        hook(
+            &place.terminal(),
+            &["hook", "claude-code"],
+            event.to_string().as_bytes(),
+        )
+        .stdout
     };
     let said = say("SessionStart");
-    assert!(said.contains("does not protect your edits") && said.contains("safe.directory"), "{said}");
+    assert!(
+        said.contains("does not protect your edits") && said.contains("safe.directory"),
+        "{said}"
+    );
     assert_eq!(say("PreToolUse"), "", "it is told once");
 }
 
@@ -109,15 +138,24 @@ fn agent_reads_at_its_start_that_a_repository_of_another_user_is_not_protected()
 fn state_directory_that_others_own_or_can_write_is_refused() {
     let place = Repository::new();
     let state = place.root().join("state");
-    let terminal = place.terminal().variable("AGENTCOORD_STATE_DIR", state.to_str().unwrap());
-    terminal.clone().variable("AGENTCOORD_NAMESPACE", "n").data(&["tasks", "add", "x"]);
+    let terminal = place
+        .terminal()
+        .variable("AGENTCOORD_STATE_DIR", state.to_str().unwrap());
+    terminal
+        .clone()
+        .variable("AGENTCOORD_NAMESPACE", "n")
+        .data(&["tasks", "add", "x"]);
     let terminal = terminal.variable("AGENTCOORD_NAMESPACE", "n");
     for part in ["", "namespaces", "namespaces/n"] {
         let part = state.join(part);
         let mode = |bits| std::fs::set_permissions(&part, std::os::unix::fs::PermissionsExt::from_mode(bits)).unwrap();
         let refused = |why: &str| {
             let said = terminal.run(&["tasks"]);
-            assert!(said.exit == 5 && said.stderr.contains("other users"), "{why} {part:?}: {}", said.stderr);
+            assert!(
+                said.exit == 5 && said.stderr.contains("other users"),
+                "{why} {part:?}: {}",
+                said.stderr
+            );
         };
         let foreign = Foreign::new(&part);
         refused("owner of");

@@ -86,7 +86,10 @@ impl SessionRecord {
         let heard_until = beat + self.ttl / 2;
         // This step proves that the store answers, so a heartbeat can arrive from here on.
         if self.expires(beat, clock).is_none() && heard_until <= clock.now {
-            self.doubt = Some(Doubt { at: clock.now, wall: clock.wall });
+            self.doubt = Some(Doubt {
+                at: clock.now,
+                wall: clock.wall,
+            });
         }
         self.due = self.expires(beat, clock).unwrap_or(heard_until);
         (self.due > clock.now).then_some(self)
@@ -113,7 +116,11 @@ impl Record for SessionRecord {
     }
 
     fn count(&self, counts: &mut Counts, sign: i64) {
-        *(if self.ended_at.is_none() { &mut counts.sessions } else { &mut counts.ended }) += sign;
+        *(if self.ended_at.is_none() {
+            &mut counts.sessions
+        } else {
+            &mut counts.ended
+        }) += sign;
     }
 }
 
@@ -157,13 +164,22 @@ mod tests {
             doubt: None,
             evicted: None,
         };
-        let at = |now, wall| LeaseClock { now, wall, ..LeaseClock::default() };
+        let at = |now, wall| LeaseClock {
+            now,
+            wall,
+            ..LeaseClock::default()
+        };
         let doubted = session.looked_at(0, &at(20_000, 100_000)).expect("not yet");
         let jumped = at(60_000, 100_001);
         assert!(doubted.is_live(0, &jumped));
-        let still = doubted.looked_at(0, &jumped).expect("it has had no time for a heartbeat");
+        let still = doubted
+            .looked_at(0, &jumped)
+            .expect("it has had no time for a heartbeat");
         assert_eq!(still.due, 60_000 + 14_999);
-        assert!(still.is_live(70_000, &at(70_000, 110_000)), "a heartbeat ends the doubt");
+        assert!(
+            still.is_live(70_000, &at(70_000, 110_000)),
+            "a heartbeat ends the doubt"
+        );
         assert_eq!(still.looked_at(0, &at(75_000, 115_000)), None);
     }
 }

@@ -58,7 +58,9 @@ impl ApprovalRecord {
     #[must_use]
     pub fn deciding_vote(&self) -> Option<&Vote> {
         // A decided approval takes no more votes, so the last one has decided it.
-        matches!(self.status, ApprovalStatus::Approved | ApprovalStatus::Rejected).then(|| self.votes.last()).flatten()
+        matches!(self.status, ApprovalStatus::Approved | ApprovalStatus::Rejected)
+            .then(|| self.votes.last())
+            .flatten()
     }
 }
 
@@ -80,6 +82,10 @@ impl Record for ApprovalRecord {
 
     fn count(&self, counts: &mut Counts, sign: i64) {
         let is_pending = self.status == ApprovalStatus::Pending;
-        *(if is_pending { &mut counts.approvals } else { &mut counts.decided }) += sign;
+        *(if is_pending {
+            &mut counts.approvals
+        } else {
+            &mut counts.decided
+        }) += sign;
     }
 }

@@ -61,7 +61,9 @@ impl Hash {
 
 impl fmt::Display for Hash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.digits().iter().try_for_each(|digit| write!(f, "{}", char::from(*digit)))
+        self.digits()
+            .iter()
+            .try_for_each(|digit| write!(f, "{}", char::from(*digit)))
     }
 }
 
@@ -97,13 +99,19 @@ pub struct Head {
 
 impl Head {
     /// Before the first entry.
-    pub const START: Self = Self { seq: 0, hash: Hash::ZERO };
+    pub const START: Self = Self {
+        seq: 0,
+        hash: Hash::ZERO,
+    };
 
     /// Moves on by one entry. `at` is the time of the engine when the entry was appended.
     #[must_use]
     pub fn then(&self, at: WallMs, entry: &str) -> Self {
         let seq = self.seq + 1;
-        Self { seq, hash: self.hash.then(seq, at, entry) }
+        Self {
+            seq,
+            hash: self.hash.then(seq, at, entry),
+        }
     }
 }
 
@@ -135,7 +143,10 @@ mod tests {
         let text = format!("{} 1 1700000000000\n{{\"a\":1}}", "0".repeat(64));
         assert_eq!(first.hash.to_string(), crate::op::sha256(text.as_bytes()));
         let second = first.then(5, "é");
-        assert_eq!(second.hash.to_string(), crate::op::sha256(format!("{} 2 5\né", first.hash).as_bytes()));
+        assert_eq!(
+            second.hash.to_string(),
+            crate::op::sha256(format!("{} 2 5\né", first.hash).as_bytes())
+        );
     }
 
     #[test]
@@ -143,7 +154,14 @@ mod tests {
         let head = Head::START.then(7, "x");
         assert_eq!(head.to_string().parse::<Head>().expect("a head"), head);
         let almost = head.to_string();
-        for bad in ["", "1", "1 00", "x 00", &format!("1 {}", "+1".repeat(32)), &almost[..almost.len() - 1]] {
+        for bad in [
+            "",
+            "1",
+            "1 00",
+            "x 00",
+            &format!("1 {}", "+1".repeat(32)),
+            &almost[..almost.len() - 1],
+        ] {
             assert!(bad.parse::<Head>().is_err(), "{bad:?}");
         }
     }

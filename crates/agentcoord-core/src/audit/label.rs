@@ -27,7 +27,11 @@ pub fn of(entry: &str) -> String {
         agent: String,
         decision_type: String,
     }
-    let Compared { time, agent, decision_type } = serde_json::from_str(entry).unwrap_or_default();
+    let Compared {
+        time,
+        agent,
+        decision_type,
+    } = serde_json::from_str(entry).unwrap_or_default();
     minute(&time).unwrap_or(LAST.to_owned()) + &name(&agent) + &word(&decision_type)
 }
 
@@ -44,7 +48,11 @@ impl Sought {
     /// `human:` before the name, and of a type.
     #[must_use]
     pub fn new(since: Option<&str>, author: Option<&str>, kind: Option<&str>) -> Self {
-        Self { since: since.and_then(minute).unwrap_or_default(), author: author.map(name), kind: kind.map(word) }
+        Self {
+            since: since.and_then(minute).unwrap_or_default(),
+            author: author.map(name),
+            kind: kind.map(word),
+        }
     }
 
     /// Checks whether an entry with this label may be one of them. Only the entry itself tells for sure.
@@ -56,7 +64,11 @@ impl Sought {
     /// Looks for the entries that have this label.
     pub(crate) fn like(label: &str) -> Self {
         let [since, author, kind] = parts(label).map(str::to_owned);
-        Self { since, author: Some(author), kind: Some(kind) }
+        Self {
+            since,
+            author: Some(author),
+            kind: Some(kind),
+        }
     }
 
     /// Checks whether a run with this [`summary`] may have one of them.
@@ -89,7 +101,13 @@ fn parts(label: &str) -> [&str; 3] {
 /// Reads the digits of a time up to the minute; none when the time has another form.
 fn minute(time: &str) -> Option<String> {
     let form = "0000-00-00T00:00:";
-    let has_form = |(digit, form): (char, char)| if form == '0' { digit.is_ascii_digit() } else { digit == form };
+    let has_form = |(digit, form): (char, char)| {
+        if form == '0' {
+            digit.is_ascii_digit()
+        } else {
+            digit == form
+        }
+    };
     let is_known = time.len() > form.len() && time.ends_with('Z') && time.chars().zip(form.chars()).all(has_form);
     is_known.then(|| time.chars().filter(char::is_ascii_digit).take(LAST.len()).collect())
 }
@@ -113,9 +131,17 @@ mod tests {
 
     #[test]
     fn label_has_the_digits_that_the_rule_names() {
-        let words = ["amber", "design"].map(|word| sha256(word.as_bytes())[..4].to_owned()).concat();
+        let words = ["amber", "design"]
+            .map(|word| sha256(word.as_bytes())[..4].to_owned())
+            .concat();
         assert_eq!(label("2026-01-31T12:00:59.5Z"), format!("202601311200{words}"));
-        for other in ["", "yesterday", "2026-01-31T12:00:59+02:00", "+002026-01-31T12:00:59Z", "2026-01-31T12:00Z"] {
+        for other in [
+            "",
+            "yesterday",
+            "2026-01-31T12:00:59+02:00",
+            "+002026-01-31T12:00:59Z",
+            "2026-01-31T12:00Z",
+        ] {
             assert_eq!(label(other), format!("ffffffffffff{words}"), "{other:?}");
         }
         assert_eq!(of("no entry").len(), LABEL_DIGITS);

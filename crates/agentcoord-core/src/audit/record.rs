@@ -30,8 +30,15 @@ impl Record for SealRecord {
 
     // Only a full run has a summary. An earlier program could add to any other run, and would leave its summary behind.
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
-        let labels = self.labels.as_ref().filter(|labels| labels.len() == SEAL_RUN as usize * LABEL_DIGITS);
-        out.extend(labels.zip(key.parse().ok()).map(|(labels, run)| index::summary(run, &label::summary(labels))));
+        let labels = self
+            .labels
+            .as_ref()
+            .filter(|labels| labels.len() == SEAL_RUN as usize * LABEL_DIGITS);
+        out.extend(
+            labels
+                .zip(key.parse().ok())
+                .map(|(labels, run)| index::summary(run, &label::summary(labels))),
+        );
     }
 }
 

@@ -77,7 +77,11 @@ pub struct Finding {
 
 impl Finding {
     fn new(seq: u64, what: Tampering, why: impl Into<String>) -> Self {
-        Self { seq, what, why: why.into() }
+        Self {
+            seq,
+            what,
+            why: why.into(),
+        }
     }
 }
 
@@ -123,7 +127,14 @@ impl Verifier {
     pub fn new(extent: Extent, mut witnesses: Vec<Witness>) -> Self {
         witnesses.retain(|witness| witness.head.seq > 0);
         witnesses.sort_by_key(|witness| std::cmp::Reverse(witness.head.seq));
-        Self { extent, head: Head::START, witnesses, confirmed: 0, history: Vec::new(), known: 0 }
+        Self {
+            extent,
+            head: Head::START,
+            witnesses,
+            confirmed: 0,
+            history: Vec::new(),
+            known: 0,
+        }
     }
 
     /// Adds the heads that this host has kept over time. They confirm nothing, but when a witness is one of them and
@@ -145,7 +156,13 @@ impl Verifier {
     /// # Errors
     /// What does not fit.
     pub fn check(&mut self, places: Vec<Place>) -> Result<(), Stop> {
-        for Place { seq, stored, seal, label } in places {
+        for Place {
+            seq,
+            stored,
+            seal,
+            label,
+        } in places
+        {
             let record = match stored {
                 Stored::Entry(record) => record,
                 Stored::Nothing => {
@@ -191,7 +208,11 @@ impl Verifier {
             if witness.head != self.head {
                 // When this host has kept the witness itself, its earlier heads narrow the place down. About a witness
                 // from elsewhere they prove nothing.
-                let known = if self.history.contains(&witness.head) { self.known } else { 0 };
+                let known = if self.history.contains(&witness.head) {
+                    self.known
+                } else {
+                    0
+                };
                 let from = self.confirmed.max(known) + 1;
                 let why = format!(
                     "the log matches its seals, but entries {from} to {to} do not match the hash in {}",
@@ -214,8 +235,10 @@ impl Verifier {
     pub fn end(mut self) -> Result<Head, Finding> {
         let Extent { entries, sealed } = self.extent;
         if let Some(witness) = self.witnesses.pop() {
-            let why =
-                format!("{} has the hash of entry {}, but the log ends at {entries}", witness.kept, witness.head.seq);
+            let why = format!(
+                "{} has the hash of entry {}, but the log ends at {entries}",
+                witness.kept, witness.head.seq
+            );
             return Err(Finding::new(entries + 1, Tampering::Truncated, why));
         }
         if sealed > entries {
@@ -242,7 +265,14 @@ pub struct Search {
 
 impl Search {
     fn new(before: Head, record: AuditRecord, seal: Hash) -> Self {
-        Self { before, record, seal, previous: Some(Hash::ZERO), own_place: None, expected_at: None }
+        Self {
+            before,
+            record,
+            seal,
+            previous: Some(Hash::ZERO),
+            own_place: None,
+            expected_at: None,
+        }
     }
 
     /// Names the place in question, which is the first one after the part that is right.
@@ -273,23 +303,30 @@ impl Search {
         let seq = self.seq();
         let (what, why) = match (self.own_place, self.expected_at) {
             // The walk has confirmed all earlier places, so the entry at its own place is the original.
-            (Some((own, _)), _) if own < seq => {
-                (Tampering::Duplicated, format!("there is a copy of entry {own} in this place"))
-            }
-            (Some((own, true)), _) => (Tampering::Duplicated, format!("there is a copy of entry {own} in this place")),
-            (Some((own, _)), Some(at)) => {
-                (Tampering::Reordered, format!("entry {own} is in this place, and this entry is in place {at}"))
-            }
-            (Some((own, _)), None) => {
-                (Tampering::Dropped, format!("this entry is missing from the log; entry {own} is in its place"))
-            }
+            (Some((own, _)), _) if own < seq => (
+                Tampering::Duplicated,
+                format!("there is a copy of entry {own} in this place"),
+            ),
+            (Some((own, true)), _) => (
+                Tampering::Duplicated,
+                format!("there is a copy of entry {own} in this place"),
+            ),
+            (Some((own, _)), Some(at)) => (
+                Tampering::Reordered,
+                format!("entry {own} is in this place, and this entry is in place {at}"),
+            ),
+            (Some((own, _)), None) => (
+                Tampering::Dropped,
+                format!("this entry is missing from the log; entry {own} is in its place"),
+            ),
             (None, Some(at)) => (
                 Tampering::Inserted,
                 format!("an entry that was never sealed is in this place; this entry is in place {at}"),
             ),
-            (None, None) => {
-                (Tampering::Edited, "the text or time of the entry differs from what was sealed".to_owned())
-            }
+            (None, None) => (
+                Tampering::Edited,
+                "the text or time of the entry differs from what was sealed".to_owned(),
+            ),
         };
         Finding::new(seq, what, why)
     }

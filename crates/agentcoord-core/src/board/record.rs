@@ -56,7 +56,11 @@ impl Record for ThreadRecord {
 
     fn count(&self, counts: &mut Counts, sign: i64) {
         let is_final = self.status == ThreadStatus::Resolved;
-        *(if is_final { &mut counts.resolved } else { &mut counts.threads }) += sign;
+        *(if is_final {
+            &mut counts.resolved
+        } else {
+            &mut counts.threads
+        }) += sign;
     }
 }
 

@@ -2,7 +2,10 @@
 //!
 //! What differs: owners were sessions with lanes, not paths; approvals and idempotency keys expired by the wall clock;
 //! and a step left long work over dependencies in tables of its own.
-#![allow(unreachable_pub, reason = "the records of this module are declared as the present ones are")]
+#![allow(
+    unreachable_pub,
+    reason = "the records of this module are declared as the present ones are"
+)]
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -114,7 +117,12 @@ impl State {
 
     fn upgrade(self) -> record::State {
         let token = self.last_token();
-        let Clock { now, wall, boot_id, boot } = self.clock;
+        let Clock {
+            now,
+            wall,
+            boot_id,
+            boot,
+        } = self.clock;
         record::State {
             csn: self.csn,
             token,
@@ -122,7 +130,15 @@ impl State {
             audit: self.audit,
             sealed: self.sealed,
             // Whatever epoch comes next is another one, in which clients reconnect first.
-            clock: LeaseClock { now, wall, boot_id, boot, sure: 0, epoch: Epoch(1), reconnect_until: 0 },
+            clock: LeaseClock {
+                now,
+                wall,
+                boot_id,
+                boot,
+                sure: 0,
+                epoch: Epoch(1),
+                reconnect_until: 0,
+            },
             next_due: self.next_due,
             next_calendar: self.next_calendar,
             counts: Counts::default(),
@@ -139,15 +155,37 @@ pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>
     for ((table, key), bytes) in records {
         let read = |error| unreadable(&table, &key, error);
         let (table, bytes) = match table.as_str() {
-            "session" => (Table::Session, session(decode(&bytes, "session").map_err(read)?, &owners).stored()?),
-            "lock" => (Table::Lock, lock(decode(&bytes, "lock").map_err(read)?, &owners).stored()?),
-            "lock_ticket" => (Table::LockTicket, ticket(decode(&bytes, "ticket").map_err(read)?, &owners).stored()?),
-            "approval" => (Table::Approval, approval(decode(&bytes, "approval").map_err(read)?, &state).stored()?),
-            "key" => (Table::Key, idempotency_key(decode(&bytes, "key").map_err(read)?, &state).stored()?),
+            "session" => (
+                Table::Session,
+                session(decode(&bytes, "session").map_err(read)?, &owners).stored()?,
+            ),
+            "lock" => (
+                Table::Lock,
+                lock(decode(&bytes, "lock").map_err(read)?, &owners).stored()?,
+            ),
+            "lock_ticket" => (
+                Table::LockTicket,
+                ticket(decode(&bytes, "ticket").map_err(read)?, &owners).stored()?,
+            ),
+            "approval" => (
+                Table::Approval,
+                approval(decode(&bytes, "approval").map_err(read)?, &state).stored()?,
+            ),
+            "key" => (
+                Table::Key,
+                idempotency_key(decode(&bytes, "key").map_err(read)?, &state).stored()?,
+            ),
             // No session could send a heartbeat since.
             "pulse" => {
                 let pulse: PulseRecord = decode(&bytes, "pulse").map_err(read)?;
-                (Table::Pulse, PulseRecord { beat: state.clock.now, ..pulse }.stored()?)
+                (
+                    Table::Pulse,
+                    PulseRecord {
+                        beat: state.clock.now,
+                        ..pulse
+                    }
+                    .stored()?,
+                )
             }
             "setback" => (Table::FailedAttempt, bytes),
             "link" => {
@@ -190,7 +228,9 @@ impl Owners {
         let (mut path, mut at) = (format!("{session}/"), session);
         // A session begins after the one above it, so there is no circle; the limit is for damaged records.
         for _ in 0..crate::limits::OWNER_DEPTH {
-            let Some(parent) = self.0.get(at).and_then(Option::as_deref) else { break };
+            let Some(parent) = self.0.get(at).and_then(Option::as_deref) else {
+                break;
+            };
             path.insert_str(0, &format!("{parent}/"));
             at = parent;
         }
@@ -199,7 +239,11 @@ impl Owners {
 
     fn lane(&self, session: &Id, lane: &str) -> String {
         // A lane could have any name. A slash would end the name.
-        let lane = if lane.is_empty() { None } else { Lane::named(&lane.replace('/', "-")).ok() };
+        let lane = if lane.is_empty() {
+            None
+        } else {
+            Lane::named(&lane.replace('/', "-")).ok()
+        };
         self.path(session.as_str()) + lane.unwrap_or_default().as_str()
     }
 }
@@ -243,7 +287,11 @@ fn approval(old: Approval, state: &State) -> ApprovalRecord {
 }
 
 fn idempotency_key(old: Key, state: &State) -> KeyRecord {
-    KeyRecord { key: old.key, digest: old.digest, expires: state.lease_at(old.expires_at) }
+    KeyRecord {
+        key: old.key,
+        digest: old.digest,
+        expires: state.lease_at(old.expires_at),
+    }
 }
 
 /// Makes the missing records of dependencies. The tasks that they wait for are due at once, so the rules bring the new
@@ -254,14 +302,23 @@ fn settle_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<S
     }
     let mut tasks: BTreeMap<String, TaskRecord> = BTreeMap::new();
     for (_, key, bytes) in records.iter().filter(|(table, ..)| *table == Table::Task) {
-        tasks.insert(key.clone(), decode(bytes, "task").map_err(|error| unreadable("task", key, error))?);
+        tasks.insert(
+            key.clone(),
+            decode(bytes, "task").map_err(|error| unreadable("task", key, error))?,
+        );
     }
-    let keys: BTreeMap<String, String> = tasks.iter().map(|(key, task)| (task.id.to_string(), key.clone())).collect();
+    let keys: BTreeMap<String, String> = tasks
+        .iter()
+        .map(|(key, task)| (task.id.to_string(), key.clone()))
+        .collect();
     let of_dependency = records.iter().filter(|(table, ..)| *table == Table::Dependency);
     let known: HashSet<String> = of_dependency.map(|(_, key, _)| key.clone()).collect();
     let mut due: Vec<String> = announced;
     let mut made: BTreeMap<String, DependencyRecord> = BTreeMap::new();
-    for Link { task: dependent, ids, .. } in links {
+    for Link {
+        task: dependent, ids, ..
+    } in links
+    {
         for id in ids {
             let mut named = keys.range(id.clone()..).take_while(|(full, _)| full.starts_with(&id));
             let (dependency, state) = match named.find(|(_, key)| **key != dependent) {
@@ -273,14 +330,24 @@ fn settle_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<S
             let Some(task) = tasks.get_mut(&dependent) else { break };
             if is_known {
                 // The list has named it twice, and the task has counted it twice.
-                task.waits_for = task.waits_for.and_then(|count| count.checked_sub(1)).filter(|count| *count > 0);
+                task.waits_for = task
+                    .waits_for
+                    .and_then(|count| count.checked_sub(1))
+                    .filter(|count| *count > 0);
                 continue;
             }
             match state {
                 DependencyState::Lost => task.lost = Some(task.lost.unwrap_or(0) + 1),
                 _ => due.push(dependency.clone()),
             }
-            made.insert(key, DependencyRecord { dependency, dependent: dependent.clone(), state });
+            made.insert(
+                key,
+                DependencyRecord {
+                    dependency,
+                    dependent: dependent.clone(),
+                    state,
+                },
+            );
         }
     }
     for key in due {

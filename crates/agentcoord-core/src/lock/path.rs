@@ -91,7 +91,10 @@ impl LockPath {
             return vec![self.clone()];
         }
         let file = self.0.trim_end_matches('/');
-        let mut covering: Vec<Self> = file.match_indices('/').map(|(at, _)| Self(file[..=at].to_owned())).collect();
+        let mut covering: Vec<Self> = file
+            .match_indices('/')
+            .map(|(at, _)| Self(file[..=at].to_owned()))
+            .collect();
         if !self.is_subtree() {
             covering.push(self.clone());
         }
@@ -128,10 +131,24 @@ mod tests {
     #[test]
     fn paths_that_cannot_be_locked_are_refused() {
         let (long, deep) = ("x".repeat(4_097), "x/".repeat(65));
-        for text in
-            ["", ".", "./", "..", "a/..", deep.as_str(), "a/../..", "/etc/passwd", "a\0b", "a\nb", "@", long.as_str()]
-        {
-            assert!(matches!(LockPath::parse(text), Err(Error::Invalid { field: "path", .. })), "{text:?}");
+        for text in [
+            "",
+            ".",
+            "./",
+            "..",
+            "a/..",
+            deep.as_str(),
+            "a/../..",
+            "/etc/passwd",
+            "a\0b",
+            "a\nb",
+            "@",
+            long.as_str(),
+        ] {
+            assert!(
+                matches!(LockPath::parse(text), Err(Error::Invalid { field: "path", .. })),
+                "{text:?}"
+            );
         }
     }
 
@@ -150,10 +167,17 @@ mod tests {
     #[test]
     fn paths_overlap_with_the_subtrees_above_them() {
         let path = |text: &str| LockPath::parse(text).expect(text);
-        for (one, other, expected) in
-            [("a/b", "a/", true), ("a", "a/", true), ("a/", "a/b/c/", true), ("a/b", "a/c", false), ("ab", "a/", false)]
-        {
-            assert_eq!((path(one).overlaps(&path(other)), path(other).overlaps(&path(one))), (expected, expected));
+        for (one, other, expected) in [
+            ("a/b", "a/", true),
+            ("a", "a/", true),
+            ("a/", "a/b/c/", true),
+            ("a/b", "a/c", false),
+            ("ab", "a/", false),
+        ] {
+            assert_eq!(
+                (path(one).overlaps(&path(other)), path(other).overlaps(&path(one))),
+                (expected, expected)
+            );
         }
     }
 

@@ -21,7 +21,11 @@ pub(super) fn register(step: &mut Step<'_>, body: Register) -> Ruled<Registered>
     if step.get::<SessionRecord>(body.session.as_str())?.is_some() {
         return Err(Policy::IdTaken.into());
     }
-    let above = body.parent.as_ref().map(|parent| parent_agent(step, parent)).transpose()?;
+    let above = body
+        .parent
+        .as_ref()
+        .map(|parent| parent_agent(step, parent))
+        .transpose()?;
     let (parent, above) = above.map(|(key, agent, owner)| ((key, agent), owner)).unzip();
     // A command that runs under the name of its agent acts for that agent, and is no second agent of this name.
     let (key, agent) = match parent.filter(|(_, agent)| agent.name == body.name) {
@@ -43,7 +47,12 @@ pub(super) fn register(step: &mut Step<'_>, body: Register) -> Ruled<Registered>
                     agent.metadata = body.metadata;
                     step.put(&key, &agent)?;
                 }
-                return Ok(Registered { agent: key, session, name: agent.name, resumed: true });
+                return Ok(Registered {
+                    agent: key,
+                    session,
+                    name: agent.name,
+                    resumed: true,
+                });
             }
             Known::Ended(key, mut agent) => {
                 agent.session = body.session.clone();
@@ -85,7 +94,12 @@ pub(super) fn register(step: &mut Step<'_>, body: Register) -> Ruled<Registered>
     step.put(body.session.as_str(), &session)?;
     step.pulse(&body.session, true)?;
     step.wake(LEADER);
-    Ok(Registered { agent: key, session: body.session, name: agent.name, resumed: false })
+    Ok(Registered {
+        agent: key,
+        session: body.session,
+        name: agent.name,
+        resumed: false,
+    })
 }
 
 fn sorted(capabilities: &[String]) -> Option<Vec<String>> {
@@ -104,12 +118,17 @@ enum Known {
 /// caller resumes), or one with an ended session. If there is none, finds the agent that is shown under this name when
 /// its session has ended: the name is free.
 fn known_agent(step: &mut Step<'_>, body: &Register) -> Ruled<Known> {
-    let mut known = step.scan(&Range::under(&["configured", &body.name, &body.key]), limits::WORK_PER_STEP)?;
+    let mut known = step.scan(
+        &Range::under(&["configured", &body.name, &body.key]),
+        limits::WORK_PER_STEP,
+    )?;
     let configured = known.len();
     known.extend(step.scan(&Range::under(&["name", &body.name]), 1)?);
     for (at, entry) in known.iter().enumerate() {
         let key = entry.key().to_owned();
-        let Some(agent) = step.get::<AgentRecord>(&key)? else { continue };
+        let Some(agent) = step.get::<AgentRecord>(&key)? else {
+            continue;
+        };
         match (step.live_session(&agent.session)?.is_some(), body.resume) {
             // The last entry has only the name in common. Its live session may be that of another conversation.
             (true, true) if at < configured => return Ok(Known::Live(key, agent)),
@@ -129,7 +148,9 @@ fn parent_agent(step: &mut Step<'_>, parent: &Owner) -> Ruled<(String, AgentReco
     if lineage(&owner).count() == limits::OWNER_DEPTH {
         return Err(Policy::TooDeep.into());
     }
-    let agent = step.get::<AgentRecord>(&session.agent)?.ok_or_else(|| stale_session(id))?;
+    let agent = step
+        .get::<AgentRecord>(&session.agent)?
+        .ok_or_else(|| stale_session(id))?;
     Ok((session.agent, agent, owner))
 }
 
@@ -161,7 +182,11 @@ fn new_agent(step: &mut Step<'_>, body: &Register) -> Ruled<(String, AgentRecord
 /// Finds the first free name of `name`, `name-2`, `name-3` ...; after many, takes the short id instead of a number.
 fn free_name(step: &mut Step<'_>, base: &str, key: &str) -> Ruled<String> {
     for number in 1..=limits::WORK_PER_STEP {
-        let name = if number == 1 { base.to_owned() } else { format!("{base}-{number}") };
+        let name = if number == 1 {
+            base.to_owned()
+        } else {
+            format!("{base}-{number}")
+        };
         if step.scan(&Range::under(&["name", &name]), 1)?.is_empty() {
             return Ok(name);
         }
@@ -173,7 +198,9 @@ pub(super) fn heartbeat(step: &mut Step<'_>, body: Heartbeat) -> Ruled<Beat> {
     let acting = step.live_actor()?;
     // A heartbeat alone is no progress: the thread that sends it also runs while the agent hangs.
     step.pulse_actor(&acting, body.progress)?;
-    Ok(Beat { ttl: acting.session.ttl })
+    Ok(Beat {
+        ttl: acting.session.ttl,
+    })
 }
 
 pub(super) fn update(step: &mut Step<'_>, body: UpdateAgent) -> Ruled<Beat> {
@@ -181,7 +208,13 @@ pub(super) fn update(step: &mut Step<'_>, body: UpdateAgent) -> Ruled<Beat> {
     let mut session = acting.session;
     let heard = usize::try_from(body.heard.unwrap_or(0)).unwrap_or(usize::MAX);
     // More news may have come since the caller has read them, so only those that were delivered are dropped.
-    let news: Vec<String> = session.news.take().unwrap_or_default().into_iter().skip(heard).collect();
+    let news: Vec<String> = session
+        .news
+        .take()
+        .unwrap_or_default()
+        .into_iter()
+        .skip(heard)
+        .collect();
     session.news = (!news.is_empty()).then_some(news);
     session.status = body.status.or(session.status);
     session.working_on = body.working_on.or(session.working_on);
@@ -194,7 +227,12 @@ pub(super) fn update(step: &mut Step<'_>, body: UpdateAgent) -> Ruled<Beat> {
 
 pub(super) fn deregister(step: &mut Step<'_>, body: Deregister) -> Ruled<Deregistered> {
     let acting = step.acting()?;
-    let settled = close(step, acting.id.as_str(), acting.session, body.reason.as_deref().unwrap_or("deregistered"))?;
+    let settled = close(
+        step,
+        acting.id.as_str(),
+        acting.session,
+        body.reason.as_deref().unwrap_or("deregistered"),
+    )?;
     Ok(Deregistered { settled })
 }
 
@@ -212,7 +250,10 @@ pub(super) fn evict(step: &mut Step<'_>, body: EvictAgent) -> Ruled<Evicted> {
     };
     let (agent, sessions) = match (&body.session, &body.agent) {
         (Some(id), _) => {
-            let missing = || Refusal::NotFound { noun: Noun::Session, id: id.as_str().to_owned() };
+            let missing = || Refusal::NotFound {
+                noun: Noun::Session,
+                id: id.as_str().to_owned(),
+            };
             let session = step.get::<SessionRecord>(id.as_str())?.ok_or_else(missing)?;
             if session.ended_at.is_some() {
                 return Err(gone(Noun::Session, id.as_str()).into());
@@ -231,7 +272,9 @@ pub(super) fn evict(step: &mut Step<'_>, body: EvictAgent) -> Ruled<Evicted> {
     };
     let mut settled = 0;
     for key in &sessions {
-        let Some(session) = step.get::<SessionRecord>(key)? else { continue };
+        let Some(session) = step.get::<SessionRecord>(key)? else {
+            continue;
+        };
         let session = finish(step, key, SessionRecord { evicted, ..session }, &reason)?;
         // The first sessions are settled at once, up to a step's worth of holdings. The others are due at once.
         if settled < limits::WORK_PER_STEP as u64 {
@@ -239,7 +282,11 @@ pub(super) fn evict(step: &mut Step<'_>, body: EvictAgent) -> Ruled<Evicted> {
         }
     }
     super::audit::record(step, body.audit)?;
-    Ok(Evicted { agent, sessions: sessions.len() as u64, settled })
+    Ok(Evicted {
+        agent,
+        sessions: sessions.len() as u64,
+        settled,
+    })
 }
 
 /// Finds the live sessions of an agent, and the sessions below them.
@@ -247,7 +294,9 @@ fn sessions_below(step: &mut Step<'_>, agent: &str) -> Ruled<Vec<String>> {
     let mut sessions = Vec::new();
     for entry in step.scan(&Range::under(&["live", agent]), limits::WORK_PER_STEP)? {
         let id = entry.key().to_owned();
-        let Some(record) = step.get::<SessionRecord>(&id)? else { continue };
+        let Some(record) = step.get::<SessionRecord>(&id)? else {
+            continue;
+        };
         let left = limits::WORK_PER_STEP - sessions.len();
         for below in step.scan(&index::below("tree", &record.owner(&id)), left)? {
             // A session below may act for the same agent. It is then found twice.
@@ -266,7 +315,13 @@ pub(super) fn leave(step: &mut Step<'_>, body: LeaveAgent) -> Ruled<Beat> {
     let (key, agent) = step.resolve::<AgentRecord>(Noun::Agent, &body.agent, |a| &a.id)?;
     let Some(mut session) = step.live_session(&agent.session)? else {
         let (actual, expected) = ("gone".to_owned(), "live".to_owned());
-        return Err(Refusal::WrongState { noun: Noun::Agent, id: key, actual, expected }.into());
+        return Err(Refusal::WrongState {
+            noun: Noun::Agent,
+            id: key,
+            actual,
+            expected,
+        }
+        .into());
     };
     session.busy_until = Some(step.now + body.time);
     step.put(agent.session.as_str(), &session)?;
@@ -280,5 +335,8 @@ pub(super) fn tick(step: &mut Step<'_>, body: Tick) -> Ruled<Ticked> {
     // The hints of the state may be too early, and the caller would tick in vain.
     let next = step.first_time("due")?.min(step.first_time("idle")?);
     let next_in = (next != NEVER).then(|| next.saturating_sub(step.now));
-    Ok(Ticked { settled: step.settled, next_in })
+    Ok(Ticked {
+        settled: step.settled,
+        next_in,
+    })
 }

@@ -15,8 +15,14 @@ pub(super) fn request(step: &mut Step<'_>, body: RequestApproval) -> Ruled<Appro
     let requested_by = step.principal()?;
     let idempotency = body.key.as_ref().map(|k| format!("approval/{k}"));
     if let Some(known) = step.known_under(idempotency.as_deref(), &body.digest)? {
-        let status = step.get::<ApprovalRecord>(&known.key)?.map_or(ApprovalStatus::Expired, |a| a.status);
-        return Ok(ApprovalRef { key: known.key, status, duplicate: true });
+        let status = step
+            .get::<ApprovalRecord>(&known.key)?
+            .map_or(ApprovalStatus::Expired, |a| a.status);
+        return Ok(ApprovalRef {
+            key: known.key,
+            status,
+            duplicate: true,
+        });
     }
     let key = step.free_key::<ApprovalRecord>(&body.id, |a| &a.id)?;
     let session = match &step.call.actor {
@@ -48,12 +54,21 @@ pub(super) fn request(step: &mut Step<'_>, body: RequestApproval) -> Ruled<Appro
     };
     step.put(&key, &approval)?;
     // As long as people may still decide, a repeat must not ask them again.
-    step.remember_key(idempotency, key.clone(), body.digest, limits::KEY_TTL.max(body.expires_in))?;
+    step.remember_key(
+        idempotency,
+        key.clone(),
+        body.digest,
+        limits::KEY_TTL.max(body.expires_in),
+    )?;
     Ok(answer(key, &approval))
 }
 
 fn answer(key: String, approval: &ApprovalRecord) -> ApprovalRef {
-    ApprovalRef { key, status: approval.status, duplicate: false }
+    ApprovalRef {
+        key,
+        status: approval.status,
+        duplicate: false,
+    }
 }
 
 pub(super) fn vote(step: &mut Step<'_>, body: CastVote) -> Ruled<ApprovalRef> {
@@ -79,8 +94,19 @@ pub(super) fn vote(step: &mut Step<'_>, body: CastVote) -> Ruled<ApprovalRef> {
     if body.digest.as_ref().is_some_and(|d| *d != approval.digest) {
         return Err(Policy::DigestMismatch.into());
     }
-    let CastVote { verdict, note, signature, .. } = body;
-    approval.votes.push(Vote { by, verdict, note, at: step.wall, signature });
+    let CastVote {
+        verdict,
+        note,
+        signature,
+        ..
+    } = body;
+    approval.votes.push(Vote {
+        by,
+        verdict,
+        note,
+        at: step.wall,
+        signature,
+    });
     let cast = |verdict| approval.votes.iter().filter(|v| v.verdict == verdict).count();
     if cast(Verdict::Reject) >= approval.rejections as usize {
         decide(step, &key, &mut approval, ApprovalStatus::Rejected);
@@ -95,12 +121,22 @@ pub(super) fn vote(step: &mut Step<'_>, body: CastVote) -> Ruled<ApprovalRef> {
 /// Refuses changes after the decision, and after the time to decide. One step settles only a few due items, so an
 /// expired approval may still be stored as pending.
 fn pending(step: &Step<'_>, key: &str, approval: &ApprovalRecord) -> Ruled<()> {
-    let status = if is_overdue(step, approval) { ApprovalStatus::Expired } else { approval.status };
+    let status = if is_overdue(step, approval) {
+        ApprovalStatus::Expired
+    } else {
+        approval.status
+    };
     if status == ApprovalStatus::Pending {
         return Ok(());
     }
     let (actual, expected) = (status.word().to_owned(), ApprovalStatus::Pending.word().to_owned());
-    Err(Refusal::WrongState { noun: Noun::Approval, id: key.to_owned(), actual, expected }.into())
+    Err(Refusal::WrongState {
+        noun: Noun::Approval,
+        id: key.to_owned(),
+        actual,
+        expected,
+    }
+    .into())
 }
 
 fn is_overdue(step: &Step<'_>, approval: &ApprovalRecord) -> bool {
@@ -119,7 +155,13 @@ pub(super) fn cancel(step: &mut Step<'_>, body: CancelApproval) -> Ruled<Approva
     pending(step, &key, &approval)?;
     if approval.requested_by != by {
         let owner = Some(approval.requested_by);
-        return Err(Refusal::Stale { noun: Noun::Approval, id: key, owner, current: None }.into());
+        return Err(Refusal::Stale {
+            noun: Noun::Approval,
+            id: key,
+            owner,
+            current: None,
+        }
+        .into());
     }
     decide(step, &key, &mut approval, ApprovalStatus::Cancelled);
     step.put(&key, &approval)?;
@@ -143,12 +185,29 @@ pub(super) fn consume(step: &mut Step<'_>, body: ConsumeApproval) -> Ruled<Consu
         approval.consumed_at = Some(step.wall);
         step.put(&key, &approval)?;
     }
-    let ApprovalRecord { status, requested_by, digest, expires_at, votes, .. } = approval;
-    Ok(Consumed { key, status, consumed, requested_by, digest, expires_at, votes })
+    let ApprovalRecord {
+        status,
+        requested_by,
+        digest,
+        expires_at,
+        votes,
+        ..
+    } = approval;
+    Ok(Consumed {
+        key,
+        status,
+        consumed,
+        requested_by,
+        digest,
+        expires_at,
+        votes,
+    })
 }
 
 pub(super) fn expire(step: &mut Step<'_>, key: &str) -> Ruled<()> {
-    let Some(mut approval) = step.get::<ApprovalRecord>(key)? else { return Ok(()) };
+    let Some(mut approval) = step.get::<ApprovalRecord>(key)? else {
+        return Ok(());
+    };
     // Only pending approvals are due, so this replaces no decision.
     decide(step, key, &mut approval, ApprovalStatus::Expired);
     step.put(key, &approval)

@@ -36,8 +36,16 @@ pub(super) fn seal(step: &mut Step<'_>, body: SealAudit) -> Ruled<Sealed> {
         let before = step.get::<SealRecord>(&key)?;
         let (hashes, labels) =
             before.map_or_else(Default::default, |seal| (seal.hashes, seal.labels.unwrap_or_default()));
-        step.put(&key, &SealRecord { hashes: hashes + &body.hashes, labels: Some(labels + &body.labels) })?;
+        step.put(
+            &key,
+            &SealRecord {
+                hashes: hashes + &body.hashes,
+                labels: Some(labels + &body.labels),
+            },
+        )?;
         step.state.sealed = upto;
     }
-    Ok(Sealed { sealed: step.state.sealed })
+    Ok(Sealed {
+        sealed: step.state.sealed,
+    })
 }

@@ -38,7 +38,12 @@ pub(super) fn open(step: &mut Step<'_>, body: OpenThread) -> Ruled<Posted> {
         None => Vec::new(),
     };
     // With the number of the message, a repeat gets the first answer although the thread has grown.
-    step.remember_key(idempotency, MessageRecord::key(&key, thread.count), body.digest, limits::KEY_TTL)?;
+    step.remember_key(
+        idempotency,
+        MessageRecord::key(&key, thread.count),
+        body.digest,
+        limits::KEY_TTL,
+    )?;
     put(step, key, &thread, away)
 }
 
@@ -52,7 +57,12 @@ pub(super) fn post(step: &mut Step<'_>, body: PostMessage) -> Ruled<Posted> {
     let named = addressed(step, body.to, &body.mentions)?;
     let away = append(step, &key, &mut thread, body.message, author, named)?;
     move_to(step, &mut thread, body.status);
-    step.remember_key(idempotency, MessageRecord::key(&key, thread.count), body.digest, limits::KEY_TTL)?;
+    step.remember_key(
+        idempotency,
+        MessageRecord::key(&key, thread.count),
+        body.digest,
+        limits::KEY_TTL,
+    )?;
     put(step, key, &thread, away)
 }
 
@@ -87,7 +97,12 @@ fn takes_part(principal: &str) -> bool {
 fn put(step: &mut Step<'_>, key: String, thread: &ThreadRecord, away: Vec<String>) -> Ruled<Posted> {
     step.put(&key, thread)?;
     step.wake(format!("thread/{key}"));
-    Ok(Posted { thread: key, messages: thread.count, duplicate: false, away })
+    Ok(Posted {
+        thread: key,
+        messages: thread.count,
+        duplicate: false,
+        away,
+    })
 }
 
 fn move_to(step: &Step<'_>, thread: &mut ThreadRecord, status: Option<ThreadStatus>) {
@@ -97,10 +112,17 @@ fn move_to(step: &Step<'_>, thread: &mut ThreadRecord, status: Option<ThreadStat
 }
 
 fn posted_before(step: &mut Step<'_>, idempotency: Option<&str>, digest: &str) -> Ruled<Option<Posted>> {
-    let Some(known) = step.known_under(idempotency, digest)? else { return Ok(None) };
+    let Some(known) = step.known_under(idempotency, digest)? else {
+        return Ok(None);
+    };
     let (thread, number) = known.key.split_once('/').unwrap_or((&known.key, "0"));
     let messages = number.parse().unwrap_or(0);
-    Ok(Some(Posted { thread: thread.to_owned(), messages, duplicate: true, away: Vec::new() }))
+    Ok(Some(Posted {
+        thread: thread.to_owned(),
+        messages,
+        duplicate: true,
+        away: Vec::new(),
+    }))
 }
 
 /// Resolves the addresses that a message names: all of `to`, and the mentions that are known.
@@ -109,7 +131,13 @@ fn addressed(step: &mut Step<'_>, to: Vec<String>, mentions: &[String]) -> Ruled
     for typed in to {
         match find(step, &typed)? {
             Some(address) => add(&mut named, address, usize::MAX),
-            None => return Err(Refusal::NotFound { noun: Noun::Agent, id: typed }.into()),
+            None => {
+                return Err(Refusal::NotFound {
+                    noun: Noun::Agent,
+                    id: typed,
+                }
+                .into());
+            }
         }
     }
     // A word after an `@` need not be an address, so an unknown one is no mistake.
@@ -175,7 +203,13 @@ fn append(
     thread.audience = (!audience.is_empty()).then_some(audience);
     thread.count += 1;
     let seq = Some(step.next_seq());
-    let message = MessageRecord { id, author, posted_at: step.wall, seq, to: (!to.is_empty()).then_some(to) };
+    let message = MessageRecord {
+        id,
+        author,
+        posted_at: step.wall,
+        seq,
+        to: (!to.is_empty()).then_some(to),
+    };
     step.put(&MessageRecord::key(key, thread.count), &message)?;
     Ok(away)
 }

@@ -11,7 +11,9 @@ use crate::table::{Table, index};
 /// Handles a session that is due: moves its deadline after a sign of life, ends it when it has expired, or goes on
 /// settling it.
 pub(super) fn recheck(step: &mut Step<'_>, key: &str) -> Ruled<()> {
-    let Some(session) = step.get::<SessionRecord>(key)? else { return Ok(()) };
+    let Some(session) = step.get::<SessionRecord>(key)? else {
+        return Ok(());
+    };
     if session.ended_at.is_some() {
         settle(step, key, session)?;
         return Ok(());
@@ -52,7 +54,9 @@ pub(super) fn settle(step: &mut Step<'_>, key: &str, mut session: SessionRecord)
     let all = holdings.len() < limits::WORK_PER_STEP;
     let why = session.reason.clone().unwrap_or_default();
     for entry in &holdings {
-        let [_, _, table, holding] = entry.parts()[..] else { continue };
+        let [_, _, table, holding] = entry.parts()[..] else {
+            continue;
+        };
         match Table::parse(table) {
             Some(Table::Lock) => lock::drop_lock(step, holding)?,
             Some(Table::LockTicket) => lock::drop_ticket(step, holding)?,

@@ -54,7 +54,9 @@ fn forget(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Pruned) -> 
 /// Deletes a task, after its dependencies and the reasons of its failed attempts. Its idempotency key stays until it
 /// expires, so that a repeated request does not create a task again that was done.
 fn forget_task(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
-    let Some(mut task) = step.get::<TaskRecord>(key)? else { return Ok(true) };
+    let Some(mut task) = step.get::<TaskRecord>(key)? else {
+        return Ok(true);
+    };
     if task.dependents_due.is_some() {
         // Some dependents do not know yet how it ended.
         return Ok(false);
@@ -73,8 +75,11 @@ fn forget_task(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
         step.put(key, &task)?;
         return Ok(false);
     }
-    let texts =
-        [(task.has_description, task.description_name()), (task.has_payload, "payload"), (task.has_result, "result")];
+    let texts = [
+        (task.has_description, task.description_name()),
+        (task.has_payload, "payload"),
+        (task.has_result, "result"),
+    ];
     for (_, field) in texts.into_iter().filter(|(has, _)| *has == Some(true)) {
         step.delete_blob("task", &task.id, field);
     }
@@ -84,7 +89,9 @@ fn forget_task(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
 
 /// Deletes a thread, after its messages, newest first. The thread counts the messages that are left.
 fn forget_thread(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
-    let Some(mut thread) = step.get::<ThreadRecord>(key)? else { return Ok(true) };
+    let Some(mut thread) = step.get::<ThreadRecord>(key)? else {
+        return Ok(true);
+    };
     // Newest first, so that the messages that are left are numbered from 1 to `count`.
     while thread.count > 0 && !step.is_full() {
         let message = MessageRecord::key(key, thread.count);
@@ -118,7 +125,9 @@ fn forget_mark(step: &mut Step<'_>, address: &str) -> Ruled<()> {
 }
 
 fn forget_approval(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
-    let Some(approval) = step.get::<ApprovalRecord>(key)? else { return Ok(true) };
+    let Some(approval) = step.get::<ApprovalRecord>(key)? else {
+        return Ok(true);
+    };
     let texts = [(approval.has_payload, "payload"), (approval.has_diff, "diff")];
     for (_, field) in texts.into_iter().filter(|(has, _)| *has == Some(true)) {
         step.delete_blob("approval", &approval.id, field);
@@ -131,8 +140,13 @@ fn forget_approval(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
 /// Deletes the idempotency key of an approval if it still names it. The verdict cannot be consumed any more, so a
 /// repeated request asks for a new one.
 fn forget_key(step: &mut Step<'_>, idempotency: Option<&str>, key: &str) -> Ruled<()> {
-    let Some(idempotency) = idempotency.map(|k| format!("approval/{k}")) else { return Ok(()) };
-    if step.get::<KeyRecord>(&idempotency)?.is_some_and(|known| known.key == key) {
+    let Some(idempotency) = idempotency.map(|k| format!("approval/{k}")) else {
+        return Ok(());
+    };
+    if step
+        .get::<KeyRecord>(&idempotency)?
+        .is_some_and(|known| known.key == key)
+    {
         step.delete::<KeyRecord>(&idempotency)?;
     }
     Ok(())
@@ -140,11 +154,15 @@ fn forget_key(step: &mut Step<'_>, idempotency: Option<&str>, key: &str) -> Rule
 
 /// Deletes a session, and its agent when that was its last.
 fn forget_session(step: &mut Step<'_>, key: &str, agents: &mut u64) -> Ruled<bool> {
-    let Some(session) = step.get::<SessionRecord>(key)? else { return Ok(true) };
+    let Some(session) = step.get::<SessionRecord>(key)? else {
+        return Ok(true);
+    };
     step.delete::<SessionRecord>(key)?;
     let agent = session.agent;
     // The agent may have begun another session since.
-    let is_last = step.get::<AgentRecord>(&agent)?.is_some_and(|record| record.session.as_str() == key);
+    let is_last = step
+        .get::<AgentRecord>(&agent)?
+        .is_some_and(|record| record.session.as_str() == key);
     if is_last && step.scan(&Range::under(&["live", &agent]), 1)?.is_empty() {
         step.delete::<AgentRecord>(&agent)?;
         forget_mark(step, &format!("agent:{}", session.name))?;

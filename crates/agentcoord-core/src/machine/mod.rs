@@ -63,7 +63,10 @@ fn run_step(
         // A repeat gets the first answer even when its session or its lock has ended since, so nothing else is checked
         // before.
         if let Some(answer) = step.replay()? {
-            return Ok(Stepped { answer, wakes: Vec::new() });
+            return Ok(Stepped {
+                answer,
+                wakes: Vec::new(),
+            });
         }
         // No timer runs in a store: only steps end what is over. The rule then finds the paths of an expired lock free.
         reap(&mut step, limits::REAP_PER_STEP)?;
@@ -85,7 +88,10 @@ fn run_step(
             if call.again && !of_replay {
                 settled(rows, call, reading, answer)
             } else {
-                Ok(Stepped { answer, wakes: Vec::new() })
+                Ok(Stepped {
+                    answer,
+                    wakes: Vec::new(),
+                })
             }
         }
         Err(Stop::Failed(error)) => Err(error),

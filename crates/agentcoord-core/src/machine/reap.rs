@@ -13,8 +13,12 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> Ruled<()> {
         if step.is_full() {
             break;
         }
-        let [_, _, table, key] = entry.parts()[..] else { continue };
-        let Some(table) = Table::parse(table).filter(|_| step.is_indexed(&entry)) else { continue };
+        let [_, _, table, key] = entry.parts()[..] else {
+            continue;
+        };
+        let Some(table) = Table::parse(table).filter(|_| step.is_indexed(&entry)) else {
+            continue;
+        };
         step.settled += 1;
         match table {
             Table::Session => ends::recheck(step, key)?,

@@ -13,10 +13,20 @@ pub(super) fn void(step: &mut Step<'_>, body: VoidRequest) -> Ruled<Voided> {
     }
     let key = RingRecord::key(&body.client, body.request);
     // The slot has its answer, or that of a newer request. A late copy is then answered or refused, and does nothing.
-    if step.get::<RingRecord>(&key)?.is_some_and(|slot| slot.request >= body.request) {
+    if step
+        .get::<RingRecord>(&key)?
+        .is_some_and(|slot| slot.request >= body.request)
+    {
         return Ok(Voided { settled: true });
     }
-    step.put(&key, &RingRecord { request: body.request, digest: String::new(), answer: Vec::new() })?;
+    step.put(
+        &key,
+        &RingRecord {
+            request: body.request,
+            digest: String::new(),
+            answer: Vec::new(),
+        },
+    )?;
     // With this record the slot is deleted, like all others, after its client has been inactive for long enough.
     if step.get::<ClientRecord>(body.client.as_str())?.is_none() {
         let expires = step.now + 2 * limits::REPLAY_TTL;

@@ -86,7 +86,10 @@ impl Touched {
     }
 
     fn decode<T: Record>(&self) -> Result<Option<T>> {
-        self.bytes.as_ref().map(|bytes| decode(bytes, T::TABLE.name())).transpose()
+        self.bytes
+            .as_ref()
+            .map(|bytes| decode(bytes, T::TABLE.name()))
+            .transpose()
     }
 }
 
@@ -163,9 +166,14 @@ impl<'a> Step<'a> {
 
     /// Requires a live acting session. Unlike [`Step::acting`] this is no sign of life.
     pub(crate) fn live_actor(&mut self) -> Ruled<Acting> {
-        let Actor::Session(id) = &self.call.actor else { return Err(Policy::NoSession.into()) };
+        let Actor::Session(id) = &self.call.actor else {
+            return Err(Policy::NoSession.into());
+        };
         let session = self.live_session(id)?.ok_or_else(|| stale_session(id))?;
-        Ok(Acting { id: id.clone(), session })
+        Ok(Acting {
+            id: id.clone(),
+            session,
+        })
     }
 
     /// Records a sign of life of the acting session and of the sessions above it: their agent is at work.
@@ -182,8 +190,10 @@ impl<'a> Step<'a> {
     }
 
     pub(crate) fn pulse(&mut self, session: &Id, progress: bool) -> Ruled<()> {
-        let mut pulse =
-            self.get::<PulseRecord>(session.as_str())?.unwrap_or(PulseRecord { beat: self.now, progress: self.now });
+        let mut pulse = self.get::<PulseRecord>(session.as_str())?.unwrap_or(PulseRecord {
+            beat: self.now,
+            progress: self.now,
+        });
         pulse.beat = self.now;
         if progress {
             pulse.progress = self.now;
@@ -193,7 +203,9 @@ impl<'a> Step<'a> {
 
     /// Finds a live session. One that has outlived its time to live does not count, even when no step has ended it yet.
     pub(crate) fn live_session(&mut self, id: &Id) -> Ruled<Option<SessionRecord>> {
-        let Some(session) = self.get::<SessionRecord>(id.as_str())? else { return Ok(None) };
+        let Some(session) = self.get::<SessionRecord>(id.as_str())? else {
+            return Ok(None);
+        };
         let beat = self.last_beat(id.as_str())?;
         Ok(session.is_live(beat, &self.state.clock).then_some(session))
     }
@@ -260,7 +272,12 @@ impl<'a> Step<'a> {
         // The rows still have the entries that this step removes. They must not use up the limit.
         let mut entries = self.rows.scan(range, limit + removed)?;
         entries.retain(|e| !changed.iter().any(|(c, sign)| *sign < 0 && c == e));
-        entries.extend(changed.into_iter().filter(|(_, sign)| *sign > 0).map(|(entry, _)| entry));
+        entries.extend(
+            changed
+                .into_iter()
+                .filter(|(_, sign)| *sign > 0)
+                .map(|(entry, _)| entry),
+        );
         entries.sort();
         entries.truncate(limit);
         Ok(entries)
@@ -289,7 +306,10 @@ impl<'a> Step<'a> {
         typed: &str,
         id_of: impl Fn(&T) -> &Id,
     ) -> Ruled<(String, T)> {
-        Ok(self.find(typed, id_of)?.ok_or_else(|| Refusal::NotFound { noun, id: digits(typed) })?)
+        Ok(self.find(typed, id_of)?.ok_or_else(|| Refusal::NotFound {
+            noun,
+            id: digits(typed),
+        })?)
     }
 
     /// Finds the shortest free key for a new record.
@@ -310,8 +330,13 @@ impl<'a> Step<'a> {
     ///
     /// An expired key is free, even while its record is still stored.
     pub(crate) fn known_under(&mut self, idempotency: Option<&str>, digest: &str) -> Ruled<Option<KeyRecord>> {
-        let Some(idempotency) = idempotency else { return Ok(None) };
-        match self.get::<KeyRecord>(idempotency)?.filter(|known| known.expires > self.now) {
+        let Some(idempotency) = idempotency else {
+            return Ok(None);
+        };
+        match self
+            .get::<KeyRecord>(idempotency)?
+            .filter(|known| known.expires > self.now)
+        {
             Some(known) if known.digest != digest => Err(Policy::KeyReused.about(idempotency).into()),
             known => Ok(known),
         }
@@ -325,7 +350,14 @@ impl<'a> Step<'a> {
         ttl: u64,
     ) -> Ruled<()> {
         let Some(idempotency) = idempotency else { return Ok(()) };
-        self.put(&idempotency, &KeyRecord { key, digest, expires: self.now + ttl })
+        self.put(
+            &idempotency,
+            &KeyRecord {
+                key,
+                digest,
+                expires: self.now + ttl,
+            },
+        )
     }
 
     pub(crate) fn next_seq(&mut self) -> u64 {
@@ -364,7 +396,14 @@ impl<'a> Step<'a> {
             Some(slot) if slot.request == request && !slot.answer.is_empty() => Ok(Some(slot.answer)),
             Some(slot) if slot.request >= request => Ok(None),
             _ => {
-                self.put(&key, &RingRecord { request, digest: String::new(), answer: Vec::new() })?;
+                self.put(
+                    &key,
+                    &RingRecord {
+                        request,
+                        digest: String::new(),
+                        answer: Vec::new(),
+                    },
+                )?;
                 Ok(None)
             }
         }
@@ -394,8 +433,11 @@ impl<'a> Step<'a> {
     /// Writes everything. Appends an event when a record other than a pulse was changed, or the request is a repeat.
     pub(crate) fn commit(mut self, answer: EncodeAnswer) -> Ruled<Stepped> {
         // A heartbeat changes pulses only. It may happen twice, so it needs neither an event nor a stored answer.
-        let changed =
-            self.call.again || self.touched.iter().any(|((table, _), t)| *table != Table::Pulse && t.is_changed());
+        let changed = self.call.again
+            || self
+                .touched
+                .iter()
+                .any(|((table, _), t)| *table != Table::Pulse && t.is_changed());
         if changed {
             self.state.csn.0 += 1;
         }
@@ -406,7 +448,10 @@ impl<'a> Step<'a> {
         // Added after the answer was stored, so that replay slots stay small. A repeat reads its tasks from the store.
         if !self.claimed_tasks.is_empty() {
             let stored = |key| self.touched.get(&(Table::Task, key))?.bytes.as_deref();
-            let tasks: Vec<&[u8]> = std::mem::take(&mut self.claimed_tasks).into_iter().filter_map(stored).collect();
+            let tasks: Vec<&[u8]> = std::mem::take(&mut self.claimed_tasks)
+                .into_iter()
+                .filter_map(stored)
+                .collect();
             answer = with_more(&answer, &encode(&self.now)?, &tasks);
         }
         // After the last change of a record, because each can add a deadline.
@@ -419,7 +464,11 @@ impl<'a> Step<'a> {
             }
             // A replica needs no pulses: a failover gives every live session a new one.
             if table != Table::Pulse {
-                images.push(Image { table, key, record: touched.bytes.unwrap_or_default() });
+                images.push(Image {
+                    table,
+                    key,
+                    record: touched.bytes.unwrap_or_default(),
+                });
             }
         }
         for (entry, sign) in &self.delta {
@@ -454,20 +503,32 @@ impl<'a> Step<'a> {
             })?;
         }
         self.rows.set_state(&self.state)?;
-        Ok(Stepped { answer, wakes: self.wakes })
+        Ok(Stepped {
+            answer,
+            wakes: self.wakes,
+        })
     }
 
     /// Stores the answer in the request's replay slot, and keeps the slots of the client alive.
     fn remember(&mut self, answer: &[u8]) -> Ruled<()> {
         let request = self.call.request;
-        let slot = RingRecord { request, digest: self.call.digest.clone(), answer: answer.to_vec() };
+        let slot = RingRecord {
+            request,
+            digest: self.call.digest.clone(),
+            answer: answer.to_vec(),
+        };
         self.put(&RingRecord::key(&self.call.client, request), &slot)?;
         let client = self.call.client.as_str().to_owned();
         let expires = self.get::<ClientRecord>(&client)?.map_or(0, |c| c.expires);
         // Prolonged by two hours at a time, so that a busy client writes this record once an hour and not with each
         // request.
         if expires < self.now + limits::REPLAY_TTL {
-            self.put(&client, &ClientRecord { expires: self.now + 2 * limits::REPLAY_TTL })?;
+            self.put(
+                &client,
+                &ClientRecord {
+                    expires: self.now + 2 * limits::REPLAY_TTL,
+                },
+            )?;
         }
         Ok(())
     }
@@ -480,7 +541,9 @@ impl<'a> Step<'a> {
     /// Keeps `next_due` and `next_calendar` at or below the first entries of their indexes.
     fn move_hints(&mut self) -> Ruled<()> {
         let due = self.state.next_due;
-        self.state.next_due = self.moved("due", due, self.now)?.min(self.moved("idle", due, self.now)?);
+        self.state.next_due = self
+            .moved("due", due, self.now)?
+            .min(self.moved("idle", due, self.now)?);
         self.state.next_calendar = self.moved("cal", self.state.next_calendar, self.wall)?;
         Ok(())
     }
@@ -492,7 +555,10 @@ impl<'a> Step<'a> {
         }
         let range = Range::under(&[index]);
         // Before that, only a new entry matters. A hint that is too early costs one scan, and misses nothing.
-        let added = self.delta.range(Entry(range.from)..Entry(range.to)).find(|(_, sign)| **sign > 0);
+        let added = self
+            .delta
+            .range(Entry(range.from)..Entry(range.to))
+            .find(|(_, sign)| **sign > 0);
         Ok(added.map_or(hint, |(entry, _)| hint.min(time_of(entry))))
     }
 }
@@ -509,7 +575,11 @@ fn touch<'t>(
         btree_map::Entry::Occupied(known) => known.into_mut(),
         btree_map::Entry::Vacant(new) => {
             let bytes = rows.get(table, key)?;
-            new.insert(Touched { existed: bytes.is_some(), bytes, dirty: false })
+            new.insert(Touched {
+                existed: bytes.is_some(),
+                bytes,
+                dirty: false,
+            })
         }
     })
 }
@@ -519,11 +589,20 @@ fn time_of(entry: &Entry) -> u64 {
 }
 
 pub(crate) fn stale_session(id: &Id) -> Refusal {
-    Refusal::Stale { noun: Noun::Session, id: id.as_str().to_owned(), owner: None, current: None }
+    Refusal::Stale {
+        noun: Noun::Session,
+        id: id.as_str().to_owned(),
+        owner: None,
+        current: None,
+    }
 }
 
 fn digits(typed: &str) -> String {
-    typed.chars().filter(|c| !is_filler(*c)).map(|c| c.to_ascii_lowercase()).collect()
+    typed
+        .chars()
+        .filter(|c| !is_filler(*c))
+        .map(|c| c.to_ascii_lowercase())
+        .collect()
 }
 
 /// Keys have at least a short id and at most twice as many digits.

@@ -184,7 +184,9 @@ fn next(goal: &Goal, known: &Known) -> Next {
     if *goal == Goal::Share {
         return share(known);
     }
-    let Some(row) = &known.row else { return begin(*goal == Goal::Recover, known) };
+    let Some(row) = &known.row else {
+        return begin(*goal == Goal::Recover, known);
+    };
     match (row.phase, row.engine) {
         (Phase::Serving, ModeEngine::Redis) => on_redis(goal, known, row),
         (Phase::Serving, ModeEngine::Files) => on_files(goal, known, row),
@@ -230,7 +232,10 @@ fn on_redis(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
         // Another process has returned to Redis with its own copy.
         Goal::UseRedis(..) if !known.has_asked(&Question::Open) => Next::Refuse(Refusal::Changed),
         Goal::Refill if known.is_behind && row.is_journaled() => Next::Write(row.incomplete()),
-        Goal::Retire if row.is_journaled() => Next::Write(ModeRow { right_to_take_over: false, ..row.clone() }),
+        Goal::Retire if row.is_journaled() => Next::Write(ModeRow {
+            right_to_take_over: false,
+            ..row.clone()
+        }),
         _ => Next::Serve,
     }
 }
@@ -240,11 +245,16 @@ fn on_files(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
         // The row names the person, so that no process begins a failback by itself.
         Goal::UseFiles(by) if row.reported_by.as_ref() != Some(by) || row.reason.as_deref() != Some(BY_HAND) => {
             let (reported_by, reason) = (Some(by.clone()), Some(BY_HAND.to_owned()));
-            Next::Write(ModeRow { reported_by, reason, ..row.clone() })
+            Next::Write(ModeRow {
+                reported_by,
+                reason,
+                ..row.clone()
+            })
         }
-        Goal::Withdraw(process) if row.reported_by.as_ref() == Some(process) => {
-            Next::Write(ModeRow { reported_by: None, ..row.clone() })
-        }
+        Goal::Withdraw(process) if row.reported_by.as_ref() == Some(process) => Next::Write(ModeRow {
+            reported_by: None,
+            ..row.clone()
+        }),
         // This decision has begun the failback and given it up, so it must not begin it again.
         Goal::UseRedis(..) if known.has_failed => Next::Refuse(Refusal::Failed),
         // The copy in Redis was begun in an epoch that is over, so it may lack changes.
@@ -255,7 +265,9 @@ fn on_files(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
             Some(Probed::There(found)) if row.may_replace(found, known.engines, &known.host) => {
                 let epoch = found.meta.as_ref().map(|meta| meta.epoch);
                 let owned = row.owned(known.engines, &known.host);
-                owned.begin_failback(epoch, &known.new_instance).map_or(Next::Refuse(Refusal::Changed), Next::Write)
+                owned
+                    .begin_failback(epoch, &known.new_instance)
+                    .map_or(Next::Refuse(Refusal::Changed), Next::Write)
             }
             Some(Probed::There(_)) => Next::Refuse(Refusal::NotOurs),
         },
@@ -266,8 +278,10 @@ fn on_files(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
 /// Finds out whether the Redis that serves is lost. Files take over then if they have everything that it has
 /// acknowledged. Otherwise this host waits for Redis, and begins a new epoch when the server may have lost changes.
 fn check_redis(known: &Known, row: &ModeRow) -> Next {
-    let lost =
-        |reason: &str| row.begin_failover(&known.reporter, reason).map_or(Next::Refuse(Refusal::Changed), Next::Write);
+    let lost = |reason: &str| {
+        row.begin_failover(&known.reporter, reason)
+            .map_or(Next::Refuse(Refusal::Changed), Next::Write)
+    };
     let found = match &known.redis {
         None => return Next::Ask(Question::Probe),
         Some(Probed::Gone(reason)) if row.is_journaled() => return lost(reason),
@@ -286,9 +300,12 @@ fn check_redis(known: &Known, row: &ModeRow) -> Next {
         Finding::Lost(Loss::Empty) => lost("Redis no longer has this workspace"),
         Finding::Lost(Loss::Older) => lost("Redis came back with older data"),
         // A person has opened the namespace for other hosts.
-        Finding::Shared => {
-            Next::Write(ModeRow { replica_complete: false, right_to_take_over: false, owner: None, ..row.clone() })
-        }
+        Finding::Shared => Next::Write(ModeRow {
+            replica_complete: false,
+            right_to_take_over: false,
+            owner: None,
+            ..row.clone()
+        }),
         Finding::Closed => Next::Refuse(Refusal::Closed),
         Finding::Newer => Next::Refuse(Refusal::Newer),
         Finding::Foreign => Next::Refuse(Refusal::Foreign),
@@ -306,7 +323,9 @@ fn bind(known: &Known, found: &Found) -> Next {
     if row.is_none() && !known.has_asked(&Question::Join) {
         return Next::Ask(Question::Join);
     }
-    let Some(meta) = &found.meta else { return Next::Ask(Question::Found(known.later_than(None))) };
+    let Some(meta) = &found.meta else {
+        return Next::Ask(Question::Found(known.later_than(None)));
+    };
     let is_shared = meta.owner.is_none();
     if !is_shared && meta.owner.as_ref() != Some(&known.host) {
         return Next::Refuse(Refusal::OwnedElsewhere);
@@ -350,7 +369,10 @@ fn bind(known: &Known, found: &Found) -> Next {
     }
     // The leader copies what is there. Of a namespace without any change, the files have everything.
     let is_empty = known.has_founded || known.is_unused;
-    Next::Write(ModeRow { replica_complete: is_empty && !is_shared, ..meta.served() })
+    Next::Write(ModeRow {
+        replica_complete: is_empty && !is_shared,
+        ..meta.served()
+    })
 }
 
 /// Opens the namespace in Redis for other hosts: no files take over any more.
@@ -397,7 +419,11 @@ fn protect(known: &Known, row: &ModeRow, since: Epoch) -> Next {
             false => Next::Ask(Question::CopyRest),
             // The new epoch serves only from this row on: a process that opened Redis in it earlier would work without a
             // journal.
-            true => Next::Write(ModeRow { epoch: next, replica_complete: true, ..row.clone() }),
+            true => Next::Write(ModeRow {
+                epoch: next,
+                replica_complete: true,
+                ..row.clone()
+            }),
         },
         _ => Next::Refuse(Refusal::Changed),
     }
@@ -414,7 +440,10 @@ fn continue_failover(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
         _ if is_failover && !known.was_interrupted => Next::Refuse(Refusal::Failed),
         // Redis may still have what the journals lack.
         Goal::UseFiles(_) if !known.has_asked(&Question::Fetch) => Next::Ask(Question::Fetch),
-        Goal::UseFiles(_) if known.was_fetched => Next::Write(ModeRow { phase: Phase::Serving, ..row.clone() }),
+        Goal::UseFiles(_) if known.was_fetched => Next::Write(ModeRow {
+            phase: Phase::Serving,
+            ..row.clone()
+        }),
         // The changes behind the gap are lost. The person has heard of that, and wants to go on.
         Goal::UseFiles(_) if is_failover => Next::Ask(Question::InstallPart),
         Goal::UseFiles(_) => Next::Refuse(Refusal::NotThere),
@@ -449,11 +478,16 @@ impl Known {
     }
 
     fn has_raised(&self) -> bool {
-        self.answered.iter().any(|question| matches!(question, Question::Raise(..)))
+        self.answered
+            .iter()
+            .any(|question| matches!(question, Question::Raise(..)))
     }
 
     fn last_epoch(&self) -> Option<Epoch> {
-        self.row.as_ref().map(|row| row.epoch).or_else(|| self.last.map(|word| word.epoch))
+        self.row
+            .as_ref()
+            .map(|row| row.epoch)
+            .or_else(|| self.last.map(|word| word.epoch))
     }
 
     /// Makes an epoch that begins now, above all that are known.
@@ -480,7 +514,10 @@ impl FoundMeta {
 impl ModeRow {
     /// Marks the files as incomplete: they are filled anew before they can take over.
     fn incomplete(&self) -> Self {
-        Self { replica_complete: false, ..self.clone() }
+        Self {
+            replica_complete: false,
+            ..self.clone()
+        }
     }
 
     /// Begins a move to files that have nothing of what Redis has.

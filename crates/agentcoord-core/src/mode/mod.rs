@@ -118,7 +118,11 @@ impl ModeRow {
     /// Gives the part that is published to all processes of the host.
     #[must_use]
     pub fn word(&self) -> ModeWord {
-        ModeWord { epoch: self.epoch, engine: self.engine, phase: self.phase }
+        ModeWord {
+            epoch: self.epoch,
+            engine: self.engine,
+            phase: self.phase,
+        }
     }
 
     /// Checks whether Redis serves and may be taken over: everything it acknowledges is first kept on this host.
@@ -162,7 +166,10 @@ impl ModeRow {
     #[must_use]
     pub fn finish_failover(&self) -> Option<Self> {
         let is_preparing = self.engine == ModeEngine::Files && self.phase == Phase::Preparing;
-        is_preparing.then(|| Self { phase: Phase::Serving, ..self.clone() })
+        is_preparing.then(|| Self {
+            phase: Phase::Serving,
+            ..self.clone()
+        })
     }
 
     /// An older name of [`ModeRow::finish_failover`].
@@ -211,19 +218,29 @@ impl ModeRow {
     #[must_use]
     pub fn abort_failback(&self) -> Option<Self> {
         let is_returning = self.engine == ModeEngine::Files && self.phase == Phase::Returning;
-        is_returning.then(|| Self { epoch: next_epoch(self.epoch), phase: Phase::Serving, ..self.clone() })
+        is_returning.then(|| Self {
+            epoch: next_epoch(self.epoch),
+            phase: Phase::Serving,
+            ..self.clone()
+        })
     }
 
     /// Compares a Redis that answers with this row.
     #[must_use]
     pub fn compare(&self, found: &Found) -> Finding {
-        let Some(meta) = &found.meta else { return Finding::Lost(Loss::Empty) };
+        let Some(meta) = &found.meta else {
+            return Finding::Lost(Loss::Empty);
+        };
         // Before the epochs: those of another workspace say nothing about this one.
         if self.instance.as_ref() != Some(&meta.instance) {
             return Finding::Foreign;
         }
         if self.owner != meta.owner {
-            return if meta.owner.is_none() { Finding::Shared } else { Finding::Foreign };
+            return if meta.owner.is_none() {
+                Finding::Shared
+            } else {
+                Finding::Foreign
+            };
         }
         match meta.epoch.cmp(&self.epoch) {
             std::cmp::Ordering::Greater => Finding::Newer,
@@ -253,7 +270,12 @@ impl ModeWord {
     /// Checks whether this engine serves in this epoch. During a switch, none does.
     #[must_use]
     pub fn serves(&self, epoch: Epoch, engine: ModeEngine) -> bool {
-        *self == Self { epoch, engine, phase: Phase::Serving }
+        *self
+            == Self {
+                epoch,
+                engine,
+                phase: Phase::Serving,
+            }
     }
 }
 
@@ -373,7 +395,10 @@ mod tests {
             run: "run".into(),
             generation: 1,
         };
-        Found { run_id: "run".into(), meta: Some(meta) }
+        Found {
+            run_id: "run".into(),
+            meta: Some(meta),
+        }
     }
 
     #[test]
@@ -381,10 +406,22 @@ mod tests {
         let row = on_redis();
         assert!(row.begin_failover("p", "gone").is_some());
         for wrong in [
-            ModeRow { right_to_take_over: false, ..row.clone() },
-            ModeRow { replica_complete: false, ..row.clone() },
-            ModeRow { phase: Phase::Preparing, ..row.clone() },
-            ModeRow { engine: ModeEngine::Files, ..row },
+            ModeRow {
+                right_to_take_over: false,
+                ..row.clone()
+            },
+            ModeRow {
+                replica_complete: false,
+                ..row.clone()
+            },
+            ModeRow {
+                phase: Phase::Preparing,
+                ..row.clone()
+            },
+            ModeRow {
+                engine: ModeEngine::Files,
+                ..row
+            },
         ] {
             assert_eq!(wrong.begin_failover("p", "gone"), None, "{wrong:?}");
         }
@@ -406,18 +443,28 @@ mod tests {
         let serving = taken.finish_failover().expect("prepared");
         let leaving = serving.begin_failback(Some(Epoch(20)), "another").expect("serving");
         let stayed = leaving.abort_failback().expect("returning");
-        assert_eq!([taken.epoch.0, serving.epoch.0, leaving.epoch.0, stayed.epoch.0], [8, 8, 21, 22]);
+        assert_eq!(
+            [taken.epoch.0, serving.epoch.0, leaving.epoch.0, stayed.epoch.0],
+            [8, 8, 21, 22]
+        );
         assert_eq!(taken.epoch_taken_over(), Some(Epoch(7)));
         assert_eq!(serving.epoch_taken_over(), None);
     }
 
     #[test]
     fn an_instance_is_given_once_and_survives_a_failback_that_fails() {
-        let serving = ModeRow { instance: None, ..ModeRow::serving(Epoch(7), ModeEngine::Files) };
-        let stayed =
-            serving.begin_failback(None, "first").and_then(|row| row.abort_failback()).expect("a failback that failed");
-        let arrived =
-            stayed.begin_failback(None, "second").and_then(|row| row.finish_failback("run", 1)).expect("a failback");
+        let serving = ModeRow {
+            instance: None,
+            ..ModeRow::serving(Epoch(7), ModeEngine::Files)
+        };
+        let stayed = serving
+            .begin_failback(None, "first")
+            .and_then(|row| row.abort_failback())
+            .expect("a failback that failed");
+        let arrived = stayed
+            .begin_failback(None, "second")
+            .and_then(|row| row.finish_failback("run", 1))
+            .expect("a failback");
         assert_eq!(arrived.instance.as_deref(), Some("first"));
     }
 
@@ -427,8 +474,20 @@ mod tests {
         assert_eq!(row.compare(&found(&row, 7)), Finding::Same);
         assert_eq!(row.compare(&found(&row, 6)), Finding::Lost(Loss::Older));
         assert_eq!(row.compare(&found(&row, 8)), Finding::Newer);
-        assert_eq!(row.compare(&Found { run_id: "other".into(), ..found(&row, 7) }), Finding::Lost(Loss::Restarted));
-        assert_eq!(row.compare(&Found { run_id: "run".into(), meta: None }), Finding::Lost(Loss::Empty));
+        assert_eq!(
+            row.compare(&Found {
+                run_id: "other".into(),
+                ..found(&row, 7)
+            }),
+            Finding::Lost(Loss::Restarted)
+        );
+        assert_eq!(
+            row.compare(&Found {
+                run_id: "run".into(),
+                meta: None
+            }),
+            Finding::Lost(Loss::Empty)
+        );
         let mut closed = found(&row, 7);
         closed.meta.as_mut().expect("a namespace").closed = true;
         assert_eq!(row.compare(&closed), Finding::Closed);
@@ -444,11 +503,20 @@ mod tests {
 
     #[test]
     fn files_are_written_back_only_over_what_is_empty_or_ours_and_not_newer() {
-        let row = on_redis().begin_failover("p", "gone").and_then(|row| row.finish_failover()).expect("taken over");
+        let row = on_redis()
+            .begin_failover("p", "gone")
+            .and_then(|row| row.finish_failover())
+            .expect("taken over");
         for (epoch, may) in [(7, true), (8, true), (9, false)] {
             assert_eq!(row.compare(&found(&row, epoch)).may_be_written_over(), may, "{epoch}");
         }
-        assert!(row.compare(&Found { run_id: "run".into(), meta: None }).may_be_written_over());
+        assert!(
+            row.compare(&Found {
+                run_id: "run".into(),
+                meta: None
+            })
+            .may_be_written_over()
+        );
         assert!(!Finding::Foreign.may_be_written_over());
     }
 }

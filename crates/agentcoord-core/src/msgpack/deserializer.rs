@@ -82,7 +82,11 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        if self.skip_nil() { visitor.visit_none() } else { visitor.visit_some(self) }
+        if self.skip_nil() {
+            visitor.visit_none()
+        } else {
+            visitor.visit_some(self)
+        }
     }
 
     fn deserialize_unit_struct<V: Visitor<'de>>(self, _name: &'static str, visitor: V) -> Result<V::Value> {
@@ -211,7 +215,11 @@ struct Variant<'a, 'de> {
 impl<'a, 'de> Variant<'a, 'de> {
     /// Returns the reader, positioned at the variant's data.
     fn data(self) -> Result<&'a mut Reader<'de>> {
-        if self.has_data { Ok(self.reader) } else { Err(DecodeError::new(format_args!("an enum variant has no data"))) }
+        if self.has_data {
+            Ok(self.reader)
+        } else {
+            Err(DecodeError::new(format_args!("an enum variant has no data")))
+        }
     }
 }
 

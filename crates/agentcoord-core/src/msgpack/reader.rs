@@ -86,7 +86,11 @@ impl<'de> Reader<'de> {
             Marker::Map16 => Token::Map(self.read_u16()?.into()),
             Marker::Map32 => Token::Map(self.read_u32()?),
             // Neither Rust nor Lua writes extension types.
-            other => return Err(DecodeError::new(format_args!("unsupported MessagePack marker {other:?}"))),
+            other => {
+                return Err(DecodeError::new(format_args!(
+                    "unsupported MessagePack marker {other:?}"
+                )));
+            }
         })
     }
 
@@ -103,9 +107,10 @@ impl<'de> Reader<'de> {
         match self.read_token()? {
             Token::Unsigned(value) => Ok(value.into()),
             Token::Signed(value) => Ok(value.into()),
-            token @ Token::Bytes(bytes) => {
-                bytes.try_into().map(i128::from_be_bytes).map_err(|_| token.mismatch(expected))
-            }
+            token @ Token::Bytes(bytes) => bytes
+                .try_into()
+                .map(i128::from_be_bytes)
+                .map_err(|_| token.mismatch(expected)),
             token => Err(token.mismatch(expected)),
         }
     }
@@ -138,7 +143,9 @@ impl<'de> Reader<'de> {
     pub(super) fn enter(&mut self) -> Result<(), DecodeError> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return Err(DecodeError::new(format_args!("values are nested more than {MAX_DEPTH} levels deep")));
+            return Err(DecodeError::new(format_args!(
+                "values are nested more than {MAX_DEPTH} levels deep"
+            )));
         }
         Ok(())
     }
@@ -147,13 +154,17 @@ impl<'de> Reader<'de> {
     pub(super) fn leave(&mut self, unread: u32) -> Result<(), DecodeError> {
         self.depth -= 1;
         if unread > 0 {
-            return Err(DecodeError::new(format_args!("an array or a map has too many entries ({unread} left over)")));
+            return Err(DecodeError::new(format_args!(
+                "an array or a map has too many entries ({unread} left over)"
+            )));
         }
         Ok(())
     }
 
     fn skip_marker(&mut self, marker: Marker) -> bool {
-        let Some(rest) = self.rest.strip_prefix(&[marker.to_u8()]) else { return false };
+        let Some(rest) = self.rest.strip_prefix(&[marker.to_u8()]) else {
+            return false;
+        };
         self.rest = rest;
         true
     }

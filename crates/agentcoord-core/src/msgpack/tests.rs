@@ -58,7 +58,10 @@ fn shape(random: &mut Random) -> Shape {
         0 => Shape::Unit,
         1 => Shape::Newtype("é".repeat(random.below(20))),
         2 => Shape::Tuple(number(random) as u8, random.one_in(2)),
-        _ => Shape::Struct { nested: (0..random.below(3)).map(|_| shape(random)).collect(), note: None },
+        _ => Shape::Struct {
+            nested: (0..random.below(3)).map(|_| shape(random)).collect(),
+            note: None,
+        },
     }
 }
 
@@ -74,7 +77,9 @@ fn sample(random: &mut Random) -> Sample {
         bytes: (0..length(random)).map(|_| number(random) as u8).collect(),
         optional: one_of(random, [None, Some(false), Some(true)]),
         units: ((), Marker),
-        map: (0..random.below(20)).map(|key| (key.to_string(), number(random))).collect(),
+        map: (0..random.below(20))
+            .map(|key| (key.to_string(), number(random)))
+            .collect(),
         shapes: (0..random.below(20)).map(|_| shape(random)).collect(),
     }
 }
@@ -117,8 +122,16 @@ fn lengths_beyond_16_bits_round_trip() {
 fn truncated_input_is_an_error() {
     for bytes in encodings(&sample(&mut Random::new(3))) {
         for end in 0..bytes.len() {
-            assert!(decode_prefix::<Sample>(&bytes[..end]).is_err(), "{end} of {} bytes", bytes.len());
-            assert!(decode_prefix::<IgnoredAny>(&bytes[..end]).is_err(), "{end} of {} bytes", bytes.len());
+            assert!(
+                decode_prefix::<Sample>(&bytes[..end]).is_err(),
+                "{end} of {} bytes",
+                bytes.len()
+            );
+            assert!(
+                decode_prefix::<IgnoredAny>(&bytes[..end]).is_err(),
+                "{end} of {} bytes",
+                bytes.len()
+            );
         }
     }
 }
@@ -142,7 +155,10 @@ fn damaged_input_is_rejected_or_decodes_as_rmp_serde_decodes_it() {
             accepted += 1;
         }
     }
-    assert!(accepted > 100 && rejected > 100, "{accepted} accepted, {rejected} rejected");
+    assert!(
+        accepted > 100 && rejected > 100,
+        "{accepted} accepted, {rejected} rejected"
+    );
 }
 
 #[test]
@@ -156,8 +172,16 @@ fn forms_that_only_lua_writes_are_accepted() {
     let decode = |bytes| decode_prefix::<Reply>(bytes).expect("the reply decodes").0;
 
     assert_eq!(decode(b"\x90"), Reply::default(), "an empty table");
-    assert_eq!(decode(b"\x81\xa6record\xa2\xff\x00").record, b"\xff\x00", "bytes in a string");
-    assert_eq!(decode(b"\x82\xa3new\x92\x01\x80\xa6record\xa1x").record, b"x", "a field from a newer version");
+    assert_eq!(
+        decode(b"\x81\xa6record\xa2\xff\x00").record,
+        b"\xff\x00",
+        "bytes in a string"
+    );
+    assert_eq!(
+        decode(b"\x82\xa3new\x92\x01\x80\xa6record\xa1x").record,
+        b"x",
+        "a field from a newer version"
+    );
 }
 
 #[test]
@@ -173,5 +197,8 @@ fn errors_name_what_was_found_and_what_was_expected() {
     assert_eq!(error.to_string(), "invalid type: string \"ten\", expected u64");
 
     let error = decode_prefix::<(u8,)>(b"\x92\x01\x02").expect_err("too long");
-    assert_eq!(error.to_string(), "an array or a map has too many entries (1 left over)");
+    assert_eq!(
+        error.to_string(),
+        "an array or a map has too many entries (1 left over)"
+    );
 }

@@ -16,7 +16,10 @@ pub(super) fn text() -> String {
 
 fn shape<R: Record>() -> String {
     let (all, usual) = (R::FIELDS, &R::FIELDS[..R::USUAL]);
-    let rare: Vec<String> = R::FIELDS[R::USUAL..].iter().map(|field| format!("r.{field} ~= nil")).collect();
+    let rare: Vec<String> = R::FIELDS[R::USUAL..]
+        .iter()
+        .map(|field| format!("r.{field} ~= nil"))
+        .collect();
     let mut text = format!("\nshapes.{} = {{read = {{}}}}\n", R::TABLE.name());
     let mut define = |what: &str, body: &str| text.push_str(&format!("shapes.{}.{what} = {body}\n", R::TABLE.name()));
     let reader = |fields: &[&str]| format!("function(_, {}) return {} end", fields.join(", "), table(fields, ""));
@@ -29,7 +32,12 @@ fn shape<R: Record>() -> String {
         if rare.is_empty() {
             return format!("function(r) return {} end", of(all));
         }
-        format!("function(r) if {} then return {} end return {} end", rare.join(" or "), of(all), of(usual))
+        format!(
+            "function(r) if {} then return {} end return {} end",
+            rare.join(" or "),
+            of(all),
+            of(usual)
+        )
     };
     define("copy", &either(&|fields| table(fields, "r.")));
     define("pack", &either(&packed));

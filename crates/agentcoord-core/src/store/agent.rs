@@ -45,15 +45,28 @@ impl Holdings {
     fn waits(&self) -> Vec<String> {
         let locked = self.locks.iter().map(|lock| lock.since);
         let last = locked.chain(self.tasks.iter().filter_map(|task| task.claimed_at)).max();
-        let asks = self.asks.iter().filter(|(_, asked)| last.is_none_or(|last| last <= *asked));
-        self.waits.iter().cloned().chain(asks.map(|(key, _)| format!("approval {key}"))).collect()
+        let asks = self
+            .asks
+            .iter()
+            .filter(|(_, asked)| last.is_none_or(|last| last <= *asked));
+        self.waits
+            .iter()
+            .cloned()
+            .chain(asks.map(|(key, _)| format!("approval {key}")))
+            .collect()
     }
 
     /// Takes the title of the newest task, else what the agent says, else the reason of the newest lock.
     fn doing(&self, working_on: Option<&String>) -> Option<String> {
-        let task = self.tasks.iter().max_by_key(|task| task.claimed_at).map(|task| &task.title);
+        let task = self
+            .tasks
+            .iter()
+            .max_by_key(|task| task.claimed_at)
+            .map(|task| &task.title);
         let reasons = self.locks.iter().filter(|lock| lock.intent.is_some());
-        let reason = reasons.max_by_key(|lock| lock.since).and_then(|lock| lock.intent.as_ref());
+        let reason = reasons
+            .max_by_key(|lock| lock.since)
+            .and_then(|lock| lock.intent.as_ref());
         task.or(working_on).or(reason).cloned()
     }
 }
@@ -68,12 +81,37 @@ struct Known {
 impl Identity {
     fn of(known: Known, state: &State) -> Self {
         let is_live = known.is_live(state);
-        let Known { key, agent, session: SessionRecord { ended_at, reason, news, .. }, pulse } = known;
+        let Known {
+            key,
+            agent,
+            session: SessionRecord {
+                ended_at, reason, news, ..
+            },
+            pulse,
+        } = known;
         let beat = pulse.map_or(state.clock.now, |pulse| pulse.beat);
         let last_seen = ended_at.unwrap_or_else(|| state.clock.wall_at(beat));
-        let AgentRecord { name, key: host_key, session, role, capabilities, .. } = agent;
+        let AgentRecord {
+            name,
+            key: host_key,
+            session,
+            role,
+            capabilities,
+            ..
+        } = agent;
         let news = news.unwrap_or_default();
-        Self { key, name, host_key, session, role, capabilities, is_live, last_seen, ended_because: reason, news }
+        Self {
+            key,
+            name,
+            host_key,
+            session,
+            role,
+            capabilities,
+            is_live,
+            last_seen,
+            ended_because: reason,
+            news,
+        }
     }
 }
 
@@ -95,7 +133,9 @@ impl Store {
         let ((sessions, pulses), state) = try_join(self.sessions(&keys), self.state()).await?;
         let known = ids.into_iter().zip(sessions.into_iter().zip(pulses));
         let live = known.filter(|(_, (session, pulse))| {
-            session.as_ref().is_some_and(|session| lives(session, pulse.as_ref(), &state))
+            session
+                .as_ref()
+                .is_some_and(|session| lives(session, pulse.as_ref(), &state))
         });
         Ok((live.map(|(id, _)| id).collect(), state.clock))
     }
@@ -103,8 +143,12 @@ impl Store {
     /// Reads the entries of an index by session: of these sessions, or of all.
     #[boxed]
     async fn of_sessions(&self, index: &str, sessions: Option<&[String]>) -> Result<Vec<Entry>> {
-        let Some(sessions) = sessions else { return self.scan_all(Range::under(&[index])).await };
-        let scans = sessions.iter().map(|session| self.scan_all(Range::under(&[index, session])));
+        let Some(sessions) = sessions else {
+            return self.scan_all(Range::under(&[index])).await;
+        };
+        let scans = sessions
+            .iter()
+            .map(|session| self.scan_all(Range::under(&[index, session])));
         Ok(try_join_all(scans).await?.concat())
     }
 
@@ -114,13 +158,19 @@ impl Store {
         let (mut locks, mut tickets, mut tasks) = (Vec::new(), Vec::new(), Vec::new());
         let (own, asks) = try_join(self.of_sessions("own", sessions), self.of_sessions("asks", sessions)).await?;
         for entry in own {
-            let [_, session, table, key] = entry.parts()[..] else { continue };
+            let [_, session, table, key] = entry.parts()[..] else {
+                continue;
+            };
             match Table::parse(table) {
                 Some(Table::Lock) => locks.push(key.to_owned()),
                 Some(Table::LockTicket) => tickets.push(key.to_owned()),
                 Some(Table::Task) => tasks.push(key.to_owned()),
                 Some(Table::TaskTicket) => {
-                    by_session.entry(session.to_owned()).or_default().waits.push("a task".to_owned());
+                    by_session
+                        .entry(session.to_owned())
+                        .or_default()
+                        .waits
+                        .push("a task".to_owned());
                 }
                 _ => {}
             }
@@ -137,15 +187,30 @@ impl Store {
         }
         for ticket in tickets.into_iter().flatten() {
             let paths: Vec<&str> = ticket.paths.iter().map(LockPath::as_str).collect();
-            by_session.entry(ticket.session.to_string()).or_default().waits.push(paths.join(", "));
+            by_session
+                .entry(ticket.session.to_string())
+                .or_default()
+                .waits
+                .push(paths.join(", "));
         }
         for task in tasks.into_iter().flatten() {
             let Some(session) = &task.session else { continue };
             by_session.entry(session.to_string()).or_default().tasks.push(task);
         }
         for Keyed { key, record } in approvals {
-            let ApprovalRecord { session: Some(session), requested_at, .. } = record else { continue };
-            by_session.entry(session.to_string()).or_default().asks.push((key, requested_at));
+            let ApprovalRecord {
+                session: Some(session),
+                requested_at,
+                ..
+            } = record
+            else {
+                continue;
+            };
+            by_session
+                .entry(session.to_string())
+                .or_default()
+                .asks
+                .push((key, requested_at));
         }
         Ok(by_session)
     }
@@ -161,9 +226,18 @@ impl Store {
         let agents = self.keyed::<AgentRecord>(keys).await?;
         let ids: Vec<String> = agents.iter().map(|agent| agent.session.to_string()).collect();
         let (sessions, pulses) = self.sessions(&ids).await?;
-        let known = agents.into_iter().zip(sessions).zip(pulses).filter_map(|((agent, session), pulse)| {
-            Some(Known { key: agent.key, agent: agent.record, session: session?, pulse })
-        });
+        let known = agents
+            .into_iter()
+            .zip(sessions)
+            .zip(pulses)
+            .filter_map(|((agent, session), pulse)| {
+                Some(Known {
+                    key: agent.key,
+                    agent: agent.record,
+                    session: session?,
+                    pulse,
+                })
+            });
         Ok(known.collect())
     }
 
@@ -172,12 +246,19 @@ impl Store {
     ///
     /// The cost does not depend on what agents hold.
     pub async fn agent_known_as(&self, name: &str, host_key: &str) -> Result<Option<Identity>> {
-        let (configured, shown) = (Range::under(&["configured", name, host_key]), Range::under(&["name", name]));
+        let (configured, shown) = (
+            Range::under(&["configured", name, host_key]),
+            Range::under(&["name", name]),
+        );
         let configured = self.engine.scan(&configured, limits::WORK_PER_STEP);
         let (configured, shown, state) = try_join3(configured, self.engine.scan(&shown, 1), self.state()).await?;
         let keys = keys_of(configured.iter().chain(&shown));
         // The shown name may be that of an agent in another host session.
-        let here = self.known(keys).await?.into_iter().filter(|known| known.agent.key == host_key);
+        let here = self
+            .known(keys)
+            .await?
+            .into_iter()
+            .filter(|known| known.agent.key == host_key);
         let identities = here.map(|known| Identity::of(known, &state));
         // Of several live ones, the first by name.
         Ok(identities.min_by(|a, b| (!a.is_live, &a.name).cmp(&(!b.is_live, &b.name))))
@@ -185,11 +266,23 @@ impl Store {
 
     /// Finds the agent of a key if this is its newest session and lives. On another host, this takes one round trip.
     pub async fn agent_in(&self, key: &str, session: &Id) -> Result<Option<Identity>> {
-        let (agent, record, pulse, state) =
-            try_join4(self.get(key), self.get(session.as_str()), self.get(session.as_str()), self.state()).await?;
+        let (agent, record, pulse, state) = try_join4(
+            self.get(key),
+            self.get(session.as_str()),
+            self.get(session.as_str()),
+            self.state(),
+        )
+        .await?;
         let agent = agent.filter(|agent: &AgentRecord| agent.session == *session);
-        let known = agent.zip(record).map(|(agent, session)| Known { key: key.to_owned(), agent, session, pulse });
-        Ok(known.map(|known| Identity::of(known, &state)).filter(|agent| agent.is_live))
+        let known = agent.zip(record).map(|(agent, session)| Known {
+            key: key.to_owned(),
+            agent,
+            session,
+            pulse,
+        });
+        Ok(known
+            .map(|known| Identity::of(known, &state))
+            .filter(|agent| agent.is_live))
     }
 
     /// Finds the agent of a name or an id, in any host session. The cost does not depend on what agents hold.
@@ -199,7 +292,10 @@ impl Store {
     pub async fn agent(&self, who: &str) -> Result<Identity> {
         let key = self.agent_key(who).await?;
         let (mut known, state) = try_join(self.known(vec![key]), self.state()).await?;
-        known.pop().map(|known| Identity::of(known, &state)).ok_or_else(|| Error::not_found(Noun::Agent, who))
+        known
+            .pop()
+            .map(|known| Identity::of(known, &state))
+            .ok_or_else(|| Error::not_found(Noun::Agent, who))
     }
 
     #[boxed]
@@ -252,8 +348,12 @@ impl Store {
     #[boxed]
     async fn bound(&self, ids: Vec<String>) -> Result<Vec<(Id, SessionRecord)>> {
         let sessions = self.keyed::<SessionRecord>(ids).await?;
-        let bound = sessions.into_iter().filter(|session| session.ended_at.is_none() && session.process.is_some());
-        Ok(bound.filter_map(|Keyed { key, record }| Some((key.parse().ok()?, record))).collect())
+        let bound = sessions
+            .into_iter()
+            .filter(|session| session.ended_at.is_none() && session.process.is_some());
+        Ok(bound
+            .filter_map(|Keyed { key, record }| Some((key.parse().ok()?, record)))
+            .collect())
     }
 
     /// Collects the capabilities of the live sessions, each combination once.
@@ -293,7 +393,12 @@ fn assemble(
 ) -> Vec<Agent> {
     let describe = |known: Known| {
         let mut held = Holdings::default();
-        for of_session in live.get(&known.key).into_iter().flatten().filter_map(|id| holdings.get(id)) {
+        for of_session in live
+            .get(&known.key)
+            .into_iter()
+            .flatten()
+            .filter_map(|id| holdings.get(id))
+        {
             held.add(of_session);
         }
         describe(known, held, state)
@@ -306,7 +411,12 @@ fn assemble(
 fn describe(known: Known, mut held: Holdings, state: &State) -> Agent {
     held.locks.sort_by_key(|lock| std::cmp::Reverse(lock.since));
     let is_live = known.is_live(state);
-    let Known { key, agent, session, pulse } = known;
+    let Known {
+        key,
+        agent,
+        session,
+        pulse,
+    } = known;
     let clock = &state.clock;
     let now = clock.now;
     let (beat, progress) = pulse.map_or((now, now), |p| (p.beat, p.progress));
@@ -383,11 +493,16 @@ impl AgentRegistry for Store {
         let sessions: Vec<String> = live.values().flatten().cloned().collect();
         let (known, holdings, state) =
             try_join3(self.known(vec![key]), self.holdings(Some(&sessions)), self.state()).await?;
-        assemble(known, &live, &holdings, &state).pop().ok_or_else(|| Error::not_found(Noun::Agent, who))
+        assemble(known, &live, &holdings, &state)
+            .pop()
+            .ok_or_else(|| Error::not_found(Noun::Agent, who))
     }
 
     async fn hung(&self, threshold: u64) -> Result<Vec<Suspect>> {
         let agents = self.list(false).await?;
-        Ok(agents.iter().filter_map(|agent| Suspect::of(agent, threshold)).collect())
+        Ok(agents
+            .iter()
+            .filter_map(|agent| Suspect::of(agent, threshold))
+            .collect())
     }
 }

@@ -12,7 +12,10 @@ use crate::table::Range;
 #[async_trait]
 impl ApprovalWorkflow for Store {
     async fn list(&self, status: Option<ApprovalStatus>) -> Result<Vec<Approval>> {
-        let parts: Vec<&str> = ["approval"].into_iter().chain(status.map(ApprovalStatus::word)).collect();
+        let parts: Vec<&str> = ["approval"]
+            .into_iter()
+            .chain(status.map(ApprovalStatus::word))
+            .collect();
         let entries = self.scan_all(Range::under(&parts)).await?;
         let mut list: Vec<Approval> = self.keyed(keys_of(&entries)).await?;
         list.sort_by_key(|a| a.requested_at);
@@ -26,6 +29,10 @@ impl ApprovalWorkflow for Store {
     async fn show(&self, id: &IdPrefix) -> Result<ApprovalDetail> {
         let approval = ApprovalWorkflow::find(self, id).await?;
         let [payload, diff] = self.texts("approval", &approval.id, ["payload", "diff"]).await?;
-        Ok(ApprovalDetail { approval, payload, diff })
+        Ok(ApprovalDetail {
+            approval,
+            payload,
+            diff,
+        })
     }
 }

@@ -21,13 +21,21 @@ impl AuditLog for Store {
     async fn read(&self, after: u64, limit: usize) -> Result<Page<AuditEntry>> {
         let head = self.extent().await?.entries;
         let last = head.min(after.saturating_add(limit as u64));
-        let items = self.audit_entries((after..last).map(|before| before + 1).collect()).await?;
-        Ok(Page { items, cursor: (last < head).then(|| last.to_string()) })
+        let items = self
+            .audit_entries((after..last).map(|before| before + 1).collect())
+            .await?;
+        Ok(Page {
+            items,
+            cursor: (last < head).then(|| last.to_string()),
+        })
     }
 
     async fn extent(&self) -> Result<Extent> {
         let (state, _) = self.engine.state().await?;
-        Ok(Extent { entries: state.audit, sealed: state.sealed })
+        Ok(Extent {
+            entries: state.audit,
+            sealed: state.sealed,
+        })
     }
 
     async fn inspect(&self, first: u64, last: u64) -> Result<Vec<Place>> {
@@ -37,8 +45,12 @@ impl AuditLog for Store {
         }
         let keys: Vec<String> = (first..=last).map(|n| n.to_string()).collect();
         let summaries = self.scan_all(index::summaries(run_of(first), run_of(last)));
-        let (seals, entries, summaries) =
-            try_join3(self.seals(first, last), self.engine.fetch(Table::Audit, &keys), summaries).await?;
+        let (seals, entries, summaries) = try_join3(
+            self.seals(first, last),
+            self.engine.fetch(Table::Audit, &keys),
+            summaries,
+        )
+        .await?;
         let summaries: Vec<_> = summaries.iter().filter_map(index::summary_in).collect();
         let place = |(seq, record): (u64, Option<Vec<u8>>)| {
             let stored = match record.map(|bytes| decode::<AuditRecord>(&bytes, "audit")) {
@@ -49,11 +61,19 @@ impl AuditLog for Store {
             let mut label = seals.label(seq).map(str::to_owned);
             if let Stored::Entry(record) = &stored {
                 let own = Sought::like(&label.clone().unwrap_or_else(|| label::of(&record.entry)));
-                if summaries.iter().any(|(run, summary)| *run == run_of(seq) && !own.may_be_in(*summary)) {
+                if summaries
+                    .iter()
+                    .any(|(run, summary)| *run == run_of(seq) && !own.may_be_in(*summary))
+                {
                     label = Some(String::new());
                 }
             }
-            Place { seq, stored, seal: seals.hash(seq), label }
+            Place {
+                seq,
+                stored,
+                seal: seals.hash(seq),
+                label,
+            }
         };
         Ok((first..=last).zip(entries).map(place).collect())
     }
@@ -105,7 +125,10 @@ impl Store {
         let keys: Vec<String> = places.iter().map(u64::to_string).collect();
         let records = self.get_all::<AuditRecord>(&keys).await?;
         let entry = |(seq, record): (u64, Option<AuditRecord>)| {
-            let missing = || Error::Corrupt { key: format!("audit/{seq}"), source: None };
+            let missing = || Error::Corrupt {
+                key: format!("audit/{seq}"),
+                source: None,
+            };
             let AuditRecord { entry, at } = record.ok_or_else(missing)?;
             Ok(AuditEntry { seq, at, entry })
         };
@@ -117,7 +140,10 @@ impl Store {
         let keys: Vec<String> = (first_run..=run_of(last)).map(|run| run.to_string()).collect();
         let records = self.engine.fetch(Table::Seal, &keys).await?;
         // A seal that cannot be read counts as missing: it is a finding of the verification, not its end.
-        let runs = records.into_iter().map(|record| decode(&record?, "seal").ok()).collect();
+        let runs = records
+            .into_iter()
+            .map(|record| decode(&record?, "seal").ok())
+            .collect();
         Ok(Seals { first_run, runs })
     }
 }
@@ -135,12 +161,16 @@ impl Seals {
 
     fn label(&self, seq: u64) -> Option<&str> {
         let SealRecord { hashes, labels } = self.run(seq)?;
-        let labels = labels.as_ref().filter(|labels| labels.len() / LABEL_DIGITS == hashes.len() / HASH_DIGITS)?;
+        let labels = labels
+            .as_ref()
+            .filter(|labels| labels.len() / LABEL_DIGITS == hashes.len() / HASH_DIGITS)?;
         digits(labels, LABEL_DIGITS, seq)
     }
 
     fn run(&self, seq: u64) -> Option<&SealRecord> {
-        self.runs.get(usize::try_from(run_of(seq) - self.first_run).ok()?)?.as_ref()
+        self.runs
+            .get(usize::try_from(run_of(seq) - self.first_run).ok()?)?
+            .as_ref()
     }
 }
 

@@ -36,9 +36,16 @@ impl Store {
     /// Reads messages by key, in the order asked; missing ones are left out.
     #[boxed]
     pub(super) async fn messages_by_key(&self, keys: &[(String, u64)]) -> Result<Vec<(String, Message)>> {
-        let names: Vec<String> = keys.iter().map(|(thread, number)| MessageRecord::key(thread, *number)).collect();
+        let names: Vec<String> = keys
+            .iter()
+            .map(|(thread, number)| MessageRecord::key(thread, *number))
+            .collect();
         let records = self.get_all::<MessageRecord>(&names).await?;
-        let known: Vec<_> = keys.iter().zip(records).filter_map(|(key, record)| Some((key, record?))).collect();
+        let known: Vec<_> = keys
+            .iter()
+            .zip(records)
+            .filter_map(|(key, record)| Some((key, record?)))
+            .collect();
         let mut messages = Vec::with_capacity(known.len());
         for page in known.chunks(FETCH_PAGE) {
             let names: Vec<String> = page.iter().map(|(_, r)| Blob::name("message", &r.id, "text")).collect();
@@ -65,7 +72,11 @@ impl Board for Store {
     async fn list(&self, filter: &ThreadFilter) -> Result<Page<Thread>> {
         let resume = filter.cursor.as_deref().map(entry_of).transpose()?;
         let default = [ThreadStatus::Active, ThreadStatus::Waiting];
-        let mut statuses = if filter.statuses.is_empty() { &default[..] } else { &filter.statuses[..] };
+        let mut statuses = if filter.statuses.is_empty() {
+            &default[..]
+        } else {
+            &filter.statuses[..]
+        };
         let inside = |range: &Range, entry: &crate::table::Entry| range.from <= entry.0 && entry.0 < range.to;
         if let Some(entry) = &resume {
             let at = statuses.iter().position(|s| inside(&filter.range(*s), entry));
@@ -81,7 +92,11 @@ impl Board for Store {
             }
             loop {
                 // When all threads fit, no more are read than the page has room for.
-                let want = if filter.is_picky() { FETCH_PAGE } else { (filter.limit - items.len()).min(FETCH_PAGE) };
+                let want = if filter.is_picky() {
+                    FETCH_PAGE
+                } else {
+                    (filter.limit - items.len()).min(FETCH_PAGE)
+                };
                 let entries = self.engine.scan(&range, want).await?;
                 let keys = keys_of(&entries);
                 let records = self.get_all::<ThreadRecord>(&keys).await?;
@@ -90,7 +105,10 @@ impl Board for Store {
                     looked += 1;
                     // With a filter that seldom fits, one call would otherwise read the whole board.
                     if items.len() >= filter.limit || looked >= limits::THREADS_PER_LOOK {
-                        return Ok(Page { items, cursor: Some(cursor(entry)) });
+                        return Ok(Page {
+                            items,
+                            cursor: Some(cursor(entry)),
+                        });
                     }
                 }
                 match entries.last() {
@@ -109,7 +127,12 @@ impl Board for Store {
     async fn messages(&self, thread: &Thread, after: u64, limit: usize) -> Result<Vec<Message>> {
         let last = thread.count.min(after.saturating_add(limit as u64));
         let keys: Vec<(String, u64)> = (after..last).map(|before| (thread.key.clone(), before + 1)).collect();
-        Ok(self.messages_by_key(&keys).await?.into_iter().map(|(_, message)| message).collect())
+        Ok(self
+            .messages_by_key(&keys)
+            .await?
+            .into_iter()
+            .map(|(_, message)| message)
+            .collect())
     }
 
     async fn inbox(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<Inbox> {

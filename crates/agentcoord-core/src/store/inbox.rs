@@ -19,7 +19,11 @@ impl Store {
         let keys: Vec<(String, u64)> = inbox.messages.into_values().collect();
         let threads: BTreeSet<String> = keys.iter().map(|(thread, _)| thread.clone()).collect();
         let threads = self.threads(threads.into_iter().collect()).await?;
-        Ok(Inbox { items: self.mails(&threads, &keys).await?, up_to: inbox.up_to, more: inbox.more })
+        Ok(Inbox {
+            items: self.mails(&threads, &keys).await?,
+            up_to: inbox.up_to,
+            more: inbox.more,
+        })
     }
 
     async fn threads(&self, keys: Vec<String>) -> Result<BTreeMap<String, Thread>> {
@@ -29,7 +33,12 @@ impl Store {
 
     /// Reads messages of these threads, in the order asked.
     async fn mails(&self, threads: &BTreeMap<String, Thread>, keys: &[(String, u64)]) -> Result<Vec<Mail>> {
-        let mail = |(key, message)| Some(Mail { thread: threads.get(&key)?.clone(), message });
+        let mail = |(key, message)| {
+            Some(Mail {
+                thread: threads.get(&key)?.clone(),
+                message,
+            })
+        };
         Ok(self.messages_by_key(keys).await?.into_iter().filter_map(mail).collect())
     }
 
@@ -47,8 +56,12 @@ impl Store {
         // The place and the number of the last message in each thread that is for people, and not from one.
         let mut last: BTreeMap<String, (u64, u64)> = BTreeMap::new();
         for entry in self.scan_all(index::inbox_of_people()).await? {
-            let [_, _, seq, author, key] = entry.parts()[..] else { continue };
-            let Some((thread, number)) = key.split_once('/').filter(|_| !is_person(author)) else { continue };
+            let [_, _, seq, author, key] = entry.parts()[..] else {
+                continue;
+            };
+            let Some((thread, number)) = key.split_once('/').filter(|_| !is_person(author)) else {
+                continue;
+            };
             if let (Ok(seq), Ok(number)) = (seq.parse(), number.parse()) {
                 let known = last.entry(thread.to_owned()).or_default();
                 *known = (seq, number).max(*known);
@@ -57,19 +70,26 @@ impl Store {
         let mut newest: Vec<_> = last.into_iter().collect();
         newest.sort_unstable_by_key(|(_, place)| std::cmp::Reverse(*place));
         newest.truncate(limits::QUESTIONS);
-        let mut threads = self.threads(newest.iter().map(|(thread, _)| thread.clone()).collect()).await?;
+        let mut threads = self
+            .threads(newest.iter().map(|(thread, _)| thread.clone()).collect())
+            .await?;
         threads.retain(|_, thread| thread.status != ThreadStatus::Resolved);
         let asked = newest.into_iter().rev().map(|(thread, (_, number))| (thread, number));
         let mut asked: Vec<(String, u64)> = asked.filter(|(thread, _)| threads.contains_key(thread)).collect();
         // A later message is from a person, or not for people: a thread counts only its first participants.
         let later = |(key, number): &(String, u64)| {
             let last = threads.get(key).map_or(0, |thread| thread.count);
-            (number + 1..=last).take(FETCH_PAGE).map(|number| MessageRecord::key(key, number)).collect::<Vec<_>>()
+            (number + 1..=last)
+                .take(FETCH_PAGE)
+                .map(|number| MessageRecord::key(key, number))
+                .collect::<Vec<_>>()
         };
         let later: Vec<String> = asked.iter().flat_map(later).collect();
         let records = self.get_all::<MessageRecord>(&later).await?;
-        let answers =
-            later.iter().zip(records).filter(|(_, record)| record.as_ref().is_some_and(|r| is_person(&r.author)));
+        let answers = later
+            .iter()
+            .zip(records)
+            .filter(|(_, record)| record.as_ref().is_some_and(|r| is_person(&r.author)));
         let answered: BTreeSet<&str> = answers.filter_map(|(key, _)| Some(key.split_once('/')?.0)).collect();
         asked.retain(|(thread, _)| !answered.contains(thread.as_str()));
         self.mails(&threads, &asked).await
@@ -103,10 +123,18 @@ impl Store {
         // A caller may mean "all" by the largest number, which no engine takes.
         let limit = limit.min(1 << 30);
         for address in addresses {
-            let entries = self.engine.scan(&index::inbox_between(address, after, last), limit + 1).await?;
+            let entries = self
+                .engine
+                .scan(&index::inbox_between(address, after, last), limit + 1)
+                .await?;
             for entry in &entries {
-                let [_, _, seq, author, key] = entry.parts()[..] else { continue };
-                let damaged = || Error::Corrupt { key: format!("index entry {entry:?}"), source: None };
+                let [_, _, seq, author, key] = entry.parts()[..] else {
+                    continue;
+                };
+                let damaged = || Error::Corrupt {
+                    key: format!("index entry {entry:?}"),
+                    source: None,
+                };
                 let seq: u64 = seq.parse().map_err(|_| damaged())?;
                 let (thread, number) = key.split_once('/').ok_or_else(damaged)?;
                 // The reader's own messages are left out, but move the page on. Otherwise they would be read again each
@@ -119,9 +147,19 @@ impl Store {
         }
         // Behind the first `limit` places a range may have been cut off.
         let more = all.len() > limit;
-        let up_to = if more { all.iter().nth(limit.saturating_sub(1)) } else { all.last() }.copied().unwrap_or(after);
+        let up_to = if more {
+            all.iter().nth(limit.saturating_sub(1))
+        } else {
+            all.last()
+        }
+        .copied()
+        .unwrap_or(after);
         others.retain(|seq, _| *seq <= up_to);
-        Ok(Page { messages: others, up_to, more })
+        Ok(Page {
+            messages: others,
+            up_to,
+            more,
+        })
     }
 
     /// Lists the addresses that reach a reader (`agent:ada`, `human:eve`): its own and, for an agent, that of its role.

@@ -28,7 +28,8 @@ impl Present {
 
     fn lock(&self, record: LockRecord) -> Option<Lock> {
         let deadline_at = record.deadline.map(|at| self.clock.wall_at(at));
-        self.counts(&record.session, record.offer.or(record.deadline)).then_some(Lock { record, deadline_at })
+        self.counts(&record.session, record.offer.or(record.deadline))
+            .then_some(Lock { record, deadline_at })
     }
 }
 
@@ -40,9 +41,17 @@ impl Store {
     /// Reads the locks that overlap with some paths. Each waiter asks this at intervals, so it must not read the queue.
     #[boxed]
     pub(super) async fn holders_around(&self, paths: &[LockPath]) -> Result<Vec<Lock>> {
-        let scans = paths.iter().flat_map(crate::machine::overlapping_holders).map(|range| self.scan_all(range));
+        let scans = paths
+            .iter()
+            .flat_map(crate::machine::overlapping_holders)
+            .map(|range| self.scan_all(range));
         let entries: Vec<Entry> = try_join_all(scans).await?.into_iter().flatten().filter(holds).collect();
-        Ok(self.paths(&entries).await?.into_iter().flat_map(|(_, state)| state.holders).collect())
+        Ok(self
+            .paths(&entries)
+            .await?
+            .into_iter()
+            .flat_map(|(_, state)| state.holders)
+            .collect())
     }
 
     async fn present<'a>(&self, sessions: impl Iterator<Item = &'a Id> + Send) -> Result<Present> {
@@ -55,22 +64,31 @@ impl Store {
     async fn paths(&self, entries: &[Entry]) -> Result<Vec<(LockPath, PathState)>> {
         let (holders, waiting): (Vec<&Entry>, Vec<&Entry>) = entries.iter().partition(|entry| holds(entry));
         let (tokens, tickets) = (keys_of(holders), keys_of(waiting));
-        let (locks, waiters) =
-            try_join(self.get_all::<LockRecord>(&tokens), self.get_all::<LockTicketRecord>(&tickets)).await?;
+        let (locks, waiters) = try_join(
+            self.get_all::<LockRecord>(&tokens),
+            self.get_all::<LockTicketRecord>(&tickets),
+        )
+        .await?;
         let locks: BTreeMap<_, _> = tokens.iter().zip(locks).collect();
         let waiters: BTreeMap<_, _> = tickets.iter().zip(waiters).collect();
         let holding = locks.values().flatten().map(|record| &record.session);
-        let present = self.present(holding.chain(waiters.values().flatten().map(|record| &record.session))).await?;
+        let present = self
+            .present(holding.chain(waiters.values().flatten().map(|record| &record.session)))
+            .await?;
         let mut paths: Vec<(LockPath, PathState)> = Vec::new();
         for entry in entries {
-            let [_, path, kind, ..] = entry.parts()[..] else { continue };
+            let [_, path, kind, ..] = entry.parts()[..] else {
+                continue;
+            };
             if paths.last().is_none_or(|(last, _)| last.as_str() != path) {
                 paths.push((LockPath::parse(path)?, PathState::default()));
             }
             let Some((_, state)) = paths.last_mut() else { continue };
             let key = entry.key().to_owned();
             match kind {
-                "h" | "hs" => state.holders.extend(locks.get(&key).cloned().flatten().and_then(|r| present.lock(r))),
+                "h" | "hs" => state
+                    .holders
+                    .extend(locks.get(&key).cloned().flatten().and_then(|r| present.lock(r))),
                 _ => {
                     let waits = waiters.get(&key).cloned().flatten();
                     let counts = waits.filter(|record| present.counts(&record.session, record.deadline));
@@ -96,11 +114,18 @@ impl FileLocks for Store {
 
     async fn at(&self, path: &LockPath) -> Result<PathState> {
         let entries = self.scan_all(index::at_path(path.as_str())).await?;
-        Ok(self.paths(&entries).await?.pop().map(|(_, state)| state).unwrap_or_default())
+        Ok(self
+            .paths(&entries)
+            .await?
+            .pop()
+            .map(|(_, state)| state)
+            .unwrap_or_default())
     }
 
     async fn around(&self, path: &LockPath) -> Result<Vec<(LockPath, PathState)>> {
-        let scans = crate::machine::overlapping(path).into_iter().map(|range| self.scan_all(range));
+        let scans = crate::machine::overlapping(path)
+            .into_iter()
+            .map(|range| self.scan_all(range));
         self.paths(&try_join_all(scans).await?.concat()).await
     }
 
@@ -108,19 +133,37 @@ impl FileLocks for Store {
         let scan = self.scan_all(index::owned_in(session.as_str(), Table::Lock));
         let (entries, present) = try_join(scan, self.present([session].into_iter())).await?;
         let locks = self.get_all::<LockRecord>(&keys_of(&entries)).await?;
-        Ok(locks.into_iter().flatten().filter_map(|record| present.lock(record)).collect())
+        Ok(locks
+            .into_iter()
+            .flatten()
+            .filter_map(|record| present.lock(record))
+            .collect())
     }
 
     async fn verify(&self, path: &LockPath, token: Token) -> Result<Verified> {
         let (counts, _) = self.now().await?;
-        let covering = if counts.subtrees > 0 { path.covering() } else { vec![path.clone()] };
+        let covering = if counts.subtrees > 0 {
+            path.covering()
+        } else {
+            vec![path.clone()]
+        };
         let mut entries = Vec::new();
         for covering in covering {
             entries.extend(self.scan_all(index::at_path(covering.as_str())).await?);
         }
-        let holders = self.paths(&entries).await?.into_iter().flat_map(|(_, state)| state.holders);
+        let holders = self
+            .paths(&entries)
+            .await?
+            .into_iter()
+            .flat_map(|(_, state)| state.holders);
         // An offered lock protects nothing yet: the waiter may act only after it has confirmed.
-        let tokens: Vec<Token> = holders.filter(|lock| lock.offer.is_none()).map(|lock| lock.token).collect();
-        Ok(Verified { current: tokens.contains(&token), current_token: tokens.into_iter().max() })
+        let tokens: Vec<Token> = holders
+            .filter(|lock| lock.offer.is_none())
+            .map(|lock| lock.token)
+            .collect();
+        Ok(Verified {
+            current: tokens.contains(&token),
+            current_token: tokens.into_iter().max(),
+        })
     }
 }

@@ -166,7 +166,11 @@ impl Store {
     /// Reads records with their keys, in the order of the keys; missing ones are left out.
     async fn keyed<T: Record>(&self, keys: Vec<String>) -> Result<Vec<Keyed<T>>> {
         let records = self.get_all::<T>(&keys).await?;
-        Ok(keys.into_iter().zip(records).filter_map(|(key, record)| Some(Keyed { key, record: record? })).collect())
+        Ok(keys
+            .into_iter()
+            .zip(records)
+            .filter_map(|(key, record)| Some(Keyed { key, record: record? }))
+            .collect())
     }
 
     #[boxed]
@@ -193,7 +197,9 @@ impl Store {
         let mut texts = [const { None }; N];
         for (text, name) in texts.iter_mut().zip(names) {
             let bytes = blobs.next().flatten();
-            *text = bytes.map(|b| String::from_utf8(b).map_err(|e| Error::corrupt(name, e))).transpose()?;
+            *text = bytes
+                .map(|b| String::from_utf8(b).map_err(|e| Error::corrupt(name, e)))
+                .transpose()?;
         }
         Ok(texts)
     }
@@ -202,7 +208,9 @@ impl Store {
     async fn resolve<T: Record>(&self, noun: Noun, typed: &IdPrefix, id_of: fn(&T) -> &Id) -> Result<Keyed<T>> {
         let digits = typed.as_str();
         // The key may be any of these. One request for all of them takes one round trip.
-        let keys: Vec<String> = (SHORT_ID..=digits.len().min(2 * SHORT_ID)).map(|n| digits[..n].to_owned()).collect();
+        let keys: Vec<String> = (SHORT_ID..=digits.len().min(2 * SHORT_ID))
+            .map(|n| digits[..n].to_owned())
+            .collect();
         for (record, key) in self.get_all::<T>(&keys).await?.into_iter().zip(keys) {
             if let Some(record) = record.filter(|r| id_of(r).as_str().starts_with(digits)) {
                 return Ok(Keyed { key, record });
@@ -217,10 +225,17 @@ impl Store {
             [] => Err(Error::not_found(noun, digits)),
             [only] => {
                 let key = only.key().to_owned();
-                let record = self.get::<T>(&key).await?.ok_or_else(|| Error::not_found(noun, digits))?;
+                let record = self
+                    .get::<T>(&key)
+                    .await?
+                    .ok_or_else(|| Error::not_found(noun, digits))?;
                 Ok(Keyed { key, record })
             }
-            many => Err(Error::Ambiguous { noun, prefix: digits.to_owned(), candidates: keys_of(many) }),
+            many => Err(Error::Ambiguous {
+                noun,
+                prefix: digits.to_owned(),
+                candidates: keys_of(many),
+            }),
         }
     }
 }

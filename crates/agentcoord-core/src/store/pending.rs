@@ -39,7 +39,10 @@ impl Pending {
                 if let Some((order, key)) = after {
                     rest = rest.after(&index::ready(tag, &required, order, key));
                 }
-                parts.push(Part { heads: VecDeque::new(), rest: Some(rest) });
+                parts.push(Part {
+                    heads: VecDeque::new(),
+                    rest: Some(rest),
+                });
             }
         }
         Ok(Self { parts, last: None })
@@ -51,7 +54,9 @@ impl Pending {
         while places.len() < FETCH_PAGE {
             self.fill(store).await?;
             let heads = self.parts.iter_mut().filter(|part| !part.heads.is_empty());
-            let Some(first) = heads.min_by(|a, b| a.heads.front().cmp(&b.heads.front())) else { break };
+            let Some(first) = heads.min_by(|a, b| a.heads.front().cmp(&b.heads.front())) else {
+                break;
+            };
             let place = first.heads.pop_front();
             // With several tags, a task may stand in several queues.
             if place != self.last {

@@ -72,11 +72,21 @@ impl Store {
             for ((entry, key), record) in entries.iter().zip(keys).zip(records) {
                 // Only the first thread can be one that the page before has left in the middle.
                 let after = inside.take();
-                let Some(thread) = record.map(|record| Thread { key, record }) else { continue };
+                let Some(thread) = record.map(|record| Thread { key, record }) else {
+                    continue;
+                };
                 // That page has searched its title and tags.
-                let heading = if after.is_none() { in_heading(&thread, &wanted) } else { None };
+                let heading = if after.is_none() {
+                    in_heading(&thread, &wanted)
+                } else {
+                    None
+                };
                 let after = after.unwrap_or(0);
-                let most = if heading.is_some() { 0 } else { limits::MESSAGES_PER_LOOK - messages };
+                let most = if heading.is_some() {
+                    0
+                } else {
+                    limits::MESSAGES_PER_LOOK - messages
+                };
                 let last = thread.count.min(after + most as u64);
                 threads += 1;
                 messages += usize::try_from(last.saturating_sub(after)).unwrap_or(usize::MAX);
@@ -87,22 +97,36 @@ impl Store {
             }
             // The messages of all these threads together: on Redis, each read is a round trip.
             let numbers = |(_, thread, _, numbers): &(_, Thread, _, Range<u64>)| {
-                numbers.clone().map(|number| (thread.key.clone(), number + 1)).collect::<Vec<_>>()
+                numbers
+                    .clone()
+                    .map(|number| (thread.key.clone(), number + 1))
+                    .collect::<Vec<_>>()
             };
-            let mut found = self.in_messages(&looked.iter().flat_map(numbers).collect::<Vec<_>>(), &wanted).await?;
+            let mut found = self
+                .in_messages(&looked.iter().flat_map(numbers).collect::<Vec<_>>(), &wanted)
+                .await?;
             let mut position = None;
             for (entry, thread, heading, numbers) in looked {
                 let place = heading.or_else(|| found.remove(&thread.key));
                 let inside = Some(numbers.end).filter(|last| place.is_none() && *last < thread.count);
                 items.extend(place.map(|place| Hit { thread, place }));
-                let here = Position { entry: entry.clone(), inside };
+                let here = Position {
+                    entry: entry.clone(),
+                    inside,
+                };
                 if here.inside.is_some() || items.len() >= search.limit {
-                    return Ok(Page { items, cursor: Some(here.text()) });
+                    return Ok(Page {
+                        items,
+                        cursor: Some(here.text()),
+                    });
                 }
                 position = Some(here);
             }
             if let Some(position) = position.filter(|_| enough(threads, messages)) {
-                return Ok(Page { items, cursor: Some(position.text()) });
+                return Ok(Page {
+                    items,
+                    cursor: Some(position.text()),
+                });
             }
             match entries.last() {
                 Some(last) if entries.len() == FETCH_PAGE => range = range.after(last),
@@ -119,7 +143,14 @@ impl Store {
             for (thread, message) in self.messages_by_key(part).await? {
                 if !found.contains_key(&thread) && message.content.to_lowercase().contains(wanted) {
                     let line = line_with(&message.content, wanted);
-                    found.insert(thread, Place::Message { number: message.number, author: message.author, line });
+                    found.insert(
+                        thread,
+                        Place::Message {
+                            number: message.number,
+                            author: message.author,
+                            line,
+                        },
+                    );
                 }
             }
         }
@@ -131,16 +162,28 @@ fn in_heading(thread: &Thread, wanted: &str) -> Option<Place> {
     if thread.title.to_lowercase().contains(wanted) {
         return Some(Place::Title);
     }
-    thread.tags.iter().find(|tag| tag.to_lowercase().contains(wanted)).cloned().map(Place::Tag)
+    thread
+        .tags
+        .iter()
+        .find(|tag| tag.to_lowercase().contains(wanted))
+        .cloned()
+        .map(Place::Tag)
 }
 
 /// Finds the line of a text that contains the words, or takes the first line when they run over the end of a line.
 fn line_with(text: &str, wanted: &str) -> String {
-    let line = text.lines().find(|line| line.to_lowercase().contains(wanted)).or_else(|| text.lines().next());
+    let line = text
+        .lines()
+        .find(|line| line.to_lowercase().contains(wanted))
+        .or_else(|| text.lines().next());
     let line = line.unwrap_or_default().trim();
     let lower = line.to_lowercase();
     // This is an approximation: in some scripts the two cases differ in length.
     let at = lower.find(wanted).map_or(0, |at| lower[..at].chars().count());
-    let skipped = if line.chars().count() > SHOWN { at.saturating_sub(SHOWN / 4) } else { 0 };
+    let skipped = if line.chars().count() > SHOWN {
+        at.saturating_sub(SHOWN / 4)
+    } else {
+        0
+    };
     line.chars().skip(skipped).take(SHOWN).collect()
 }

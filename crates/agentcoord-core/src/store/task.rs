@@ -17,7 +17,13 @@ use crate::{boxed, limits};
 fn task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
     let deadline_at = record.deadline.map(|at| clock.wall_at(at));
     let next_attempt_at = record.retry_at.map(|at| clock.wall_at(at));
-    Task { key, record, deadline_at, next_attempt_at, stranded: false }
+    Task {
+        key,
+        record,
+        deadline_at,
+        next_attempt_at,
+        stranded: false,
+    }
 }
 
 impl Store {
@@ -71,7 +77,9 @@ impl Source {
             Self::Queues(queues) => return queues.page(store).await,
             Self::List(rest) => rest,
         };
-        let Some(range) = rest.take() else { return Ok(Vec::new()) };
+        let Some(range) = rest.take() else {
+            return Ok(Vec::new());
+        };
         let entries = store.engine.scan(&range, FETCH_PAGE).await?;
         if let Some(last) = entries.last().filter(|_| entries.len() == FETCH_PAGE) {
             *rest = Some(range.after(last));
@@ -90,7 +98,9 @@ impl Store {
         }
         let able = self.live_capabilities().await?;
         for task in demanding {
-            task.stranded = !able.iter().any(|able| task.requires.iter().all(|word| able.contains(word)));
+            task.stranded = !able
+                .iter()
+                .any(|able| task.requires.iter().all(|word| able.contains(word)));
         }
         Ok(())
     }
@@ -100,15 +110,24 @@ impl TaskFilter {
     /// Checks whether any task of this state can fit.
     fn may_fit(&self, status: TaskStatus) -> bool {
         let wanted = self.statuses.is_empty() || self.statuses.contains(&status);
-        let waits = matches!(status, TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending);
+        let waits = matches!(
+            status,
+            TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending
+        );
         // A waiting task has no claimer.
         wanted && !(waits && self.claimed_by.is_some())
     }
 
     fn fits(&self, record: &TaskRecord) -> bool {
         let tags = self.tags.is_empty() || self.tags.iter().any(|t| record.tags.contains(t));
-        let claimer = self.claimed_by.as_ref().is_none_or(|by| record.name.as_ref() == Some(by));
-        let text = self.text.as_ref().is_none_or(|t| record.title.to_lowercase().contains(&t.to_lowercase()));
+        let claimer = self
+            .claimed_by
+            .as_ref()
+            .is_none_or(|by| record.name.as_ref() == Some(by));
+        let text = self
+            .text
+            .as_ref()
+            .is_none_or(|t| record.title.to_lowercase().contains(&t.to_lowercase()));
         tags && claimer && text
     }
 }
@@ -127,12 +146,16 @@ impl Store {
         let keys: Vec<String> = keys.iter().map(|key| KeyRecord::of_task(key)).collect();
         let known = self.get_all::<KeyRecord>(&keys).await?;
         // An expired key is free, even while its record is still stored.
-        Ok(known.into_iter().map(|key| key.filter(|key| key.expires > clock.now)).collect())
+        Ok(known
+            .into_iter()
+            .map(|key| key.filter(|key| key.expires > clock.now))
+            .collect())
     }
 
     /// Finds the tasks of issues, in the order asked; none for an issue without a task.
     pub async fn tasks_of_issues(&self, numbers: &[u32]) -> Result<Vec<Option<Keyed<TaskRecord>>>> {
-        self.tasks_of(&numbers.iter().map(|number| Issue::task_id(*number)).collect::<Vec<_>>()).await
+        self.tasks_of(&numbers.iter().map(|number| Issue::task_id(*number)).collect::<Vec<_>>())
+            .await
     }
 
     /// Finds the tasks with these full ids, in the order asked; none for an id without a task.
@@ -163,7 +186,11 @@ impl Store {
         let ClaimedTask { now, task } = (**claimed_task).clone();
         // The clock only turns deadlines into wall times. The claim has both times of one moment, which is enough for
         // that.
-        let clock = LeaseClock { now, wall: task.claimed_at.unwrap_or(0), ..LeaseClock::default() };
+        let clock = LeaseClock {
+            now,
+            wall: task.claimed_at.unwrap_or(0),
+            ..LeaseClock::default()
+        };
         self.detail(claim.key.clone(), task, &clock).await
     }
 
@@ -173,19 +200,33 @@ impl Store {
         let has_texts = [record.has_description, record.has_payload, record.has_result].contains(&Some(true));
         let texts = async {
             match has_texts {
-                true => self.texts("task", &record.id, [record.description_name(), "payload", "result"]).await,
+                true => {
+                    self.texts("task", &record.id, [record.description_name(), "payload", "result"])
+                        .await
+                }
                 false => Ok([const { None }; 3]),
             }
         };
         let failed_attempts = self.failed_attempts(&key, record.failed_attempts.unwrap_or(0));
         let depends_on = async {
-            if record.has_dependencies == Some(true) { self.dependencies(&key).await } else { Ok(Vec::new()) }
+            if record.has_dependencies == Some(true) {
+                self.dependencies(&key).await
+            } else {
+                Ok(Vec::new())
+            }
         };
         let ([description, payload, result], failed_attempts, depends_on) =
             try_join3(texts, failed_attempts, depends_on).await?;
         let mut task = task(key, record, clock);
         self.mark_stranded(std::slice::from_mut(&mut task)).await?;
-        Ok(TaskDetail { task, description, payload, result, depends_on, failed_attempts })
+        Ok(TaskDetail {
+            task,
+            description,
+            payload,
+            result,
+            depends_on,
+            failed_attempts,
+        })
     }
 
     /// Reads what a task depends on. A dependency that was deleted from the history has no status.
@@ -208,11 +249,18 @@ impl TaskQueue for Store {
     async fn keys(&self, ids: &[IdPrefix]) -> Result<Vec<String>> {
         let mut keys = Vec::with_capacity(ids.len());
         // Nearly every key is as short as can be, so most are found at the first look.
-        let short: Vec<String> = ids.iter().map(|id| id.as_str().chars().take(SHORT_ID).collect()).collect();
+        let short: Vec<String> = ids
+            .iter()
+            .map(|id| id.as_str().chars().take(SHORT_ID).collect())
+            .collect();
         let records = self.get_all::<TaskRecord>(&short).await?;
         for ((id, key), record) in ids.iter().zip(short).zip(records) {
             let is_it = key.len() == SHORT_ID && record.is_some_and(|r| r.id.as_str().starts_with(id.as_str()));
-            keys.push(if is_it { key } else { self.resolve::<TaskRecord>(Noun::Task, id, |t| &t.id).await?.key });
+            keys.push(if is_it {
+                key
+            } else {
+                self.resolve::<TaskRecord>(Noun::Task, id, |t| &t.id).await?.key
+            });
         }
         Ok(keys)
     }
@@ -260,9 +308,13 @@ impl TaskQueue for Store {
                 let records = self.get_all::<TaskRecord>(&keys).await?;
                 left = left.saturating_sub(places.len());
                 // A page can end without a task that fits. It then goes on after the last one that was looked at.
-                let end = places.last().map(|(order, key)| index::status(status.word(), order, key));
+                let end = places
+                    .last()
+                    .map(|(order, key)| index::status(status.word(), order, key));
                 for ((order, key), record) in places.into_iter().zip(records) {
-                    let Some(record) = record.filter(|r| filter.fits(r)) else { continue };
+                    let Some(record) = record.filter(|r| filter.fits(r)) else {
+                        continue;
+                    };
                     if items.len() + 1 == filter.limit {
                         cursor = Some(page::cursor(&index::status(status.word(), &order, &key)));
                     }
@@ -285,6 +337,9 @@ impl TaskQueue for Store {
         let scan = self.scan_all(index::owned_in(session.as_str(), Table::Task));
         let (entries, (_, clock)) = try_join(scan, self.now()).await?;
         let tasks = self.keyed(keys_of(&entries)).await?;
-        Ok(tasks.into_iter().map(|Keyed { key, record }| task(key, record, &clock)).collect())
+        Ok(tasks
+            .into_iter()
+            .map(|Keyed { key, record }| task(key, record, &clock))
+            .collect())
     }
 }

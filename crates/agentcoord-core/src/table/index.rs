@@ -19,7 +19,10 @@ pub fn idle(at: u64, table: Table, key: &str) -> Entry {
 }
 /// Range of [`due`], [`calendar`] or [`idle`], up to a time.
 pub fn until(index: &str, at: u64) -> Range {
-    Range { from: Entry::of(&[index, ""]).0, to: Entry::of(&[index, &pad(at + 1)]).0 }
+    Range {
+        from: Entry::of(&[index, ""]).0,
+        to: Entry::of(&[index, &pad(at + 1)]).0,
+    }
 }
 /// What a session holds or waits for.
 pub fn owned(session: &str, table: Table, key: &str) -> Entry {
@@ -49,13 +52,19 @@ pub fn waits(owner: &str, key: &str) -> Entry {
 /// Range of [`held`] or [`waits`]: an owner with its guards and lanes, without the claims and sessions below it.
 pub fn within(index: &str, owner: &str) -> Range {
     // Guards begin with `#` and lanes with `.`, which sort before `0`. Claims and sessions begin with a hex digit.
-    Range { from: Entry::of(&[index, owner]).0, to: Entry::of(&[index, &format!("{owner}0")]).0 }
+    Range {
+        from: Entry::of(&[index, owner]).0,
+        to: Entry::of(&[index, &format!("{owner}0")]).0,
+    }
 }
 /// Range of [`held`], [`waits`] or [`tree`]: an owner with everything below it.
 pub fn below(index: &str, owner: &str) -> Range {
     // `0` is the character after the slash.
     let beyond = format!("{}0", owner.trim_end_matches('/'));
-    Range { from: Entry::of(&[index, owner]).0, to: Entry::of(&[index, &beyond]).0 }
+    Range {
+        from: Entry::of(&[index, owner]).0,
+        to: Entry::of(&[index, &beyond]).0,
+    }
 }
 /// Range of [`path`].
 pub fn at_path(path: &str) -> Range {
@@ -133,12 +142,18 @@ pub fn inbox(address: &str, seq: u64, author: &str, key: &str) -> Entry {
 /// Range of [`inbox`]: after message `after`, up to message `last`.
 pub fn inbox_between(address: &str, after: u64, last: u64) -> Range {
     let bound = |seq: u64| Entry::of(&["inbox", address, &pad(seq)]).0;
-    Range { from: bound(after + 1), to: bound(last + 1) }
+    Range {
+        from: bound(after + 1),
+        to: bound(last + 1),
+    }
 }
 /// Range of [`inbox`]: all messages to people.
 pub fn inbox_of_people() -> Range {
     // Their addresses begin with `human:`, and `;` follows `:`.
-    Range { from: b"inbox\0human:".to_vec(), to: b"inbox\0human;".to_vec() }
+    Range {
+        from: b"inbox\0human:".to_vec(),
+        to: b"inbox\0human;".to_vec(),
+    }
 }
 /// Approvals of one state, oldest first.
 pub fn approval(status: &str, seq: u64, key: &str) -> Entry {
@@ -154,14 +169,19 @@ pub(crate) fn summary(run: u64, [latest, authors, kinds]: &[String; 3]) -> Entry
 }
 /// Reads the run and the summary from an entry of [`summary`]. A run in another form could stand outside of its range.
 pub(crate) fn summary_in(entry: &Entry) -> Option<(u64, [&str; 3])> {
-    let [_, order, latest, authors, kinds] = entry.parts()[..] else { return None };
+    let [_, order, latest, authors, kinds] = entry.parts()[..] else {
+        return None;
+    };
     let order = order.parse().ok().filter(|number| pad(*number) == order)?;
     Some((NO_RUN.checked_sub(order)?, [latest, authors, kinds]))
 }
 /// Range of [`summary`]: from run `last` back to run `first`.
 pub(crate) fn summaries(first: u64, last: u64) -> Range {
     let bound = |run: u64| Entry::of(&["summary", &pad(NO_RUN.saturating_sub(run))]).0;
-    Range { from: bound(last), to: bound(first - 1) }
+    Range {
+        from: bound(last),
+        to: bound(first - 1),
+    }
 }
 /// Records that can be found by a short prefix of their id.
 pub fn id(table: Table, key: &str) -> Entry {

@@ -22,7 +22,11 @@ pub struct Backoff {
 
 impl Default for Backoff {
     fn default() -> Self {
-        Self { first: limits::BACKOFF_FIRST, most: limits::BACKOFF_MOST, jitter: limits::BACKOFF_JITTER }
+        Self {
+            first: limits::BACKOFF_FIRST,
+            most: limits::BACKOFF_MOST,
+            jitter: limits::BACKOFF_JITTER,
+        }
     }
 }
 
@@ -30,7 +34,11 @@ impl Backoff {
     /// Makes a backoff with this first pause, in milliseconds, and defaults for the rest.
     #[must_use]
     pub fn from_pause(first: u64) -> Self {
-        Self { first, most: limits::BACKOFF_MOST.max(first), ..Self::default() }
+        Self {
+            first,
+            most: limits::BACKOFF_MOST.max(first),
+            ..Self::default()
+        }
     }
 
     pub(super) fn validate(&self) -> Result<()> {
@@ -62,7 +70,11 @@ mod tests {
 
     #[test]
     fn pauses_double_up_to_the_longest() {
-        let backoff = Backoff { first: 1_000, most: 10_000, jitter: 0 };
+        let backoff = Backoff {
+            first: 1_000,
+            most: 10_000,
+            jitter: 0,
+        };
         let pauses: Vec<u64> = (1..=6).map(|attempt| backoff.pause(attempt, 500)).collect();
         assert_eq!(pauses, [1_000, 2_000, 4_000, 8_000, 10_000, 10_000]);
         assert_eq!(backoff.pause(1_000, 0), 10_000);
@@ -71,7 +83,14 @@ mod tests {
 
     #[test]
     fn chance_moves_a_pause_within_its_jitter() {
-        let backoff = Backoff { first: 1_000, most: 10_000, jitter: 20 };
-        assert_eq!([0, 500, 1_000].map(|chance| backoff.pause(1, chance)), [800, 1_000, 1_200]);
+        let backoff = Backoff {
+            first: 1_000,
+            most: 10_000,
+            jitter: 20,
+        };
+        assert_eq!(
+            [0, 500, 1_000].map(|chance| backoff.pause(1, chance)),
+            [800, 1_000, 1_200]
+        );
     }
 }

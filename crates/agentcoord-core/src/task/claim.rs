@@ -50,7 +50,13 @@ impl ClaimTask {
     pub fn new(mut tags: Vec<String>) -> Self {
         tags.sort();
         tags.dedup();
-        Self { id: None, tags, lease: None, fallback: None, wait: None }
+        Self {
+            id: None,
+            tags,
+            lease: None,
+            fallback: None,
+            wait: None,
+        }
     }
 }
 

@@ -110,7 +110,10 @@ impl NewTask {
     pub fn payload(self, payload: impl Serialize) -> Result<Self> {
         let text = serde_json::to_string(&payload)
             .map_err(|e| Error::invalid("payload", e.to_string(), "a value that can be written as JSON"))?;
-        Ok(Self { payload: Some(text), ..self })
+        Ok(Self {
+            payload: Some(text),
+            ..self
+        })
     }
 
     /// Adds a task that must be completed first.
@@ -130,7 +133,10 @@ impl NewTask {
     /// Sets an idempotency key: the same key creates one task.
     #[must_use]
     pub fn key(self, key: impl Into<String>) -> Self {
-        Self { key: Some(key.into()), ..self }
+        Self {
+            key: Some(key.into()),
+            ..self
+        }
     }
 
     /// Sorts the word lists and fills the derived fields; [`CreateTasks::new`] calls it.
@@ -148,7 +154,12 @@ impl NewTask {
                 canonical.as_str().clone_into(path);
             }
         }
-        for list in [&mut self.tags, &mut self.requires, &mut self.depends_on, &mut self.touches] {
+        for list in [
+            &mut self.tags,
+            &mut self.requires,
+            &mut self.depends_on,
+            &mut self.touches,
+        ] {
             list.sort();
             list.dedup();
         }
@@ -198,21 +209,38 @@ impl NewTask {
 
     fn check_touches(&self) -> Result<()> {
         if self.touches.len() > limits::TOUCHES {
-            let allowed = format!("at most {}; name a directory, as `src/`, for everything in it", limits::TOUCHES);
-            return Err(Error::invalid("touches", format!("{} paths", self.touches.len()), allowed));
+            let allowed = format!(
+                "at most {}; name a directory, as `src/`, for everything in it",
+                limits::TOUCHES
+            );
+            return Err(Error::invalid(
+                "touches",
+                format!("{} paths", self.touches.len()),
+                allowed,
+            ));
         }
         let named = |error| match error {
-            Error::Invalid { given, allowed, .. } => Error::Invalid { field: "touches", given, allowed },
+            Error::Invalid { given, allowed, .. } => Error::Invalid {
+                field: "touches",
+                given,
+                allowed,
+            },
             other => other,
         };
-        self.touches.iter().try_for_each(|path| LockPath::parse(path).map(drop).map_err(named))
+        self.touches
+            .iter()
+            .try_for_each(|path| LockPath::parse(path).map(drop).map_err(named))
     }
 }
 
 impl From<NewTask> for TaskRecord {
     fn from(new: NewTask) -> Self {
         // A request is checked before it is sent, so each path is canonical.
-        let touches: Vec<_> = new.touches.iter().filter_map(|path| LockPath::parse(path).ok()).collect();
+        let touches: Vec<_> = new
+            .touches
+            .iter()
+            .filter_map(|path| LockPath::parse(path).ok())
+            .collect();
         Self {
             id: new.id,
             title: new.title,
@@ -254,7 +282,9 @@ impl CreateTasks {
     /// Makes a request for some tasks, sealed.
     #[must_use]
     pub fn new(tasks: Vec<NewTask>) -> Self {
-        Self { tasks: tasks.into_iter().map(NewTask::seal).collect() }
+        Self {
+            tasks: tasks.into_iter().map(NewTask::seal).collect(),
+        }
     }
 
     /// Counts how many of these tasks fit into one request: at most [`limits::CREATE_CHUNK`] tasks with
@@ -289,7 +319,11 @@ impl Verb for CreateTasks {
 
     fn blobs(&self) -> Vec<Blob> {
         let blobs = |task: &NewTask| {
-            Blob::of_texts("task", &task.id, [("description", &task.description), ("payload", &task.payload)])
+            Blob::of_texts(
+                "task",
+                &task.id,
+                [("description", &task.description), ("payload", &task.payload)],
+            )
         };
         self.tasks.iter().flat_map(blobs).collect()
     }
@@ -317,8 +351,10 @@ mod tests {
 
     #[test]
     fn chunks_hold_what_one_request_may() {
-        let with =
-            |dependencies: usize| NewTask { depends_on: vec![String::new(); dependencies], ..NewTask::titled("x") };
+        let with = |dependencies: usize| NewTask {
+            depends_on: vec![String::new(); dependencies],
+            ..NewTask::titled("x")
+        };
         let chunk = |tasks: &[NewTask]| CreateTasks::chunk(tasks.iter());
         assert_eq!(chunk(&vec![with(0); 250]), 100);
         assert_eq!(chunk(&vec![with(3); 100]), 85);

@@ -128,7 +128,9 @@ impl TaskStatus {
 
 /// Lists the queues or lines of some tags; the empty tag stands for all tasks, or any.
 fn any_of(tags: &[String]) -> impl Iterator<Item = &str> {
-    std::iter::once("").filter(|_| tags.is_empty()).chain(tags.iter().map(String::as_str))
+    std::iter::once("")
+        .filter(|_| tags.is_empty())
+        .chain(tags.iter().map(String::as_str))
 }
 
 impl Record for TaskRecord {

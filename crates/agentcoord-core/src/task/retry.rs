@@ -39,7 +39,14 @@ impl FailTask {
         // The first digits of a random id are random, so no other source is needed.
         let digits = u32::from_str_radix(&Id::random().as_str()[..8], 16).unwrap_or_default();
         let chance = (u64::from(digits) * u64::from(CHANCES + 1)) >> 32;
-        Self { key, token, reason, retry, chance: u32::try_from(chance).unwrap_or_default(), audit }
+        Self {
+            key,
+            token,
+            reason,
+            retry,
+            chance: u32::try_from(chance).unwrap_or_default(),
+            audit,
+        }
     }
 }
 

@@ -74,7 +74,11 @@ impl NextTasks {
     /// Makes the claim of at most so many tasks with any of the tags.
     #[must_use]
     pub fn new(tags: Vec<String>, most: usize) -> Self {
-        Self { tags: ClaimTask::new(tags).tags, lease: None, most }
+        Self {
+            tags: ClaimTask::new(tags).tags,
+            lease: None,
+            most,
+        }
     }
 }
 

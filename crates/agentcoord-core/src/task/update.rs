@@ -37,9 +37,24 @@ impl UpdateTask {
     /// Makes the request that turns a task into what this one would be if it were created.
     #[must_use]
     pub fn new(key: String, task: NewTask) -> Self {
-        let NewTask { id, title, tags, issue, description, .. } = task.seal();
+        let NewTask {
+            id,
+            title,
+            tags,
+            issue,
+            description,
+            ..
+        } = task.seal();
         let name = |text: &String| format!("description-{}", &sha256(text.as_bytes())[..16]);
-        Self { key, id, title, tags, issue, text: description.as_ref().map(name), description }
+        Self {
+            key,
+            id,
+            title,
+            tags,
+            issue,
+            text: description.as_ref().map(name),
+            description,
+        }
     }
 }
 
@@ -57,6 +72,7 @@ impl Verb for UpdateTask {
 
     fn blobs(&self) -> Vec<Blob> {
         let text = self.text.iter().zip(&self.description);
-        text.map(|(name, text)| Blob::new("task", &self.id, name, text.as_bytes())).collect()
+        text.map(|(name, text)| Blob::new("task", &self.id, name, text.as_bytes()))
+            .collect()
     }
 }

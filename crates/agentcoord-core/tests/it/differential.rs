@@ -17,11 +17,17 @@ fn derived_rows_are_what_the_records_imply() {
         let engine = Arc::new(MemoryEngine::new(Epoch(1), clock.clone(), Box::new(|_| {})));
         let run = differential::run(engine, clock, async || {}, seed, 5_000);
         let report = harness::block_on(run).unwrap_or_else(|difference| panic!("{difference}"));
-        assert!(report.done * 2 > report.operations, "most operations should do something: {report:?}");
+        assert!(
+            report.done * 2 > report.operations,
+            "most operations should do something: {report:?}"
+        );
         for (verb, done) in report.verbs {
             *outcomes.entry(verb).or_default() += done;
         }
     }
     assert_eq!(outcomes.len(), script::ALL.len(), "{outcomes:?}");
-    assert!(outcomes.values().all(|done| *done > 0), "each verb must come to an outcome: {outcomes:?}");
+    assert!(
+        outcomes.values().all(|done| *done > 0),
+        "each verb must come to an outcome: {outcomes:?}"
+    );
 }

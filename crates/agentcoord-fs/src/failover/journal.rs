@@ -104,8 +104,19 @@ impl Journal {
         let files = namespace.files();
         let watermarks = Watermarks::open(&files.watermarks)?;
         let slot = Slot::free(files)?;
-        let writing = Writing { slot, epoch: Epoch(0), known: Csn(0), early: BTreeMap::new(), synced: 0 };
-        let inner = Inner { namespace: namespace.clone(), watermarks, durability, writing: Mutex::new(writing) };
+        let writing = Writing {
+            slot,
+            epoch: Epoch(0),
+            known: Csn(0),
+            early: BTreeMap::new(),
+            synced: 0,
+        };
+        let inner = Inner {
+            namespace: namespace.clone(),
+            watermarks,
+            durability,
+            writing: Mutex::new(writing),
+        };
         Ok(Self { inner: Arc::new(inner) })
     }
 
@@ -114,7 +125,11 @@ impl Journal {
     pub fn orphaned(&self, epoch: Epoch) -> Vec<Orphaned> {
         let own = self.inner.writing.lock().slot.number();
         let slots = Slot::ended(self.inner.namespace.files(), own);
-        slots.into_iter().filter(|slot| slot.bytes() > 0).map(|slot| Orphaned { slot, epoch }).collect()
+        slots
+            .into_iter()
+            .filter(|slot| slot.bytes() > 0)
+            .map(|slot| Orphaned { slot, epoch })
+            .collect()
     }
 
     /// Starts to write for an epoch in which Redis serves; `replica` is how far the replica goes. Records of earlier
@@ -166,7 +181,12 @@ impl Journal {
         if writing.epoch == epoch && shared.is_some_and(|shared| shared > writing.known) {
             // The word must be read after the mark. Some processors could swap the two.
             fence(Ordering::SeqCst);
-            if self.inner.namespace.word().is_some_and(|word| word.serves(epoch, ModeEngine::Redis)) {
+            if self
+                .inner
+                .namespace
+                .word()
+                .is_some_and(|word| word.serves(epoch, ModeEngine::Redis))
+            {
                 writing.known = shared.unwrap_or_default();
                 writing.take_up_early();
             }
@@ -186,12 +206,22 @@ impl Journal {
     /// # Errors
     /// `Unavailable`, or `Fenced` when a later epoch has begun: do not send it.
     pub fn intend(&self, epoch: Epoch, client: &Id, request: RequestNo, blobs: &[Blob]) -> Result<()> {
-        let record = Record::Intent { epoch, client: client.clone(), request, blobs: blobs.to_vec() };
+        let record = Record::Intent {
+            epoch,
+            client: client.clone(),
+            request,
+            blobs: blobs.to_vec(),
+        };
         let mut writing = self.inner.writing.lock();
         if writing.epoch != epoch {
-            return Err(Error::Fenced { epoch, reason: "this process already writes for another epoch".to_owned() });
+            return Err(Error::Fenced {
+                epoch,
+                reason: "this process already writes for another epoch".to_owned(),
+            });
         }
-        writing.slot.append(&record, || self.inner.watermarks.get(Watermark::Replica, epoch))
+        writing
+            .slot
+            .append(&record, || self.inner.watermarks.get(Watermark::Replica, epoch))
     }
 
     /// Writes the events that Redis returned. `answered` is the request that they answer, if any. Events that are
@@ -205,7 +235,11 @@ impl Journal {
             return Ok(Noted::Over);
         }
         let last = reply.events.last().map_or(reply.after, |logged| logged.csn);
-        let answered = answered.map(|(client, request)| Answered { client: client.clone(), request, last });
+        let answered = answered.map(|(client, request)| Answered {
+            client: client.clone(),
+            request,
+            last,
+        });
         if reply.after > writing.known {
             if let Some(answered) = &answered {
                 // Only in memory: after a kill, the request counts as unanswered, because its events were not written.
@@ -272,7 +306,11 @@ impl Writing {
         replica: impl FnOnce() -> Option<Csn>,
     ) -> Result<()> {
         let last = events.last().map_or(self.known, |logged| logged.csn);
-        let record = Record::Reply { epoch: self.epoch, answered, events };
+        let record = Record::Reply {
+            epoch: self.epoch,
+            answered,
+            events,
+        };
         self.slot.append(&record, replica)?;
         self.known = last;
         Ok(())
@@ -284,7 +322,11 @@ impl Writing {
             if *first.key() > self.known {
                 return;
             }
-            let events: Vec<Logged> = first.remove().into_iter().filter(|logged| logged.csn > self.known).collect();
+            let events: Vec<Logged> = first
+                .remove()
+                .into_iter()
+                .filter(|logged| logged.csn > self.known)
+                .collect();
             if !events.is_empty() && self.keep(None, events, || None).is_err() {
                 // The waiting caller reads these events again.
                 return;
@@ -321,10 +363,14 @@ pub fn read_all(namespace: &Namespace, epoch: Epoch) -> Result<Found> {
     for record in slot::read_all(namespace.files())? {
         match record {
             Record::Intent { epoch: of, blobs, .. } if of == epoch => {
-                found.blobs.extend(blobs.into_iter().map(|blob| (blob.name, blob.bytes)));
+                found
+                    .blobs
+                    .extend(blobs.into_iter().map(|blob| (blob.name, blob.bytes)));
             }
             Record::Reply { epoch: of, events, .. } if of == epoch => {
-                found.events.extend(events.into_iter().map(|logged| (logged.csn, logged)));
+                found
+                    .events
+                    .extend(events.into_iter().map(|logged| (logged.csn, logged)));
             }
             Record::Intent { .. } | Record::Reply { .. } => {}
         }
@@ -335,7 +381,9 @@ pub fn read_all(namespace: &Namespace, epoch: Epoch) -> Result<Found> {
 /// Returns how far the journals of an epoch go, for status output. The true value may be higher.
 #[must_use]
 pub fn known(namespace: &Namespace, epoch: Epoch) -> Option<Csn> {
-    Watermarks::open(&namespace.files().watermarks).ok()?.get(Watermark::Known, epoch)
+    Watermarks::open(&namespace.files().watermarks)
+        .ok()?
+        .get(Watermark::Known, epoch)
 }
 
 /// Returns the bytes in all journals, and the number of journals that belong to living processes, for status output.

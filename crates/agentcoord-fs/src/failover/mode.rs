@@ -41,7 +41,10 @@ impl ModeLock {
     /// # Errors
     /// `Unavailable`, with the process that holds the lock. The lock is never broken; it ends with its process.
     pub fn take(namespace: &Namespace) -> Result<Self> {
-        let lock = Self { namespace: namespace.clone(), _file: namespace.mode_lock().lock()?.keep() };
+        let lock = Self {
+            namespace: namespace.clone(),
+            _file: namespace.mode_lock().lock()?.keep(),
+        };
         namespace.database().still_there()?;
         Ok(lock)
     }
@@ -68,12 +71,15 @@ impl ModeLock {
             return Err(refused(format!("epoch {} does not fit a fencing token", row.epoch)));
         }
         self.namespace.database().create()?;
-        self.namespace.database().write_durably("write the mode", |txn| match mode_row::read(txn)? {
-            Some(old) if old.epoch > row.epoch => {
-                Err(refused(format!("epoch {} is over, {} is in force", row.epoch, old.epoch)))
-            }
-            _ => mode_row::write(txn, row),
-        })?;
+        self.namespace
+            .database()
+            .write_durably("write the mode", |txn| match mode_row::read(txn)? {
+                Some(old) if old.epoch > row.epoch => Err(refused(format!(
+                    "epoch {} is over, {} is in force",
+                    row.epoch, old.epoch
+                ))),
+                _ => mode_row::write(txn, row),
+            })?;
         failpoint::reached("mode/row");
         // A process that reads the new word must find the new row.
         fence(Ordering::SeqCst);
@@ -85,7 +91,9 @@ impl ModeLock {
     ///
     /// No row is in force when the word names a later epoch that has served: the database is then a restored backup.
     pub fn publish(&self) -> Result<Option<ModeRow>> {
-        let (Some(row), word) = (self.row()?, self.namespace.word()) else { return Ok(None) };
+        let (Some(row), word) = (self.row()?, self.namespace.word()) else {
+            return Ok(None);
+        };
         if word.is_some_and(|word| word.phase == Phase::Serving && word.epoch > row.epoch) {
             return Ok(None);
         }
@@ -106,7 +114,10 @@ impl ModeLock {
         let installed = self.namespace.database().write_durably("take over", |txn| {
             let preparing = mode_row::read(txn)?.ok_or(Fault::NoMode)?;
             let Some(serving) = preparing.finish_failover() else {
-                return Ok(Installed { row: preparing, carried: 0 });
+                return Ok(Installed {
+                    row: preparing,
+                    carried: 0,
+                });
             };
             let carried = replica::complete_failover(txn, serving.epoch, found, reading, audit)?;
             mode_row::write(txn, &serving)?;
@@ -119,5 +130,8 @@ impl ModeLock {
 }
 
 fn refused(reason: String) -> Error {
-    Error::Refused { policy: "epoch_order", reason }
+    Error::Refused {
+        policy: "epoch_order",
+        reason,
+    }
 }

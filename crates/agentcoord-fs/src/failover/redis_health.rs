@@ -25,7 +25,10 @@ impl RedisHealth {
         let mut words = text.split_whitespace();
         words.next().filter(|boot_id| *boot_id == now.boot_id)?;
         let looked = words.next()?.parse().ok()?;
-        Some(Self { looked, since: words.next().and_then(|word| word.parse().ok()) })
+        Some(Self {
+            looked,
+            since: words.next().and_then(|word| word.parse().ok()),
+        })
     }
 
     /// Stores the state for the next command.
@@ -48,13 +51,27 @@ mod tests {
     fn health_is_read_by_later_commands_of_the_same_boot() {
         let dir = tempfile::tempdir().expect("a directory");
         let namespace = Namespace::open(&StateDir::open(dir.path()).expect("a state directory"), "n").expect("a name");
-        let now = Reading { wall: 1, own_wall: 1, boot_id: "boot".into(), boot: 7 };
+        let now = Reading {
+            wall: 1,
+            own_wall: 1,
+            boot_id: "boot".into(),
+            boot: 7,
+        };
         assert_eq!(RedisHealth::read(&namespace, &now), None);
         for since in [None, Some(5)] {
             let health = RedisHealth { looked: 7, since };
             health.write(&namespace, &now).expect("writable");
             assert_eq!(RedisHealth::read(&namespace, &now), Some(health));
         }
-        assert_eq!(RedisHealth::read(&namespace, &Reading { boot_id: "another".into(), ..now }), None);
+        assert_eq!(
+            RedisHealth::read(
+                &namespace,
+                &Reading {
+                    boot_id: "another".into(),
+                    ..now
+                }
+            ),
+            None
+        );
     }
 }

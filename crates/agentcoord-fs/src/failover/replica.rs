@@ -38,7 +38,11 @@ impl Replica {
     pub fn open(namespace: &Namespace, durability: Durability) -> Result<Self> {
         let conn = namespace.database().connect(durability)?;
         let watermarks = Watermarks::open(&namespace.files().watermarks)?;
-        Ok(Self { namespace: namespace.clone(), conn, watermarks })
+        Ok(Self {
+            namespace: namespace.clone(),
+            conn,
+            watermarks,
+        })
     }
 
     /// Replaces the replica with a state of an epoch that was read while other processes wrote. The events after it
@@ -47,10 +51,12 @@ impl Replica {
     /// # Errors
     /// `Fenced` when that epoch is over; `Corrupt` or `Unavailable`. On an error nothing was written.
     pub fn begin_anew(&mut self, epoch: Epoch, snapshot: Snapshot) -> Result<()> {
-        self.namespace.database().write(&mut self.conn, "load the snapshot", |txn| {
-            of_redis(txn, epoch)?;
-            snapshot::write(txn, snapshot)
-        })
+        self.namespace
+            .database()
+            .write(&mut self.conn, "load the snapshot", |txn| {
+                of_redis(txn, epoch)?;
+                snapshot::write(txn, snapshot)
+            })
     }
 
     /// Applies events of an epoch, and returns how far the replica goes then. Events that the replica has are skipped,
@@ -85,7 +91,10 @@ impl Replica {
 fn of_redis(txn: &Transaction<'_>, epoch: Epoch) -> Result<()> {
     match mode_row::read(txn)? {
         Some(row) if row.word().serves(epoch, ModeEngine::Redis) => Ok(()),
-        _ => Err(Error::Fenced { epoch, reason: "another epoch has begun".to_owned() }),
+        _ => Err(Error::Fenced {
+            epoch,
+            reason: "another epoch has begun".to_owned(),
+        }),
     }
 }
 
@@ -128,7 +137,9 @@ pub(super) fn complete_failover(
         request: RequestNo(1),
         actor: Actor::System,
         fence: None,
-        body: AppendAudit { entry: audit.replace("{carried}", &events.len().to_string()) },
+        body: AppendAudit {
+            entry: audit.replace("{carried}", &events.len().to_string()),
+        },
     };
     machine::run(&mut rows, &Call::encode(&op)?, reading)?;
     rows.flush()?;
@@ -141,14 +152,21 @@ fn lost(last: Csn, gap: Gap) -> Error {
          and run `agentcoord store use sqlite`",
         gap.from, gap.to
     );
-    Error::Unavailable { reason, source: Some(gap.into()) }
+    Error::Unavailable {
+        reason,
+        source: Some(gap.into()),
+    }
 }
 
 /// Gives every live session a heartbeat with the current time.
 fn revive(txn: &Transaction<'_>, rows: &mut SqliteRows<'_>, reading: &Reading, epoch: Epoch) -> Result<()> {
     let mut state = rows.state()?;
     state.advance(reading, epoch);
-    let beat = PulseRecord { beat: state.clock.now, progress: state.clock.now }.stored()?;
+    let beat = PulseRecord {
+        beat: state.clock.now,
+        progress: state.clock.now,
+    }
+    .stored()?;
     rows.set_state(&state)?;
     for entry in read_entries(txn, &Range::under(&["live"]), usize::MAX)? {
         rows.put(Table::Pulse, entry.key(), &beat)?;

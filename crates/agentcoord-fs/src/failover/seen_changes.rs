@@ -19,7 +19,10 @@ impl SeenChanges {
     /// # Errors
     /// When the file cannot be opened.
     pub fn open(namespace: &Namespace, epoch: Epoch) -> Result<Self> {
-        Ok(Self { watermarks: Watermarks::open(&namespace.files().watermarks)?, epoch })
+        Ok(Self {
+            watermarks: Watermarks::open(&namespace.files().watermarks)?,
+            epoch,
+        })
     }
 
     /// Returns the last change; none when this host has seen none.

@@ -31,7 +31,9 @@ pub(crate) enum Watermark {
 
 impl Watermarks {
     pub(crate) fn open(path: &Path) -> Result<Self, Fault> {
-        Ok(Self { file: open::file(path)? })
+        Ok(Self {
+            file: open::file(path)?,
+        })
     }
 
     /// Returns the mark of an epoch; none when the mark belongs to another epoch, is torn, or was not written yet.

@@ -15,7 +15,9 @@ impl SystemClock {
     /// Creates the clock, and reads the id of this boot.
     #[must_use]
     pub fn new() -> Self {
-        Self { boot_id: machine::boot_clock_id() }
+        Self {
+            boot_id: machine::boot_clock_id(),
+        }
     }
 }
 
@@ -29,6 +31,11 @@ impl Clock for SystemClock {
     fn read(&self) -> Reading {
         let boot = millis(machine::boot_clock());
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, millis);
-        Reading { wall, own_wall: wall, boot_id: self.boot_id.clone(), boot }
+        Reading {
+            wall,
+            own_wall: wall,
+            boot_id: self.boot_id.clone(),
+            boot,
+        }
     }
 }

@@ -82,7 +82,12 @@ pub(crate) struct Guard<'g> {
 impl FairFileLock {
     /// Creates a lock; `what` names the busy thing in an error.
     pub(crate) fn new(what: &'static str, paths: Vec<PathBuf>) -> Self {
-        Self { what, paths, patience: PATIENCE, slots: Mutex::default() }
+        Self {
+            what,
+            paths,
+            patience: PATIENCE,
+            slots: Mutex::default(),
+        }
     }
 
     /// Locks the last file, and waits at most as long as `patience`.
@@ -111,7 +116,11 @@ impl FairFileLock {
     }
 
     fn guard(&self) -> Guard<'_> {
-        Guard { lock: self, slot: self.slots.lock().pop().unwrap_or_default(), files: LockFiles::default() }
+        Guard {
+            lock: self,
+            slot: self.slots.lock().pop().unwrap_or_default(),
+            files: LockFiles::default(),
+        }
     }
 
     /// Returns the locked files; none when the caller has to wait. Then some of the idle files may be locked, and the
@@ -136,7 +145,11 @@ impl FairFileLock {
         match idle.take() {
             Some(files) => Ok(files),
             None => Ok(LockFiles {
-                all: self.paths.iter().map(|path| open::file(path)).collect::<Result<_, _>>()?,
+                all: self
+                    .paths
+                    .iter()
+                    .map(|path| open::file(path))
+                    .collect::<Result<_, _>>()?,
                 passed: 0,
             }),
         }
@@ -162,7 +175,9 @@ impl FairFileLock {
                 None
             }
         };
-        outcome.ok_or_else(|| self.stuck())?.map_err(|failure| self.failed(failure))
+        outcome
+            .ok_or_else(|| self.stuck())?
+            .map_err(|failure| self.failed(failure))
     }
 
     fn failed(&self, (file, error): Failure) -> Fault {
@@ -172,8 +187,14 @@ impl FairFileLock {
     /// Returns an error with the process that holds the last file, or else the last file that is locked.
     fn stuck(&self) -> Fault {
         let held = self.paths.iter().rev().find(|path| is_locked(path) == Some(true));
-        let pid = held.and_then(|path| open::text(path).ok()?).and_then(|text| text.trim().parse().ok());
-        Fault::Stuck { what: self.what, pid, waited: self.patience }
+        let pid = held
+            .and_then(|path| open::text(path).ok()?)
+            .and_then(|text| text.trim().parse().ok());
+        Fault::Stuck {
+            what: self.what,
+            pid,
+            waited: self.patience,
+        }
     }
 }
 
@@ -211,7 +232,9 @@ impl WaiterThread {
                 }
             }
         };
-        let started = std::thread::Builder::new().name("agentcoord-flock".into()).spawn(thread);
+        let started = std::thread::Builder::new()
+            .name("agentcoord-flock".into())
+            .spawn(thread);
         drop(started.map_err(Fault::io("start a thread that locks", path))?);
         Ok(Self { jobs, request })
     }
@@ -226,7 +249,10 @@ impl WaiterThread {
         let mut request = self.request.lock();
         // A thread that has ended gets no request, so the receiver is disconnected.
         let under_way = request.under_way || self.jobs.send(files()?).is_ok();
-        *request = Request { waits: under_way.then_some(waits), under_way };
+        *request = Request {
+            waits: under_way.then_some(waits),
+            under_way,
+        };
         Ok(answer)
     }
 
@@ -305,7 +331,9 @@ mod tests {
             _ => Ok(()),
         };
         let failure = files.lock(second_fails).expect_err("the second file cannot be locked");
-        let Fault::Io { path, .. } = lock.failed(failure) else { panic!("an I/O error") };
+        let Fault::Io { path, .. } = lock.failed(failure) else {
+            panic!("an I/O error")
+        };
         assert_eq!(path, dir.path().join("writer"));
     }
 

@@ -25,7 +25,9 @@ pub(crate) fn share(path: &Path) -> Result<File, Fault> {
 
 /// Does the same as [`share`], but creates no file; returns none when it does not exist.
 pub(crate) fn share_existing(path: &Path) -> Result<Option<File>, Fault> {
-    open::existing(path)?.map(|file| wait(file, path, locks::lock_shared)).transpose()
+    open::existing(path)?
+        .map(|file| wait(file, path, locks::lock_shared))
+        .transpose()
 }
 
 /// Locks a file; returns none when another process has locked it.

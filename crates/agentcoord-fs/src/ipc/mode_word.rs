@@ -22,7 +22,10 @@ pub(crate) struct ModeFile {
 
 impl ModeFile {
     pub(crate) fn open(path: &Path) -> Result<Self, Fault> {
-        Ok(Self { file: open::file(path)?, path: path.to_owned() })
+        Ok(Self {
+            file: open::file(path)?,
+            path: path.to_owned(),
+        })
     }
 
     /// Reads the word; none when it was not written yet, is torn or has another format. The row decides then.
@@ -40,7 +43,10 @@ impl ModeFile {
     /// Writes the word to the disk: after a power cut an old word beside a new row would send writes to the wrong
     /// engine.
     pub(crate) fn write(&self, word: ModeWord) -> Result<(), Fault> {
-        let written = self.file.write_all_at(&encode(word), 0).and_then(|()| self.file.sync_data());
+        let written = self
+            .file
+            .write_all_at(&encode(word), 0)
+            .and_then(|()| self.file.sync_data());
         written.map_err(Fault::io("write", &self.path))
     }
 }
@@ -59,12 +65,18 @@ fn decode(bytes: [u8; 8]) -> Option<ModeWord> {
         return None;
     }
     let epoch = Epoch(u32::from_le_bytes([a, b, c, d]).into());
-    Some(ModeWord { epoch, engine: ModeEngine::of_number(engine)?, phase: Phase::of_number(phase)? })
+    Some(ModeWord {
+        epoch,
+        engine: ModeEngine::of_number(engine)?,
+        phase: Phase::of_number(phase)?,
+    })
 }
 
 /// Returns a CRC-8 (polynomial 0x07) that starts at 1, so that a file of zeros is not a word.
 fn check(bytes: &[u8]) -> u8 {
-    bytes.iter().fold(1, |crc, byte| (0..8).fold(crc ^ byte, |c: u8, _| (c << 1) ^ if c & 0x80 == 0 { 0 } else { 7 }))
+    bytes.iter().fold(1, |crc, byte| {
+        (0..8).fold(crc ^ byte, |c: u8, _| (c << 1) ^ if c & 0x80 == 0 { 0 } else { 7 })
+    })
 }
 
 #[cfg(test)]
@@ -73,7 +85,11 @@ mod tests {
 
     #[test]
     fn word_survives_its_encoding_and_damage_is_noticed() {
-        let word = ModeWord { epoch: Epoch(16_704), engine: ModeEngine::Files, phase: Phase::Serving };
+        let word = ModeWord {
+            epoch: Epoch(16_704),
+            engine: ModeEngine::Files,
+            phase: Phase::Serving,
+        };
         let bytes = encode(word);
         assert_eq!(decode(bytes), Some(word));
         for i in 0..8 {

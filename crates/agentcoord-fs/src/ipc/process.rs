@@ -41,7 +41,11 @@ pub fn machine() -> String {
         return id;
     }
     // The system's own id must not leave the machine.
-    Sha256::digest(format!("agentcoord {id}")).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    Sha256::digest(format!("agentcoord {id}"))
+        .iter()
+        .take(8)
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }
 
 /// Returns the size of this machine's memory in bytes; 0 when it is unknown.
@@ -60,7 +64,12 @@ pub fn own_identity() -> ProcessIdentity {
 #[must_use]
 pub fn of(pid: u32) -> Option<ProcessIdentity> {
     let stat = Stat::read(pid)?;
-    Some(ProcessIdentity { pid, started: stat.started, boot_id: boot_id(), pid_namespace: pid_namespace() })
+    Some(ProcessIdentity {
+        pid,
+        started: stat.started,
+        boot_id: boot_id(),
+        pid_namespace: pid_namespace(),
+    })
 }
 
 /// Returns the processes above the calling one, the nearest first, each with the words of its command line.
@@ -85,7 +94,11 @@ pub struct Running {
 pub fn all() -> Vec<Running> {
     let running = |(pid, command)| {
         let stat = Stat::read(pid).filter(|stat| !stat.ended)?;
-        Some(Running { pid, parent: stat.parent, command })
+        Some(Running {
+            pid,
+            parent: stat.parent,
+            command,
+        })
     };
     processes::command_lines().into_iter().filter_map(running).collect()
 }

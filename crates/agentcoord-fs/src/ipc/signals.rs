@@ -43,7 +43,10 @@ impl Signals {
     /// followers also check at intervals.
     pub(crate) fn send(&self, topics: &[String]) {
         let mut others_may_wait = false;
-        for topic in topics.iter().filter(|topic| subscriber::deliver_here(self.database, topic)) {
+        for topic in topics
+            .iter()
+            .filter(|topic| subscriber::deliver_here(self.database, topic))
+        {
             others_may_wait = true;
             if let Some(Channel::Client(client)) = Channel::of(topic)
                 && !self.waiters.is_symlink()

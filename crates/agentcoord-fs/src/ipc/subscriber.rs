@@ -22,13 +22,19 @@ pub(crate) struct Subscriber {
 
 impl fmt::Debug for Subscriber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Subscriber").field("channels", &*self.channels.lock()).finish_non_exhaustive()
+        f.debug_struct("Subscriber")
+            .field("channels", &*self.channels.lock())
+            .finish_non_exhaustive()
     }
 }
 
 impl Subscriber {
     pub(crate) fn new(database: FileId, sink: WakeSink) -> Arc<Self> {
-        let subscriber = Arc::new(Self { database, sink, channels: Mutex::default() });
+        let subscriber = Arc::new(Self {
+            database,
+            sink,
+            channels: Mutex::default(),
+        });
         let mut all = ALL.lock();
         all.retain(|known| known.strong_count() > 0);
         all.push(Arc::downgrade(&subscriber));
@@ -52,7 +58,10 @@ impl Subscriber {
 /// Delivers a topic of a commit to the waiters of this process. Returns whether other processes can have waiters too.
 pub(super) fn deliver_here(database: FileId, topic: &str) -> bool {
     let all: Vec<_> = ALL.lock().iter().filter_map(Weak::upgrade).collect();
-    let here = all.iter().filter(|subscriber| subscriber.database == database && subscriber.deliver(topic)).count();
+    let here = all
+        .iter()
+        .filter(|subscriber| subscriber.database == database && subscriber.deliver(topic))
+        .count();
     // A client belongs to one process.
     here == 0 || !matches!(Channel::of(topic), Some(Channel::Client(_)))
 }

@@ -57,11 +57,18 @@ fn move_database(old: &Files, new: &Files) -> Result<()> {
 /// Copies all other files of a directory.
 fn copy(from: &Path, to: &Path) -> Result<()> {
     open::directory(to)?;
-    let Files { database, database_log, .. } = Files::of(from.to_owned());
-    let stays = [layout::host(from), database].into_iter().chain(database_log).collect::<Vec<_>>();
+    let Files {
+        database, database_log, ..
+    } = Files::of(from.to_owned());
+    let stays = [layout::host(from), database]
+        .into_iter()
+        .chain(database_log)
+        .collect::<Vec<_>>();
     for path in open::entries(from)? {
         let name = path.file_name().unwrap_or_default();
-        let meta = path.symlink_metadata().map_err(Fault::io("read the properties of", &path))?;
+        let meta = path
+            .symlink_metadata()
+            .map_err(Fault::io("read the properties of", &path))?;
         if meta.is_dir() && path != layout::elsewhere(from) {
             copy(&path, &to.join(name))?;
         } else if meta.is_file() && !stays.contains(&path) {
@@ -95,7 +102,11 @@ pub fn refuse_older(beside: &Path, namespace: &Namespace) -> Result<()> {
     fs::create_dir_all(&old.directory).map_err(Fault::io("create", &old.directory))?;
     close(&old, namespace.files())?;
     let own = layout::own_namespace(beside);
-    if own.exists() { Ok(()) } else { Ok(open::replace(&own, namespace.name())?) }
+    if own.exists() {
+        Ok(())
+    } else {
+        Ok(open::replace(&own, namespace.name())?)
+    }
 }
 
 /// Replaces the database of a namespace by one without tables. It is made on a disk of this machine, where SQLite
@@ -136,7 +147,11 @@ mod tests {
             let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
             let namespace = open(old.path());
             ModeLock::take(&namespace).unwrap().write(&row).unwrap();
-            let kept = ["namespaces/shop/audit.head", "namespaces/shop/agentcoord.db.earlier", "callers/1"];
+            let kept = [
+                "namespaces/shop/audit.head",
+                "namespaces/shop/agentcoord.db.earlier",
+                "callers/1",
+            ];
             for file in kept {
                 fs::create_dir_all(old.path().join(file).parent().unwrap()).unwrap();
                 fs::write(old.path().join(file), file).unwrap();
@@ -147,14 +162,26 @@ mod tests {
             END.set("");
             adopt(old.path(), new.path()).unwrap();
             let moved = open(new.path());
-            assert_eq!((moved.row().unwrap(), moved.word()), (Some(row.clone()), Some(row.word())), "{place}");
+            assert_eq!(
+                (moved.row().unwrap(), moved.word()),
+                (Some(row.clone()), Some(row.word())),
+                "{place}"
+            );
             for file in kept {
                 assert_eq!(fs::read_to_string(new.path().join(file)).unwrap(), file, "{place}");
             }
-            assert!(namespace.row().is_err() && namespace.word().is_none(), "{place}: a running process has lost it");
+            assert!(
+                namespace.row().is_err() && namespace.word().is_none(),
+                "{place}: a running process has lost it"
+            );
             let version = rusqlite::Connection::open(old.path().join("namespaces/shop/agentcoord.db")).unwrap();
-            let version: u32 = version.pragma_query_value(None, "user_version", |row| row.get(0)).unwrap();
-            assert!(version > agentcoord_core::record::SCHEMA_AFTER_FIRST, "older programs refuse it");
+            let version: u32 = version
+                .pragma_query_value(None, "user_version", |row| row.get(0))
+                .unwrap();
+            assert!(
+                version > agentcoord_core::record::SCHEMA_AFTER_FIRST,
+                "older programs refuse it"
+            );
         }
     }
 }

@@ -44,17 +44,26 @@ pub fn beside(state_dir: &Path) -> Option<PathBuf> {
 /// Returns the state directory of a repository: `beside` it, or below `home`. Changes nothing.
 #[must_use]
 pub fn place(beside: &Path, home: &Path) -> PathBuf {
-    if let Some(known) = names(beside).into_iter().map(|name| home.join(name)).find(|dir| belongs(dir, beside)) {
+    if let Some(known) = names(beside)
+        .into_iter()
+        .map(|name| home.join(name))
+        .find(|dir| belongs(dir, beside))
+    {
         return known;
     }
     if !beside.parent().is_some_and(is_foreign) {
         return beside.to_owned();
     }
     // The repository may lie on a disk of this machine, and be mounted a second time.
-    let direct = host_id::last_path(beside).ok().flatten().filter(|path| path.exists() && !is_foreign(path));
+    let direct = host_id::last_path(beside)
+        .ok()
+        .flatten()
+        .filter(|path| path.exists() && !is_foreign(path));
     // A repository that was here before may have left its state.
     let is_free = |dir: &PathBuf| self::beside(dir).is_none();
-    direct.or_else(|| (0..).map(|n| home.join(new_name(beside, n))).find(is_free)).unwrap_or_else(|| beside.to_owned())
+    direct
+        .or_else(|| (0..).map(|n| home.join(new_name(beside, n))).find(is_free))
+        .unwrap_or_else(|| beside.to_owned())
 }
 
 /// Creates the state directory that [`place`] returns, and moves the state there that the repository has. Returns it.
@@ -104,7 +113,9 @@ fn belongs(dir: &Path, beside: &Path) -> bool {
 /// Returns the names of state directories that a repository has, on any machine.
 fn names(beside: &Path) -> Vec<String> {
     let is_name = |name: &String| name.len() == NAME && name.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let Ok(entries) = fs::read_dir(layout::elsewhere(beside)) else { return Vec::new() };
+    let Ok(entries) = fs::read_dir(layout::elsewhere(beside)) else {
+        return Vec::new();
+    };
     let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let mut names: Vec<String> = names.filter(is_name).collect();
     names.sort();
@@ -117,7 +128,10 @@ fn name(beside: &Path, dir: &Path) -> Result<(), Fault> {
     let own = layout::elsewhere(beside).join(dir.file_name().unwrap_or_default());
     fs::create_dir_all(layout::elsewhere(beside)).map_err(Fault::io("create", &own))?;
     open::file(&own)?;
-    for known in names(beside).into_iter().filter(|name| dir.with_file_name(name).exists()) {
+    for known in names(beside)
+        .into_iter()
+        .filter(|name| dir.with_file_name(name).exists())
+    {
         let known = own.with_file_name(known);
         if known != own {
             fs::remove_file(&known).map_err(Fault::io("delete", &known))?;

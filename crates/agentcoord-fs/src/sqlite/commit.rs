@@ -58,7 +58,12 @@ impl Drop for Begun<'_> {
 
 impl Committer {
     pub(crate) fn new(database: Arc<Database>, clock: Arc<dyn Clock>, durability: Durability) -> Self {
-        Self { database, clock, durability, patient: None }
+        Self {
+            database,
+            clock,
+            durability,
+            patient: None,
+        }
     }
 
     pub(crate) fn database(&self) -> &Database {
@@ -69,7 +74,12 @@ impl Committer {
     pub(crate) fn try_begin<'a>(&'a self, reader: &'a Reader) -> Option<Begun<'a>> {
         // A connection that was opened on a full disk begins to write, and fails later without the cause.
         let is_quick = self.durability == Durability::Process && reader.can_write().unwrap_or(false);
-        begin(self.database.try_turn().filter(|_| is_quick)?, &reader.conn, Duration::ZERO).ok()
+        begin(
+            self.database.try_turn().filter(|_| is_quick)?,
+            &reader.conn,
+            Duration::ZERO,
+        )
+        .ok()
     }
 
     /// Opens the connection for [`Committer::begin`].
@@ -150,7 +160,10 @@ fn admit(mode: &Result<Option<ModeRow>, String>, call: &Call) -> Result<()> {
         Ok(Some(row)) if row.word().serves(call.epoch, ModeEngine::Files) => Ok(()),
         Ok(Some(row)) => {
             let reason = format!("{} is {} in epoch {}", row.engine.word(), row.phase.word(), row.epoch);
-            Err(Error::Fenced { epoch: call.epoch, reason })
+            Err(Error::Fenced {
+                epoch: call.epoch,
+                reason,
+            })
         }
     }
 }

@@ -59,16 +59,25 @@ fn set_durability(conn: Connection, durability: Durability) -> Result<Connection
 /// Opens a connection for reads. Quick commits of the same process use it too, because each connection parses the whole
 /// schema.
 pub(super) fn connect_reader(path: &Path) -> Result<Reader> {
-    Ok(Reader { conn: connect(path, Durability::Process)? })
+    Ok(Reader {
+        conn: connect(path, Durability::Process)?,
+    })
 }
 
 /// Opens a connection that reads without space on the disk: SQLite makes the index of the write-ahead log in memory,
 /// unless another process has it open.
 pub(super) fn connect_reader_without_space(path: &Path) -> Result<Reader> {
-    let name: String = path.as_os_str().as_encoded_bytes().iter().map(|byte| format!("%{byte:02x}")).collect();
+    let name: String = path
+        .as_os_str()
+        .as_encoded_bytes()
+        .iter()
+        .map(|byte| format!("%{byte:02x}"))
+        .collect();
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI | SAFE;
     let conn = Connection::open_with_flags(format!("file:{name}?readonly_shm=1"), flags);
-    let conn = conn.and_then(|conn| conn.busy_timeout(BUSY).map(|()| conn)).map_err(Fault::sqlite(OPEN))?;
+    let conn = conn
+        .and_then(|conn| conn.busy_timeout(BUSY).map(|()| conn))
+        .map_err(Fault::sqlite(OPEN))?;
     conn.set_prepared_statement_cache_capacity(STATEMENTS);
     Ok(Reader { conn })
 }
@@ -81,7 +90,9 @@ pub(super) fn count_log(conn: &mut Connection, log: &Arc<AtomicI32>) -> Result<(
         pages.store(now, Ordering::Relaxed);
         Ok(())
     };
-    Ok(conn.wal_hook(Some(hook)).map_err(Fault::sqlite("set up the database"))?)
+    Ok(conn
+        .wal_hook(Some(hook))
+        .map_err(Fault::sqlite("set up the database"))?)
 }
 
 pub(super) fn disk_is_full() -> Fault {
@@ -89,14 +100,18 @@ pub(super) fn disk_is_full() -> Fault {
 }
 
 fn set(conn: Connection, pragma: &str, value: impl ToSql) -> Result<Connection> {
-    conn.pragma_update(None, pragma, value).map_err(Fault::sqlite("set up the database"))?;
+    conn.pragma_update(None, pragma, value)
+        .map_err(Fault::sqlite("set up the database"))?;
     Ok(conn)
 }
 
 fn open(path: &Path, more: OpenFlags) -> Result<Connection> {
     let version = rusqlite::version_number();
     if version < OLDEST_SQLITE {
-        let reason = format!("this program is linked with SQLite {}, 3.51.3 or newer is needed", rusqlite::version());
+        let reason = format!(
+            "this program is linked with SQLite {}, 3.51.3 or newer is needed",
+            rusqlite::version()
+        );
         return Err(Error::Backend { reason, source: None });
     }
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | SAFE | more;

@@ -19,7 +19,8 @@ pub(crate) fn write(conn: &Connection, to: &Path, doing: &'static str) -> Result
         // SQLite writes into an empty file, which only the user can read.
         open::file(&draft)?.set_len(0).map_err(Fault::io("write", &draft))?;
         let path = ToSqlOutput::Borrowed(ValueRef::Text(draft.as_os_str().as_encoded_bytes()));
-        conn.execute(statements::COPY, params![path]).map_err(Fault::sqlite(doing))?;
+        conn.execute(statements::COPY, params![path])
+            .map_err(Fault::sqlite(doing))?;
         replace(&draft, to).map_err(Fault::io("write", to))
     };
     let created = create();

@@ -45,7 +45,12 @@ impl Database {
         // woken waiter runs. With two locks, only one waiter at a time competes for the second, and a process that
         // comes back queues at the first.
         let turnstile = FairFileLock::new("the store", vec![files.queue_lock.clone(), files.writer_lock.clone()]);
-        let database = Self { files: files.clone(), turnstile, opened: OnceLock::new(), log: Arc::default() };
+        let database = Self {
+            files: files.clone(),
+            turnstile,
+            opened: OnceLock::new(),
+            log: Arc::default(),
+        };
         database.exists()?;
         Ok(database)
     }
@@ -56,10 +61,17 @@ impl Database {
             return Ok(true);
         }
         // Before the file is opened: if it is replaced in between, `still_there` notices that.
-        let Ok(file) = id(&self.files.database) else { return Ok(false) };
-        let Some(mut reader) = schema::open(&self.files.database)? else { return Ok(false) };
+        let Ok(file) = id(&self.files.database) else {
+            return Ok(false);
+        };
+        let Some(mut reader) = schema::open(&self.files.database)? else {
+            return Ok(false);
+        };
         connection::count_log(&mut reader.conn, &self.log)?;
-        self.opened.get_or_init(|| Opened { file, reader: Mutex::new(reader) });
+        self.opened.get_or_init(|| Opened {
+            file,
+            reader: Mutex::new(reader),
+        });
         Ok(true)
     }
 
@@ -70,13 +82,20 @@ impl Database {
         }
         schema::create(&self.files.database)?;
         hand_over(&self.files.database).map_err(Fault::io("write", &self.files.database))?;
-        if self.exists()? { Ok(()) } else { Err(self.removed().into()) }
+        if self.exists()? {
+            Ok(())
+        } else {
+            Err(self.removed().into())
+        }
     }
 
     /// Deletes the write-ahead log that a lost database has left. SQLite would apply it to the next file of that name,
     /// such as a restored backup. The caller holds the mode lock and has found no database.
     pub(crate) fn delete_log(&self) -> Result<(), Fault> {
-        self.files.database_log.iter().try_for_each(|path| copies::delete(path).map(drop))
+        self.files
+            .database_log
+            .iter()
+            .try_for_each(|path| copies::delete(path).map(drop))
     }
 
     /// Opens a connection that may write.
@@ -95,10 +114,16 @@ impl Database {
             return Ok(());
         }
         // The index is released with the last connection.
-        *reader = Reader { conn: Connection::open_in_memory().map_err(Fault::sqlite(OPEN))? };
+        *reader = Reader {
+            conn: Connection::open_in_memory().map_err(Fault::sqlite(OPEN))?,
+        };
         *reader = schema::open(&self.files.database)?.ok_or_else(|| self.removed())?;
         connection::count_log(&mut reader.conn, &self.log)?;
-        if reader.can_write()? { Ok(()) } else { Err(connection::disk_is_full().into()) }
+        if reader.can_write()? {
+            Ok(())
+        } else {
+            Err(connection::disk_is_full().into())
+        }
     }
 
     /// As [`Database::connect`], for commits that may wait. The log grows until [`Database::write_back`].
@@ -151,7 +176,9 @@ impl Database {
     }
 
     fn removed(&self) -> Fault {
-        Fault::Removed { path: self.files.directory.clone() }
+        Fault::Removed {
+            path: self.files.directory.clone(),
+        }
     }
 
     /// Waits for the turn to write. No other process writes while the guard lives.
@@ -175,7 +202,9 @@ impl Database {
     ) -> Result<T> {
         let _turn = self.turn()?;
         let write = || {
-            let txn = conn.transaction_with_behavior(TransactionBehavior::Immediate).map_err(Fault::sqlite(doing))?;
+            let txn = conn
+                .transaction_with_behavior(TransactionBehavior::Immediate)
+                .map_err(Fault::sqlite(doing))?;
             let changed = change(&txn)?;
             txn.commit().map_err(Fault::sqlite(doing))?;
             Ok(changed)

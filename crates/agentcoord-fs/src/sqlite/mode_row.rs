@@ -17,7 +17,10 @@ pub(crate) fn read(conn: &Connection) -> Result<Option<ModeRow>> {
         .prepare_cached(statements::MODE_GET)
         .and_then(|mut s| s.query_row([], |row| Ok(decode(row))).optional())
         .map_err(Fault::sqlite("read the mode"))?;
-    let corrupt = || Error::Corrupt { key: "mode".into(), source: None };
+    let corrupt = || Error::Corrupt {
+        key: "mode".into(),
+        source: None,
+    };
     found.map(|row| row.ok_or_else(corrupt)).transpose()
 }
 

@@ -89,7 +89,10 @@ impl Reader {
         let mut sum = 0;
         for table in Table::ALL {
             let counts: Vec<i64> = self.column(&statements::table(table).count, [])?;
-            sum += counts.into_iter().filter_map(|count| usize::try_from(count).ok()).sum::<usize>();
+            sum += counts
+                .into_iter()
+                .filter_map(|count| usize::try_from(count).ok())
+                .sum::<usize>();
         }
         Ok(sum)
     }
@@ -97,7 +100,9 @@ impl Reader {
     /// Returns the first and the last stored event; zeros when there is none.
     pub(crate) fn bounds(&self) -> Result<(u64, u64)> {
         let number = |n: Option<i64>| n.and_then(|n| u64::try_from(n).ok()).unwrap_or(0);
-        let found = self.query(statements::EVENT_BOUNDS, [], |row| Ok((number(row.get(0)?), number(row.get(1)?))))?;
+        let found = self.query(statements::EVENT_BOUNDS, [], |row| {
+            Ok((number(row.get(0)?), number(row.get(1)?)))
+        })?;
         Ok(found.first().copied().unwrap_or_default())
     }
 
@@ -110,7 +115,13 @@ impl Reader {
                 None
             } else {
                 let lists: Vec<String> = self.column(statements::WAKES_AFTER, params![signed(after.0)])?;
-                Some(lists.iter().flat_map(|list| list.split(TOPIC_END)).map(str::to_owned).collect())
+                Some(
+                    lists
+                        .iter()
+                        .flat_map(|list| list.split(TOPIC_END))
+                        .map(str::to_owned)
+                        .collect(),
+                )
             };
             Ok(Notifications { csn: Csn(last), topics })
         })
@@ -118,10 +129,14 @@ impl Reader {
 
     pub(crate) fn dump(&self) -> Result<MemoryRows> {
         self.snapshot(|| {
-            let mut rows = MemoryRows { state: self.state()?, ..MemoryRows::default() };
+            let mut rows = MemoryRows {
+                state: self.state()?,
+                ..MemoryRows::default()
+            };
             for table in Table::ALL {
                 let records = self.records_after(table, "", usize::MAX)?;
-                rows.records.extend(records.into_iter().map(|(key, record)| ((table, key), record)));
+                rows.records
+                    .extend(records.into_iter().map(|(key, record)| ((table, key), record)));
             }
             rows.entries = self.column(statements::ENTRY_ALL, [])?.into_iter().map(Entry).collect();
             rows.blobs = self.blobs_after("", usize::MAX)?.into_iter().collect();
@@ -132,12 +147,17 @@ impl Reader {
 
     /// Runs several reads in one snapshot.
     fn snapshot<T>(&self, read: impl FnOnce() -> Result<T>) -> Result<T> {
-        let _txn = self.conn.unchecked_transaction().map_err(Fault::sqlite("begin to read"))?;
+        let _txn = self
+            .conn
+            .unchecked_transaction()
+            .map_err(Fault::sqlite("begin to read"))?;
         read()
     }
 
     fn pairs(&self, sql: &str, after: &str, limit: usize) -> Result<Vec<(String, Vec<u8>)>> {
-        self.query(sql, params![after, signed(limit as u64)], |row| Ok((row.get(0)?, row.get(1)?)))
+        self.query(sql, params![after, signed(limit as u64)], |row| {
+            Ok((row.get(0)?, row.get(1)?))
+        })
     }
 
     fn column<T: FromSql>(&self, sql: &str, params: impl Params) -> Result<Vec<T>> {
@@ -150,7 +170,10 @@ impl Reader {
         params: impl Params,
         of: impl FnMut(&Row<'_>) -> rusqlite::Result<T>,
     ) -> Result<Vec<T>> {
-        let found = self.conn.prepare_cached(sql).and_then(|mut s| s.query_map(params, of)?.collect());
+        let found = self
+            .conn
+            .prepare_cached(sql)
+            .and_then(|mut s| s.query_map(params, of)?.collect());
         Ok(found.map_err(Fault::sqlite("read the store"))?)
     }
 }

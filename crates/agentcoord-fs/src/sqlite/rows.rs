@@ -28,7 +28,11 @@ pub(crate) struct SqliteRows<'c> {
 
 impl<'c> SqliteRows<'c> {
     pub(crate) fn new(conn: &'c Connection) -> Self {
-        Self { conn, state: None, stored: None }
+        Self {
+            conn,
+            state: None,
+            stored: None,
+        }
     }
 
     /// Returns the current shared state, for [`SqliteRows::restore`].
@@ -45,7 +49,11 @@ impl<'c> SqliteRows<'c> {
         if let Some(state) = &self.state
             && self.state != self.stored
         {
-            self.execute(statements::STATE_PUT, params![encode_compact(state)?], "write the state")?;
+            self.execute(
+                statements::STATE_PUT,
+                params![encode_compact(state)?],
+                "write the state",
+            )?;
             self.stored.clone_from(&self.state);
         }
         Ok(())
@@ -69,7 +77,9 @@ pub(crate) fn read_state(conn: &Connection) -> Result<State> {
 }
 
 pub(crate) fn read_one(conn: &Connection, sql: &str, params: impl Params) -> Result<Option<Vec<u8>>> {
-    let found = conn.prepare_cached(sql).and_then(|mut s| s.query_row(params, |row| row.get(0)).optional());
+    let found = conn
+        .prepare_cached(sql)
+        .and_then(|mut s| s.query_row(params, |row| row.get(0)).optional());
     Ok(found.map_err(Fault::sqlite("read a record"))?)
 }
 
@@ -133,7 +143,11 @@ impl Rows for SqliteRows<'_> {
     fn append(&mut self, event: &Event) -> Result<()> {
         let wakes = (!event.wakes.is_empty()).then(|| event.wakes.join(&TOPIC_END.to_string()));
         let csn = signed(event.csn.0);
-        self.execute(statements::EVENT_PUT, params![csn, wakes, encode_compact(event)?], "append an event")?;
+        self.execute(
+            statements::EVENT_PUT,
+            params![csn, wakes, encode_compact(event)?],
+            "append an event",
+        )?;
         if event.csn.0.is_multiple_of(TRIM_EVERY) && event.csn.0 > limits::EVENT_WINDOW {
             let last = i64::try_from(event.csn.0 - limits::EVENT_WINDOW).unwrap_or(0);
             self.execute(statements::EVENT_TRIM, params![last], "trim the events")?;

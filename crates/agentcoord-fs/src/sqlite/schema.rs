@@ -38,12 +38,17 @@ pub(super) fn open(path: &Path) -> Result<Option<Reader>> {
                 "a newer version wrote this store (schema {newer}, this version supports {SCHEMA_AFTER_FIRST}); upgrade agentcoord"
             ),
         }),
-        other => Err(Error::Corrupt { key: format!("database (schema {other})"), source: None }),
+        other => Err(Error::Corrupt {
+            key: format!("database (schema {other})"),
+            source: None,
+        }),
     }
 }
 
 fn version(conn: &Connection) -> Result<u32> {
-    let version: i64 = conn.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(Fault::sqlite(OPEN))?;
+    let version: i64 = conn
+        .pragma_query_value(None, "user_version", |row| row.get(0))
+        .map_err(Fault::sqlite(OPEN))?;
     Ok(u32::try_from(version).unwrap_or(u32::MAX))
 }
 
@@ -116,6 +121,10 @@ pub(crate) fn create_closed(path: &Path) -> Result<()> {
 
 /// Creates the tables, in the caller's transaction.
 pub(crate) fn create_tables(conn: &Connection) -> rusqlite::Result<()> {
-    let records = Table::ALL.into_iter().map(|table| statements::table(table).create.as_str());
-    records.chain(statements::CREATE).try_for_each(|sql| conn.execute_batch(sql))
+    let records = Table::ALL
+        .into_iter()
+        .map(|table| statements::table(table).create.as_str());
+    records
+        .chain(statements::CREATE)
+        .try_for_each(|sql| conn.execute_batch(sql))
 }

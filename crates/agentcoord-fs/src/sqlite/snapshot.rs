@@ -16,16 +16,31 @@ use crate::error::Fault;
 /// Returns everything that is stored, without the event log.
 pub(crate) fn read(reader: &Reader) -> Result<Snapshot> {
     let rows = reader.dump()?;
-    let records = rows.records.into_iter().map(|((table, key), bytes)| (table, key, ByteBuf::from(bytes))).collect();
-    let blobs = rows.blobs.into_iter().map(|(name, bytes)| (name, ByteBuf::from(bytes))).collect();
-    Ok(Snapshot { state: rows.state, records, blobs })
+    let records = rows
+        .records
+        .into_iter()
+        .map(|((table, key), bytes)| (table, key, ByteBuf::from(bytes)))
+        .collect();
+    let blobs = rows
+        .blobs
+        .into_iter()
+        .map(|(name, bytes)| (name, ByteBuf::from(bytes)))
+        .collect();
+    Ok(Snapshot {
+        state: rows.state,
+        records,
+        blobs,
+    })
 }
 
 /// Replaces everything that is stored, in the caller's transaction.
 pub(crate) fn write(txn: &Transaction<'_>, mut snapshot: Snapshot) -> Result<()> {
     // Index and counters follow from the records, so they are not copied, and cannot differ.
     let derived = snapshot.derive()?;
-    let clear = Table::ALL.into_iter().map(|table| statements::table(table).clear.as_str()).chain(statements::CLEAR);
+    let clear = Table::ALL
+        .into_iter()
+        .map(|table| statements::table(table).clear.as_str())
+        .chain(statements::CLEAR);
     for sql in clear {
         txn.execute(sql, []).map_err(Fault::sqlite("load the snapshot"))?;
     }
@@ -37,7 +52,10 @@ pub(crate) fn write(txn: &Transaction<'_>, mut snapshot: Snapshot) -> Result<()>
         rows.enter(entry)?;
     }
     for (name, bytes) in snapshot.blobs {
-        rows.put_blob(&Blob { name, bytes: bytes.into_vec() })?;
+        rows.put_blob(&Blob {
+            name,
+            bytes: bytes.into_vec(),
+        })?;
     }
     rows.set_state(&snapshot.state)?;
     rows.flush()

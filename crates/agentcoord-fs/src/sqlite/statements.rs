@@ -63,7 +63,12 @@ pub(crate) const CREATE: [&str; 5] = [
 ];
 
 /// Statements that empty the tables beside the record tables, except the mode.
-pub(crate) const CLEAR: [&str; 4] = ["DELETE FROM entry", "DELETE FROM state", "DELETE FROM blob", "DELETE FROM event"];
+pub(crate) const CLEAR: [&str; 4] = [
+    "DELETE FROM entry",
+    "DELETE FROM state",
+    "DELETE FROM blob",
+    "DELETE FROM event",
+];
 
 pub(crate) const ENTRY_SCAN: &str = "SELECT entry FROM entry WHERE entry >= ?1 AND entry < ?2 ORDER BY entry LIMIT ?3";
 pub(crate) const ENTRY_ALL: &str = "SELECT entry FROM entry ORDER BY entry";
@@ -118,13 +123,19 @@ pub(crate) fn is_beside_records(name: &str) -> bool {
 
 /// Returns the statements that read the records of a table of the first release, and that delete it.
 pub(crate) fn earlier_table(name: &str) -> (String, String) {
-    (format!("SELECT key, record FROM \"{name}\""), format!("DROP TABLE \"{name}\""))
+    (
+        format!("SELECT key, record FROM \"{name}\""),
+        format!("DROP TABLE \"{name}\""),
+    )
 }
 
 /// Returns the statements that move a table aside, and back to the place of a new one.
 pub(crate) fn kept_table(name: &str) -> (String, String) {
     let aside = format!("ALTER TABLE \"{name}\" RENAME TO \"kept_{name}\"");
-    (aside, format!("DROP TABLE \"{name}\"; ALTER TABLE \"kept_{name}\" RENAME TO \"{name}\""))
+    (
+        aside,
+        format!("DROP TABLE \"{name}\"; ALTER TABLE \"kept_{name}\" RENAME TO \"{name}\""),
+    )
 }
 
 #[cfg(test)]

@@ -52,8 +52,15 @@ struct Queue {
 
 impl Writer {
     pub(crate) fn new(committer: Committer, signals: Signals) -> Self {
-        let shared = Shared { queue: Mutex::default(), committer: Mutex::new(committer), signals };
-        Self { shared: Arc::new(shared), thread: Mutex::default() }
+        let shared = Shared {
+            queue: Mutex::default(),
+            committer: Mutex::new(committer),
+            signals,
+        };
+        Self {
+            shared: Arc::new(shared),
+            thread: Mutex::default(),
+        }
     }
 
     /// Runs a request. Dropped, it may still run, with a later request.
@@ -67,7 +74,9 @@ impl Writer {
         if !catch_unwind(AssertUnwindSafe(|| self.shared.commit_quickly())).unwrap_or(false) {
             self.wake_thread();
         }
-        answer.await.unwrap_or(Err(Error::OutcomeUnknown { request, source: None }))
+        answer
+            .await
+            .unwrap_or(Err(Error::OutcomeUnknown { request, source: None }))
     }
 
     fn wake_thread(&self) {
@@ -76,7 +85,10 @@ impl Writer {
             return thread.unpark();
         }
         let shared = Arc::clone(&self.shared);
-        match thread::Builder::new().name("agentcoord-writer".into()).spawn(move || shared.serve()) {
+        match thread::Builder::new()
+            .name("agentcoord-writer".into())
+            .spawn(move || shared.serve())
+        {
             Ok(started) => *thread = Some(started.thread().clone()),
             // The system allows no further thread.
             Err(_) => self.shared.commit_all(),
@@ -103,9 +115,15 @@ impl Shared {
         if self.queue.lock().requests.is_empty() {
             return true;
         }
-        let Some(committer) = self.committer.try_lock() else { return false };
-        let Ok(reader) = committer.database().reader() else { return false };
-        let Some(begun) = committer.try_begin(&reader) else { return false };
+        let Some(committer) = self.committer.try_lock() else {
+            return false;
+        };
+        let Ok(reader) = committer.database().reader() else {
+            return false;
+        };
+        let Some(begun) = committer.try_begin(&reader) else {
+            return false;
+        };
         let Committed { answered, wakes } = committer.commit(begun, HOLD_OF_CALLER, || self.next());
         let has_long_log = committer.database().has_long_log();
         // The waiters that are woken now can commit.
@@ -141,7 +159,11 @@ impl Shared {
                 // Requests that arrived meanwhile have waited as well, and would wait as long again.
                 Ok(Some(Err(fault))) => {
                     let waiting = std::mem::take(&mut self.queue.lock().requests);
-                    answered.extend(waiting.into_iter().map(|(_, caller)| (caller, Err(fault.clone().into()))));
+                    answered.extend(
+                        waiting
+                            .into_iter()
+                            .map(|(_, caller)| (caller, Err(fault.clone().into()))),
+                    );
                 }
             }
             if committer.database().has_long_log() {

@@ -52,7 +52,10 @@ pub(super) fn settle(dir: &Path) -> Result<HostId, Fault> {
         Some((id, place)) => match place.original(&here) {
             Some(original) => {
                 set_aside(dir)?;
-                HostId { id: Id::random(), copied_from: Some(original) }
+                HostId {
+                    id: Id::random(),
+                    copied_from: Some(original),
+                }
             }
             None if place.machine == here.machine => known(id),
             None => known(Id::random()),
@@ -93,7 +96,13 @@ impl Place {
     fn of(dir: &Path) -> Result<Self, Fault> {
         let (device, inode) = files::id(dir).map_err(Fault::io("read the properties of", dir))?;
         let (machine, boot) = (word(machine_id()), word(boot_id()));
-        Ok(Self { machine, inode, device, boot, path: dir.to_owned() })
+        Ok(Self {
+            machine,
+            inode,
+            device,
+            boot,
+            path: dir.to_owned(),
+        })
     }
 
     /// Returns whether both are the same directory, perhaps under another path or after a reboot.
@@ -114,7 +123,13 @@ impl Place {
     }
 
     fn spell(&self, id: &Id) -> String {
-        let Self { machine, inode, device, boot, path } = self;
+        let Self {
+            machine,
+            inode,
+            device,
+            boot,
+            path,
+        } = self;
         // A path may hold any byte but NUL.
         let path = hex(path.as_os_str().as_encoded_bytes());
         format!("{id} {machine} {inode} {device} {boot} {path}\n")
@@ -129,15 +144,31 @@ impl Place {
         let boot = words.next()?.to_owned();
         // The first release did not store the path.
         let path = words.next().unwrap_or_default();
-        let path = path.as_bytes().chunks(2).map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok());
+        let path = path
+            .as_bytes()
+            .chunks(2)
+            .map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok());
         let path = path.collect::<Option<Vec<u8>>>()?;
-        Some((id, Self { machine, inode, device, boot, path: path_of(&path) }))
+        Some((
+            id,
+            Self {
+                machine,
+                inode,
+                device,
+                boot,
+                path: path_of(&path),
+            },
+        ))
     }
 }
 
 /// Returns an id in the form in which it is stored.
 fn word(id: String) -> String {
-    if id.is_empty() { "-".to_owned() } else { id.replace(char::is_whitespace, "") }
+    if id.is_empty() {
+        "-".to_owned()
+    } else {
+        id.replace(char::is_whitespace, "")
+    }
 }
 
 fn read(file: &Path) -> Result<Option<(Id, Place)>, Fault> {
@@ -149,7 +180,13 @@ mod tests {
     use super::*;
 
     fn place(machine: &str, inode: u64, device: u64, boot: &str, path: &str) -> Place {
-        Place { machine: machine.into(), inode, device, boot: boot.into(), path: path.into() }
+        Place {
+            machine: machine.into(),
+            inode,
+            device,
+            boot: boot.into(),
+            path: path.into(),
+        }
     }
 
     #[test]
@@ -175,7 +212,11 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let id = Id::random();
         let here = Place::of(dir.path()).expect("a place");
-        for (inode, boot) in [(here.inode, here.boot.as_str()), (here.inode, "another"), (1, "restored")] {
+        for (inode, boot) in [
+            (here.inode, here.boot.as_str()),
+            (here.inode, "another"),
+            (1, "restored"),
+        ] {
             let text = format!("{id} {} {inode} {} {boot}\n", here.machine, here.device);
             std::fs::write(layout::host(dir.path()), text).expect("writable");
             assert_eq!(settle(dir.path()).expect("a host").id, id, "{boot}");

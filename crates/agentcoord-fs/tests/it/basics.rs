@@ -13,15 +13,28 @@ use crate::stage::{Agent, EPOCH, Store, lock, open, run, tasks};
 #[tokio::test]
 async fn lock_is_granted_refused_and_passed_on() {
     let store = Store::new();
-    let (ada, bob) = (Agent::register(store.engine(), "ada").await, Agent::register(store.engine(), "bob").await);
-    let Acquire::Granted(grant) = ada.run(lock("src/a.rs", Some(0))).await.unwrap() else { panic!("not granted") };
+    let (ada, bob) = (
+        Agent::register(store.engine(), "ada").await,
+        Agent::register(store.engine(), "bob").await,
+    );
+    let Acquire::Granted(grant) = ada.run(lock("src/a.rs", Some(0))).await.unwrap() else {
+        panic!("not granted")
+    };
     assert!(grant.token >= Token::first(EPOCH));
     let Acquire::Contended { conflicts } = bob.run(lock("src/a.rs", Some(0))).await.unwrap() else {
         panic!("not contended")
     };
     assert_eq!(conflicts[0].name, "ada");
-    let _released = ada.run(ReleaseLock { number: grant.number, paths: vec![] }).await.unwrap();
-    let Acquire::Granted(next) = bob.run(lock("src/a.rs", Some(0))).await.unwrap() else { panic!("not granted") };
+    let _released = ada
+        .run(ReleaseLock {
+            number: grant.number,
+            paths: vec![],
+        })
+        .await
+        .unwrap();
+    let Acquire::Granted(next) = bob.run(lock("src/a.rs", Some(0))).await.unwrap() else {
+        panic!("not granted")
+    };
     assert!(next.token > grant.token);
 }
 
@@ -45,7 +58,10 @@ fn everything_written_is_there_after_opening_again() {
         let store = Store::new();
         let engine = store.engine();
         let agent = Agent::register(engine.clone(), "ada").await;
-        let task = NewTask { description: Some("long text".into()), ..NewTask::titled("with text") };
+        let task = NewTask {
+            description: Some("long text".into()),
+            ..NewTask::titled("with text")
+        };
         let id = task.id.clone();
         let create = CreateTasks::new(vec![task]);
         let created = answer::<CreateTasks>(&engine.step(agent.call(agent.session(), create)).await.unwrap()).unwrap();
@@ -58,7 +74,10 @@ fn everything_written_is_there_after_opening_again() {
         let found = reopened.fetch(Table::Task, &[missing, key]).await.unwrap();
         assert!(found[0].is_none() && found[1].is_some());
         let name = Blob::name("task", &id, "description");
-        assert_eq!(reopened.blobs(&[name]).await.unwrap(), vec![Some(b"long text".to_vec())]);
+        assert_eq!(
+            reopened.blobs(&[name]).await.unwrap(),
+            vec![Some(b"long text".to_vec())]
+        );
         let events = reopened.events(Csn(0), 100).await.unwrap();
         assert_eq!(events.iter().map(|e| e.csn.0).collect::<Vec<_>>(), vec![1, 2]);
         assert_eq!(reopened.events(Csn(1), 100).await.unwrap()[0].verb, "task/create");
@@ -87,7 +106,8 @@ fn scan_returns_entries_in_order_and_within_the_limit() {
 fn database_of_a_newer_version_is_refused() {
     let store = Store::new();
     let conn = rusqlite::Connection::open(store.file("agentcoord.db")).unwrap();
-    conn.pragma_update(None, "user_version", agentcoord_core::record::SCHEMA_AFTER_FIRST + 1).unwrap();
+    conn.pragma_update(None, "user_version", agentcoord_core::record::SCHEMA_AFTER_FIRST + 1)
+        .unwrap();
     let state_dir = agentcoord_fs::StateDir::open(store.dir.path()).unwrap();
     let error = agentcoord_fs::Namespace::open(&state_dir, crate::stage::NAMESPACE).unwrap_err();
     assert!(error.to_string().contains("upgrade agentcoord"), "{error}");
@@ -119,12 +139,19 @@ fn events_beyond_the_window_are_deleted_now_and_then() {
         let trimmed_at = (limits::EVENT_WINDOW + 2).next_multiple_of(256);
         state.csn = Csn(trimmed_at - 2);
         let conn = rusqlite::Connection::open(store.file("agentcoord.db")).unwrap();
-        conn.execute("UPDATE state SET state = ?1", [encode(&state).unwrap()]).unwrap();
+        conn.execute("UPDATE state SET state = ?1", [encode(&state).unwrap()])
+            .unwrap();
         for _ in 0..2 {
             assert_eq!(engine.events(Csn(0), 10).await.unwrap()[0].csn, Csn(1));
             let _created = agent.run(tasks(["new".to_owned()])).await.unwrap();
         }
-        let kept: Vec<_> = engine.events(Csn(0), 10).await.unwrap().iter().map(|e| e.csn.0).collect();
+        let kept: Vec<_> = engine
+            .events(Csn(0), 10)
+            .await
+            .unwrap()
+            .iter()
+            .map(|e| e.csn.0)
+            .collect();
         assert_eq!(kept, [trimmed_at - 1, trimmed_at]);
     });
 }

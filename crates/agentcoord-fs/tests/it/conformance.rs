@@ -34,10 +34,19 @@ impl Harness for FsHarness {
     }
 
     async fn start(variant: &str) -> Self {
-        let durability = if variant == "power" { Durability::Power } else { Durability::Process };
+        let durability = if variant == "power" {
+            Durability::Power
+        } else {
+            Durability::Process
+        };
         let (store, clock) = (Store::new(), Arc::new(ManualClock::default()));
         let engine = Self::open(&store, &clock, durability);
-        Self { store, clock, durability, engine }
+        Self {
+            store,
+            clock,
+            durability,
+            engine,
+        }
     }
 
     fn clock(&self) -> Arc<ManualClock> {
@@ -63,7 +72,10 @@ fn the_file_and_the_machine_in_memory_hold_the_same() {
                 let harness = FsHarness::start(&variant).await;
                 let run = differential::run(harness.engine(), harness.clock(), async || {}, seed, operations);
                 let report = run.await.unwrap_or_else(|difference| panic!("{variant}: {difference}"));
-                assert!(report.done * 2 > report.operations, "most operations should do something: {report:?}");
+                assert!(
+                    report.done * 2 > report.operations,
+                    "most operations should do something: {report:?}"
+                );
             }
         }
     });

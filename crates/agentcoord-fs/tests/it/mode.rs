@@ -38,9 +38,14 @@ fn row_and_word_are_read_back_as_written() {
 fn epoch_never_decreases() {
     let store = Store::new();
     let lock = ModeLock::take(&store.namespace).unwrap();
-    let error = lock.write(&ModeRow::serving(Epoch(EPOCH.0 - 1), ModeEngine::Redis)).unwrap_err();
+    let error = lock
+        .write(&ModeRow::serving(Epoch(EPOCH.0 - 1), ModeEngine::Redis))
+        .unwrap_err();
     assert!(matches!(error, Error::Refused { .. }), "{error:?}");
-    assert!(lock.write(&ModeRow::serving(Epoch(1 << 30), ModeEngine::Redis)).is_err());
+    assert!(
+        lock.write(&ModeRow::serving(Epoch(1 << 30), ModeEngine::Redis))
+            .is_err()
+    );
     assert_eq!(lock.row().unwrap(), Some(ModeRow::serving(EPOCH, ModeEngine::Files)));
 }
 
@@ -48,7 +53,10 @@ fn epoch_never_decreases() {
 fn torn_word_is_no_word_and_publishing_repairs_it() {
     let store = Store::new();
     let word = store.namespace.word();
-    let file = std::fs::OpenOptions::new().write(true).open(store.file("mode")).unwrap();
+    let file = std::fs::OpenOptions::new()
+        .write(true)
+        .open(store.file("mode"))
+        .unwrap();
     file.write_all_at(&[9], 0).unwrap();
     assert_eq!(store.namespace.word(), None);
     assert!(ModeLock::take(&store.namespace).unwrap().publish().unwrap().is_some());
@@ -62,7 +70,8 @@ fn word_that_lags_behind_its_row_refuses_steps_and_publishing_repairs_it() {
         let agent = Agent::register(store.engine(), "ada").await;
         // Simulates a process that ended between the row and the word.
         let conn = rusqlite::Connection::open(store.file("agentcoord.db")).unwrap();
-        conn.execute("UPDATE mode SET epoch = epoch + 1, engine = 'redis'", []).unwrap();
+        conn.execute("UPDATE mode SET epoch = epoch + 1, engine = 'redis'", [])
+            .unwrap();
         assert_eq!(store.namespace.word().map(|w| w.epoch), Some(EPOCH));
         let error = agent.run(tasks(["late".to_owned()])).await.unwrap_err();
         assert!(matches!(error, Error::Fenced { epoch: EPOCH, .. }), "{error:?}");
@@ -80,13 +89,25 @@ fn steps_are_refused_unless_files_serve_in_the_epoch_of_the_call() {
         let before = engine.dump().unwrap();
         let serving = ModeRow::serving(EPOCH, ModeEngine::Files);
         for row in [
-            ModeRow { phase: Phase::Preparing, ..serving.clone() },
-            ModeRow { engine: ModeEngine::Redis, ..serving.clone() },
-            ModeRow { epoch: Epoch(EPOCH.0 + 1), ..serving },
+            ModeRow {
+                phase: Phase::Preparing,
+                ..serving.clone()
+            },
+            ModeRow {
+                engine: ModeEngine::Redis,
+                ..serving.clone()
+            },
+            ModeRow {
+                epoch: Epoch(EPOCH.0 + 1),
+                ..serving
+            },
         ] {
             ModeLock::take(&store.namespace).unwrap().write(&row).unwrap();
             let error = agent.run(tasks(["late".to_owned()])).await.unwrap_err();
-            assert!(matches!(error, Error::Fenced { epoch: EPOCH, .. }), "{row:?}: {error:?}");
+            assert!(
+                matches!(error, Error::Fenced { epoch: EPOCH, .. }),
+                "{row:?}: {error:?}"
+            );
             assert_eq!(error.disposition(), Disposition::Unavailable);
         }
         let after = engine.dump().unwrap();
@@ -112,7 +133,11 @@ fn wait_for_a_lock_that_is_not_released_ends_and_names_its_process() {
         let agent = Agent::register(store.engine(), "ada").await;
         // Simulates a stopped process that holds both locks.
         let mode_lock = ModeLock::take(&store.namespace).unwrap();
-        let file = std::fs::OpenOptions::new().read(true).write(true).open(store.file("writer.lock")).unwrap();
+        let file = std::fs::OpenOptions::new()
+            .read(true)
+            .write(true)
+            .open(store.file("writer.lock"))
+            .unwrap();
         locks::lock(&file).unwrap();
         file.write_all_at(b"4242      \n", 0).unwrap();
 
@@ -121,7 +146,10 @@ fn wait_for_a_lock_that_is_not_released_ends_and_names_its_process() {
         let step = agent.run(tasks(["stuck".to_owned()])).await.unwrap_err().to_string();
         let mode = mode.await.unwrap().unwrap_err().to_string();
         assert!(step.contains("process 4242 is using it"), "{step}");
-        assert!(mode.contains(&format!("process {} is using it", std::process::id())), "{mode}");
+        assert!(
+            mode.contains(&format!("process {} is using it", std::process::id())),
+            "{mode}"
+        );
 
         drop((mode_lock, file));
         assert!(agent.run(tasks(["free again".to_owned()])).await.is_ok());
@@ -138,7 +166,9 @@ fn waiting_again_for_a_lock_that_is_not_released_opens_no_further_files() {
     let identity = |meta: std::fs::Metadata| std::os::unix::fs::MetadataExt::ino(&meta);
     let locked = identity(file.metadata().unwrap());
     let open_files = || {
-        let files = std::fs::read_dir("/dev/fd").unwrap().filter_map(|fd| std::fs::metadata(fd.ok()?.path()).ok());
+        let files = std::fs::read_dir("/dev/fd")
+            .unwrap()
+            .filter_map(|fd| std::fs::metadata(fd.ok()?.path()).ok());
         files.filter(|meta| identity(meta.clone()) == locked).count()
     };
     assert!(ModeLock::take(&store.namespace).is_err());

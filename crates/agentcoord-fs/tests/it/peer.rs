@@ -21,7 +21,12 @@ pub(crate) struct Peer {
 impl Peer {
     pub(crate) fn start(role: &str, dir: &Path) -> Self {
         let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "peer::peer_without_a_known_role_fails", "--nocapture", "--test-threads=1"])
+            .args([
+                "--exact",
+                "peer::peer_without_a_known_role_fails",
+                "--nocapture",
+                "--test-threads=1",
+            ])
             .env(ROLE, role)
             .env(DIR, dir)
             .stdin(Stdio::piped())
@@ -30,13 +35,20 @@ impl Peer {
             .spawn()
             .unwrap();
         let (input, output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
-        Self { child, input, lines: BufReader::new(output).lines() }
+        Self {
+            child,
+            input,
+            lines: BufReader::new(output).lines(),
+        }
     }
 
     /// Returns the next message of the peer; none when it has ended.
     pub(crate) fn hear(&mut self) -> Option<String> {
         // The harness prints the test's name without a line end before the first line.
-        self.lines.by_ref().map_while(Result::ok).find_map(|l| l.split_once(MARK).map(|(_, said)| said.to_owned()))
+        self.lines
+            .by_ref()
+            .map_while(Result::ok)
+            .find_map(|l| l.split_once(MARK).map(|(_, said)| said.to_owned()))
     }
 
     pub(crate) fn tell(&mut self, line: &str) {

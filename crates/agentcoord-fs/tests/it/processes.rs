@@ -48,7 +48,13 @@ pub(crate) fn count(dir: &Path) {
             let number: usize = std::fs::read_to_string(&file).map_or(0, |text| text.parse().unwrap());
             tokio::task::yield_now().await;
             std::fs::write(&file, (number + 1).to_string()).unwrap();
-            let _released = agent.run(ReleaseLock { number: grant.number, paths: vec![] }).await.unwrap();
+            let _released = agent
+                .run(ReleaseLock {
+                    number: grant.number,
+                    paths: vec![],
+                })
+                .await
+                .unwrap();
         }
     });
 }
@@ -70,9 +76,19 @@ pub(crate) fn work(dir: &Path) {
         let engine = engine(&open(dir));
         let agent = Agent::register(engine.clone(), "worker").await;
         loop {
-            match agent.run(ClaimTask { wait: Some(0), ..ClaimTask::new(vec![]) }).await.unwrap() {
+            match agent
+                .run(ClaimTask {
+                    wait: Some(0),
+                    ..ClaimTask::new(vec![])
+                })
+                .await
+                .unwrap()
+            {
                 Claim::Claimed(claim) => {
-                    let record = engine.fetch(Table::Task, std::slice::from_ref(&claim.key)).await.unwrap();
+                    let record = engine
+                        .fetch(Table::Task, std::slice::from_ref(&claim.key))
+                        .await
+                        .unwrap();
                     let record: TaskRecord = agentcoord_core::op::decode(record[0].as_ref().unwrap(), "task").unwrap();
                     let done = CompleteTask::new(claim.key.clone(), record.id, claim.token, None);
                     let _changed = agent.run(done).await.unwrap();
@@ -93,7 +109,11 @@ fn tasks_are_claimed_once_each_by_many_processes() {
         let boss = Agent::register(engine.clone(), "boss").await;
         let mut created = BTreeSet::new();
         for chunk in 0..3 {
-            let items = boss.run(tasks((0..100).map(|n| format!("task {chunk}/{n}")))).await.unwrap().items;
+            let items = boss
+                .run(tasks((0..100).map(|n| format!("task {chunk}/{n}"))))
+                .await
+                .unwrap()
+                .items;
             created.extend(items.into_iter().map(|t| t.key));
         }
         let peers: Vec<_> = (0..PEERS).map(|_| Peer::start("worker", store.dir.path())).collect();
@@ -113,7 +133,10 @@ pub(crate) fn create(dir: &Path) {
         loop {
             let steps: Vec<_> = (0..8)
                 .map(|n| {
-                    let (engine, call) = (engine.clone(), agent.call(agent.session(), tasks([format!("task {n}")])));
+                    let (engine, call) = (
+                        engine.clone(),
+                        agent.call(agent.session(), tasks([format!("task {n}")])),
+                    );
                     tokio::spawn(async move { answer::<CreateTasks>(&engine.step(call).await.unwrap()).unwrap() })
                 })
                 .collect();
@@ -150,17 +173,32 @@ fn killed_processes_lose_no_acknowledged_write_and_block_no_other() {
         assert!(agent.run(tasks(["after all".to_owned()])).await.is_ok());
 
         let stored = engine.dump().unwrap();
-        let keys: BTreeSet<_> =
-            stored.records.keys().filter(|(t, _)| *t == Table::Task).map(|(_, k)| k.clone()).collect();
-        assert!(acknowledged.is_subset(&keys), "{} acknowledged, {} stored", acknowledged.len(), keys.len());
+        let keys: BTreeSet<_> = stored
+            .records
+            .keys()
+            .filter(|(t, _)| *t == Table::Task)
+            .map(|(_, k)| k.clone())
+            .collect();
+        assert!(
+            acknowledged.is_subset(&keys),
+            "{} acknowledged, {} stored",
+            acknowledged.len(),
+            keys.len()
+        );
         assert_eq!(stored.state.counts.pending as usize, keys.len());
         let csns: Vec<u64> = stored.events.iter().map(|e| e.csn.0).collect();
         assert_eq!(csns, (1..=stored.state.csn.0).collect::<Vec<_>>());
-        let ready = stored.entries.iter().filter(|e| e.parts()[..2] == ["ready", ""]).count();
+        let ready = stored
+            .entries
+            .iter()
+            .filter(|e| e.parts()[..2] == ["ready", ""])
+            .count();
         assert_eq!(ready, keys.len());
     });
     let conn = rusqlite::Connection::open(store.file("agentcoord.db")).unwrap();
-    let sound: String = conn.pragma_query_value(None, "integrity_check", |row| row.get(0)).unwrap();
+    let sound: String = conn
+        .pragma_query_value(None, "integrity_check", |row| row.get(0))
+        .unwrap();
     assert_eq!(sound, "ok");
 }
 
@@ -190,7 +228,13 @@ fn namespace_can_be_founded_when_processes_are_killed_at_it() {
     for round in 0..40 {
         let dir = tempfile::tempdir().unwrap();
         let mut peers: Vec<_> = (0..6).map(|_| Peer::start("founder", dir.path())).collect();
-        while !dir.path().join("namespaces").join(NAMESPACE).join("agentcoord.db").exists() {
+        while !dir
+            .path()
+            .join("namespaces")
+            .join(NAMESPACE)
+            .join("agentcoord.db")
+            .exists()
+        {
             std::thread::yield_now();
         }
         // The database takes a few milliseconds, and each round kills in another one.
@@ -204,8 +248,14 @@ fn namespace_can_be_founded_when_processes_are_killed_at_it() {
 fn own_process_is_alive_and_another_start_time_or_boot_is_not_it() {
     let own = process::own_identity();
     assert_eq!(process::is_alive(&own), process::Liveness::Alive);
-    let reused = agentcoord_core::agent::ProcessIdentity { started: own.started + 1, ..own.clone() };
+    let reused = agentcoord_core::agent::ProcessIdentity {
+        started: own.started + 1,
+        ..own.clone()
+    };
     assert_eq!(process::is_alive(&reused), process::Liveness::Dead);
-    let elsewhere = agentcoord_core::agent::ProcessIdentity { boot_id: "another".into(), ..own };
+    let elsewhere = agentcoord_core::agent::ProcessIdentity {
+        boot_id: "another".into(),
+        ..own
+    };
     assert_eq!(process::is_alive(&elsewhere), process::Liveness::Unknown);
 }

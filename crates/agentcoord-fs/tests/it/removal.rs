@@ -27,7 +27,12 @@ async fn steps_fail_after_a_purge() {
         assert!(matches!(&error, Error::Unavailable { .. }), "{error:?}");
         assert!(engine.state().await.is_err());
     }
-    assert!(FsWakes::new(&store.namespace, Arc::new(drop)).subscribe(&Channel::Client(ann.client)).await.is_err());
+    assert!(
+        FsWakes::new(&store.namespace, Arc::new(drop))
+            .subscribe(&Channel::Client(ann.client))
+            .await
+            .is_err()
+    );
     assert!(!store.namespace.directory().exists());
     assert_eq!(store.namespace.word(), None);
     assert!(ModeLock::take(&store.namespace).is_err());
@@ -42,7 +47,16 @@ async fn live_session_prevents_a_purge_and_the_next_purge_deletes_leftovers() {
     let ann = Agent::register(store.engine(), "ann").await;
     let mode = ModeLock::take(&store.namespace).unwrap();
     let error = purge(&mode, true).unwrap_err();
-    assert!(matches!(error, Error::Refused { policy: "sessions_live", .. }), "{error:?}");
+    assert!(
+        matches!(
+            error,
+            Error::Refused {
+                policy: "sessions_live",
+                ..
+            }
+        ),
+        "{error:?}"
+    );
     let _granted = ann.run(lock("a", None)).await.unwrap();
     // A namespace that does not serve is deleted whatever it contains.
     purge(&mode, false).unwrap();

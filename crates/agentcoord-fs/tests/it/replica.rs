@@ -28,22 +28,36 @@ async fn log() -> (Vec<Logged>, MemoryEngine) {
             // Between two reads only the state after the last event is known. The first event is the registration.
             let mut then = engine.dump().state;
             then.csn = event.csn;
-            let state =
-                if event.csn == engine.dump().state.csn { state.clone() } else { encode_compact(&then).unwrap() };
-            log.push(Logged { csn: event.csn, event: encode_compact(&event).unwrap(), state });
+            let state = if event.csn == engine.dump().state.csn {
+                state.clone()
+            } else {
+                encode_compact(&then).unwrap()
+            };
+            log.push(Logged {
+                csn: event.csn,
+                event: encode_compact(&event).unwrap(),
+                state,
+            });
         }
     }
     (log, engine)
 }
 
 fn journaled(epoch: Epoch) -> ModeRow {
-    ModeRow { replica_complete: true, right_to_take_over: true, ..ModeRow::serving(epoch, ModeEngine::Redis) }
+    ModeRow {
+        replica_complete: true,
+        right_to_take_over: true,
+        ..ModeRow::serving(epoch, ModeEngine::Redis)
+    }
 }
 
 /// Returns a store on which Redis serves.
 fn store() -> Store {
     let store = Store::without_mode();
-    ModeLock::take(&store.namespace).unwrap().write(&journaled(EPOCH)).unwrap();
+    ModeLock::take(&store.namespace)
+        .unwrap()
+        .write(&journaled(EPOCH))
+        .unwrap();
     store
 }
 
@@ -55,7 +69,10 @@ fn events_applied_in_order_make_the_state_of_their_engine() {
         let mut replica = Replica::open(&store.namespace, Durability::Process).unwrap();
         assert_eq!(replica.apply(EPOCH, log[..2].to_vec(), HashMap::new()).unwrap(), Csn(2));
         // Events that the replica has are skipped.
-        assert_eq!(replica.apply(EPOCH, log.clone(), HashMap::new()).unwrap(), Csn(log.len() as u64));
+        assert_eq!(
+            replica.apply(EPOCH, log.clone(), HashMap::new()).unwrap(),
+            Csn(log.len() as u64)
+        );
         let files = store.engine().dump().unwrap();
         let mut memory = engine.dump();
         memory.records.retain(|(table, _), _| *table != Table::Pulse);
@@ -72,13 +89,19 @@ fn events_of_an_epoch_that_is_over_are_not_applied() {
         let mut replica = Replica::open(&store.namespace, Durability::Process).unwrap();
         let later = Epoch(EPOCH.0 + 2);
         for row in [
-            ModeRow { phase: Phase::Preparing, ..ModeRow::serving(Epoch(EPOCH.0 + 1), ModeEngine::Files) },
+            ModeRow {
+                phase: Phase::Preparing,
+                ..ModeRow::serving(Epoch(EPOCH.0 + 1), ModeEngine::Files)
+            },
             ModeRow::serving(Epoch(EPOCH.0 + 1), ModeEngine::Files),
             journaled(later),
         ] {
             ModeLock::take(&store.namespace).unwrap().write(&row).unwrap();
             let error = replica.apply(EPOCH, log.clone(), HashMap::new()).unwrap_err();
-            assert!(matches!(error, Error::Fenced { epoch: EPOCH, .. }), "{row:?}: {error:?}");
+            assert!(
+                matches!(error, Error::Fenced { epoch: EPOCH, .. }),
+                "{row:?}: {error:?}"
+            );
         }
         assert_eq!(store.namespace.csn().unwrap(), Csn(0));
     });

@@ -53,7 +53,12 @@ pub(crate) fn open(dir: &Path) -> Namespace {
 }
 
 pub(crate) fn engine(namespace: &Namespace) -> Arc<FsEngine> {
-    Arc::new(FsEngine::new(namespace, EPOCH, Arc::new(SystemClock::new()), Durability::Process))
+    Arc::new(FsEngine::new(
+        namespace,
+        EPOCH,
+        Arc::new(SystemClock::new()),
+        Durability::Process,
+    ))
 }
 
 /// A client of an engine, with a session.
@@ -66,7 +71,12 @@ pub(crate) struct Agent {
 
 impl Agent {
     pub(crate) async fn register(engine: Arc<dyn Engine>, name: &str) -> Self {
-        let agent = Self { engine, client: Id::random(), session: Id::random(), requests: AtomicU64::new(0) };
+        let agent = Self {
+            engine,
+            client: Id::random(),
+            session: Id::random(),
+            requests: AtomicU64::new(0),
+        };
         let body = Register {
             agent: Id::random(),
             session: agent.session.clone(),
@@ -89,7 +99,15 @@ impl Agent {
 
     pub(crate) fn call<V: Verb>(&self, actor: Actor, body: V) -> Call {
         let request = RequestNo(self.requests.fetch_add(1, Ordering::Relaxed) + 1);
-        Call::encode(&Op { epoch: EPOCH, client: self.client.clone(), request, actor, fence: None, body }).unwrap()
+        Call::encode(&Op {
+            epoch: EPOCH,
+            client: self.client.clone(),
+            request,
+            actor,
+            fence: None,
+            body,
+        })
+        .unwrap()
     }
 
     pub(crate) fn session(&self) -> Actor {
@@ -111,7 +129,10 @@ impl Agent {
 }
 
 pub(crate) fn lock(path: &str, wait: Option<u64>) -> AcquireLock {
-    AcquireLock { wait, ..AcquireLock::new(vec![LockPath::parse(path).unwrap()]) }
+    AcquireLock {
+        wait,
+        ..AcquireLock::new(vec![LockPath::parse(path).unwrap()])
+    }
 }
 
 pub(crate) fn tasks(titles: impl IntoIterator<Item = String>) -> CreateTasks {
@@ -120,5 +141,10 @@ pub(crate) fn tasks(titles: impl IntoIterator<Item = String>) -> CreateTasks {
 
 /// Runs a future on a runtime of its own.
 pub(crate) fn run<F: Future>(future: F) -> F::Output {
-    tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap().block_on(future)
+    tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(2)
+        .enable_all()
+        .build()
+        .unwrap()
+        .block_on(future)
 }

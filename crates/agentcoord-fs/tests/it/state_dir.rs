@@ -23,7 +23,14 @@ fn new_directory_is_private() {
     let state_dir = StateDir::open(&path).unwrap();
     assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o700);
     let _namespace = Namespace::open(&state_dir, "n").unwrap();
-    assert_eq!(std::fs::metadata(path.join("namespaces/n")).unwrap().permissions().mode() & 0o777, 0o700);
+    assert_eq!(
+        std::fs::metadata(path.join("namespaces/n"))
+            .unwrap()
+            .permissions()
+            .mode()
+            & 0o777,
+        0o700
+    );
 }
 
 #[test]
@@ -49,7 +56,10 @@ fn namespace_names_are_checked() {
     let state_dir = StateDir::open(dir.path()).unwrap();
     for bad in ["", "..", ".x", "a/b", "a b", "é", &"x".repeat(65)] {
         let error = Namespace::open(&state_dir, bad).unwrap_err();
-        assert!(matches!(error, Error::Invalid { field: "namespace", .. }), "{bad:?}: {error:?}");
+        assert!(
+            matches!(error, Error::Invalid { field: "namespace", .. }),
+            "{bad:?}: {error:?}"
+        );
     }
     assert_eq!(std::fs::read_dir(dir.path().join("namespaces")).unwrap().count(), 0);
 }
@@ -69,7 +79,11 @@ fn copy_all(from: &Path, to: &Path) {
 #[test]
 fn moved_directory_keeps_its_data_and_a_copy_begins_empty() {
     let dir = tempfile::tempdir().unwrap();
-    let (first, moved, copy) = (dir.path().join("first"), dir.path().join("moved"), dir.path().join("copy"));
+    let (first, moved, copy) = (
+        dir.path().join("first"),
+        dir.path().join("moved"),
+        dir.path().join("copy"),
+    );
     let opened = StateDir::open(&first).unwrap();
     let (id, name) = (opened.host_id().clone(), opened.own_namespace(None).unwrap());
     drop(Namespace::open(&opened, &name).unwrap());
@@ -114,8 +128,15 @@ fn links_are_not_followed_and_directories_that_others_can_write_are_refused() {
     let dir = tempfile::tempdir().unwrap();
     let outside = dir.path().join("outside");
     std::fs::write(&outside, "precious").unwrap();
-    for file in ["mode", "mode.lock", "queue.lock", "wakes", "agentcoord.db", "agentcoord.db-wal", "agentcoord.db-shm"]
-    {
+    for file in [
+        "mode",
+        "mode.lock",
+        "queue.lock",
+        "wakes",
+        "agentcoord.db",
+        "agentcoord.db-wal",
+        "agentcoord.db-shm",
+    ] {
         let state_dir = StateDir::open(dir.path().join(format!("with {file}"))).unwrap();
         let namespace = state_dir.path().join("namespaces/n");
         std::fs::create_dir(&namespace).unwrap();
@@ -128,5 +149,14 @@ fn links_are_not_followed_and_directories_that_others_can_write_are_refused() {
     std::fs::create_dir(&shared).unwrap();
     std::fs::set_permissions(&shared, std::fs::Permissions::from_mode(0o777)).unwrap();
     let refused = StateDir::open(&shared).unwrap_err();
-    assert!(matches!(&refused, Error::Refused { policy: "state_directory", .. }), "{refused}");
+    assert!(
+        matches!(
+            &refused,
+            Error::Refused {
+                policy: "state_directory",
+                ..
+            }
+        ),
+        "{refused}"
+    );
 }

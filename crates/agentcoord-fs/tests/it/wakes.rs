@@ -22,10 +22,18 @@ pub(crate) fn release_on_command(dir: &Path) {
         let agent = Agent::register(engine(&namespace), "releaser").await;
         let mut acquired = agent.run(lock("a", None)).await.unwrap();
         for _ in 0..ROUNDS {
-            let Acquire::Granted(grant) = acquired else { panic!("{acquired:?}") };
+            let Acquire::Granted(grant) = acquired else {
+                panic!("{acquired:?}")
+            };
             say("held");
             assert_eq!(listen(), "release");
-            let _released = agent.run(ReleaseLock { number: grant.number, paths: vec![] }).await.unwrap();
+            let _released = agent
+                .run(ReleaseLock {
+                    number: grant.number,
+                    paths: vec![],
+                })
+                .await
+                .unwrap();
             say("released");
             assert_eq!(listen(), "acquire");
             acquired = agent.run(lock("a", None)).await.unwrap();
@@ -40,7 +48,10 @@ fn hear(store: &Store) -> (FsWakes, UnboundedReceiver<Wake>) {
 }
 
 async fn next(woken: &mut UnboundedReceiver<Wake>) -> Wake {
-    tokio::time::timeout(PATIENCE, woken.recv()).await.expect("a wake-up comes").unwrap()
+    tokio::time::timeout(PATIENCE, woken.recv())
+        .await
+        .expect("a wake-up comes")
+        .unwrap()
 }
 
 #[test]
@@ -57,12 +68,22 @@ fn waiter_is_woken_by_another_process() {
                 wakes.subscribe(&Channel::Inbox("agent:waiter".into())).await.unwrap();
             }
             assert_eq!(peer.hear().as_deref(), Some("held"));
-            let Acquire::Queued { ticket, .. } = waiter.run(lock("a", None)).await.unwrap() else { panic!("free") };
+            let Acquire::Queued { ticket, .. } = waiter.run(lock("a", None)).await.unwrap() else {
+                panic!("free")
+            };
             peer.tell("release");
             assert_eq!(next(&mut woken).await, Wake::Topic(ticket.as_str().to_owned()));
             assert_eq!(peer.hear().as_deref(), Some("released"));
-            let Acquire::Granted(grant) = waiter.run(ConfirmLock { ticket }).await.unwrap() else { panic!("no grant") };
-            let _released = waiter.run(ReleaseLock { number: grant.number, paths: vec![] }).await.unwrap();
+            let Acquire::Granted(grant) = waiter.run(ConfirmLock { ticket }).await.unwrap() else {
+                panic!("no grant")
+            };
+            let _released = waiter
+                .run(ReleaseLock {
+                    number: grant.number,
+                    paths: vec![],
+                })
+                .await
+                .unwrap();
             peer.tell("acquire");
         }
     });
@@ -75,17 +96,31 @@ fn only_subscribed_channels_are_delivered() {
         let (wakes, mut woken) = hear(&store);
         let engine = store.engine();
         let holder = Agent::register(engine.clone(), "holder").await;
-        let (deaf, waiter) = (Agent::register(engine.clone(), "deaf").await, Agent::register(engine, "waiter").await);
+        let (deaf, waiter) = (
+            Agent::register(engine.clone(), "deaf").await,
+            Agent::register(engine, "waiter").await,
+        );
         let channel = Channel::Client(deaf.client.clone());
         wakes.subscribe(&channel).await.unwrap();
         wakes.unsubscribe(&channel).await.unwrap();
         wakes.subscribe(&Channel::Client(waiter.client.clone())).await.unwrap();
         for (agent, path) in [(&deaf, "a"), (&waiter, "b")] {
-            let Acquire::Granted(grant) = holder.run(lock(path, None)).await.unwrap() else { panic!("not granted") };
+            let Acquire::Granted(grant) = holder.run(lock(path, None)).await.unwrap() else {
+                panic!("not granted")
+            };
             let _queued = agent.run(lock(path, None)).await.unwrap();
-            let _released = holder.run(ReleaseLock { number: grant.number, paths: vec![] }).await.unwrap();
+            let _released = holder
+                .run(ReleaseLock {
+                    number: grant.number,
+                    paths: vec![],
+                })
+                .await
+                .unwrap();
         }
-        assert_eq!(next(&mut woken).await, Wake::Topic(waiter.last_ticket().as_str().to_owned()));
+        assert_eq!(
+            next(&mut woken).await,
+            Wake::Topic(waiter.last_ticket().as_str().to_owned())
+        );
     });
 }
 
@@ -94,13 +129,26 @@ fn waiter_of_the_same_process_is_woken_before_the_step_returns() {
     run(async {
         let store = Store::new();
         let (wakes, mut woken) = hear(&store);
-        let (holder, waiter) =
-            (Agent::register(store.engine(), "holder").await, Agent::register(store.engine(), "waiter").await);
-        let Acquire::Granted(grant) = holder.run(lock("a", None)).await.unwrap() else { panic!("not granted") };
+        let (holder, waiter) = (
+            Agent::register(store.engine(), "holder").await,
+            Agent::register(store.engine(), "waiter").await,
+        );
+        let Acquire::Granted(grant) = holder.run(lock("a", None)).await.unwrap() else {
+            panic!("not granted")
+        };
         wakes.subscribe(&Channel::Client(waiter.client.clone())).await.unwrap();
         let _queued = waiter.run(lock("a", None)).await.unwrap();
-        let _released = holder.run(ReleaseLock { number: grant.number, paths: vec![] }).await.unwrap();
-        assert_eq!(woken.try_recv(), Ok(Wake::Topic(waiter.last_ticket().as_str().to_owned())));
+        let _released = holder
+            .run(ReleaseLock {
+                number: grant.number,
+                paths: vec![],
+            })
+            .await
+            .unwrap();
+        assert_eq!(
+            woken.try_recv(),
+            Ok(Wake::Topic(waiter.last_ticket().as_str().to_owned()))
+        );
     });
 }
 
@@ -110,7 +158,9 @@ fn commit_writes_to_the_file_of_the_client_that_it_concerns_and_of_no_other() {
         let store = Store::new();
         let [first, second] = ["a", "b"].map(|digit| digit.repeat(32));
         let holder = Agent::register(store.engine(), "holder").await;
-        let Acquire::Granted(grant) = holder.run(lock("a", None)).await.unwrap() else { panic!("not granted") };
+        let Acquire::Granted(grant) = holder.run(lock("a", None)).await.unwrap() else {
+            panic!("not granted")
+        };
         for client in [first, second] {
             let mut waiter = Agent::register(store.engine(), &client).await;
             waiter.client = client.parse().unwrap();
@@ -120,7 +170,13 @@ fn commit_writes_to_the_file_of_the_client_that_it_concerns_and_of_no_other() {
             wakes.unsubscribe(&channel).await.unwrap();
             let _queued = waiter.run(lock("a", None)).await.unwrap();
         }
-        let _released = holder.run(ReleaseLock { number: grant.number, paths: vec![] }).await.unwrap();
+        let _released = holder
+            .run(ReleaseLock {
+                number: grant.number,
+                paths: vec![],
+            })
+            .await
+            .unwrap();
         let written = ["waiters/aa", "waiters/bb", "wakes"].map(|file| store.file(file).metadata().unwrap().len());
         assert_eq!(written, [1, 0, 1]);
     });
@@ -137,10 +193,14 @@ fn waiter_that_looks_for_dead_holders_reads_no_other_waiter() {
             }
         }
         let conn = rusqlite::Connection::open(store.file("agentcoord.db")).unwrap();
-        conn.execute(&format!("UPDATE {} SET record = x'c1'", Table::LockTicket.name()), []).unwrap();
+        conn.execute(&format!("UPDATE {} SET record = x'c1'", Table::LockTicket.name()), [])
+            .unwrap();
         let reads = agentcoord_core::store::Store::new(store.engine());
         for path in ["a", "src/", "src/a"].map(|path| LockPath::parse(path).unwrap()) {
-            assert!(reads.around(&path).await.is_err(), "the record of the waiter is unreadable");
+            assert!(
+                reads.around(&path).await.is_err(),
+                "the record of the waiter is unreadable"
+            );
             assert!(reads.bound_holders(&[path]).await.is_ok());
         }
     });
@@ -159,7 +219,9 @@ fn waiter_is_woken_after_a_gap_in_the_events_and_without_the_file_of_wake_ups() 
         assert_eq!(next(&mut woken).await, Wake::Everything);
         let mut peer = Peer::start("releaser", store.dir.path());
         assert_eq!(peer.hear().as_deref(), Some("held"));
-        let Acquire::Queued { ticket, .. } = waiter.run(lock("a", None)).await.unwrap() else { panic!("free") };
+        let Acquire::Queued { ticket, .. } = waiter.run(lock("a", None)).await.unwrap() else {
+            panic!("free")
+        };
         peer.tell("release");
         assert_eq!(next(&mut woken).await, Wake::Topic(ticket.as_str().to_owned()));
         // Simulates events that were deleted before they were read.
@@ -185,7 +247,10 @@ fn waiter_is_woken_and_nothing_is_written_through_a_link_in_the_place_of_its_dir
         let _queued = waiter.run(lock("a", None)).await.unwrap();
         peer.tell("release");
         assert_eq!(peer.hear().as_deref(), Some("released"));
-        assert_eq!(next(&mut woken).await, Wake::Topic(waiter.last_ticket().as_str().to_owned()));
+        assert_eq!(
+            next(&mut woken).await,
+            Wake::Topic(waiter.last_ticket().as_str().to_owned())
+        );
         assert_eq!(std::fs::read_to_string(file).unwrap(), "mine");
     });
 }

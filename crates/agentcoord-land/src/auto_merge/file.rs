@@ -25,12 +25,18 @@ impl AutoMerge {
     pub(crate) fn new(path: RepoPath, mut lines: Vec<String>) -> Self {
         let omitted_lines = lines.len().saturating_sub(MAX_SHOWN_LINES);
         lines.truncate(MAX_SHOWN_LINES);
-        Self { path, lines, omitted_lines }
+        Self {
+            path,
+            lines,
+            omitted_lines,
+        }
     }
 
     /// Adds this to a list that has one entry for each file.
     pub(crate) fn add_to(self, all: &mut Vec<Self>) {
-        let Some(known) = all.iter_mut().find(|known| known.path == self.path) else { return all.push(self) };
+        let Some(known) = all.iter_mut().find(|known| known.path == self.path) else {
+            return all.push(self);
+        };
 
         let omitted_lines = known.omitted_lines + self.omitted_lines;
         let mut lines = known.lines.clone();
@@ -49,15 +55,27 @@ pub(crate) fn resolve(
     target: &CommitId,
     file: &UnmergedFile,
 ) -> Result<Option<(TreeEntry, AutoMerge)>> {
-    let UnmergedFile { path, base: Some(base), ours: Some(ours), theirs: Some(theirs) } = file else { return Ok(None) };
+    let UnmergedFile {
+        path,
+        base: Some(base),
+        ours: Some(ours),
+        theirs: Some(theirs),
+    } = file
+    else {
+        return Ok(None);
+    };
     if ![base, ours, theirs].iter().all(|side| side.mode.is_file()) {
         return Ok(None);
     }
 
     let git = &checkout.git;
-    let Some((diff3, marker_size)) = merge_with_markers(checkout, [ours, base, theirs])? else { return Ok(None) };
+    let Some((diff3, marker_size)) = merge_with_markers(checkout, [ours, base, theirs])? else {
+        return Ok(None);
+    };
     let usual = || usual_placement(git, target, path);
-    let Some(joined) = keep_both(&path.to_string(), &diff3, marker_size, &usual) else { return Ok(None) };
+    let Some(joined) = keep_both(&path.to_string(), &diff3, marker_size, &usual) else {
+        return Ok(None);
+    };
 
     for git in attributes {
         if !["unspecified", "set", "text"].contains(&git.attribute("merge", path)?.as_str()) {
@@ -66,7 +84,11 @@ pub(crate) fn resolve(
     }
 
     let mode = if ours.mode == base.mode { theirs.mode } else { ours.mode };
-    let entry = TreeEntry { path: path.clone(), mode, id: git.write_blob(joined.text.as_bytes())? };
+    let entry = TreeEntry {
+        path: path.clone(),
+        mode,
+        id: git.write_blob(joined.text.as_bytes())?,
+    };
     Ok(Some((entry, AutoMerge::new(path.clone(), joined.added))))
 }
 
@@ -82,12 +104,18 @@ fn merge_with_markers(checkout: &Checkout, sides: [&TreeEntry; 3]) -> Result<Opt
         if content.contains(&0) || str::from_utf8(&content).is_err() {
             return Ok(None);
         }
-        let longest_run = content.split(|byte| !b"<|=>".contains(byte)).map(<[u8]>::len).max().unwrap_or_default();
+        let longest_run = content
+            .split(|byte| !b"<|=>".contains(byte))
+            .map(<[u8]>::len)
+            .max()
+            .unwrap_or_default();
         marker_size = marker_size.max(longest_run + 1);
         std::fs::write(file, content).map_err(LandError::io("write", file))?;
     }
 
-    let merge = checkout.git.command(["merge-file", "-p", "--diff3", &format!("--marker-size={marker_size}")]);
+    let merge = checkout
+        .git
+        .command(["merge-file", "-p", "--diff3", &format!("--marker-size={marker_size}")]);
     // The exit code is the number of conflicts.
     let output = merge.args(&files).run_accepting(|code| code < 128)?;
     Ok(String::from_utf8(output.stdout).ok().map(|text| (text, marker_size)))
@@ -100,11 +128,18 @@ pub(crate) fn warn_of_moved_entries(git: &Git, paths: &[RepoPath], [base, tip, l
 
     for path in paths.iter().filter(|path| is_prose(&path.to_string())) {
         // The path may be a directory or a submodule in some of the commits.
-        let read = |commit| git.read_file(commit, path).ok().flatten().and_then(|bytes| String::from_utf8(bytes).ok());
+        let read = |commit| {
+            git.read_file(commit, path)
+                .ok()
+                .flatten()
+                .and_then(|bytes| String::from_utf8(bytes).ok())
+        };
         if let [Some(old), Some(new), Some(merged)] = [base, tip, landed].map(read)
             && let Some([before, after]) = find_moved_entry(&old, &new, &merged)
         {
-            warnings.push(format!("{path}: your entry is now under `{after}`, but you added it under `{before}`"));
+            warnings.push(format!(
+                "{path}: your entry is now under `{after}`, but you added it under `{before}`"
+            ));
         }
     }
     warnings

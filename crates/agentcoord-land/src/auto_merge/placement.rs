@@ -12,9 +12,22 @@ const MAX_VOTES: usize = 9;
 /// Returns whether most of a file's latest entries went above or below the one before. Either order is a correct merge,
 /// so an error only means that we don't know.
 pub(super) fn usual_placement(git: &Git, tip: &CommitId, path: &RepoPath) -> Option<Placement> {
-    let commits = git.command(["rev-list", "--first-parent", "-n", "30"]).arg(tip).paths([path]).run().ok()?;
+    let commits = git
+        .command(["rev-list", "--first-parent", "-n", "30"])
+        .arg(tip)
+        .paths([path])
+        .run()
+        .ok()?;
     // A merged branch counts as one change.
-    let diff = ["diff-tree", "--stdin", "--diff-merges=first-parent", "-p", "-U0", "--no-renames", "--format=%x00"];
+    let diff = [
+        "diff-tree",
+        "--stdin",
+        "--diff-merges=first-parent",
+        "-p",
+        "-U0",
+        "--no-renames",
+        "--format=%x00",
+    ];
     let patches = git.command(diff).paths([path]).stdin(commits).text().ok()?;
 
     // The newest change comes first. A new entry starts either where the previous one started, or where it ended.
@@ -40,5 +53,6 @@ fn parse_insertion(patch: &str) -> Option<(usize, usize)> {
 
     let (old, new) = hunk.split(" @@").next()?.split_once(" +")?;
     let (start, count) = new.split_once(',').unwrap_or((new, "1"));
-    old.ends_with(",0").then_some((start.parse().ok()?, count.parse().ok()?))
+    old.ends_with(",0")
+        .then_some((start.parse().ok()?, count.parse().ok()?))
 }

@@ -38,7 +38,11 @@ impl Checker<'_> {
         let set_running = |has_slot| {
             queue.update(|state| {
                 state.clear_running(&head);
-                state.running.push(RunningCheck { branches: branches.clone(), since: SystemTime::now(), has_slot });
+                state.running.push(RunningCheck {
+                    branches: branches.clone(),
+                    since: SystemTime::now(),
+                    has_slot,
+                });
             })
         };
         set_running(false)?;
@@ -60,11 +64,22 @@ impl Checker<'_> {
     }
 
     async fn acquire_slot(&self, branch: &str) -> Result<Slot> {
-        let Environment { queue, slots: Some(slots), .. } = self.environment else { return Ok(Slot::default()) };
+        let Environment {
+            queue,
+            slots: Some(slots),
+            ..
+        } = self.environment
+        else {
+            return Ok(Slot::default());
+        };
 
         // An agent that runs `make && agentcoord land` holds a slot while it waits for us, so we must not wait for it.
         let lenders = || {
-            let waiting = queue.entries().unwrap_or_default().into_iter().filter(|entry| queue.is_active(entry));
+            let waiting = queue
+                .entries()
+                .unwrap_or_default()
+                .into_iter()
+                .filter(|entry| queue.is_active(entry));
             waiting.flat_map(|entry| entry.slot_tokens).collect()
         };
 
@@ -77,8 +92,22 @@ impl Checker<'_> {
     }
 
     async fn run(&self, top: &Stacked, slot: &Slot) -> Result<Result<Pass, FailedCheck>> {
-        let Environment { checkout, queue, project, scratch, shell, time_limit, .. } = self.environment;
-        let Stacked { entry, replayed, recipe, key, .. } = top;
+        let Environment {
+            checkout,
+            queue,
+            project,
+            scratch,
+            shell,
+            time_limit,
+            ..
+        } = self.environment;
+        let Stacked {
+            entry,
+            replayed,
+            recipe,
+            key,
+            ..
+        } = top;
         let log = queue.check_log(&entry.branch, key);
         let started = Instant::now();
         let failure = |command: &str, why: String, notes| FailedCheck {
@@ -92,19 +121,35 @@ impl Checker<'_> {
         };
 
         let source = entry.open_worktree(checkout);
-        let contents =
-            Contents { head: replayed.commit.as_str(), tree: &replayed.tree, setup: recipe.setup.as_deref() };
+        let contents = Contents {
+            head: replayed.commit.as_str(),
+            tree: &replayed.tree,
+            setup: recipe.setup.as_deref(),
+        };
         let purpose = Purpose::Landing(self.base.clone());
         let mut worktree = match PreparedWorktree::new(&source, &purpose, contents, scratch, self.interrupt) {
             Err(error @ LandError::UnpublishedSubmodule { .. }) => {
                 std::fs::write(&log, format!("{error}\n")).map_err(LandError::io("write", &log))?;
-                return Ok(Err(failure("", "a submodule can't be checked out".to_owned(), Vec::new())));
+                return Ok(Err(failure(
+                    "",
+                    "a submodule can't be checked out".to_owned(),
+                    Vec::new(),
+                )));
             }
             worktree => worktree?,
         };
 
-        let variables = project.lock_variables(self.lock).into_iter().chain([slot.variable()]).collect();
-        let runner = CheckRunner { shell, time_limit, output: CheckOutput::Log(&log), variables };
+        let variables = project
+            .lock_variables(self.lock)
+            .into_iter()
+            .chain([slot.variable()])
+            .collect();
+        let runner = CheckRunner {
+            shell,
+            time_limit,
+            output: CheckOutput::Log(&log),
+            variables,
+        };
         let ran_setup = worktree.needs_setup();
         let verdict = runner.run(&mut worktree, recipe, cancelled(self.interrupt)).await?;
         tracing::info!("the check has finished: {verdict:?}");
@@ -123,9 +168,11 @@ impl Checker<'_> {
                 };
                 Ok(Ok(Pass { run, notes }))
             }
-            Verdict::Failed(Step::Setup, how) => {
-                Ok(Err(failure(recipe.setup.as_deref().unwrap_or_default(), format!("setup: {how}"), notes)))
-            }
+            Verdict::Failed(Step::Setup, how) => Ok(Err(failure(
+                recipe.setup.as_deref().unwrap_or_default(),
+                format!("setup: {how}"),
+                notes,
+            ))),
             Verdict::Failed(Step::Check, how) => {
                 notes.extend(skipped);
                 Ok(Err(failure(&recipe.check, how.to_string(), notes)))

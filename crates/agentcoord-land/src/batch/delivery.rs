@@ -42,7 +42,9 @@ impl Deliverer<'_> {
         queue.update(|state| {
             state.deliveries += 1;
             for one in stack {
-                let Some(entry) = state.entry_mut(&one.entry.id) else { continue };
+                let Some(entry) = state.entry_mut(&one.entry.id) else {
+                    continue;
+                };
                 entry.delivered_by = None;
                 if matches!(moved, Ok(true)) {
                     entry.notes.extend(notes.iter().cloned());
@@ -68,7 +70,9 @@ impl Deliverer<'_> {
             Ok(false) => "it has commits that the remote doesn't".to_owned(),
             Err(error) => error.to_string(),
         };
-        notes.push(format!("the change is on the remote, but the local {branch} wasn't updated: {why}"));
+        notes.push(format!(
+            "the change is on the remote, but the local {branch} wasn't updated: {why}"
+        ));
     }
 
     /// Returns the commit that each branch lands as.
@@ -79,7 +83,10 @@ impl Deliverer<'_> {
 
         let range = [&self.state.base, unsigned[unsigned.len() - 1]];
         let signed = sign(git, range, self.target.upstream(git)?.as_ref(), &tips, self.interrupt)?;
-        Ok(unsigned.into_iter().map(|commit| signed.get(commit).unwrap_or(commit).clone()).collect())
+        Ok(unsigned
+            .into_iter()
+            .map(|commit| signed.get(commit).unwrap_or(commit).clone())
+            .collect())
     }
 
     /// Passes the point after which these entries can't be cancelled. Returns false if one already has been.
@@ -88,15 +95,23 @@ impl Deliverer<'_> {
         let is_waiting = |entry: &mut Entry| entry.outcome.is_none() && !queue.cancel_marker(&entry.branch).exists();
 
         queue.update(|state| {
-            if !stack.iter().all(|one| state.entry_mut(&one.entry.id).is_some_and(is_waiting)) {
+            if !stack
+                .iter()
+                .all(|one| state.entry_mut(&one.entry.id).is_some_and(is_waiting))
+            {
                 return false;
             }
             for one in stack {
-                let Some(entry) = state.entry_mut(&one.entry.id) else { continue };
+                let Some(entry) = state.entry_mut(&one.entry.id) else {
+                    continue;
+                };
                 entry.delivered_by = Some(stack[0].entry.branch.clone());
                 // These are stored now, so that they survive a kill right after the target has moved.
                 entry.check = Some(pass.run.clone());
-                one.replayed.auto_merged.iter().for_each(|file| file.clone().add_to(&mut entry.auto_merged));
+                one.replayed
+                    .auto_merged
+                    .iter()
+                    .for_each(|file| file.clone().add_to(&mut entry.auto_merged));
             }
             true
         })
@@ -152,8 +167,18 @@ impl Deliverer<'_> {
         let Self { target, interrupt, .. } = *self;
         let Entry { branch, tip, .. } = &one.entry;
 
-        let request = PullRequest { git, target, remote, branch, tip, commit, interrupt };
-        let Some(merged) = request.land(self.state)? else { return Ok(None) };
+        let request = PullRequest {
+            git,
+            target,
+            remote,
+            branch,
+            tip,
+            commit,
+            interrupt,
+        };
+        let Some(merged) = request.land(self.state)? else {
+            return Ok(None);
+        };
 
         // GitHub has squashed or rebased it.
         if !git.is_ancestor(commit, &merged)? {
@@ -161,8 +186,9 @@ impl Deliverer<'_> {
         }
         if git.tree_of(&merged)? != one.replayed.tree {
             let target = &target.branch;
-            notes
-                .push(format!("someone else merged into {target} at the same time, and that combination is unchecked"));
+            notes.push(format!(
+                "someone else merged into {target} at the same time, and that combination is unchecked"
+            ));
         }
         Ok(Some(merged))
     }
@@ -172,11 +198,20 @@ impl Deliverer<'_> {
         let branch = &self.target.branch;
         tracing::info!("moving {branch} to {}", to.short());
 
-        let fast_forward =
-            FastForward { checkout, branch, from: &self.state.local, to, reason, interrupt: self.interrupt };
+        let fast_forward = FastForward {
+            checkout,
+            branch,
+            from: &self.state.local,
+            to,
+            reason,
+            interrupt: self.interrupt,
+        };
         let moved = fast_forward.run(|detached| {
-            let notice =
-                Notice { target: branch.clone(), message: self.describe_detached(&detached), root: detached.root };
+            let notice = Notice {
+                target: branch.clone(),
+                message: self.describe_detached(&detached),
+                root: detached.root,
+            };
             queue.update(|state| state.notices.push(notice))
         });
         notes.extend(self.send_notices().await?);
@@ -185,15 +220,31 @@ impl Deliverer<'_> {
 
     /// Tells people about the checkouts that have been detached, and returns the messages.
     pub(super) async fn send_notices(&self) -> Result<Vec<String>> {
-        let Environment { checkout, queue, client, .. } = self.environment;
+        let Environment {
+            checkout,
+            queue,
+            client,
+            ..
+        } = self.environment;
         let branch = &self.target.branch;
 
         let mut messages = Vec::new();
-        for notice in queue.read()?.notices.into_iter().filter(|notice| notice.target == *branch) {
-            if !checkout.checkouts_of(branch)?.iter().any(|holder| holder.root == notice.root) {
+        for notice in queue
+            .read()?
+            .notices
+            .into_iter()
+            .filter(|notice| notice.target == *branch)
+        {
+            if !checkout
+                .checkouts_of(branch)?
+                .iter()
+                .any(|holder| holder.root == notice.root)
+            {
                 let title = format!("A checkout was left behind when {branch} moved");
                 if let Err(error) = client.post_thread(title, &notice.message).to(PEOPLE).await {
-                    messages.push(format!("please pass this on, because the inbox couldn't be reached: {error}"));
+                    messages.push(format!(
+                        "please pass this on, because the inbox couldn't be reached: {error}"
+                    ));
                 }
                 messages.push(notice.message.clone());
             }
@@ -206,7 +257,10 @@ impl Deliverer<'_> {
         let branch = &self.target.branch;
         let why = match checkout.in_the_way.as_slice() {
             [] => format!("it has been moved, or {branch} is checked out elsewhere too"),
-            paths => format!("updating it would overwrite uncommitted or ignored files: {}", list(paths)),
+            paths => format!(
+                "updating it would overwrite uncommitted or ignored files: {}",
+                list(paths)
+            ),
         };
         format!(
             "{} was left untouched at {} with a detached HEAD, because {why}. To catch up, stash or move those files and \

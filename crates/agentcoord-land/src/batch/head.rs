@@ -23,7 +23,11 @@ pub(crate) struct Head<'a> {
 impl Head<'_> {
     /// Lands a branch, along with others that wait behind it. Returns `None` once it has landed, or else why it can't.
     pub(crate) async fn land(&self, own: &Entry) -> Result<Option<Outcome>> {
-        let Self { environment, lock, interrupt } = *self;
+        let Self {
+            environment,
+            lock,
+            interrupt,
+        } = *self;
         let Environment { checkout, queue, .. } = environment;
         let git = &checkout.git;
         let target = &own.target;
@@ -37,7 +41,12 @@ impl Head<'_> {
             own.fetch_target(checkout, interrupt)?;
             let has_landed = own.find_landed(git)?.is_some();
             let state = target.state(git)?;
-            let deliverer = Deliverer { environment, target, state: &state, interrupt };
+            let deliverer = Deliverer {
+                environment,
+                target,
+                state: &state,
+                interrupt,
+            };
 
             // A killed worker may have left a message unsent, or pushed without updating the local branch.
             let mut notes = deliverer.send_notices().await?;
@@ -52,7 +61,11 @@ impl Head<'_> {
             }
             ensure_not_busy(checkout, &target.branch)?;
 
-            let companions = if may_batch { find_companions(environment, own)? } else { Vec::new() };
+            let companions = if may_batch {
+                find_companions(environment, own)?
+            } else {
+                Vec::new()
+            };
             let stack = match build_stack(environment, own.clone(), companions, &state.base)? {
                 Ok(stack) => stack,
                 Err(outcome) => return Ok(Some(outcome)),
@@ -77,7 +90,12 @@ impl Head<'_> {
                 return Ok(Some(Outcome::CheckFailed(failure)));
             } else {
                 let top = next_to_check(stack.len(), stack.iter().position(|one| failure_of(one).is_some()));
-                let checker = Checker { environment, lock, interrupt, base: &state.base };
+                let checker = Checker {
+                    environment,
+                    lock,
+                    interrupt,
+                    base: &state.base,
+                };
                 match checker.check(&stack[..top], &stack[top]).await {
                     Ok(Some(pass)) => (top, pass),
                     Ok(None) => continue,

@@ -92,8 +92,17 @@ fn stack_one(
         Replay::Done(replayed) => replayed,
     };
 
-    let recipe = environment.project.recipe_for(&replayed.tree).ok_or(LandError::NoCheck)?;
-    Ok(Ok(Stacked { key: recipe.key_for(&replayed.tree), entry, series, replayed, recipe }))
+    let recipe = environment
+        .project
+        .recipe_for(&replayed.tree)
+        .ok_or(LandError::NoCheck)?;
+    Ok(Ok(Stacked {
+        key: recipe.key_for(&replayed.tree),
+        entry,
+        series,
+        replayed,
+        recipe,
+    }))
 }
 
 /// Chooses the position to check next, given the lowest one that's known to fail.
@@ -111,6 +120,9 @@ mod tests {
     #[test]
     fn bisection_always_checks_below_a_known_failure() {
         assert_eq!(next_to_check(MAX_BATCH, None), MAX_BATCH - 1);
-        assert_eq!([1, 2, 3].map(|failed| next_to_check(MAX_BATCH, Some(failed))), [0, 0, 1]);
+        assert_eq!(
+            [1, 2, 3].map(|failed| next_to_check(MAX_BATCH, Some(failed))),
+            [0, 0, 1]
+        );
     }
 }

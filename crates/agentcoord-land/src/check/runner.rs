@@ -95,12 +95,16 @@ impl CheckRunner<'_> {
         };
 
         if let Some(setup) = recipe.setup.as_ref().filter(|_| worktree.needs_setup()) {
-            match self.run_step(worktree, Step::Setup, setup, log.as_ref(), stop.as_mut()).await? {
+            match self
+                .run_step(worktree, Step::Setup, setup, log.as_ref(), stop.as_mut())
+                .await?
+            {
                 Verdict::Passed => worktree.record_setup()?,
                 verdict => return Ok(verdict),
             }
         }
-        self.run_step(worktree, Step::Check, &recipe.check, log.as_ref(), stop).await
+        self.run_step(worktree, Step::Check, &recipe.check, log.as_ref(), stop)
+            .await
     }
 
     async fn run_step(
@@ -112,7 +116,9 @@ impl CheckRunner<'_> {
         stop: Pin<&mut dyn Future<Output = ()>>,
     ) -> Result<Verdict> {
         tracing::info!("running `{script}`");
-        let mut child = self.spawn(worktree, script, log).map_err(LandError::io("run", self.shell))?;
+        let mut child = self
+            .spawn(worktree, script, log)
+            .map_err(LandError::io("run", self.shell))?;
         let _group = log.and(child.id()).map(GroupGuard::new);
 
         let verdict = tokio::select! {
@@ -136,9 +142,14 @@ impl CheckRunner<'_> {
 
     fn spawn(&self, worktree: &PreparedWorktree, script: &str, log: Option<&File>) -> std::io::Result<Child> {
         let mut command = worktree.command(self.shell);
-        command.args(["-c", script]).envs(self.variables.iter().map(|(name, value)| (name, value)));
+        command
+            .args(["-c", script])
+            .envs(self.variables.iter().map(|(name, value)| (name, value)));
         if let Some(log) = log {
-            signals::apart(&mut command).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
+            signals::apart(&mut command)
+                .stdin(Stdio::null())
+                .stdout(log.try_clone()?)
+                .stderr(log.try_clone()?);
         }
         Command::from(command).kill_on_drop(true).spawn()
     }

@@ -34,7 +34,14 @@ pub struct Slot {
 impl Slot {
     /// Returns the variable that lets commands inside this slot use it too.
     pub fn variable(&self) -> (String, String) {
-        (SLOT_TOKENS.to_owned(), self.tokens.iter().map(ToString::to_string).collect::<Vec<_>>().join(","))
+        (
+            SLOT_TOKENS.to_owned(),
+            self.tokens
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join(","),
+        )
     }
 
     /// Frees the slot and waits until that's done.
@@ -87,6 +94,9 @@ impl BuildSlots {
             return None;
         }
         let holders = self.semaphore.holders().await.ok()?;
-        holders.iter().map(|(_, lock)| lock.token).find(|token| candidates.contains(token))
+        holders
+            .iter()
+            .map(|(_, lock)| lock.token)
+            .find(|token| candidates.contains(token))
     }
 }

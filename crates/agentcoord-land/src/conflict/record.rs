@@ -51,7 +51,9 @@ impl Record {
     /// Loads the record if its operation is still open, or the agent has finished it by hand.
     pub(crate) fn load(checkout: &Checkout) -> Result<Option<Self>> {
         adopt_legacy(checkout)?;
-        let Some(mut record) = json_file::read::<Self>(&path(checkout))? else { return Ok(None) };
+        let Some(mut record) = json_file::read::<Self>(&path(checkout))? else {
+            return Ok(None);
+        };
 
         // We were killed right after starting git.
         if let Some([tip, other]) = &record.starting
@@ -142,7 +144,12 @@ fn path(checkout: &Checkout) -> PathBuf {
 fn identify_merge_head(checkout: &Checkout) -> Option<String> {
     let file = checkout.git_dir.join("MERGE_HEAD");
     let commit = std::fs::read_to_string(&file).ok()?;
-    Some(format!("{} {:?} {:?}", commit.trim(), files::id(&file).ok()?, file.metadata().ok()?.modified().ok()?))
+    Some(format!(
+        "{} {:?} {:?}",
+        commit.trim(),
+        files::id(&file).ok()?,
+        file.metadata().ok()?.modified().ok()?
+    ))
 }
 
 /// Returns whether a rebase onto this commit, or a merge of it, is in progress.

@@ -30,8 +30,15 @@ const REBASE: [&str; 9] = [
     "--keep-empty",
     "--empty=drop",
 ];
-const MERGE: [&str; 7] =
-    ["merge", "--strategy=ort", "--no-ff", "--no-commit", "--no-squash", "--no-autostash", "--no-verify-signatures"];
+const MERGE: [&str; 7] = [
+    "merge",
+    "--strategy=ort",
+    "--no-ff",
+    "--no-commit",
+    "--no-squash",
+    "--no-autostash",
+    "--no-verify-signatures",
+];
 
 /// Rebases the branch that's checked out, or merges the target into it if it has merges. Returns the conflicts at which
 /// that stops, if any.
@@ -45,7 +52,11 @@ pub(crate) fn begin(
     let git = quiet_git(checkout);
 
     // A rebase passes through the target and every commit, and overwrites ignored files without asking.
-    let written = [git.changed_paths(&series.tip, &series.onto)?, git.paths_touched_by(series.ids())?].concat();
+    let written = [
+        git.changed_paths(&series.tip, &series.onto)?,
+        git.paths_touched_by(series.ids())?,
+    ]
+    .concat();
     let mut in_the_way = find_ignored_in_the_way(checkout, &written)?;
     in_the_way.extend(find_replaced_submodules(checkout, &written, &series.onto)?);
     if !in_the_way.is_empty() {
@@ -57,8 +68,11 @@ pub(crate) fn begin(
         Some(first) => {
             record.commits = series.ids().cloned().collect();
             let has_picks = !series.find_cherry_picked(&git)?.is_empty();
-            let rebase =
-                git.command(REBASE).arg(if has_picks { "--no-reapply-cherry-picks" } else { "--reapply-cherry-picks" });
+            let rebase = git.command(REBASE).arg(if has_picks {
+                "--no-reapply-cherry-picks"
+            } else {
+                "--reapply-cherry-picks"
+            });
             // Git only looks for cherry-picks in the history of what it takes for the upstream.
             let upstream = if has_picks { &series.onto } else { &first.parents[0] };
             (rebase.arg("--onto").args([&series.onto, upstream]), series.onto.clone())
@@ -91,34 +105,64 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
     // Each round either returns, or gets past one commit.
     while record.is_open(checkout) {
         let is_merge = record.merge_head.is_some();
-        let picked = if is_merge { None } else { git.find_commit("REBASE_HEAD")? };
+        let picked = if is_merge {
+            None
+        } else {
+            git.find_commit("REBASE_HEAD")?
+        };
         let unmerged = git.unmerged_files()?;
 
         // If the agent ran `git rebase --continue`, it may already have edited these files, so we leave them as they are.
-        let known = record.stop.take().filter(|stop| stop.picked == picked && stop.covers(&unmerged));
+        let known = record
+            .stop
+            .take()
+            .filter(|stop| stop.picked == picked && stop.covers(&unmerged));
         let mut stop = known.map_or_else(|| Stop::observe(checkout, picked.clone(), &unmerged), Ok)?;
         let files = stop.stage_resolved(checkout, &record.onto)?;
         let is_at_stop = stop.head == git.resolve("HEAD")?;
         record.stop = Some(stop);
         record.save(checkout)?;
         if !files.is_empty() {
-            return Ok(Some(Conflicts { files, auto_merged: record.auto_merged.clone(), is_merge }));
+            return Ok(Some(Conflicts {
+                files,
+                auto_merged: record.auto_merged.clone(),
+                is_merge,
+            }));
         }
 
         let status = checkout.git.status(&["--ignore-submodules=all"], &[])?;
-        let unstaged: Vec<_> = status.into_iter().filter(|entry| entry.is_unstaged()).map(|entry| entry.path).collect();
+        let unstaged: Vec<_> = status
+            .into_iter()
+            .filter(|entry| entry.is_unstaged())
+            .map(|entry| entry.path)
+            .collect();
         if !unstaged.is_empty() {
             return Err(LandError::Unstaged(unstaged));
         }
 
-        let commit = git.command(["commit", "--quiet", "--no-verify", "--cleanup=verbatim", "--allow-empty-message"]);
+        let commit = git.command([
+            "commit",
+            "--quiet",
+            "--no-verify",
+            "--cleanup=verbatim",
+            "--allow-empty-message",
+        ]);
         if is_merge {
-            commit.args(["--message", &format!("Merge the target into {}\n", record.branch)]).run()?;
+            commit
+                .args(["--message", &format!("Merge the target into {}\n", record.branch)])
+                .run()?;
             continue;
         }
 
         // `rebase --continue` would pass the message through the editor, which treats `#42` as a comment.
-        let compare = ["diff-index", "--cached", "--quiet", "--ignore-submodules=none", "HEAD", "--"];
+        let compare = [
+            "diff-index",
+            "--cached",
+            "--quiet",
+            "--ignore-submodules=none",
+            "HEAD",
+            "--",
+        ];
         let has_changes = git.command(compare).run_optional()?.is_none();
         match picked {
             Some(picked) if has_changes => drop(commit.arg("--reuse-message").arg(picked).run()?),
@@ -158,14 +202,20 @@ fn stop_at_conflicts(checkout: &Checkout, record: &mut Record, result: agentcoor
     for file in unmerged {
         // In a merge, the target is "theirs".
         let file = match record.merge_head {
-            Some(_) => UnmergedFile { ours: file.theirs, theirs: file.ours, ..file },
+            Some(_) => UnmergedFile {
+                ours: file.theirs,
+                theirs: file.ours,
+                ..file
+            },
             None => file,
         };
         if let Some((entry, auto_merge)) = auto_merge::resolve(checkout, &[&git], &record.onto, &file)? {
             // Going through the index applies the user's filters, such as line-ending conversion.
             git.set_index_entries(&[entry])?;
             let path = [file.path.as_bytes(), b"\0"].concat();
-            git.command(["checkout-index", "--force", "--index", "-z", "--stdin"]).stdin(path).run()?;
+            git.command(["checkout-index", "--force", "--index", "-z", "--stdin"])
+                .stdin(path)
+                .run()?;
             auto_merge.add_to(&mut record.auto_merged);
         }
     }
@@ -176,6 +226,11 @@ fn stop_at_conflicts(checkout: &Checkout, record: &mut Record, result: agentcoor
 
 /// Hooks have already run for these commits, and they're signed when they land.
 fn quiet_git(checkout: &Checkout) -> Git {
-    let git = checkout.git.in_own_process_group().without_hooks().with_config(&MERGE_SETTINGS).with_config(&SETTINGS);
+    let git = checkout
+        .git
+        .in_own_process_group()
+        .without_hooks()
+        .with_config(&MERGE_SETTINGS)
+        .with_config(&SETTINGS);
     git.with_env("GIT_EDITOR", "true")
 }

@@ -68,12 +68,21 @@ struct StoppedFile {
 
 impl Stop {
     pub(super) fn observe(checkout: &Checkout, picked: Option<CommitId>, unmerged: &[UnmergedFile]) -> Result<Self> {
-        let files = unmerged.iter().map(|file| StoppedFile::observe(checkout, file)).collect::<Result<_>>()?;
-        Ok(Self { picked, head: checkout.git.resolve("HEAD")?, files })
+        let files = unmerged
+            .iter()
+            .map(|file| StoppedFile::observe(checkout, file))
+            .collect::<Result<_>>()?;
+        Ok(Self {
+            picked,
+            head: checkout.git.resolve("HEAD")?,
+            files,
+        })
     }
 
     pub(super) fn covers(&self, unmerged: &[UnmergedFile]) -> bool {
-        unmerged.iter().all(|file| self.files.iter().any(|known| known.path == file.path))
+        unmerged
+            .iter()
+            .all(|file| self.files.iter().any(|known| known.path == file.path))
     }
 
     /// Stages the files that the agent has resolved, and returns the others.
@@ -91,7 +100,11 @@ impl Stop {
 
             if file.has_markers(checkout) || is_unmerged && !is_edited {
                 let last_change = git.describe_last_change(onto, &file.path)?;
-                unresolved.push(ConflictedFile { path: file.path.clone(), kind: file.kind, last_change });
+                unresolved.push(ConflictedFile {
+                    path: file.path.clone(),
+                    kind: file.kind,
+                    last_change,
+                });
             } else if is_unmerged || is_edited && file.kind == ConflictKind::Markers {
                 // This includes a file that was staged while it still had markers, and then fixed.
                 resolved.push(file.path.clone());
@@ -105,7 +118,11 @@ impl Stop {
         if !resolved.is_empty() {
             git.command(["add", "--update", "--sparse"]).paths(&resolved).run()?;
         }
-        if unresolved.is_empty() { self.find_staged_markers(checkout, onto) } else { Ok(unresolved) }
+        if unresolved.is_empty() {
+            self.find_staged_markers(checkout, onto)
+        } else {
+            Ok(unresolved)
+        }
     }
 
     /// Finds staged files with conflict markers that neither side has, and adds them to this stop. Git puts markers in
@@ -113,12 +130,22 @@ impl Stop {
     fn find_staged_markers(&mut self, checkout: &Checkout, onto: &CommitId) -> Result<Vec<ConflictedFile>> {
         let git = &checkout.git;
         let other_side = self.picked.as_ref().map_or("MERGE_HEAD", CommitId::as_str);
-        let search =
-            ["diff-index", "--cached", "--name-only", "--no-renames", "--diff-filter=AM", "-z", "-G^(<<<<<<<|>>>>>>>)"];
+        let search = [
+            "diff-index",
+            "--cached",
+            "--name-only",
+            "--no-renames",
+            "--diff-filter=AM",
+            "-z",
+            "-G^(<<<<<<<|>>>>>>>)",
+        ];
 
         let mut found = Vec::new();
         for path in git.command(search).args(["HEAD", "--"]).list_paths()? {
-            let staged = git.command(["cat-file", "blob"]).arg(path_of(&[b":0:", path.as_bytes()].concat())).run()?;
+            let staged = git
+                .command(["cat-file", "blob"])
+                .arg(path_of(&[b":0:", path.as_bytes()].concat()))
+                .run()?;
             let mut markers = marker_lines(&staged, DEFAULT_MARKER_SIZE);
             for side in ["HEAD", other_side] {
                 // A side may have a directory there, which has no lines.
@@ -126,7 +153,10 @@ impl Stop {
                 markers = &markers - &marker_lines(&content, DEFAULT_MARKER_SIZE);
             }
             // Git always names our side, whereas documentation about conflicts can have any labels.
-            if !markers.iter().any(|marker| marker.contains(" HEAD") || marker.ends_with(" ours")) {
+            if !markers
+                .iter()
+                .any(|marker| marker.contains(" HEAD") || marker.ends_with(" ours"))
+            {
                 continue;
             }
 
@@ -137,7 +167,12 @@ impl Stop {
                 last_change: git.describe_last_change(onto, &path)?,
             });
             self.files.retain(|file| file.path != path);
-            self.files.push(StoppedFile { path, kind, fingerprint: None, markers });
+            self.files.push(StoppedFile {
+                path,
+                kind,
+                fingerprint: None,
+                markers,
+            });
         }
         Ok(found)
     }
@@ -148,7 +183,10 @@ impl StoppedFile {
         let git = &checkout.git;
         let sides = || file.ours.iter().chain(&file.theirs);
 
-        let size = git.attribute("conflict-marker-size", &file.path)?.parse().unwrap_or(DEFAULT_MARKER_SIZE);
+        let size = git
+            .attribute("conflict-marker-size", &file.path)?
+            .parse()
+            .unwrap_or(DEFAULT_MARKER_SIZE);
         let mut markers = marker_lines(&read_regular_file(checkout, &file.path), size);
         let mut fingerprint = fingerprint(checkout, &file.path);
 
@@ -173,7 +211,12 @@ impl StoppedFile {
         } else {
             ConflictKind::Markers
         };
-        Ok(Self { path: file.path.clone(), kind, fingerprint, markers })
+        Ok(Self {
+            path: file.path.clone(),
+            kind,
+            fingerprint,
+            markers,
+        })
     }
 
     fn has_markers(&self, checkout: &Checkout) -> bool {
@@ -181,40 +224,72 @@ impl StoppedFile {
         let content = String::from_utf8_lossy(&content);
 
         // `git checkout --merge` writes the markers again with other labels.
-        let is_relabelled = |line: &str| ["<<<<<<< ours", ">>>>>>> theirs"].iter().any(|marker| line.ends_with(marker));
+        let is_relabelled = |line: &str| {
+            ["<<<<<<< ours", ">>>>>>> theirs"]
+                .iter()
+                .any(|marker| line.ends_with(marker))
+        };
         self.kind == ConflictKind::Markers
-            && content.lines().map(str::trim_end).any(|line| self.markers.contains(line) || is_relabelled(line))
+            && content
+                .lines()
+                .map(str::trim_end)
+                .any(|line| self.markers.contains(line) || is_relabelled(line))
     }
 }
 
 /// Returns what git wrote into a conflicted text file, if the file has been changed since.
 fn read_if_edited(checkout: &Checkout, file: &UnmergedFile) -> Result<Option<Vec<u8>>> {
     let git = &checkout.git;
-    let is_text_conflict =
-        [&file.ours, &file.theirs].iter().all(|side| side.as_ref().is_some_and(|side| side.mode.is_file()));
-    let has_result = git.command(["rev-parse", "--verify", "--quiet", "AUTO_MERGE"]).run_optional()?.is_some();
+    let is_text_conflict = [&file.ours, &file.theirs]
+        .iter()
+        .all(|side| side.as_ref().is_some_and(|side| side.mode.is_file()));
+    let has_result = git
+        .command(["rev-parse", "--verify", "--quiet", "AUTO_MERGE"])
+        .run_optional()?
+        .is_some();
     if !is_text_conflict || !has_result || !file.path.under(&checkout.root).is_file() {
         return Ok(None);
     }
 
-    let Some(written) = git.find_object("AUTO_MERGE", &file.path)? else { return Ok(None) };
-    let current = git.command(["hash-object", "--"]).arg(path_of(file.path.as_bytes())).text()?;
-    if current == written.as_str() { Ok(None) } else { Ok(Some(git.read_blob(&written)?)) }
+    let Some(written) = git.find_object("AUTO_MERGE", &file.path)? else {
+        return Ok(None);
+    };
+    let current = git
+        .command(["hash-object", "--"])
+        .arg(path_of(file.path.as_bytes()))
+        .text()?;
+    if current == written.as_str() {
+        Ok(None)
+    } else {
+        Ok(Some(git.read_blob(&written)?))
+    }
 }
 
 /// Leaves out the line of equals signs, which can just as well underline a heading.
 fn marker_lines(content: &[u8], size: usize) -> BTreeSet<String> {
     let is_marker = |line: &&str| {
         let run = line.split(' ').next().unwrap_or_default();
-        run.len() >= size && ['<', '|', '>'].iter().any(|sign| run.chars().all(|letter| letter == *sign))
+        run.len() >= size
+            && ['<', '|', '>']
+                .iter()
+                .any(|sign| run.chars().all(|letter| letter == *sign))
     };
-    String::from_utf8_lossy(content).lines().map(str::trim_end).filter(is_marker).map(str::to_owned).collect()
+    String::from_utf8_lossy(content)
+        .lines()
+        .map(str::trim_end)
+        .filter(is_marker)
+        .map(str::to_owned)
+        .collect()
 }
 
 fn read_regular_file(checkout: &Checkout, path: &RepoPath) -> Vec<u8> {
     let file = path.under(&checkout.root);
     // Whatever can't be read has no markers. It can't be staged either, so it doesn't pass for resolved.
-    if file.is_symlink() { Vec::new() } else { std::fs::read(file).unwrap_or_default() }
+    if file.is_symlink() {
+        Vec::new()
+    } else {
+        std::fs::read(file).unwrap_or_default()
+    }
 }
 
 /// Hashes a file or a link. It's `None` for anything else.

@@ -33,7 +33,11 @@ pub(crate) struct Detached {
 
 /// Fails while someone has an operation open on a branch. Returns the checkouts that have it.
 pub(crate) fn ensure_not_busy(checkout: &Checkout, branch: &str) -> Result<Vec<Checkout>> {
-    let busy = |root, operation| LandError::TargetBusy { branch: branch.to_owned(), root, operation };
+    let busy = |root, operation| LandError::TargetBusy {
+        branch: branch.to_owned(),
+        root,
+        operation,
+    };
 
     // Aborting or finishing the rebase would undo whatever landed in the meantime.
     if let Some(root) = checkout.find_rebase_of(branch) {
@@ -42,7 +46,10 @@ pub(crate) fn ensure_not_busy(checkout: &Checkout, branch: &str) -> Result<Vec<C
 
     let holders = checkout.checkouts_of(branch)?;
     for holder in &holders {
-        if let Some(operation) = holder.operation_in_progress().filter(|operation| *operation != Operation::Bisect) {
+        if let Some(operation) = holder
+            .operation_in_progress()
+            .filter(|operation| *operation != Operation::Bisect)
+        {
             return Err(busy(holder.root.clone(), operation));
         }
         // Such as after `git stash pop` or `git merge --squash`.
@@ -59,10 +66,17 @@ pub(crate) fn ensure_movable(checkout: &Checkout, branch: &str) -> Result<Vec<Ch
     loop {
         let holders = ensure_not_busy(checkout, branch)?;
 
-        let shared = [format!("{}.lock", branch_ref(branch)), "reftable/tables.list.lock".to_owned()];
+        let shared = [
+            format!("{}.lock", branch_ref(branch)),
+            "reftable/tables.list.lock".to_owned(),
+        ];
         let own = ["index.lock", "HEAD.lock", "ORIG_HEAD.lock"];
         let mut lock_files = shared.map(|name| checkout.common_dir.join(name)).to_vec();
-        lock_files.extend(holders.iter().flat_map(|holder| own.map(|name| holder.git_dir.join(name))));
+        lock_files.extend(
+            holders
+                .iter()
+                .flat_map(|holder| own.map(|name| holder.git_dir.join(name))),
+        );
 
         match lock_files.into_iter().find(|file| file.exists()) {
             None => return Ok(holders),
@@ -87,7 +101,14 @@ impl FastForward<'_> {
     /// Returns false if someone else moved the branch first. `before_detaching` hears of each checkout that's about to
     /// be left behind.
     pub(crate) fn run(&self, before_detaching: impl Fn(Detached) -> Result<()>) -> Result<bool> {
-        let Self { checkout, branch, from, to, reason, .. } = *self;
+        let Self {
+            checkout,
+            branch,
+            from,
+            to,
+            reason,
+            ..
+        } = *self;
         let name = branch_ref(branch);
         let has_moved = || Ok::<_, LandError>(checkout.git.resolve(&name)? != *from);
 
@@ -109,7 +130,10 @@ impl FastForward<'_> {
         }
 
         for holder in &holders {
-            before_detaching(Detached { root: holder.root.clone(), in_the_way: in_the_way.clone() })?;
+            before_detaching(Detached {
+                root: holder.root.clone(),
+                in_the_way: in_the_way.clone(),
+            })?;
         }
         match detach_and_swap(checkout, &holders, &name, [from, to], reason) {
             Err(_) if has_moved()? => Ok(false),
@@ -137,13 +161,18 @@ impl FastForward<'_> {
         if holder.git.is_ancestor(to, &now)? {
             return Ok(Update::Done);
         }
-        let Err(error) = merged else { return Ok(Update::LostRace) };
+        let Err(error) = merged else {
+            return Ok(Update::LostRace);
+        };
 
         if in_the_way.is_empty() {
             ensure_not_busy(holder, branch)?;
             if let Err(undo_error) = undo_partial_update(holder, &changed, to, self.interrupt) {
                 tracing::info!("the checkout couldn't be restored: {undo_error}");
-                return Err(LandError::PartlyUpdated { root: holder.root.clone(), source: error });
+                return Err(LandError::PartlyUpdated {
+                    root: holder.root.clone(),
+                    source: error,
+                });
             }
             in_the_way = find_uncommitted_in_the_way(holder, &changed)?;
         }
@@ -159,9 +188,17 @@ impl FastForward<'_> {
     }
 
     fn merge(&self, holder: &Checkout) -> agentcoord_git::Result<()> {
-        let git = holder.git.in_own_process_group().without_hooks().with_env("GIT_REFLOG_ACTION", self.reason);
+        let git = holder
+            .git
+            .in_own_process_group()
+            .without_hooks()
+            .with_env("GIT_REFLOG_ACTION", self.reason);
         let git = git.with_named_config(&format!("branch.{}.mergeOptions", self.branch), "--ff-only");
-        git.command(FAST_FORWARD).arg(self.to).until(&self.interrupt.with_grace()).run().map(drop)
+        git.command(FAST_FORWARD)
+            .arg(self.to)
+            .until(&self.interrupt.with_grace())
+            .run()
+            .map(drop)
     }
 }
 
@@ -179,18 +216,27 @@ fn undo_partial_update(holder: &Checkout, changed: &[RepoPath], to: &CommitId, i
     let git = holder.git.in_own_process_group().without_hooks();
     let changed: BTreeSet<&RepoPath> = changed.iter().collect();
     let status = git.status(&["--untracked-files=all", "--ignore-submodules=dirty"], &[])?;
-    let mut written: Vec<_> = status.into_iter().filter(|entry| changed.contains(&entry.path)).collect();
+    let mut written: Vec<_> = status
+        .into_iter()
+        .filter(|entry| changed.contains(&entry.path))
+        .collect();
     if written.is_empty() {
         return Ok(());
     }
 
     let dir = holder.temp_dir()?;
     let expected = git.with_index(&dir.path().join("index"));
-    expected.command(["read-tree", "--no-recurse-submodules"]).arg(to).run()?;
+    expected
+        .command(["read-tree", "--no-recurse-submodules"])
+        .arg(to)
+        .run()?;
     expected.refresh_index()?;
     let known = BTreeSet::from_iter(expected.command(["ls-files", "-z"]).list_paths()?);
-    let differing =
-        BTreeSet::from_iter(expected.command(["diff-files", "--name-only", "--ignore-submodules", "-z"]).list_paths()?);
+    let differing = BTreeSet::from_iter(
+        expected
+            .command(["diff-files", "--name-only", "--ignore-submodules", "-z"])
+            .list_paths()?,
+    );
     written.retain(|entry| {
         let is_missing = entry.path.under(&holder.root).symlink_metadata().is_err();
         is_missing || known.contains(&entry.path) && !differing.contains(&entry.path)
@@ -206,8 +252,17 @@ fn undo_partial_update(holder: &Checkout, changed: &[RepoPath], to: &CommitId, i
         }
     }
     if !pathspecs.is_empty() {
-        let restore = ["restore", "--source=HEAD", "--staged", "--worktree", "--no-recurse-submodules"];
-        let restore = git.command(restore).args(["--pathspec-from-file=-", "--pathspec-file-nul"]).stdin(pathspecs);
+        let restore = [
+            "restore",
+            "--source=HEAD",
+            "--staged",
+            "--worktree",
+            "--no-recurse-submodules",
+        ];
+        let restore = git
+            .command(restore)
+            .args(["--pathspec-from-file=-", "--pathspec-file-nul"])
+            .stdin(pathspecs);
         restore.until(&interrupt.with_grace()).run()?;
     }
     Ok(())
@@ -222,10 +277,15 @@ fn detach_and_swap(
 ) -> Result<()> {
     let detach = |holder: &Checkout| {
         let git = holder.git.in_own_process_group();
-        git.command(["update-ref", "--no-deref", "-m", reason, "HEAD"]).args([from, from]).run().map(drop)
+        git.command(["update-ref", "--no-deref", "-m", reason, "HEAD"])
+            .args([from, from])
+            .run()
+            .map(drop)
     };
-    let moved =
-        holders.iter().try_for_each(detach).and_then(|()| checkout.git.compare_and_swap(name, from, to, reason));
+    let moved = holders
+        .iter()
+        .try_for_each(detach)
+        .and_then(|()| checkout.git.compare_and_swap(name, from, to, reason));
 
     if moved.is_err() && checkout.git.resolve(name)? == *from {
         for holder in holders {

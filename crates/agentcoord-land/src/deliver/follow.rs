@@ -13,7 +13,9 @@ const REASON: &str = "land: follow";
 /// follows by compare-and-swap. After a kill in between, calling this again finishes the job.
 pub(crate) fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 2]) -> Result<Option<String>> {
     let name = branch_ref(branch);
-    let Some(current) = checkout.git.find_commit(&name)?.filter(|current| current != new) else { return Ok(None) };
+    let Some(current) = checkout.git.find_commit(&name)?.filter(|current| current != new) else {
+        return Ok(None);
+    };
     if current != *old {
         let has_followed = checkout.git.is_ancestor(new, &current)?;
         return Ok((!has_followed).then(|| "it has changed since it was queued".to_owned()));
@@ -39,12 +41,17 @@ pub(crate) fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 
         at_risk.extend(find_ignored_in_the_way(holder, &changed)?);
     }
     if !at_risk.is_empty() {
-        return Ok(Some(format!("that would overwrite these ignored files or submodules: {}", list(&at_risk))));
+        return Ok(Some(format!(
+            "that would overwrite these ignored files or submodules: {}",
+            list(&at_risk)
+        )));
     }
 
     let git = holder.git.in_own_process_group().without_hooks();
-    let switch =
-        |from: &str, to: &str| git.command(["read-tree", "-m", "-u", "--no-recurse-submodules", from, to]).run();
+    let switch = |from: &str, to: &str| {
+        git.command(["read-tree", "-m", "-u", "--no-recurse-submodules", from, to])
+            .run()
+    };
     git.refresh_index()?;
     if let Err(error) = switch(old.as_str(), new.as_str()) {
         let uncommitted = find_uncommitted_in_the_way(holder, &changed)?;

@@ -62,13 +62,22 @@ impl Listing {
     }
 
     pub(super) fn is_merged(&self, number: u64) -> bool {
-        self.pull_requests.nodes.iter().any(|node| node.number == number && node.state == "MERGED")
+        self.pull_requests
+            .nodes
+            .iter()
+            .any(|node| node.number == number && node.state == "MERGED")
     }
 
     /// Finds the commit that a pull request became, if it was merged while its branch was at `head`.
     pub(super) fn find_merge_of(&self, head: &CommitId) -> Option<&CommitId> {
         let is_merged = |node: &&Node| node.state == "MERGED" && node.head_ref_oid.as_ref() == Some(head);
-        self.pull_requests.nodes.iter().find(is_merged)?.merge_commit.as_ref().map(|commit| &commit.oid)
+        self.pull_requests
+            .nodes
+            .iter()
+            .find(is_merged)?
+            .merge_commit
+            .as_ref()
+            .map(|commit| &commit.oid)
     }
 
     /// Returns the flag for the first method that the repository allows.
@@ -84,10 +93,14 @@ impl Listing {
 impl GitHub {
     pub(super) fn for_remote(git: &Git, remote: &str, interrupt: &Interrupt) -> Result<Self> {
         // The configured URL names the server even if `insteadOf` sends git elsewhere, unless it's an abbreviation.
-        let configured =
-            git.config(&format!("remote.{remote}.pushurl"))?.or(git.config(&format!("remote.{remote}.url"))?);
+        let configured = git
+            .config(&format!("remote.{remote}.pushurl"))?
+            .or(git.config(&format!("remote.{remote}.url"))?);
         let expanded = git.command(["remote", "get-url", "--push", "--", remote]).text()?;
-        let parsed = configured.as_deref().and_then(parse_url).filter(|[host, ..]| host.contains('.'));
+        let parsed = configured
+            .as_deref()
+            .and_then(parse_url)
+            .filter(|[host, ..]| host.contains('.'));
         let git = git.with_env("GH_PROMPT_DISABLED", "1").in_own_process_group();
 
         let [host, owner, name] = match parsed.or_else(|| parse_url(&expanded)) {
@@ -95,7 +108,9 @@ impl GitHub {
             Some([alias, owner, name]) => [resolve_ssh_alias(&git, alias, interrupt), owner, name],
             // With a mirror or a remote helper, only gh's own settings can say which repository is meant.
             None => {
-                let view = git.tool("gh", ["repo", "view", "--json", "url", "--jq", ".url"]).until(interrupt);
+                let view = git
+                    .tool("gh", ["repo", "view", "--json", "url", "--jq", ".url"])
+                    .until(interrupt);
                 let unknown =
                     || LandError::PullRequest(format!("the URL of {remote} doesn't name a GitHub repository"));
                 parse_url(&view.text().map_err(explain)?).ok_or_else(unknown)?
@@ -105,9 +120,19 @@ impl GitHub {
     }
 
     pub(super) fn list(&self, branch: &str, interrupt: &Interrupt) -> Result<Listing> {
-        let fields = [("query", QUERY), ("owner", &self.owner), ("repo", &self.name), ("headRefName", branch)];
-        let fields = fields.into_iter().flat_map(|(name, value)| ["--raw-field".to_owned(), format!("{name}={value}")]);
-        let request = self.git.tool("gh", ["api", "graphql", "--hostname", &self.host]).args(fields);
+        let fields = [
+            ("query", QUERY),
+            ("owner", &self.owner),
+            ("repo", &self.name),
+            ("headRefName", branch),
+        ];
+        let fields = fields
+            .into_iter()
+            .flat_map(|(name, value)| ["--raw-field".to_owned(), format!("{name}={value}")]);
+        let request = self
+            .git
+            .tool("gh", ["api", "graphql", "--hostname", &self.host])
+            .args(fields);
         let response = request.until(interrupt).run().map_err(explain)?;
 
         let parse = || {
@@ -117,7 +142,19 @@ impl GitHub {
     }
 
     pub(super) fn create(&self, [head, base]: [&str; 2], title: &str, body: &str, interrupt: &Interrupt) -> Result<()> {
-        let create = self.git.tool("gh", ["pr", "create", "--repo", &self.full_name(), "--head", head, "--base", base]);
+        let create = self.git.tool(
+            "gh",
+            [
+                "pr",
+                "create",
+                "--repo",
+                &self.full_name(),
+                "--head",
+                head,
+                "--base",
+                base,
+            ],
+        );
         create
             .args(["--title", title, "--body-file", "-"])
             .stdin(body)
@@ -129,8 +166,17 @@ impl GitHub {
 
     /// Asks for a merge, which GitHub refuses if the branch is no longer at `head`.
     pub(super) fn merge(&self, number: u64, method: &str, head: &CommitId, interrupt: &Interrupt) -> Result<()> {
-        let merge = self.git.tool("gh", ["pr", "merge", &number.to_string(), "--repo", &self.full_name(), method]);
-        merge.arg("--match-head-commit").arg(head).supervised(interrupt).run().map(drop).map_err(explain)
+        let merge = self.git.tool(
+            "gh",
+            ["pr", "merge", &number.to_string(), "--repo", &self.full_name(), method],
+        );
+        merge
+            .arg("--match-head-commit")
+            .arg(head)
+            .supervised(interrupt)
+            .run()
+            .map(drop)
+            .map_err(explain)
     }
 
     pub(super) fn full_name(&self) -> String {
@@ -158,7 +204,12 @@ fn parse_url(url: &str) -> Option<[String; 3]> {
         Some((_, rest)) => rest.split_once('/')?,
         None => url.split_once(':').filter(|(authority, _)| !authority.contains('/'))?,
     };
-    let host = authority.rsplit('@').next()?.split(':').next().filter(|host| !host.is_empty())?;
+    let host = authority
+        .rsplit('@')
+        .next()?
+        .split(':')
+        .next()
+        .filter(|host| !host.is_empty())?;
 
     let path = path.trim_matches('/');
     let (owner, name) = path.strip_suffix(".git").unwrap_or(path).split_once('/')?;
@@ -168,9 +219,20 @@ fn parse_url(url: &str) -> Option<[String; 3]> {
 /// People with several GitHub accounts give the server other names in their SSH configuration.
 fn resolve_ssh_alias(git: &Git, host: String, interrupt: &Interrupt) -> String {
     // This only prints the configuration. Without ssh, there are no aliases.
-    let settings = git.tool("ssh", ["-G", "--", &host]).until(interrupt).text().unwrap_or_default();
-    let real = settings.lines().find_map(|line| line.strip_prefix("hostname ")).unwrap_or(&host);
-    if real == "ssh.github.com" { "github.com".to_owned() } else { real.to_owned() }
+    let settings = git
+        .tool("ssh", ["-G", "--", &host])
+        .until(interrupt)
+        .text()
+        .unwrap_or_default();
+    let real = settings
+        .lines()
+        .find_map(|line| line.strip_prefix("hostname "))
+        .unwrap_or(&host);
+    if real == "ssh.github.com" {
+        "github.com".to_owned()
+    } else {
+        real.to_owned()
+    }
 }
 
 #[cfg(test)]
@@ -184,7 +246,11 @@ mod tests {
             "ssh://git@github.com:22/acme/shop",
             "https://user:token@github.com/acme/shop.git/",
         ] {
-            assert_eq!(parse_url(url), Some(["github.com", "acme", "shop"].map(str::to_owned)), "{url}");
+            assert_eq!(
+                parse_url(url),
+                Some(["github.com", "acme", "shop"].map(str::to_owned)),
+                "{url}"
+            );
         }
         for url in ["../server", "/srv/a:b/shop", "file:///acme/shop"] {
             assert_eq!(parse_url(url), None, "{url}");

@@ -26,14 +26,20 @@ pub(crate) fn find_replaced_submodules(
 
     if !submodules.is_empty() {
         let files = checkout.git.list_tree(commit)?;
-        submodules.retain(|path| files.iter().any(|file| file.mode != Mode::Submodule && path.starts_with(&file.path)));
+        submodules.retain(|path| {
+            files
+                .iter()
+                .any(|file| file.mode != Mode::Submodule && path.starts_with(&file.path))
+        });
     }
     Ok(submodules)
 }
 
 /// Lists everything in the way that isn't committed.
 pub(super) fn find_uncommitted_in_the_way(checkout: &Checkout, written: &[RepoPath]) -> Result<Vec<RepoPath>> {
-    let status = checkout.git.status(&["--ignored=matching", "--ignore-submodules=none"], &[])?;
+    let status = checkout
+        .git
+        .status(&["--ignored=matching", "--ignore-submodules=none"], &[])?;
     let mut uncommitted: Vec<RepoPath> = status.into_iter().map(|entry| entry.path).collect();
 
     let overlooked = checkout.git.overlooked_paths(&[])?.into_iter();
@@ -56,9 +62,19 @@ fn overlapping(checkout: &Checkout, present: Vec<RepoPath>, written: &[RepoPath]
         }
 
         // Git lists a whole directory as one entry. Adding a file to it destroys nothing.
-        let is_blocked =
-            || on_disk(path).is_some() || path.parents().any(|dir| on_disk(&dir).is_some_and(|found| !found.is_dir()));
+        let is_blocked = || {
+            on_disk(path).is_some()
+                || path
+                    .parents()
+                    .any(|dir| on_disk(&dir).is_some_and(|found| !found.is_dir()))
+        };
         path.parents().any(|dir| present.contains(&dir)) && is_blocked()
     };
-    written.iter().filter(is_in_the_way).cloned().collect::<BTreeSet<_>>().into_iter().collect()
+    written
+        .iter()
+        .filter(is_in_the_way)
+        .cloned()
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .collect()
 }

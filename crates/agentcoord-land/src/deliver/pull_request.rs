@@ -70,7 +70,10 @@ impl PullRequest<'_> {
                 std::thread::sleep(RETRY_DELAY);
             }
         }
-        merged.and(Err(LandError::PullRequestNotMerged { number, repository: github.full_name() }))
+        merged.and(Err(LandError::PullRequestNotMerged {
+            number,
+            repository: github.full_name(),
+        }))
     }
 
     /// Replaces the branch on the remote, unless it has commits that we've never had.
@@ -80,18 +83,33 @@ impl PullRequest<'_> {
         let last_pushed = pushed_ref(self.remote, self.branch);
 
         let url = git.command(["remote", "get-url", "--push", "--", self.remote]).text()?;
-        let advertised = git.command(["ls-remote", "--", &url, &name]).until(self.interrupt).text()?;
-        let theirs = advertised.lines().find_map(|line| line.strip_suffix(&format!("\t{name}")));
+        let advertised = git
+            .command(["ls-remote", "--", &url, &name])
+            .until(self.interrupt)
+            .text()?;
+        let theirs = advertised
+            .lines()
+            .find_map(|line| line.strip_suffix(&format!("\t{name}")));
         let theirs = theirs.map(CommitId::parse).transpose()?;
 
         if let Some(theirs) = &theirs
             && git.find_commit(&last_pushed)?.as_ref() != Some(theirs)
             && !self.is_known(theirs)?
         {
-            return Err(LandError::RemoteBranchChanged { branch: self.branch.into(), remote: self.remote.into() });
+            return Err(LandError::RemoteBranchChanged {
+                branch: self.branch.into(),
+                remote: self.remote.into(),
+            });
         }
 
-        push_branch(git, self.remote, self.branch, theirs.as_ref(), self.commit, self.interrupt)?;
+        push_branch(
+            git,
+            self.remote,
+            self.branch,
+            theirs.as_ref(),
+            self.commit,
+            self.interrupt,
+        )?;
         Ok(git.update_refs([(last_pushed, Some(self.commit))])?)
     }
 
@@ -101,12 +119,19 @@ impl PullRequest<'_> {
         if git.find_commit(commit.as_str())?.is_none() {
             return Ok(false);
         }
-        if LandedCommits::load(git)?.find_landed(git, commit, self.commit)?.is_some() {
+        if LandedCommits::load(git)?
+            .find_landed(git, commit, self.commit)?
+            .is_some()
+        {
             return Ok(true);
         }
 
         let name = branch_ref(self.branch);
-        let reflog = if git.find_commit(&name)?.is_some() { git.reflog(&name)? } else { Vec::new() };
+        let reflog = if git.find_commit(&name)?.is_some() {
+            git.reflog(&name)?
+        } else {
+            Vec::new()
+        };
         let former_tips = reflog.iter().map(|(tip, _)| tip).chain([self.tip, self.commit]);
         Ok(git.rev_list(commit, former_tips)?.is_empty())
     }
@@ -114,7 +139,12 @@ impl PullRequest<'_> {
     /// Returns a title and a body: the message of a single commit, or else the branch's name and a list of subjects.
     fn describe(&self, base: &CommitId) -> Result<(String, String)> {
         let mut messages = Vec::new();
-        for commit in self.git.rev_list(self.commit, [base])?.iter().filter(|commit| commit.parents.len() < 2) {
+        for commit in self
+            .git
+            .rev_list(self.commit, [base])?
+            .iter()
+            .filter(|commit| commit.parents.len() < 2)
+        {
             messages.push(self.git.messages([&commit.id])?);
         }
 
@@ -125,7 +155,10 @@ impl PullRequest<'_> {
             return Ok((title.to_owned(), body.trim().to_owned()));
         }
         let subjects = messages.iter().filter_map(|message| message.lines().next());
-        Ok((self.branch.to_owned(), subjects.map(|subject| format!("- {subject}\n")).collect()))
+        Ok((
+            self.branch.to_owned(),
+            subjects.map(|subject| format!("- {subject}\n")).collect(),
+        ))
     }
 
     fn fetch_target(&self, interrupt: &Interrupt) -> Result<CommitId> {
@@ -144,7 +177,9 @@ pub(crate) fn record_later_merges(
     [base, tip]: [&CommitId; 2],
     interrupt: &Interrupt,
 ) -> Result<()> {
-    let Delivery::PullRequest(remote) = &target.delivery else { return Ok(()) };
+    let Delivery::PullRequest(remote) = &target.delivery else {
+        return Ok(());
+    };
     let prefix = pushed_ref(remote, "");
     let records = LandedCommits::load(git)?;
     let own = git.rev_list(tip, [base])?;
@@ -169,7 +204,11 @@ pub(crate) fn record_later_merges(
         if let Some(merged) = listing.find_merge_of(&pushed)
             && git.find_commit(merged.as_str())?.is_some()
         {
-            LandedCommits::record(git, git.rev_list(&pushed, [base])?.iter().map(|commit| &commit.id), merged)?;
+            LandedCommits::record(
+                git,
+                git.rev_list(&pushed, [base])?.iter().map(|commit| &commit.id),
+                merged,
+            )?;
         }
     }
     Ok(())
@@ -178,5 +217,8 @@ pub(crate) fn record_later_merges(
 /// Names the ref that holds what we last pushed to a branch, until that has landed. Slashes are escaped, because git
 /// can't have refs for both `fix` and `fix/login`.
 fn pushed_ref(remote: &str, branch: &str) -> String {
-    format!("refs/agentcoord/pushed/{remote}/{}", branch.replace('%', "%25").replace('/', "%2F"))
+    format!(
+        "refs/agentcoord/pushed/{remote}/{}",
+        branch.replace('%', "%25").replace('/', "%2F")
+    )
 }

@@ -18,16 +18,25 @@ pub(crate) fn push(
     [from, to]: [&CommitId; 2],
     interrupt: &Interrupt,
 ) -> Result<bool> {
-    let Err(error) = push_branch(git, remote, &target.branch, Some(from), to, interrupt) else { return Ok(true) };
+    let Err(error) = push_branch(git, remote, &target.branch, Some(from), to, interrupt) else {
+        return Ok(true);
+    };
 
     // The server may have taken the commit even though we never heard back.
     if let Err(inquiry) = target.fetch(git, &Interrupt::after(INQUIRY_LIMIT)) {
         tracing::info!("the push failed: {error}");
-        return Err(LandError::PushUnconfirmed { remote: remote.to_owned(), source: Box::new(inquiry) });
+        return Err(LandError::PushUnconfirmed {
+            remote: remote.to_owned(),
+            source: Box::new(inquiry),
+        });
     }
 
     let now = git.resolve(&target.tracking_ref(remote))?;
-    if now == *from { Err(error) } else { Ok(git.is_ancestor(to, &now)?) }
+    if now == *from {
+        Err(error)
+    } else {
+        Ok(git.is_ancestor(to, &now)?)
+    }
 }
 
 /// Sets a branch on the remote, provided it's at `expected`. The user's `pre-push` hook runs, since LFS uploads there.
@@ -53,11 +62,18 @@ pub(super) fn push_branch(
     ];
 
     tracing::info!("pushing {} to {branch} on {remote}", commit.short());
-    match git.command(options).arg(format!("{commit}:{name}")).supervised(interrupt).run() {
+    match git
+        .command(options)
+        .arg(format!("{commit}:{name}"))
+        .supervised(interrupt)
+        .run()
+    {
         Ok(_) => Ok(()),
-        Err(GitError::Failed { message, .. }) => {
-            Err(LandError::PushRejected { branch: branch.to_owned(), remote: remote.to_owned(), message })
-        }
+        Err(GitError::Failed { message, .. }) => Err(LandError::PushRejected {
+            branch: branch.to_owned(),
+            remote: remote.to_owned(),
+            message,
+        }),
         Err(error) => Err(error.into()),
     }
 }

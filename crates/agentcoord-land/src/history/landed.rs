@@ -49,7 +49,13 @@ impl LandedCommits {
         let mut pending = vec![old];
 
         while let Some(commit) = pending.pop() {
-            for new in self.replacements.get(commit).into_iter().flatten().filter(|new| seen.insert(*new)) {
+            for new in self
+                .replacements
+                .get(commit)
+                .into_iter()
+                .flatten()
+                .filter(|new| seen.insert(*new))
+            {
                 if git.is_ancestor(new, target)? {
                     return Ok(Some(new.clone()));
                 }
@@ -75,10 +81,20 @@ impl LandedCommits {
 
         let ids: String = self.replacements.keys().map(|old| format!("{old}\n")).collect();
         // In a partial clone, git would try to download each missing commit.
-        let report = git.with_env("GIT_NO_LAZY_FETCH", "1").command(["cat-file", "--batch-check"]).stdin(ids).text()?;
-        let missing: BTreeSet<&str> = report.lines().filter_map(|line| line.strip_suffix(" missing")).collect();
+        let report = git
+            .with_env("GIT_NO_LAZY_FETCH", "1")
+            .command(["cat-file", "--batch-check"])
+            .stdin(ids)
+            .text()?;
+        let missing: BTreeSet<&str> = report
+            .lines()
+            .filter_map(|line| line.strip_suffix(" missing"))
+            .collect();
 
-        let gone = self.replacements.iter().filter(|(old, _)| missing.contains(old.as_str()));
+        let gone = self
+            .replacements
+            .iter()
+            .filter(|(old, _)| missing.contains(old.as_str()));
         Ok(git.update_refs(gone.flat_map(|(old, all)| all.iter().map(move |new| (ref_name(old, new), None))))?)
     }
 }

@@ -27,7 +27,11 @@ pub(crate) struct Replayed {
 pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, is_squashed: bool) -> Result<Replay> {
     let git = &checkout.git;
     let unchanged = |commit: &CommitId| -> Result<Replay> {
-        Ok(Replay::Done(Replayed { commit: commit.clone(), tree: git.tree_of(commit)?, auto_merged: Vec::new() }))
+        Ok(Replay::Done(Replayed {
+            commit: commit.clone(),
+            tree: git.tree_of(commit)?,
+            auto_merged: Vec::new(),
+        }))
     };
 
     if series.is_empty() {
@@ -41,8 +45,17 @@ pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, is_squa
     }
 
     let attributes = Attributes::load(checkout, &series.onto)?;
-    let replayer = Replayer { checkout, series, attributes, auto_merged: Vec::new() };
-    if is_squashed || !series.is_linear() { replayer.merge_whole(branch, is_squashed) } else { replayer.pick_each() }
+    let replayer = Replayer {
+        checkout,
+        series,
+        attributes,
+        auto_merged: Vec::new(),
+    };
+    if is_squashed || !series.is_linear() {
+        replayer.merge_whole(branch, is_squashed)
+    } else {
+        replayer.pick_each()
+    }
 }
 
 /// Fails if merging the target into the branch has brought back a change that landed and was then undone. Git's own
@@ -50,15 +63,27 @@ pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, is_squa
 /// agent meant to keep it.
 fn ensure_nothing_returns(checkout: &Checkout, series: &Series) -> Result<()> {
     let git = &checkout.git;
-    let Some(strict_partner) = series.strict_merge_partner(git)? else { return Ok(()) };
+    let Some(strict_partner) = series.strict_merge_partner(git)? else {
+        return Ok(());
+    };
 
     let attributes = Attributes::load(checkout, &series.onto)?;
     let usual = attributes.merge(&series.merge_partner(git)?, &series.tip)?;
     let strict = attributes.merge(&strict_partner, &series.tip)?;
 
     let mut returning = git.changed_paths(&usual.tree, &strict.tree)?;
-    returning.retain(|path| !usual.conflicts.iter().chain(&strict.conflicts).any(|file| file.path == *path));
-    if returning.is_empty() { Ok(()) } else { Err(LandError::UndoneChangeReturns(returning)) }
+    returning.retain(|path| {
+        !usual
+            .conflicts
+            .iter()
+            .chain(&strict.conflicts)
+            .any(|file| file.path == *path)
+    });
+    if returning.is_empty() {
+        Ok(())
+    } else {
+        Err(LandError::UndoneChangeReturns(returning))
+    }
 }
 
 struct Replayer<'a> {
@@ -75,7 +100,12 @@ impl Replayer<'_> {
         let mut head_tree = git.tree_of(&head)?;
 
         let cherry_picked = self.series.find_cherry_picked(git)?;
-        for revision in self.series.commits.iter().filter(|revision| !cherry_picked.contains(&revision.id)) {
+        for revision in self
+            .series
+            .commits
+            .iter()
+            .filter(|revision| !cherry_picked.contains(&revision.id))
+        {
             let parent = &revision.parents[0];
             let merged = self.attributes.merge_from(parent, &head_tree, &revision.id)?;
             let tree = match self.resolve(merged, &head)? {
@@ -94,12 +124,22 @@ impl Replayer<'_> {
             head = git.write_commit(&commit)?;
             head_tree = tree;
         }
-        Ok(Replay::Done(Replayed { commit: head, tree: head_tree, auto_merged: self.auto_merged }))
+        Ok(Replay::Done(Replayed {
+            commit: head,
+            tree: head_tree,
+            auto_merged: self.auto_merged,
+        }))
     }
 
     fn merge_whole(mut self, branch: &str, is_squashed: bool) -> Result<Replay> {
         let git = &self.checkout.git;
-        let Series { tip, onto, published, commits, .. } = self.series;
+        let Series {
+            tip,
+            onto,
+            published,
+            commits,
+            ..
+        } = self.series;
 
         let merged = self.attributes.merge(&self.series.merge_partner(git)?, tip)?;
         let tree = match self.resolve(merged, onto)? {
@@ -107,21 +147,37 @@ impl Replayer<'_> {
             Err(conflicts) => return Ok(Replay::Conflict(conflicts)),
         };
         if tree == git.tree_of(onto)? {
-            return Ok(Replay::Done(Replayed { commit: onto.clone(), tree, auto_merged: Vec::new() }));
+            return Ok(Replay::Done(Replayed {
+                commit: onto.clone(),
+                tree,
+                auto_merged: Vec::new(),
+            }));
         }
 
-        let own: Vec<&CommitId> = commits.iter().filter(|one| one.parents.len() < 2).map(|one| &one.id).collect();
+        let own: Vec<&CommitId> = commits
+            .iter()
+            .filter(|one| one.parents.len() < 2)
+            .map(|one| &one.id)
+            .collect();
         let mut commit = git.read_commit(tip)?;
         commit.tree = tree.clone();
         commit.parents = vec![onto.clone()];
-        commit.parents.extend(if is_squashed { published.clone() } else { Some(tip.clone()) });
+        commit.parents.extend(if is_squashed {
+            published.clone()
+        } else {
+            Some(tip.clone())
+        });
         if is_squashed && !own.is_empty() {
             commit.set_message(&git.messages(own)?);
         } else {
             commit.set_message(&format!("Merge branch '{branch}'"));
         }
 
-        Ok(Replay::Done(Replayed { commit: git.write_commit(&commit)?, tree, auto_merged: self.auto_merged }))
+        Ok(Replay::Done(Replayed {
+            commit: git.write_commit(&commit)?,
+            tree,
+            auto_merged: self.auto_merged,
+        }))
     }
 
     /// Auto-merges the conflicts of a merge onto `head`. Returns the final tree, or the conflicted files if any of them needs

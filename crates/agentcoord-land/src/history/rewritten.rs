@@ -5,8 +5,14 @@ use agentcoord_git::{Checkout, CommitId, Git, branch_ref};
 use crate::error::Result;
 
 /// How the reflog begins the entries of commands that replace a branch's own commits, or take them back.
-const REWRITING_ACTIONS: [&str; 6] =
-    ["commit (amend)", "rebase", "pull", "reset: moving to HEAD~", "reset: moving to HEAD^", "reset: moving to @~"];
+const REWRITING_ACTIONS: [&str; 6] = [
+    "commit (amend)",
+    "rebase",
+    "pull",
+    "reset: moving to HEAD~",
+    "reset: moving to HEAD^",
+    "reset: moving to @~",
+];
 
 /// Returns whether the work that was queued as `tip` is now in other commits, or is being rebased into them.
 ///
@@ -18,7 +24,9 @@ pub(crate) fn was_rewritten(checkout: &Checkout, branch: &str, tip: &CommitId, t
         return Ok(true);
     }
 
-    let Some(current) = git.find_commit(&name)? else { return Ok(false) };
+    let Some(current) = git.find_commit(&name)? else {
+        return Ok(false);
+    };
     if git.is_ancestor(tip, &current)? {
         return Ok(false);
     }
@@ -27,7 +35,9 @@ pub(crate) fn was_rewritten(checkout: &Checkout, branch: &str, tip: &CommitId, t
 
 fn reflog_shows_rewrite(git: &Git, name: &str, tip: &CommitId) -> Result<bool> {
     let reflog = git.reflog(name)?;
-    let Some(queued) = reflog.iter().position(|(commit, _)| commit == tip) else { return Ok(false) };
+    let Some(queued) = reflog.iter().position(|(commit, _)| commit == tip) else {
+        return Ok(false);
+    };
 
     // Find the step at which the branch lost the commit.
     for (commit, reason) in reflog[..queued].iter().rev() {
@@ -49,5 +59,7 @@ fn has_same_changes(git: &Git, current: &CommitId, tip: &CommitId, target: &Comm
     let differing = git.changed_paths(tip, current)?;
     let unlanded = git.changed_paths(target, tip)?;
     let queued = git.changed_paths(queued_from, tip)?;
-    Ok(queued.iter().any(|path| changed_now.contains(path) && unlanded.contains(path) && !differing.contains(path)))
+    Ok(queued
+        .iter()
+        .any(|path| changed_now.contains(path) && unlanded.contains(path) && !differing.contains(path)))
 }

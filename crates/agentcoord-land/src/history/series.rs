@@ -42,7 +42,10 @@ impl Series {
         }
 
         let mut onto = target.clone();
-        let shared = upstream.map(|upstream| git.merge_base(tip, upstream)).transpose()?.flatten();
+        let shared = upstream
+            .map(|upstream| git.merge_base(tip, upstream))
+            .transpose()?
+            .flatten();
         let mut published = shared.filter(|shared| commits.iter().any(|commit| commit.id == *shared));
         if let Some(shared) = published.clone() {
             commits = git.rev_list(tip, landed.iter().map(|(old, _)| old).chain([target, &shared]))?;
@@ -51,7 +54,13 @@ impl Series {
                 published = None;
             }
         }
-        Ok(Self { tip: tip.clone(), onto, commits, published, landed })
+        Ok(Self {
+            tip: tip.clone(),
+            onto,
+            commits,
+            published,
+            landed,
+        })
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = &CommitId> {
@@ -108,13 +117,25 @@ impl Series {
             return Ok(BTreeSet::new());
         }
 
-        let options = ["rev-list", "--cherry-mark", "--no-merges", "--no-commit-header", "--format=%m%H %ae %at %s"];
-        let listing = git.command(options).arg(format!("{}...{}", self.onto, self.tip)).text()?;
-        let equivalent: Vec<(&str, &str)> =
-            listing.lines().filter_map(|line| line.strip_prefix('=')?.split_once(' ')).collect();
+        let options = [
+            "rev-list",
+            "--cherry-mark",
+            "--no-merges",
+            "--no-commit-header",
+            "--format=%m%H %ae %at %s",
+        ];
+        let listing = git
+            .command(options)
+            .arg(format!("{}...{}", self.onto, self.tip))
+            .text()?;
+        let equivalent: Vec<(&str, &str)> = listing
+            .lines()
+            .filter_map(|line| line.strip_prefix('=')?.split_once(' '))
+            .collect();
 
-        let (own, theirs): (Vec<_>, Vec<_>) =
-            equivalent.into_iter().partition(|(id, _)| self.ids().any(|own| own.as_str() == *id));
+        let (own, theirs): (Vec<_>, Vec<_>) = equivalent
+            .into_iter()
+            .partition(|(id, _)| self.ids().any(|own| own.as_str() == *id));
         // Two commits on the branch can be equal too, and a third one on the target only stands for one of them.
         let mut origins: Vec<&str> = theirs.into_iter().map(|(_, origin)| origin).collect();
         let mut picked = BTreeSet::new();
@@ -134,7 +155,10 @@ impl Series {
 
         let mut partner = git.read_commit(&self.tip)?;
         partner.tree = git.tree_of(&self.onto)?;
-        partner.parents = std::iter::once(&self.onto).chain(extra.iter().copied()).cloned().collect();
+        partner.parents = std::iter::once(&self.onto)
+            .chain(extra.iter().copied())
+            .cloned()
+            .collect();
         partner.set_message("Mark the commits that have already landed as merged");
         Ok(git.write_commit(&partner)?)
     }

@@ -33,7 +33,11 @@ pub(crate) fn sign(
 
     for revision in first_parents.into_iter().rev() {
         let mut commit = git.read_commit(&revision.id)?;
-        commit.parents = revision.parents.iter().map(|parent| signed.get(parent).unwrap_or(parent).clone()).collect();
+        commit.parents = revision
+            .parents
+            .iter()
+            .map(|parent| signed.get(parent).unwrap_or(parent).clone())
+            .collect();
 
         let is_ours = commit.committer_email() == own_email || replayed.iter().any(|one| one.id == revision.id);
         if commit.parents != revision.parents || is_ours && !commit.is_signed {

@@ -41,10 +41,21 @@ pub(super) struct Unread {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Outcome {
-    Landed { commit: String, commits: usize, seconds: u64, task: Option<String>, kept: Vec<String>, notes: Vec<String> },
+    Landed {
+        commit: String,
+        commits: usize,
+        seconds: u64,
+        task: Option<String>,
+        kept: Vec<String>,
+        notes: Vec<String>,
+    },
     Nothing,
     Conflict,
-    Failed { why: String, log: PathBuf, onto: CommitId },
+    Failed {
+        why: String,
+        log: PathBuf,
+        onto: CommitId,
+    },
     Cancelled,
     Error(WorkerError),
 }
@@ -60,5 +71,8 @@ pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
         return Ok(None);
     }
     let json = std::fs::read(path).map_err(LandError::io("read", path))?;
-    serde_json::from_slice(&json).map_err(|source| LandError::DamagedState { path: path.to_owned(), source })
+    serde_json::from_slice(&json).map_err(|source| LandError::DamagedState {
+        path: path.to_owned(),
+        source,
+    })
 }

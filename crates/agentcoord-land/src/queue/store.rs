@@ -70,7 +70,8 @@ impl State {
     }
 
     pub(crate) fn clear_running(&mut self, head: &str) {
-        self.running.retain(|check| check.branches.first().is_some_and(|branch| branch != head));
+        self.running
+            .retain(|check| check.branches.first().is_some_and(|branch| branch != head));
     }
 }
 
@@ -99,7 +100,9 @@ pub struct Queue {
 
 impl Queue {
     pub(super) fn in_git_dir(common_dir: &Path) -> Self {
-        Self { dir: common_dir.join("agentcoord/land") }
+        Self {
+            dir: common_dir.join("agentcoord/land"),
+        }
     }
 
     /// Lists the entries in the order they were queued, including those that have finished.
@@ -120,7 +123,12 @@ impl Queue {
 
         let finished = self.update(|state| {
             state.entries.push(entry.clone());
-            state.entries.iter().filter(|entry| entry.is_reported).map(|entry| entry.branch.clone()).collect::<Vec<_>>()
+            state
+                .entries
+                .iter()
+                .filter(|entry| entry.is_reported)
+                .map(|entry| entry.branch.clone())
+                .collect::<Vec<_>>()
         })?;
         for branch in finished.iter().rev().skip(MAX_FINISHED_ENTRIES) {
             self.remove_if(branch, |entry| entry.is_reported)?;
@@ -155,7 +163,9 @@ impl Queue {
 
     /// Marks this process as a branch's worker.
     pub fn lock_worker(&self, branch: &str) -> Result<WorkerLock> {
-        Ok(WorkerLock { _file: lock_file(&self.branch_dir(branch).join("worker.lock"), STATE_LOCK_WAIT)? })
+        Ok(WorkerLock {
+            _file: lock_file(&self.branch_dir(branch).join("worker.lock"), STATE_LOCK_WAIT)?,
+        })
     }
 
     /// Returns whether a branch has a live worker.
@@ -177,13 +187,23 @@ impl Queue {
     /// Finds where an entry is among those for the same target.
     pub fn position(&self, entry: &Entry) -> Result<Position> {
         let state = self.read()?;
-        let rivals = state.entries.iter().filter(|other| other.target.branch == entry.target.branch);
-        let active: Vec<&String> = rivals.filter(|other| self.is_active(other)).map(|other| &other.branch).collect();
+        let rivals = state
+            .entries
+            .iter()
+            .filter(|other| other.target.branch == entry.target.branch);
+        let active: Vec<&String> = rivals
+            .filter(|other| self.is_active(other))
+            .map(|other| &other.branch)
+            .collect();
 
         let is_live = |check: &&RunningCheck| check.branches.first().is_some_and(|head| active.contains(&head));
         let checking = state.running.iter().find(is_live);
         Ok(Position {
-            ahead: active.iter().take_while(|branch| ***branch != entry.branch).map(|&branch| branch.clone()).collect(),
+            ahead: active
+                .iter()
+                .take_while(|branch| ***branch != entry.branch)
+                .map(|&branch| branch.clone())
+                .collect(),
             is_waiting_for_slot: checking.is_some_and(|check| !check.has_slot),
             checking: checking
                 .filter(|check| check.has_slot)
@@ -198,7 +218,9 @@ impl Queue {
 
     fn remove_if(&self, branch: &str, may_remove: impl Fn(&Entry) -> bool) -> Result<()> {
         self.update(|state| {
-            state.entries.retain(|entry| entry.branch != branch || !may_remove(entry));
+            state
+                .entries
+                .retain(|entry| entry.branch != branch || !may_remove(entry));
             if state.entries.iter().any(|entry| entry.branch == branch) {
                 return Ok(());
             }

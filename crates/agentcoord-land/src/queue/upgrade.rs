@@ -27,7 +27,11 @@ impl Queue {
         let state_file = queue.dir.join("state");
         if state_file.exists() {
             let _lock = lock_file(&state_file, WORKTREE_LOCK_WAIT)?;
-            queue.upgrade(checkout, &state_file, &Target::find(&checkout.git, onto, Delivery::Local)?)?;
+            queue.upgrade(
+                checkout,
+                &state_file,
+                &Target::find(&checkout.git, onto, Delivery::Local)?,
+            )?;
         }
         Ok(queue)
     }
@@ -40,8 +44,10 @@ impl Queue {
 
         // That worker rewrites the file in place, and removes its entry just before it exits.
         let state = legacy::read::<legacy::State>(&Self::in_git_dir(&checkout.common_dir).dir.join("state"));
-        let entry =
-            state.ok().flatten().and_then(|state| state.entries.into_iter().find(|entry| entry.root == checkout.root));
+        let entry = state
+            .ok()
+            .flatten()
+            .and_then(|state| state.entries.into_iter().find(|entry| entry.root == checkout.root));
         Some(entry.map(|entry| (entry.branch, entry.process)).unwrap_or_default())
     }
 
@@ -57,7 +63,11 @@ impl Queue {
 
         let target_tip = target.state(git)?.base;
         for old in &state.entries {
-            if let Some(landed) = old.landed.as_ref().filter(|id| matches!(git.find_commit(id.as_str()), Ok(Some(_)))) {
+            if let Some(landed) = old
+                .landed
+                .as_ref()
+                .filter(|id| matches!(git.find_commit(id.as_str()), Ok(Some(_))))
+            {
                 LandedCommits::record(git, [&old.tip], landed)?;
             }
             // All we know is that its replacement is somewhere in the target's history.
@@ -65,7 +75,10 @@ impl Queue {
         }
 
         let mut has_old_worker = false;
-        for worktree in checkout_roots(&checkout.common_dir).iter().filter_map(|root| Checkout::open(root)) {
+        for worktree in checkout_roots(&checkout.common_dir)
+            .iter()
+            .filter_map(|root| Checkout::open(root))
+        {
             let outcome_file = legacy::outcome_file(&worktree);
             if notes::is_open(&outcome_file) {
                 has_old_worker = true;
@@ -80,7 +93,11 @@ impl Queue {
             }
         }
 
-        if has_old_worker { Ok(()) } else { json_file::remove(state_file) }
+        if has_old_worker {
+            Ok(())
+        } else {
+            json_file::remove(state_file)
+        }
     }
 }
 
@@ -94,10 +111,18 @@ fn convert(
     let git = &worktree.git;
     // The entry of a branch that had landed and followed was already gone.
     let branch = old.map(|old| old.branch.clone()).or(git.current_branch()?);
-    let tip = old.map(|old| &old.tip).or(unread.as_ref().map(|unread| &unread.head)).cloned();
-    let (Some(branch), Some(tip)) = (branch, tip) else { return Ok(None) };
+    let tip = old
+        .map(|old| &old.tip)
+        .or(unread.as_ref().map(|unread| &unread.head))
+        .cloned();
+    let (Some(branch), Some(tip)) = (branch, tip) else {
+        return Ok(None);
+    };
 
-    let options = Options { is_squashed: old.is_some_and(|old| old.is_squashed), ..Options::default() };
+    let options = Options {
+        is_squashed: old.is_some_and(|old| old.is_squashed),
+        ..Options::default()
+    };
     let mut entry = Entry::new(branch, tip, target.clone(), options, worktree.root.clone());
     entry.agent = old.and_then(|old| old.agent.clone());
     entry.commits = 1;
@@ -109,13 +134,33 @@ fn convert(
         Some(legacy::Outcome::Error(error)) => Some(Outcome::Error(error)),
         Some(legacy::Outcome::Failed { why, log, onto }) => {
             let (command, key) = Default::default();
-            Some(Outcome::CheckFailed(FailedCheck { command, why, seconds: 0, log, onto, notes: Vec::new(), key }))
+            Some(Outcome::CheckFailed(FailedCheck {
+                command,
+                why,
+                seconds: 0,
+                log,
+                onto,
+                notes: Vec::new(),
+                key,
+            }))
         }
-        Some(legacy::Outcome::Landed { commit, commits, seconds, task, kept, notes }) => {
-            let Some(commit) = git.find_commit(&commit)? else { return Ok(None) };
+        Some(legacy::Outcome::Landed {
+            commit,
+            commits,
+            seconds,
+            task,
+            kept,
+            notes,
+        }) => {
+            let Some(commit) = git.find_commit(&commit)? else {
+                return Ok(None);
+            };
             entry.commits = commits;
             entry.completed_task = task;
-            entry.auto_merged = kept.iter().map(|path| AutoMerge::new(RepoPath::new(path), Vec::new())).collect();
+            entry.auto_merged = kept
+                .iter()
+                .map(|path| AutoMerge::new(RepoPath::new(path), Vec::new()))
+                .collect();
             entry.notes = notes;
             Some(Outcome::Landed { commit, seconds })
         }

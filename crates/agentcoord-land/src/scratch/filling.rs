@@ -62,7 +62,13 @@ impl Filling {
     ) -> Result<Self> {
         let inventory_file = worktree.git_dir.join(INVENTORY_FILE);
         let previous: Inventory = json_file::read(&inventory_file)?.unwrap_or_default();
-        let tracked = TrackedFiles::new(checkout, worktree, purpose, settings, checkout.git.list_tree(contents.tree)?);
+        let tracked = TrackedFiles::new(
+            checkout,
+            worktree,
+            purpose,
+            settings,
+            checkout.git.list_tree(contents.tree)?,
+        );
         let relocator = Relocator::new(checkout, &worktree.root);
 
         let filters = tracked.hash_filters();
@@ -73,15 +79,24 @@ impl Filling {
         tracked.write(contents, interrupt)?;
         let (submodules, notes) = tracked.write_submodules(contents, relocator.roots(), interrupt)?;
 
-        let inputs = contents.setup.map(|command| setup::hash_inputs(command, &tracked.entries));
+        let inputs = contents
+            .setup
+            .map(|command| setup::hash_inputs(command, &tracked.entries));
         let installation = previous.installation.filter(|installation| {
-            inputs.as_ref().is_some_and(|inputs| installation.is_current(&worktree.root, inputs))
+            inputs
+                .as_ref()
+                .is_some_and(|inputs| installation.is_current(&worktree.root, inputs))
         });
         let mut filling = Self {
             settings: settings.clone(),
             relocator,
             pending_setup: inputs.filter(|_| installation.is_none()),
-            inventory: Inventory { filters, submodules, installation, ..Inventory::default() },
+            inventory: Inventory {
+                filters,
+                submodules,
+                installation,
+                ..Inventory::default()
+            },
             ignored: Vec::new(),
             has_setup: contents.setup.is_some(),
             variables: BTreeMap::new(),
@@ -125,7 +140,10 @@ impl Filling {
         }
         let copied = self.paths_where(|entry| entry.treatment == Treatment::Copy && entry.source.is_dir());
         if !copied.is_empty() {
-            notes.push(format!("the check used copies of these ignored directories: {}", list(&copied)));
+            notes.push(format!(
+                "the check used copies of these ignored directories: {}",
+                list(&copied)
+            ));
         }
         notes
     }
@@ -143,8 +161,12 @@ impl Filling {
 
         let skipped = self.paths_where(|entry| entry.treatment == Treatment::Skip);
         let advice = "If they're needed, build them there or list them in the setting `scratch.copy`";
-        (!skipped.is_empty())
-            .then(|| format!("the scratch worktree doesn't have these ignored paths: {}. {advice}", list(&skipped)))
+        (!skipped.is_empty()).then(|| {
+            format!(
+                "the scratch worktree doesn't have these ignored paths: {}. {advice}",
+                list(&skipped)
+            )
+        })
     }
 
     pub(super) fn provided_paths(&self) -> Vec<RepoPath> {
@@ -154,12 +176,19 @@ impl Filling {
     /// Records what the setup command has just installed, so that the next run can keep it.
     pub(super) fn record_setup(&mut self, worktree: &ScratchWorktree) -> Result<()> {
         let root = &worktree.root;
-        let Some(inputs) = self.pending_setup.take() else { return Ok(()) };
+        let Some(inputs) = self.pending_setup.take() else {
+            return Ok(());
+        };
 
         let mut paths = Vec::new();
         for repository in std::iter::once(&RepoPath::default()).chain(&self.inventory.submodules) {
             let untracked = Git::at(repository.under(root)).command(["ls-files", "--others", "--directory", "-z"]);
-            paths.extend(untracked.list_paths()?.iter().map(|path| repository.join(path.as_bytes())));
+            paths.extend(
+                untracked
+                    .list_paths()?
+                    .iter()
+                    .map(|path| repository.join(path.as_bytes())),
+            );
         }
         let provided = self.provided_paths();
         paths.retain(|path| !ignored::is_cache(&self.settings, path) && !provided.contains(path));
@@ -200,11 +229,21 @@ impl Filling {
         // The agent may be using another checkout's dependencies: Node looks in the directories above, and a virtual
         // environment can be activated from anywhere.
         let mut lenders = BTreeSet::from_iter(self.relocator.checkouts_in_variables(&self.settings.variables));
-        lenders.extend(self.relocator.roots().iter().filter(|root| checkout.root.starts_with(root)).cloned());
+        lenders.extend(
+            self.relocator
+                .roots()
+                .iter()
+                .filter(|root| checkout.root.starts_with(root))
+                .cloned(),
+        );
         lenders.remove(&checkout.root);
         for root in lenders {
             let theirs = classifier.list(&root, &top)?;
-            entries.extend(theirs.into_iter().filter(|entry| entry.treatment == Treatment::Dependency));
+            entries.extend(
+                theirs
+                    .into_iter()
+                    .filter(|entry| entry.treatment == Treatment::Dependency),
+            );
         }
 
         // Files such as `.env` usually exist only in the main checkout.
@@ -224,14 +263,22 @@ impl Filling {
     }
 
     fn ensure_relocatable(&self, checkout: &Checkout) -> Result<()> {
-        for entry in self.ignored.iter().filter(|entry| entry.treatment == Treatment::Dependency) {
+        for entry in self
+            .ignored
+            .iter()
+            .filter(|entry| entry.treatment == Treatment::Dependency)
+        {
             let has_copies = setup::has_local_package_copies(&entry.source);
             let reason = has_copies.then_some("it holds copies of the checkout's own packages");
             if let Some(reason) = reason.or_else(|| python::why_not_relocatable(&entry.source, &self.relocator)) {
                 let path = entry.path.clone();
                 let with_pip = || format!("python3 -m venv {path} && {path}/bin/pip install -e . pytest");
                 let suggestion = suggest_setup(&checkout.root).unwrap_or_else(with_pip);
-                return Err(LandError::NeedsSetup { path, reason, suggestion });
+                return Err(LandError::NeedsSetup {
+                    path,
+                    reason,
+                    suggestion,
+                });
             }
         }
         Ok(())
@@ -241,24 +288,42 @@ impl Filling {
     fn kept_paths(&self, previous_sources: &[(RepoPath, String)]) -> Vec<RepoPath> {
         let was_provided = |entry: &IgnoredEntry| previous_sources.iter().any(|(path, _)| *path == entry.path);
         let mut kept = self.paths_where(|entry| is_worth_keeping(entry) && was_provided(entry));
-        kept.extend(self.inventory.installation.iter().flat_map(|installation| installation.paths.clone()));
+        kept.extend(
+            self.inventory
+                .installation
+                .iter()
+                .flat_map(|installation| installation.paths.clone()),
+        );
         kept
     }
 
     fn provide_ignored(&mut self, previous_sources: &[(RepoPath, String)], interrupt: &Interrupt) -> Result<()> {
         for entry in self.ignored.iter().filter(|entry| entry.treatment != Treatment::Skip) {
-            let identity = format!("{:?} {:?} {:?}", entry.source, files::id(&entry.source).ok(), entry.treatment);
+            let identity = format!(
+                "{:?} {:?} {:?}",
+                entry.source,
+                files::id(&entry.source).ok(),
+                entry.treatment
+            );
             let source = (entry.path.clone(), identity);
             let has_same_source = previous_sources.contains(&source);
 
-            match (Mirror { entry, relocator: &self.relocator, interrupt, has_same_source }).update() {
+            match (Mirror {
+                entry,
+                relocator: &self.relocator,
+                interrupt,
+                has_same_source,
+            })
+            .update()
+            {
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => return Err(LandError::Cancelled),
                 // Such as files that a container has written as another user.
                 Err(error)
                     if error.kind() == ErrorKind::PermissionDenied && entry.treatment != Treatment::Dependency =>
                 {
-                    self.notes.push(format!("the check ran without all of {}: {error}", entry.path));
+                    self.notes
+                        .push(format!("the check ran without all of {}: {error}", entry.path));
                 }
                 Err(error) => return Err(LandError::io("copy", &entry.source)(error)),
             }
@@ -288,17 +353,27 @@ impl Filling {
     }
 
     fn paths_where(&self, is_wanted: impl Fn(&IgnoredEntry) -> bool) -> Vec<RepoPath> {
-        self.ignored.iter().filter(|entry| is_wanted(entry)).map(|entry| entry.path.clone()).collect()
+        self.ignored
+            .iter()
+            .filter(|entry| is_wanted(entry))
+            .map(|entry| entry.path.clone())
+            .collect()
     }
 
     fn has_copied_dependencies(&self) -> bool {
-        self.ignored.iter().any(|entry| entry.treatment == Treatment::Dependency)
+        self.ignored
+            .iter()
+            .any(|entry| entry.treatment == Treatment::Dependency)
     }
 
     fn hash_copied_code(&self) -> String {
         // Hidden directories hold the state of editors and other tools, which differs between checkouts.
         let is_visible = |entry: &&IgnoredEntry| !entry.path.file_name().starts_with('.');
-        let copies = self.ignored.iter().filter(|entry| entry.treatment == Treatment::Copy).filter(is_visible);
+        let copies = self
+            .ignored
+            .iter()
+            .filter(|entry| entry.treatment == Treatment::Copy)
+            .filter(is_visible);
         digest(
             copies
                 .flat_map(|entry| ignored::find_code(&entry.source))
@@ -309,13 +384,21 @@ impl Filling {
     fn redirect_variables(&self, tracked: &TrackedFiles<'_>) -> BTreeMap<OsString, OsString> {
         let mut overrides = self.relocator.relocate_variables(&self.settings.variables);
 
-        if !tracked.entries.iter().any(|file| file.path.as_bytes().ends_with(b".py")) {
+        if !tracked
+            .entries
+            .iter()
+            .any(|file| file.path.as_bytes().ends_with(b".py"))
+        {
             return overrides;
         }
 
         let is_environment =
             |entry: &&IgnoredEntry| entry.treatment == Treatment::Link || python::is_virtual_env(&entry.source);
-        let provided = self.ignored.iter().filter(is_environment).map(|entry| entry.source.as_path());
+        let provided = self
+            .ignored
+            .iter()
+            .filter(is_environment)
+            .map(|entry| entry.source.as_path());
         let shadows = python::shadow_installs(&self.settings.variables, provided, &self.relocator);
         if !shadows.is_empty() {
             let own = search_path(&self.settings.variables, "PYTHONPATH").into_iter();

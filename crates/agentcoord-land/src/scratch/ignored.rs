@@ -122,12 +122,18 @@ impl Classifier<'_> {
         let is_one_unit = |dir: &RepoPath| {
             dir != prefix && (dir.file_name() == "node_modules" || ignored.contains(&dir.join(".gitignore")))
         };
-        let units: BTreeSet<RepoPath> =
-            ignored.iter().map(|path| path.parents().find(is_one_unit).unwrap_or_else(|| path.clone())).collect();
+        let units: BTreeSet<RepoPath> = ignored
+            .iter()
+            .map(|path| path.parents().find(is_one_unit).unwrap_or_else(|| path.clone()))
+            .collect();
 
         let entry = |path: RepoPath| {
             let source = path.under(root);
-            Some(IgnoredEntry { treatment: self.classify(&path, &source)?, path, source })
+            Some(IgnoredEntry {
+                treatment: self.classify(&path, &source)?,
+                path,
+                source,
+            })
         };
         Ok(units.into_iter().filter_map(entry).collect())
     }
@@ -173,15 +179,24 @@ pub(super) fn is_dependency(path: &RepoPath, source: &Path) -> bool {
 
 /// Lists the source files at or below a path. If git ignores them, they've usually been generated.
 pub(super) fn find_code(source: &Path) -> impl Iterator<Item = PathBuf> + use<> {
-    let is_code =
-        |file: &PathBuf| file.extension().is_some_and(|own| CODE_EXTENSIONS.iter().any(|known| own == *known));
+    let is_code = |file: &PathBuf| {
+        file.extension()
+            .is_some_and(|own| CODE_EXTENSIONS.iter().any(|known| own == *known))
+    };
     // What can't be read can't be compiled either.
-    WalkDir::new(source).sort_by_file_name().into_iter().flatten().map(walkdir::DirEntry::into_path).filter(is_code)
+    WalkDir::new(source)
+        .sort_by_file_name()
+        .into_iter()
+        .flatten()
+        .map(walkdir::DirEntry::into_path)
+        .filter(is_code)
 }
 
 pub(super) fn is_build_output(path: &RepoPath, source: &Path) -> bool {
     let name = path.file_name();
-    let has_extension = source.extension().is_some_and(|own| BUILD_OUTPUT_EXTENSIONS.iter().any(|known| own == *known));
+    let has_extension = source
+        .extension()
+        .is_some_and(|own| BUILD_OUTPUT_EXTENSIONS.iter().any(|known| own == *known));
 
     BUILD_OUTPUT.contains(&name.as_str())
         || BUILD_OUTPUT_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
@@ -194,7 +209,10 @@ fn is_native_program(file: &Path) -> bool {
     const MACH_O: [u8; 4] = [0xcf, 0xfa, 0xed, 0xfe];
 
     let mut magic = [0; 4];
-    std::fs::File::open(file).and_then(|mut file| file.read_exact(&mut magic)).is_ok() && [ELF, MACH_O].contains(&magic)
+    std::fs::File::open(file)
+        .and_then(|mut file| file.read_exact(&mut magic))
+        .is_ok()
+        && [ELF, MACH_O].contains(&magic)
 }
 
 /// Measures only as much as it needs to, since the directory may be huge.
@@ -202,7 +220,9 @@ fn is_small(source: &Path) -> bool {
     let mut bytes = 0;
     for (count, entry) in WalkDir::new(source).into_iter().enumerate() {
         // What we can't read, we can't copy either.
-        let Ok(metadata) = entry.and_then(|entry| entry.metadata()) else { return false };
+        let Ok(metadata) = entry.and_then(|entry| entry.metadata()) else {
+            return false;
+        };
         if metadata.is_file() {
             bytes += metadata.len();
         }
@@ -217,14 +237,22 @@ fn is_small(source: &Path) -> bool {
 /// that file.
 pub(super) fn list_included(checkout: &Checkout, scratch: &Path) -> Result<Vec<IgnoredEntry>> {
     let candidates = [scratch.join(INCLUDE_FILE), checkout.root.join(INCLUDE_FILE)];
-    let Some(patterns) = candidates.into_iter().find(|file| file.is_file()) else { return Ok(Vec::new()) };
+    let Some(patterns) = candidates.into_iter().find(|file| file.is_file()) else {
+        return Ok(Vec::new());
+    };
 
-    let listing = checkout.git.command(["ls-files", "--others", "--ignored", "-z", "--exclude-from"]);
+    let listing = checkout
+        .git
+        .command(["ls-files", "--others", "--ignored", "-z", "--exclude-from"]);
     let named = listing.arg(patterns).list_paths()?;
     let ignored: BTreeSet<RepoPath> = checkout.git.ignored_paths()?.into_iter().collect();
 
     let is_ignored = |path: &RepoPath| ignored.contains(path) || path.parents().any(|dir| ignored.contains(&dir));
-    let entry = |path: RepoPath| IgnoredEntry { source: path.under(&checkout.root), path, treatment: Treatment::Copy };
+    let entry = |path: RepoPath| IgnoredEntry {
+        source: path.under(&checkout.root),
+        path,
+        treatment: Treatment::Copy,
+    };
     // A pattern such as `.env` also matches inside dependencies, and part of an installation is worse than none.
     let is_in_dependency = |path: &RepoPath| {
         path.parents().any(|dir| {
@@ -233,7 +261,9 @@ pub(super) fn list_included(checkout: &Checkout, scratch: &Path) -> Result<Vec<I
         })
     };
 
-    let wanted = named.into_iter().filter(|path| is_ignored(path) && !is_in_dependency(path));
+    let wanted = named
+        .into_iter()
+        .filter(|path| is_ignored(path) && !is_in_dependency(path));
     // Git lists a nested checkout as a directory.
     Ok(wanted.map(entry).filter(|entry| entry.source.is_file()).collect())
 }

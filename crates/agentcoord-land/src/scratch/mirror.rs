@@ -45,7 +45,10 @@ impl Mirror<'_> {
 
         let is_link_to_sources = self.entry.treatment == Treatment::Copy
             && self.entry.source.is_symlink()
-            && self.relocator.relocate_path(&source).is_some_and(|inside| inside != copy && inside.exists());
+            && self
+                .relocator
+                .relocate_path(&source)
+                .is_some_and(|inside| inside != copy && inside.exists());
         if is_link_to_sources {
             self.copy_link(&self.entry.source, &copy)
         } else if self.entry.treatment == Treatment::Link && !source.is_dir() {
@@ -93,8 +96,11 @@ impl Mirror<'_> {
 
             // Git doesn't read a `.gitignore` that's a link.
             let is_linked = self.entry.treatment == Treatment::Link && name != ".gitignore";
-            match if is_linked { self.link(&original, &to.join(&name)) } else { self.copy(&original, &to.join(&name)) }
-            {
+            match if is_linked {
+                self.link(&original, &to.join(&name))
+            } else {
+                self.copy(&original, &to.join(&name))
+            } {
                 // The agent is still working there.
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 done => done?,
@@ -126,7 +132,11 @@ impl Mirror<'_> {
 
         let relocated = if self.may_mention_checkout(from, original) {
             let content = fs::read(from)?;
-            if content.contains(&0) { None } else { self.relocator.relocate_text(&content) }
+            if content.contains(&0) {
+                None
+            } else {
+                self.relocator.relocate_text(&content)
+            }
         } else {
             None
         };
@@ -145,13 +155,24 @@ impl Mirror<'_> {
         if self.entry.treatment == Treatment::Dependency {
             return Ok(modified);
         }
-        Ok(modified.checked_sub(BACKDATING).unwrap_or(modified).max(SystemTime::UNIX_EPOCH + Duration::from_secs(1)))
+        Ok(modified
+            .checked_sub(BACKDATING)
+            .unwrap_or(modified)
+            .max(SystemTime::UNIX_EPOCH + Duration::from_secs(1)))
     }
 
     /// Reading every dependency would be slow, and installers write absolute paths in only a few places.
     fn may_mention_checkout(&self, file: &Path, metadata: &Metadata) -> bool {
-        const DIRECTORIES: [&str; 8] =
-            ["bin", ".bin", "Scripts", "site-packages", "dist-packages", "node_modules", "composer", ".bundle"];
+        const DIRECTORIES: [&str; 8] = [
+            "bin",
+            ".bin",
+            "Scripts",
+            "site-packages",
+            "dist-packages",
+            "node_modules",
+            "composer",
+            ".bundle",
+        ];
         const NAMES: [&str; 2] = ["pyvenv.cfg", "direct_url.json"];
 
         let is_one_of =
@@ -170,7 +191,9 @@ impl Mirror<'_> {
         let target = if stays_inside {
             target.clone()
         } else {
-            self.relocator.relocate_path(&resolve(from)).unwrap_or_else(|| resolve(from))
+            self.relocator
+                .relocate_path(&resolve(from))
+                .unwrap_or_else(|| resolve(from))
         };
 
         if to.read_link().is_ok_and(|existing| existing == target) {

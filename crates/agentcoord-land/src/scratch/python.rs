@@ -25,7 +25,10 @@ pub(super) fn why_not_relocatable(venv: &Path, relocator: &Relocator) -> Option<
     let packages = site_packages(venv);
 
     // In any other layout, putting the project's root on `PYTHONPATH` overrides the installed copy.
-    if installed_snapshots(&packages, relocator).iter().any(|project| project.join("src").is_dir()) {
+    if installed_snapshots(&packages, relocator)
+        .iter()
+        .any(|project| project.join("src").is_dir())
+    {
         return Some("it has an installed copy of the project, which would be tested instead of the sources");
     }
 
@@ -48,16 +51,33 @@ pub(super) fn shadow_installs<'a>(
     provided: impl Iterator<Item = &'a Path>,
     relocator: &Relocator,
 ) -> Vec<PathBuf> {
-    let mut prefixes = [search_path(variables, "VIRTUAL_ENV"), search_path(variables, "CONDA_PREFIX")].concat();
-    prefixes.extend(search_path(variables, "PATH").iter().filter_map(|bin| bin.parent().map(Path::to_owned)));
+    let mut prefixes = [
+        search_path(variables, "VIRTUAL_ENV"),
+        search_path(variables, "CONDA_PREFIX"),
+    ]
+    .concat();
+    prefixes.extend(
+        search_path(variables, "PATH")
+            .iter()
+            .filter_map(|bin| bin.parent().map(Path::to_owned)),
+    );
     prefixes.extend(provided.flat_map(find_environments));
 
     let managed = list_managed_versions(variables);
-    let mut packages =
-        if managed.is_empty() { ask_interpreter(&relocator.scratch) } else { list_user_sites(variables) };
+    let mut packages = if managed.is_empty() {
+        ask_interpreter(&relocator.scratch)
+    } else {
+        list_user_sites(variables)
+    };
     packages.extend(prefixes.iter().chain(&managed).flat_map(|prefix| site_packages(prefix)));
 
-    let import_root = |project: PathBuf| if project.join("src").is_dir() { project.join("src") } else { project };
+    let import_root = |project: PathBuf| {
+        if project.join("src").is_dir() {
+            project.join("src")
+        } else {
+            project
+        }
+    };
     let mut paths = editable_paths(&packages, relocator);
     paths.extend(installed_snapshots(&packages, relocator).into_iter().map(import_root));
     paths.sort();
@@ -71,18 +91,33 @@ fn find_environments(dir: &Path) -> Vec<PathBuf> {
         return vec![dir.to_owned()];
     }
 
-    let below = WalkDir::new(dir).max_depth(MAX_SEARCH_DEPTH).into_iter().take(MAX_SEARCHED_ENTRIES).flatten();
-    below.map(walkdir::DirEntry::into_path).filter(|dir| is_environment(dir)).collect()
+    let below = WalkDir::new(dir)
+        .max_depth(MAX_SEARCH_DEPTH)
+        .into_iter()
+        .take(MAX_SEARCHED_ENTRIES)
+        .flatten();
+    below
+        .map(walkdir::DirEntry::into_path)
+        .filter(|dir| is_environment(dir))
+        .collect()
 }
 
 /// Lists the installations of pyenv, asdf or mise, if `python` is one of their shims. Starting a shim to ask which one
 /// it stands for takes a long time, and every other landing would wait for it.
 fn list_managed_versions(variables: &BTreeMap<OsString, OsString>) -> Vec<PathBuf> {
-    let first = search_path(variables, "PATH").into_iter().find(|dir| dir.join("python").exists());
-    let Some(root) = first.as_deref().filter(|dir| dir.ends_with("shims")).and_then(Path::parent) else {
+    let first = search_path(variables, "PATH")
+        .into_iter()
+        .find(|dir| dir.join("python").exists());
+    let Some(root) = first
+        .as_deref()
+        .filter(|dir| dir.ends_with("shims"))
+        .and_then(Path::parent)
+    else {
         return Vec::new();
     };
-    children(&root.join("versions")).chain(children(&root.join("installs/python"))).collect()
+    children(&root.join("versions"))
+        .chain(children(&root.join("installs/python")))
+        .collect()
 }
 
 /// Lists the directories that `pip install --user` writes to.
@@ -101,7 +136,11 @@ fn ask_interpreter(project: &Path) -> Vec<PathBuf> {
 
     // Without a working interpreter, there's nothing to override.
     let ask = |python| {
-        Git::at(project).tool(python, ["-B", "-c", SCRIPT]).until(&Interrupt::after(INTERPRETER_LIMIT)).text().ok()
+        Git::at(project)
+            .tool(python, ["-B", "-c", SCRIPT])
+            .until(&Interrupt::after(INTERPRETER_LIMIT))
+            .text()
+            .ok()
     };
     let output = ask("python").or_else(|| ask("python3")).unwrap_or_default();
     output.lines().map(PathBuf::from).collect()
@@ -114,10 +153,18 @@ fn installed_snapshots(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathB
         let origin: serde_json::Value = serde_json::from_slice(&json).ok()?;
         let source = PathBuf::from(origin["url"].as_str()?.strip_prefix("file://")?.replace("%20", " "));
 
-        let source = if source.starts_with(&relocator.scratch) { source } else { relocator.relocate_path(&source)? };
+        let source = if source.starts_with(&relocator.scratch) {
+            source
+        } else {
+            relocator.relocate_path(&source)?
+        };
         (origin["dir_info"]["editable"] != true && source.is_dir()).then_some(source)
     };
-    packages.iter().flat_map(|dir| children(dir)).filter_map(source_of).collect()
+    packages
+        .iter()
+        .flat_map(|dir| children(dir))
+        .filter_map(source_of)
+        .collect()
 }
 
 /// Lists the relocated directories that editable installs import from.
@@ -129,7 +176,11 @@ fn editable_paths(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathBuf> {
         let text = || std::fs::read_to_string(&file).unwrap_or_default();
 
         if name.ends_with(".pth") {
-            paths.extend(text().lines().filter_map(|line| relocator.relocate_path(Path::new(line.trim()))));
+            paths.extend(
+                text()
+                    .lines()
+                    .filter_map(|line| relocator.relocate_path(Path::new(line.trim()))),
+            );
         } else if name.contains("editable") && name.ends_with(".py") {
             // An import hook, which maps each package to its directory in a string literal.
             let text = text();
@@ -142,8 +193,13 @@ fn editable_paths(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathBuf> {
 }
 
 fn site_packages(prefix: &Path) -> Vec<PathBuf> {
-    let is_python = |dir: &PathBuf| dir.file_name().is_some_and(|name| name.to_string_lossy().starts_with("py"));
-    let libraries = children(&prefix.join("lib")).filter(is_python).chain([prefix.join("Lib")]);
+    let is_python = |dir: &PathBuf| {
+        dir.file_name()
+            .is_some_and(|name| name.to_string_lossy().starts_with("py"))
+    };
+    let libraries = children(&prefix.join("lib"))
+        .filter(is_python)
+        .chain([prefix.join("Lib")]);
     libraries
         .flat_map(|dir| [dir.join("site-packages"), dir.join("dist-packages")])
         .filter(|dir| dir.is_dir())
@@ -152,5 +208,9 @@ fn site_packages(prefix: &Path) -> Vec<PathBuf> {
 
 /// Python can't import from a directory that we can't read, so such a directory counts as empty.
 fn children(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
-    std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path())
+    std::fs::read_dir(dir)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path())
 }

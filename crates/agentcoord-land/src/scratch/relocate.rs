@@ -8,8 +8,14 @@ use agentcoord_git::{Checkout, checkout_roots};
 use agentcoord_system::files::real;
 
 /// The variables through which tools find code.
-const SEARCH_PATHS: [&str; 6] =
-    ["PATH", "PYTHONPATH", "NODE_PATH", "VIRTUAL_ENV", "UV_PROJECT_ENVIRONMENT", "CARGO_TARGET_DIR"];
+const SEARCH_PATHS: [&str; 6] = [
+    "PATH",
+    "PYTHONPATH",
+    "NODE_PATH",
+    "VIRTUAL_ENV",
+    "UV_PROJECT_ENVIRONMENT",
+    "CARGO_TARGET_DIR",
+];
 
 #[derive(Debug)]
 pub(super) struct Relocator {
@@ -25,7 +31,10 @@ impl Relocator {
             roots.push(checkout.root.clone());
         }
         roots.sort_by_key(|root| std::cmp::Reverse(root.as_os_str().len()));
-        Self { roots, scratch: scratch.to_owned() }
+        Self {
+            roots,
+            scratch: scratch.to_owned(),
+        }
     }
 
     pub(super) fn roots(&self) -> &[PathBuf] {
@@ -39,7 +48,9 @@ impl Relocator {
         }
 
         let split = |path: PathBuf| {
-            self.roots.iter().find_map(|root| Some((root.as_path(), path.strip_prefix(root).ok()?.to_owned())))
+            self.roots
+                .iter()
+                .find_map(|root| Some((root.as_path(), path.strip_prefix(root).ok()?.to_owned())))
         };
         let (root, rest) = split(normalize(path)).or_else(|| split(real(path).ok()?))?;
         (!rest.starts_with(".git")).then_some((root, rest))
@@ -47,19 +58,25 @@ impl Relocator {
 
     /// Returns the counterpart of a path in the scratch worktree, if it leads into a checkout.
     pub(super) fn relocate_path(&self, path: &Path) -> Option<PathBuf> {
-        self.split(path).map(|(_, rest)| self.scratch.components().chain(rest.components()).collect())
+        self.split(path)
+            .map(|(_, rest)| self.scratch.components().chain(rest.components()).collect())
     }
 
     /// Returns a text with every checkout's root replaced, if it mentions any.
     pub(super) fn relocate_text(&self, text: &[u8]) -> Option<Vec<u8>> {
         let continues_path = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.".contains(byte) || !byte.is_ascii();
         let root_at = |at: usize| {
-            self.roots.iter().map(|root| root.as_os_str().as_encoded_bytes()).find(|root| {
-                let Some(rest) = text[at..].strip_prefix(*root) else { return false };
-                let is_whole =
-                    !rest.first().is_some_and(continues_path) && !text[..at].last().is_some_and(continues_path);
-                is_whole && !rest.starts_with(b"/.git/")
-            })
+            self.roots
+                .iter()
+                .map(|root| root.as_os_str().as_encoded_bytes())
+                .find(|root| {
+                    let Some(rest) = text[at..].strip_prefix(*root) else {
+                        return false;
+                    };
+                    let is_whole =
+                        !rest.first().is_some_and(continues_path) && !text[..at].last().is_some_and(continues_path);
+                    is_whole && !rest.starts_with(b"/.git/")
+                })
         };
         let first_byte = *self.roots.first()?.as_os_str().as_encoded_bytes().first()?;
 
@@ -81,7 +98,10 @@ impl Relocator {
     pub(super) fn relocate_variables(&self, variables: &BTreeMap<OsString, OsString>) -> BTreeMap<OsString, OsString> {
         let relocate = |name: &str| {
             let old = search_path(variables, name);
-            let new: Vec<PathBuf> = old.iter().map(|dir| self.relocate_path(dir).unwrap_or(dir.clone())).collect();
+            let new: Vec<PathBuf> = old
+                .iter()
+                .map(|dir| self.relocate_path(dir).unwrap_or(dir.clone()))
+                .collect();
             let value = std::env::join_paths(&new).ok()?;
             (new != old).then(|| (name.into(), value))
         };
@@ -98,9 +118,16 @@ impl Relocator {
 /// Splits a variable such as `PATH` into its entries.
 pub(super) fn search_path(variables: &BTreeMap<OsString, OsString>, name: &str) -> Vec<PathBuf> {
     // Windows calls it `Path`.
-    let any_case = || variables.iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, value)| value);
+    let any_case = || {
+        variables
+            .iter()
+            .find(|(known, _)| known.eq_ignore_ascii_case(name))
+            .map(|(_, value)| value)
+    };
     let value = variables.get(OsStr::new(name)).or_else(any_case);
-    value.map(|value| std::env::split_paths(value).collect()).unwrap_or_default()
+    value
+        .map(|value| std::env::split_paths(value).collect())
+        .unwrap_or_default()
 }
 
 /// Resolves `.` and `..` without looking at the disk.
@@ -123,12 +150,24 @@ mod tests {
     #[test]
     fn only_whole_roots_are_replaced_and_the_innermost_wins() {
         let roots = ["/src/app/.trees/b", "/src/app"].map(PathBuf::from).to_vec();
-        let relocator = Relocator { roots, scratch: "/scratch".into() };
-        let relocate =
-            |text: &str| relocator.relocate_text(text.as_bytes()).and_then(|new| String::from_utf8(new).ok());
+        let relocator = Relocator {
+            roots,
+            scratch: "/scratch".into(),
+        };
+        let relocate = |text: &str| {
+            relocator
+                .relocate_text(text.as_bytes())
+                .and_then(|new| String::from_utf8(new).ok())
+        };
 
-        assert_eq!(relocate("#!/src/app/.venv/python\n").as_deref(), Some("#!/scratch/.venv/python\n"));
-        assert_eq!(relocate("'/src/app/.trees/b/x':/src/app").as_deref(), Some("'/scratch/x':/scratch"));
+        assert_eq!(
+            relocate("#!/src/app/.venv/python\n").as_deref(),
+            Some("#!/scratch/.venv/python\n")
+        );
+        assert_eq!(
+            relocate("'/src/app/.trees/b/x':/src/app").as_deref(),
+            Some("'/scratch/x':/scratch")
+        );
         assert_eq!(relocate("/src/app2 /usr/src/app /src/app/.git/x"), None);
     }
 }

@@ -57,7 +57,10 @@ impl ScratchSettings {
 
 /// Returns whether a pattern matches a path or a directory above it.
 pub(super) fn matches(patterns: impl IntoIterator<Item = impl AsRef<str>>, path: &RepoPath) -> bool {
-    let options = MatchOptions { require_literal_separator: true, ..MatchOptions::new() };
+    let options = MatchOptions {
+        require_literal_separator: true,
+        ..MatchOptions::new()
+    };
 
     patterns.into_iter().any(|pattern| {
         let pattern = pattern.as_ref().trim_end_matches('/');
@@ -66,7 +69,11 @@ pub(super) fn matches(patterns: impl IntoIterator<Item = impl AsRef<str>>, path:
         let glob = Pattern::new(pattern).ok();
 
         path.parents().chain([path.clone()]).any(|path| {
-            let text = if is_anchored { path.to_string() } else { path.file_name() };
+            let text = if is_anchored {
+                path.to_string()
+            } else {
+                path.file_name()
+            };
             text == pattern || glob.as_ref().is_some_and(|glob| glob.matches_with(&text, options))
         })
     })

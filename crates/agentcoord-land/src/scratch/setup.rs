@@ -55,8 +55,9 @@ const RUNTIME_CACHES: [&str; 6] = ["__pycache__", ".cache", ".tmp", ".vite", ".v
 
 /// Suggests a setup command for the project at `root`, based on its lockfiles.
 pub fn suggest_setup(root: &Path) -> Option<String> {
-    let installers =
-        INSTALLERS.iter().filter_map(|lockfiles| lockfiles.iter().find(|(name, _)| root.join(name).exists()));
+    let installers = INSTALLERS
+        .iter()
+        .filter_map(|lockfiles| lockfiles.iter().find(|(name, _)| root.join(name).exists()));
     let commands: Vec<&str> = installers.map(|(_, command)| *command).collect();
     (!commands.is_empty()).then(|| commands.join(" && "))
 }
@@ -69,7 +70,9 @@ pub(super) fn is_manifest(path: &RepoPath) -> bool {
         && (name.contains("requirements") || name.contains("constraints") || is_in("requirements"));
 
     MANIFESTS.contains(&name.as_str())
-        || [".lock", ".lockb", ".gemspec"].iter().any(|extension| name.ends_with(extension))
+        || [".lock", ".lockb", ".gemspec"]
+            .iter()
+            .any(|extension| name.ends_with(extension))
         || name.contains("-lock.")
         || is_requirements
         || name.ends_with(".patch") && is_in("patches")
@@ -81,7 +84,10 @@ pub(super) fn has_local_package_copies(node_modules: &Path) -> bool {
     let is_local = |reference: &str, marker: &str| reference.contains(marker) && !reference.contains(".tgz");
 
     // Other package managers have neither of these.
-    let mut store = std::fs::read_dir(node_modules.join(".pnpm")).into_iter().flatten().flatten();
+    let mut store = std::fs::read_dir(node_modules.join(".pnpm"))
+        .into_iter()
+        .flatten()
+        .flatten();
     let integrity = std::fs::read_to_string(node_modules.join(".yarn-integrity")).unwrap_or_default();
     store.any(|package| is_local(&package.file_name().to_string_lossy(), "file+"))
         || integrity.lines().any(|line| is_local(line, "@file:"))
@@ -112,7 +118,11 @@ pub(super) struct Installation {
 
 impl Installation {
     pub(super) fn record(root: &Path, inputs: String, paths: Vec<RepoPath>) -> Self {
-        Self { inputs, contents: hash_contents(root, &paths), paths }
+        Self {
+            inputs,
+            contents: hash_contents(root, &paths),
+            paths,
+        }
     }
 
     /// Returns whether it was made from the same inputs, and no check has changed it since.
@@ -123,14 +133,26 @@ impl Installation {
 
 fn hash_contents(root: &Path, paths: &[RepoPath]) -> String {
     let walk = |path: &RepoPath| {
-        let entries = WalkDir::new(path.under(root)).follow_root_links(false).sort_by_file_name().into_iter();
+        let entries = WalkDir::new(path.under(root))
+            .follow_root_links(false)
+            .sort_by_file_name()
+            .into_iter();
         entries.filter_entry(|entry| !RUNTIME_CACHES.iter().any(|cache| entry.file_name() == *cache))
     };
 
     // A file that can't be read drops out, which changes the hash.
-    let files = paths.iter().flat_map(walk).flatten().filter(|entry| !entry.file_type().is_dir());
+    let files = paths
+        .iter()
+        .flat_map(walk)
+        .flatten()
+        .filter(|entry| !entry.file_type().is_dir());
     digest(files.filter_map(|file| {
         let metadata = file.metadata().ok()?;
-        Some(format!("{:?} {} {:?}", file.path(), metadata.len(), metadata.modified().ok()?))
+        Some(format!(
+            "{:?} {} {:?}",
+            file.path(),
+            metadata.len(),
+            metadata.modified().ok()?
+        ))
     }))
 }

@@ -59,7 +59,9 @@ impl Submodules<'_> {
             }
 
             let is_wanted = !matches(&self.settings.skip, &path)
-                && self.only_those_of.is_none_or(|root| path.under(root).join(".git").exists());
+                && self
+                    .only_those_of
+                    .is_none_or(|root| path.under(root).join(".git").exists());
             if !is_wanted || !self.check_out(parent, gitlink, &path)? {
                 empty_directory(&dir)?;
             }
@@ -70,7 +72,9 @@ impl Submodules<'_> {
     /// Returns false if the submodule has to stay empty.
     fn check_out(&mut self, parent: &Superproject, gitlink: &TreeEntry, path: &RepoPath) -> Result<bool> {
         let dir = path.under(self.scratch);
-        let git = (self.git_at)(&dir).with_env("GIT_DIR", dir.join(".git")).with_env("GIT_WORK_TREE", &dir);
+        let git = (self.git_at)(&dir)
+            .with_env("GIT_DIR", dir.join(".git"))
+            .with_env("GIT_WORK_TREE", &dir);
         let commit = gitlink.id.as_str();
 
         let declaration = find_declaration(parent, &gitlink.path)?;
@@ -95,10 +99,15 @@ impl Submodules<'_> {
             match self.download(&git, &dir, declaration, commit) {
                 Ok(()) => {}
                 Err(LandError::Git(GitError::Failed { .. })) if is_new => {
-                    return Err(LandError::UnpublishedSubmodule { path: path.clone(), commit: commit.to_owned() });
+                    return Err(LandError::UnpublishedSubmodule {
+                        path: path.clone(),
+                        commit: commit.to_owned(),
+                    });
                 }
                 Err(LandError::Git(GitError::Failed { message, .. })) => {
-                    self.notes.push(format!("submodule {path} was left empty, because fetching it failed: {message}"));
+                    self.notes.push(format!(
+                        "submodule {path} was left empty, because fetching it failed: {message}"
+                    ));
                     return Ok(false);
                 }
                 Err(error) => return Err(error),
@@ -108,13 +117,22 @@ impl Submodules<'_> {
         if is_available {
             copy_tags(&git, &clones);
         }
-        git.command(["read-tree", "--reset", "-u", "--no-recurse-submodules", commit]).until(self.interrupt).run()?;
+        git.command(["read-tree", "--reset", "-u", "--no-recurse-submodules", commit])
+            .until(self.interrupt)
+            .run()?;
         git.command(["update-ref", "--no-deref", "HEAD", commit]).run()?;
         self.checked_out.push(path.clone());
 
         let files = git.list_tree(commit)?;
         let url = declaration.map(|declaration| declaration.url).unwrap_or_default();
-        let nested = Superproject { git, prefix: path.clone(), clones, url, tree: commit.to_owned(), base: None };
+        let nested = Superproject {
+            git,
+            prefix: path.clone(),
+            clones,
+            url,
+            tree: commit.to_owned(),
+            base: None,
+        };
         self.check_out_all(&nested, &files)?;
         Ok(true)
     }
@@ -122,7 +140,12 @@ impl Submodules<'_> {
     fn find_clones(&self, parent: &Superproject, path: &RepoPath, declaration: Option<&Declaration>) -> Vec<PathBuf> {
         let mut clones: Vec<PathBuf> = self.roots.iter().map(|root| path.under(root).join(".git")).collect();
         if let Some(declaration) = declaration {
-            clones.extend(parent.clones.iter().map(|git_dir| git_dir.join("modules").join(&declaration.name)));
+            clones.extend(
+                parent
+                    .clones
+                    .iter()
+                    .map(|git_dir| git_dir.join("modules").join(&declaration.name)),
+            );
         }
         clones.retain(|git_dir| git_dir.join("objects").is_dir());
         clones
@@ -137,7 +160,10 @@ impl Submodules<'_> {
             init_repository(git, commit)?;
         }
 
-        let git = git.with_env("GIT_PROTOCOL_FROM_USER", if declaration.is_url_trusted { "1" } else { "0" });
+        let git = git.with_env(
+            "GIT_PROTOCOL_FROM_USER",
+            if declaration.is_url_trusted { "1" } else { "0" },
+        );
         let fetch = |refspecs: &[&str]| {
             let fetch = git.command(["fetch", "--quiet", "--no-recurse-submodules", "--", &declaration.url]);
             fetch.args(refspecs).until(self.interrupt).run()
@@ -154,28 +180,49 @@ impl Submodules<'_> {
 
 /// Creates a repository that uses the same hash function as `commit`.
 fn init_repository(git: &Git, commit: &str) -> Result<()> {
-    let format = if commit.len() == 64 { "--object-format=sha256" } else { "--object-format=sha1" };
+    let format = if commit.len() == 64 {
+        "--object-format=sha256"
+    } else {
+        "--object-format=sha1"
+    };
     git.command(["init", "--quiet", "--template=", format]).run()?;
     Ok(())
 }
 
 fn find_declaration(parent: &Superproject, path: &RepoPath) -> Result<Option<Declaration>> {
-    let Some(blob) = parent.git.find_object(&parent.tree, &RepoPath::new(".gitmodules"))? else { return Ok(None) };
-    let listing = parent.git.command(["config", "-z", "--list", "--blob", blob.as_str()]).run()?;
-    let settings: Vec<String> =
-        split_nul(&listing).map(|record| String::from_utf8_lossy(record).into_owned()).collect();
+    let Some(blob) = parent.git.find_object(&parent.tree, &RepoPath::new(".gitmodules"))? else {
+        return Ok(None);
+    };
+    let listing = parent
+        .git
+        .command(["config", "-z", "--list", "--blob", blob.as_str()])
+        .run()?;
+    let settings: Vec<String> = split_nul(&listing)
+        .map(|record| String::from_utf8_lossy(record).into_owned())
+        .collect();
 
     let path_setting = format!(".path\n{path}");
-    let name = settings.iter().find_map(|record| record.strip_prefix("submodule.")?.strip_suffix(&path_setting));
-    let Some(name) = name.filter(|name| !name.contains("..")) else { return Ok(None) };
-    let value =
-        |key: &str| settings.iter().find_map(|record| record.strip_prefix(&format!("submodule.{name}.{key}\n")));
+    let name = settings
+        .iter()
+        .find_map(|record| record.strip_prefix("submodule.")?.strip_suffix(&path_setting));
+    let Some(name) = name.filter(|name| !name.contains("..")) else {
+        return Ok(None);
+    };
+    let value = |key: &str| {
+        settings
+            .iter()
+            .find_map(|record| record.strip_prefix(&format!("submodule.{name}.{key}\n")))
+    };
 
     let own_url = parent.git.config(&format!("submodule.{name}.url"))?;
     let is_url_trusted = own_url.is_some();
     let url = own_url.or_else(|| Some(resolve_url(&parent.url, value("url")?)));
     let url = url.filter(|_| value("update") != Some("none"));
-    Ok(url.map(|url| Declaration { name: name.to_owned(), url, is_url_trusted }))
+    Ok(url.map(|url| Declaration {
+        name: name.to_owned(),
+        url,
+        is_url_trusted,
+    }))
 }
 
 /// Resolves a URL such as `../lib.git` against the superproject's.
@@ -196,19 +243,29 @@ fn resolve_url(base: &str, url: &str) -> String {
 
 /// Returns whether a clone has seen a commit on its remote.
 fn is_published(clone: &Path, commit: &str) -> bool {
-    let git = Git::at(clone).with_env("GIT_DIR", clone).with_env("GIT_WORK_TREE", clone);
+    let git = Git::at(clone)
+        .with_env("GIT_DIR", clone)
+        .with_env("GIT_WORK_TREE", clone);
     // This fails if the clone doesn't have the commit at all.
-    let containing = git.command(["for-each-ref", "--count=1", "--contains", commit, "refs/remotes"]).run();
+    let containing = git
+        .command(["for-each-ref", "--count=1", "--contains", commit, "refs/remotes"])
+        .run();
     containing.is_ok_and(|refs| !refs.is_empty())
 }
 
 fn borrow_objects(dir: &Path, clones: &[PathBuf]) -> std::io::Result<()> {
     let line = |clone: &PathBuf| [clone.join("objects").as_os_str().as_encoded_bytes(), b"\n"].concat();
-    std::fs::write(dir.join(".git/objects/info/alternates"), clones.iter().flat_map(line).collect::<Vec<u8>>())?;
+    std::fs::write(
+        dir.join(".git/objects/info/alternates"),
+        clones.iter().flat_map(line).collect::<Vec<u8>>(),
+    )?;
 
     // Without the boundaries of shallow clones, git would look for history that isn't there.
-    let shallow: Vec<u8> =
-        clones.iter().filter_map(|clone| std::fs::read(clone.join("shallow")).ok()).flatten().collect();
+    let shallow: Vec<u8> = clones
+        .iter()
+        .filter_map(|clone| std::fs::read(clone.join("shallow")).ok())
+        .flatten()
+        .collect();
     if shallow.is_empty() {
         mirror::remove(&dir.join(".git/shallow"))
     } else {
@@ -220,7 +277,8 @@ fn borrow_objects(dir: &Path, clones: &[PathBuf]) -> std::io::Result<()> {
 fn copy_tags(git: &Git, clones: &[PathBuf]) {
     let fetch = |clone: &PathBuf| {
         let fetch =
-            git.with_config(&["protocol.file.allow=always"]).command(["fetch", "--quiet", "--no-recurse-submodules"]);
+            git.with_config(&["protocol.file.allow=always"])
+                .command(["fetch", "--quiet", "--no-recurse-submodules"]);
         fetch.arg(clone).arg("+refs/tags/*:refs/tags/*").run().is_ok()
     };
     if !clones.iter().any(fetch) {
@@ -229,7 +287,9 @@ fn copy_tags(git: &Git, clones: &[PathBuf]) {
 }
 
 fn empty_directory(dir: &Path) -> Result<()> {
-    mirror::remove(dir).and_then(|()| std::fs::create_dir(dir)).map_err(LandError::io("empty", dir))
+    mirror::remove(dir)
+        .and_then(|()| std::fs::create_dir(dir))
+        .map_err(LandError::io("empty", dir))
 }
 
 #[cfg(test)]
@@ -238,8 +298,14 @@ mod tests {
 
     #[test]
     fn relative_urls_start_from_the_superproject() {
-        assert_eq!(resolve_url("https://example.com/acme/app.git", "../lib.git"), "https://example.com/acme/lib.git");
-        assert_eq!(resolve_url("git@example.com:acme/app", "../../other/lib"), "git@example.com:other/lib");
+        assert_eq!(
+            resolve_url("https://example.com/acme/app.git", "../lib.git"),
+            "https://example.com/acme/lib.git"
+        );
+        assert_eq!(
+            resolve_url("git@example.com:acme/app", "../../other/lib"),
+            "git@example.com:other/lib"
+        );
         assert_eq!(resolve_url("/srv/app/", "./lib"), "/srv/app/lib");
         assert_eq!(resolve_url("/srv/app", "/srv/lib"), "/srv/lib");
     }

@@ -44,19 +44,32 @@ impl<'a> TrackedFiles<'a> {
         entries: Vec<TreeEntry>,
     ) -> Self {
         let modes = entries.iter().map(|entry| (entry.path.clone(), entry.mode)).collect();
-        Self { checkout, worktree, purpose, settings, entries, modes }
+        Self {
+            checkout,
+            worktree,
+            purpose,
+            settings,
+            entries,
+            modes,
+        }
     }
 
     /// Returns whether the tree has something at or below a path.
     pub(super) fn occupies(&self, path: &RepoPath) -> bool {
         // Names such as `a.txt` sort between `a` and `a/b`.
-        let mut similar = self.modes.range(path..).take_while(|(own, _)| own.as_bytes().starts_with(path.as_bytes()));
+        let mut similar = self
+            .modes
+            .range(path..)
+            .take_while(|(own, _)| own.as_bytes().starts_with(path.as_bytes()));
         similar.any(|(own, _)| own.starts_with(path))
     }
 
     /// Hashes what determines how files are written, beyond their own content.
     pub(super) fn hash_filters(&self) -> String {
-        let attributes = self.entries.iter().filter(|entry| entry.path.file_name() == ".gitattributes");
+        let attributes = self
+            .entries
+            .iter()
+            .filter(|entry| entry.path.file_name() == ".gitattributes");
         let parts = attributes.flat_map(|entry| [entry.path.as_bytes(), entry.id.as_str().as_bytes()]);
         digest(parts.chain([if self.has_lfs_content() { b"1" } else { b"0" }.as_slice()]))
     }
@@ -71,8 +84,9 @@ impl<'a> TrackedFiles<'a> {
     pub(super) fn remove_old_submodules(&self, submodules: &[RepoPath]) -> Result<()> {
         let is_submodule = |path: &RepoPath| self.modes.get(path) == Some(&Mode::Submodule);
 
-        for path in
-            submodules.iter().filter(|path| !is_submodule(path) && !path.parents().any(|dir| is_submodule(&dir)))
+        for path in submodules
+            .iter()
+            .filter(|path| !is_submodule(path) && !path.parents().any(|dir| is_submodule(&dir)))
         {
             let dir = path.under(&self.worktree.root);
             if mirror::create_parents(&self.worktree.root, path).map_err(LandError::io("remove", &dir))? {
@@ -83,7 +97,9 @@ impl<'a> TrackedFiles<'a> {
     }
 
     pub(super) fn write(&self, contents: Contents<'_>, interrupt: &Interrupt) -> Result<()> {
-        let mut git = self.git_at(&self.worktree.root).with_env("GIT_WORK_TREE", &self.worktree.root);
+        let mut git = self
+            .git_at(&self.worktree.root)
+            .with_env("GIT_WORK_TREE", &self.worktree.root);
         if self.is_landing() {
             git = git.with_config(&["core.sparseCheckout=false"]);
         } else {
@@ -112,15 +128,25 @@ impl<'a> TrackedFiles<'a> {
             return Ok(Default::default());
         }
 
-        let Checkout { git, common_dir, root, .. } = self.checkout;
+        let Checkout {
+            git, common_dir, root, ..
+        } = self.checkout;
         let main_root = common_dir.parent().unwrap_or(root);
         let project = Superproject {
             git: git.clone(),
             prefix: RepoPath::default(),
-            clones: std::iter::once(common_dir.clone()).chain(self.checkout.linked_git_dirs()).collect(),
-            url: git.config("remote.origin.url")?.unwrap_or_else(|| main_root.display().to_string()),
+            clones: std::iter::once(common_dir.clone())
+                .chain(self.checkout.linked_git_dirs())
+                .collect(),
+            url: git
+                .config("remote.origin.url")?
+                .unwrap_or_else(|| main_root.display().to_string()),
             tree: contents.tree.to_string(),
-            base: if let Purpose::Landing(base) = self.purpose { Some(base.to_string()) } else { None },
+            base: if let Purpose::Landing(base) = self.purpose {
+                Some(base.to_string())
+            } else {
+                None
+            },
         };
 
         let mut submodules = Submodules {
@@ -161,15 +187,24 @@ impl<'a> TrackedFiles<'a> {
             if keeps_caches {
                 patterns.extend(DEFAULT_CACHES.map(OsString::from));
                 patterns.extend(
-                    lookalikes.iter().filter_map(pattern).map(|dir| [OsString::from("!"), dir].join(OsStr::new(""))),
+                    lookalikes
+                        .iter()
+                        .filter_map(pattern)
+                        .map(|dir| [OsString::from("!"), dir].join(OsStr::new(""))),
                 );
                 patterns.extend(self.settings.cache.iter().map(OsString::from));
             }
             patterns.extend(kept.iter().filter_map(pattern));
 
             let dir = repository.under(&self.worktree.root);
-            let clean = self.git_at(&dir).with_env("GIT_WORK_TREE", &dir).command(["clean", "-ffdxq"]);
-            clean.args(patterns.into_iter().flat_map(|pattern| ["-e".into(), pattern])).until(interrupt).run()?;
+            let clean = self
+                .git_at(&dir)
+                .with_env("GIT_WORK_TREE", &dir)
+                .command(["clean", "-ffdxq"]);
+            clean
+                .args(patterns.into_iter().flat_map(|pattern| ["-e".into(), pattern]))
+                .until(interrupt)
+                .run()?;
         }
         Ok(())
     }
@@ -201,7 +236,9 @@ impl<'a> TrackedFiles<'a> {
         let settings = self.worktree.git_dir.join(WORKTREE_SETTINGS[0]);
         if settings.exists() {
             let unset = self.checkout.git.command(["config", "--file"]).arg(settings);
-            unset.args(["--unset-all", "core.worktree"]).run_accepting(|code| code == 0 || code == 5)?;
+            unset
+                .args(["--unset-all", "core.worktree"])
+                .run_accepting(|code| code == 0 || code == 5)?;
         }
         Ok(())
     }

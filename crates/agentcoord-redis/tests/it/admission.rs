@@ -15,7 +15,13 @@ async fn first_call(server: &Server, desk: &Desk, change: impl Fn(&mut agentcoor
     let mut admission = desk.admission.clone();
     change(&mut admission);
     let other = Desk::open(server, &desk.namespace, admission);
-    other.send(&agentcoord_core::op::Actor::System, agentcoord_core::agent::Tick { most: 1 }).await.map(drop)
+    other
+        .send(
+            &agentcoord_core::op::Actor::System,
+            agentcoord_core::agent::Tick { most: 1 },
+        )
+        .await
+        .map(drop)
 }
 
 #[tokio::test]
@@ -41,13 +47,25 @@ async fn an_open_connection_is_fenced_when_the_epoch_is_raised() {
     let desk = Desk::found(&server).await;
     let (ann, _) = desk.register("ann").await;
     let (from, to) = (desk.admission.epoch, Epoch(9));
-    let seen = Meta::new(from, &desk.admission.instance, &desk.admission.generation, &desk.admission.owner);
-    let wanted = Meta { epoch: to, run: desk.admission.run_id.clone(), ..seen.clone() };
+    let seen = Meta::new(
+        from,
+        &desk.admission.instance,
+        &desk.admission.generation,
+        &desk.admission.owner,
+    );
+    let wanted = Meta {
+        epoch: to,
+        run: desk.admission.run_id.clone(),
+        ..seen.clone()
+    };
     let meta = raise(&server.url(), &desk.namespace, &seen, &wanted, Deadlines::default()).await;
     assert_eq!(meta.unwrap().epoch, to);
     let digest = server.digest().await;
     let error = desk.send(&ann, acquire("a")).await.unwrap_err();
-    assert!(matches!(error, Error::Fenced { epoch, .. } if epoch == from), "{error:?}");
+    assert!(
+        matches!(error, Error::Fenced { epoch, .. } if epoch == from),
+        "{error:?}"
+    );
     assert_eq!(error.disposition(), Disposition::Unavailable);
     assert_eq!(server.digest().await, digest);
 }
@@ -57,7 +75,9 @@ async fn a_closed_namespace_takes_nothing() {
     let server = Server::start().await;
     let desk = Desk::found(&server).await;
     let (ann, _) = desk.register("ann").await;
-    let () = server.run(&["HSET", &format!("ac:{{{}}}:meta", desk.namespace), "closed", "1"]).await;
+    let () = server
+        .run(&["HSET", &format!("ac:{{{}}}:meta", desk.namespace), "closed", "1"])
+        .await;
     let error = desk.send(&ann, acquire("a")).await.unwrap_err();
     assert!(matches!(error, Error::Fenced { .. }), "{error:?}");
 }
@@ -117,7 +137,16 @@ async fn a_server_of_another_kind_is_refused() {
     let engine =
         agentcoord_redis::RedisEngine::new(url, "any", desk.admission.clone(), Deadlines::default(), clock).unwrap();
     let error = engine.state().await.unwrap_err();
-    assert!(matches!(error, Error::Refused { policy: "redis_server", .. }), "{error:?}");
+    assert!(
+        matches!(
+            error,
+            Error::Refused {
+                policy: "redis_server",
+                ..
+            }
+        ),
+        "{error:?}"
+    );
 }
 
 #[tokio::test]
@@ -140,7 +169,12 @@ async fn a_lost_answer_is_an_unknown_outcome_and_the_same_request_tells_it() {
     let sleeping = tokio::spawn(async move {
         let mut busy = busy;
         busy.set_response_timeout(std::time::Duration::from_secs(30));
-        let () = redis::cmd("DEBUG").arg("SLEEP").arg(3).query_async(&mut busy).await.unwrap();
+        let () = redis::cmd("DEBUG")
+            .arg("SLEEP")
+            .arg(3)
+            .query_async(&mut busy)
+            .await
+            .unwrap();
     });
     tokio::task::yield_now().await;
     let error = loop {
@@ -163,16 +197,34 @@ async fn a_user_without_a_needed_command_is_told_which_before_anything_is_sent()
     let desk = Desk::found(&server).await;
     let (ann, _) = desk.register("ann").await;
     let keys = format!("~ac:{{{}}}:*", desk.namespace);
-    let () = server.run(&["ACL", "SETUSER", "bob", "on", ">pw", &keys, "resetchannels", "+@all", "-zadd"]).await;
+    let () = server
+        .run(&[
+            "ACL",
+            "SETUSER",
+            "bob",
+            "on",
+            ">pw",
+            &keys,
+            "resetchannels",
+            "+@all",
+            "-zadd",
+        ])
+        .await;
     let url = RedisUrl::parse(&format!("redis://bob:pw@127.0.0.1:{}", server.port)).unwrap();
     let digest = server.digest().await;
     let restricted = Desk::open_at(url.clone(), &desk.namespace, desk.admission.clone());
     let refused = restricted.send(&ann, acquire("a")).await;
-    assert!(matches!(&refused, Err(Error::Refused { reason, .. }) if reason.contains("zadd")), "{refused:?}");
+    assert!(
+        matches!(&refused, Err(Error::Refused { reason, .. }) if reason.contains("zadd")),
+        "{refused:?}"
+    );
     assert_eq!(server.digest().await, digest);
     // Without permission for channels everything works except wake-ups.
     let () = server.run(&["ACL", "SETUSER", "bob", "+zadd"]).await;
-    assert!(matches!(restricted.send(&ann, acquire("a")).await.unwrap(), Acquire::Granted(_)));
+    assert!(matches!(
+        restricted.send(&ann, acquire("a")).await.unwrap(),
+        Acquire::Granted(_)
+    ));
 }
 
 #[tokio::test]
@@ -184,7 +236,16 @@ async fn wrong_password_is_refused_and_not_shown() {
     let other = Desk::open_at(url, &desk.namespace, desk.admission.clone());
     let error = other.engine.state().await.unwrap_err();
     assert!(!format!("{error:?}").contains("s3cret"), "{error:?}");
-    assert!(matches!(&error, Error::Refused { policy: "redis_login", .. }), "{error:?}");
+    assert!(
+        matches!(
+            &error,
+            Error::Refused {
+                policy: "redis_login",
+                ..
+            }
+        ),
+        "{error:?}"
+    );
 }
 
 #[tokio::test]
@@ -194,7 +255,16 @@ async fn tls_to_a_server_without_it_is_a_wrong_address() {
     let url = RedisUrl::parse(&format!("rediss://127.0.0.1:{}", server.port)).unwrap();
     let other = Desk::open_at(url, &desk.namespace, desk.admission.clone());
     let error = other.engine.state().await.unwrap_err();
-    assert!(matches!(&error, Error::Refused { policy: "redis_address", .. }), "{error:?}");
+    assert!(
+        matches!(
+            &error,
+            Error::Refused {
+                policy: "redis_address",
+                ..
+            }
+        ),
+        "{error:?}"
+    );
 }
 
 #[tokio::test]
@@ -206,7 +276,13 @@ async fn function_that_blocks_the_server_can_be_ended_as_the_error_says() {
     let () = server.run(&["CONFIG", "SET", "busy-reply-threshold", "1"]).await;
     let (mut busy, mut person) = (server.connection().await, server.connection().await);
     busy.set_response_timeout(std::time::Duration::from_secs(30));
-    let called = tokio::spawn(async move { redis::cmd("FCALL").arg("slow").arg(0).query_async::<()>(&mut busy).await });
+    let called = tokio::spawn(async move {
+        redis::cmd("FCALL")
+            .arg("slow")
+            .arg(0)
+            .query_async::<()>(&mut busy)
+            .await
+    });
     let reason = loop {
         // Reads are answered until the function has begun.
         match desk.engine.state().await {
@@ -215,8 +291,15 @@ async fn function_that_blocks_the_server_can_be_ended_as_the_error_says() {
             answer => break unavailable(answer),
         }
     };
-    assert!(reason.contains("FUNCTION KILL") && !reason.contains("SCRIPT KILL"), "{reason}");
-    let () = redis::cmd("FUNCTION").arg("KILL").query_async(&mut person).await.unwrap();
+    assert!(
+        reason.contains("FUNCTION KILL") && !reason.contains("SCRIPT KILL"),
+        "{reason}"
+    );
+    let () = redis::cmd("FUNCTION")
+        .arg("KILL")
+        .query_async(&mut person)
+        .await
+        .unwrap();
     called.await.unwrap().unwrap_err();
     desk.engine.state().await.unwrap();
 }

@@ -14,7 +14,10 @@ use agentcoord_testkit::{conformance, differential, lock_model, size};
 use async_trait::async_trait;
 
 /// Long deadlines, because these tests are not about time and the machine may be busy.
-const PATIENT: Deadlines = Deadlines { connect: Duration::from_secs(10), call: Duration::from_secs(20) };
+const PATIENT: Deadlines = Deadlines {
+    connect: Duration::from_secs(10),
+    call: Duration::from_secs(20),
+};
 const NAMESPACE: &str = "conformance";
 
 struct RedisHarness {
@@ -32,7 +35,8 @@ impl RedisHarness {
 
     fn freeze(&self) {
         let wall = self.clock.read().wall.to_string();
-        self.server.command(&["HSET", &format!("ac:{{{NAMESPACE}}}:meta"), "freeze_wall", &wall]);
+        self.server
+            .command(&["HSET", &format!("ac:{{{NAMESPACE}}}:meta"), "freeze_wall", &wall]);
     }
 }
 
@@ -48,11 +52,28 @@ impl Harness for RedisHarness {
         let meta = Meta::new(Epoch(1), Id::random().to_string(), "1", "owner");
         let meta = found(&url, NAMESPACE, &meta, PATIENT).await.unwrap();
         let run_id = server_info(&url, NAMESPACE, PATIENT).await.unwrap().run_id;
-        let Meta { instance, epoch, generation, owner, .. } = meta;
-        let admission = Admission { run_id, instance, epoch, generation, owner };
+        let Meta {
+            instance,
+            epoch,
+            generation,
+            owner,
+            ..
+        } = meta;
+        let admission = Admission {
+            run_id,
+            instance,
+            epoch,
+            generation,
+            owner,
+        };
         let clock = Arc::new(ManualClock::default());
         let engine = Self::open(&server, &admission, &clock);
-        let harness = Self { server, admission, clock, engine };
+        let harness = Self {
+            server,
+            admission,
+            clock,
+            engine,
+        };
         harness.freeze();
         harness
     }
@@ -90,7 +111,10 @@ fn the_scripts_and_the_machine_are_one_meaning() {
                 let moved = async || harness.clock_moved().await;
                 let run = differential::run(harness.engine(), harness.clock(), moved, seed, operations);
                 let report = run.await.unwrap_or_else(|difference| panic!("{variant}: {difference}"));
-                assert!(report.done * 2 > report.operations, "most operations should do something: {report:?}");
+                assert!(
+                    report.done * 2 > report.operations,
+                    "most operations should do something: {report:?}"
+                );
             }
         }
     });

@@ -17,11 +17,17 @@ use agentcoord_core::task::{
 use crate::server::{Desk, Server, acquire, register};
 
 fn tagged(title: &str, tag: &str) -> NewTask {
-    NewTask { tags: vec![tag.to_owned()], ..NewTask::titled(title) }
+    NewTask {
+        tags: vec![tag.to_owned()],
+        ..NewTask::titled(title)
+    }
 }
 
 fn claim(tags: &[&str]) -> ClaimTask {
-    ClaimTask { wait: Some(0), ..ClaimTask::new(tags.iter().map(|tag| (*tag).to_owned()).collect()) }
+    ClaimTask {
+        wait: Some(0),
+        ..ClaimTask::new(tags.iter().map(|tag| (*tag).to_owned()).collect())
+    }
 }
 
 fn claimed(claim: Claim) -> ClaimRef {
@@ -33,12 +39,20 @@ fn claimed(claim: Claim) -> ClaimRef {
 
 async fn create(desk: &Desk, tasks: Vec<NewTask>) {
     for chunk in tasks.chunks(100) {
-        desk.send(&Actor::System, CreateTasks::new(chunk.to_vec())).await.unwrap();
+        desk.send(&Actor::System, CreateTasks::new(chunk.to_vec()))
+            .await
+            .unwrap();
     }
 }
 
 async fn id_of(desk: &Desk, key: &str) -> Id {
-    let bytes = desk.engine.fetch(Table::Task, &[key.to_owned()]).await.unwrap().remove(0).unwrap();
+    let bytes = desk
+        .engine
+        .fetch(Table::Task, &[key.to_owned()])
+        .await
+        .unwrap()
+        .remove(0)
+        .unwrap();
     decode::<TaskRecord>(&bytes, "task").unwrap().id
 }
 
@@ -51,7 +65,9 @@ async fn cost(server: &Server, desk: &Desk, actor: &Actor, body: ClaimTask) -> (
 
 async fn complete(desk: &Desk, actor: &Actor, claim: ClaimRef) {
     let id = id_of(desk, &claim.key).await;
-    desk.send(actor, CompleteTask::new(claim.key, id, claim.token, None)).await.unwrap();
+    desk.send(actor, CompleteTask::new(claim.key, id, claim.token, None))
+        .await
+        .unwrap();
 }
 
 /// Returns the cost of a turn that completes tasks and claims as many.
@@ -75,7 +91,11 @@ async fn a_turn_takes_at_most_fourteen_calls_and_two_for_each_further_task() {
     let server = Server::start().await;
     let desk = Desk::found(&server).await;
     let (ann, _) = desk.register("ann").await;
-    create(&desk, (0..60).map(|n| tagged(&format!("task {n}"), "backend")).collect()).await;
+    create(
+        &desk,
+        (0..60).map(|n| tagged(&format!("task {n}"), "backend")).collect(),
+    )
+    .await;
     for many in [1, 20] {
         let mut claims = Vec::new();
         for _ in 0..many {
@@ -96,7 +116,10 @@ async fn a_claim_costs_the_same_with_ten_thousand_tags_and_tasks_in_the_store() 
     create(&desk, (0..4).map(|n| tagged(&format!("task {n}"), "wanted")).collect()).await;
     let (few, first) = cost(&server, &desk, &ann, claim(&["wanted"])).await;
     let (few_any, second) = cost(&server, &desk, &ann, claim(&[])).await;
-    let many = (0..10_000).map(|n| NewTask { priority: 5, ..tagged("other", &format!("tag {n:05}")) });
+    let many = (0..10_000).map(|n| NewTask {
+        priority: 5,
+        ..tagged("other", &format!("tag {n:05}"))
+    });
     create(&desk, many.collect()).await;
     let (with_many, third) = cost(&server, &desk, &ann, claim(&["wanted"])).await;
     let (any_of_many, _) = cost(&server, &desk, &ann, claim(&[])).await;
@@ -118,7 +141,11 @@ async fn a_claim_costs_the_same_whatever_other_agents_could_do() {
     body.capabilities = vec!["rust".to_owned()];
     let registered = desk.send(&Actor::System, body).await.unwrap();
     let ann = Actor::Session(registered.session);
-    let demanding = |n: usize| NewTask { priority: 5, requires: vec![format!("gpu {n:04}")], ..tagged("other", "a") };
+    let demanding = |n: usize| NewTask {
+        priority: 5,
+        requires: vec![format!("gpu {n:04}")],
+        ..tagged("other", "a")
+    };
     create(&desk, vec![demanding(0), tagged("easy", "a"), tagged("easy", "a")]).await;
     let (few, _) = cost(&server, &desk, &ann, claim(&["a"])).await;
     create(&desk, (1..2_000).map(demanding).collect()).await;
@@ -136,7 +163,10 @@ async fn a_claim_after_an_outage_costs_the_same_however_many_claims_are_overdue(
     for many in [50, 1_000] {
         let desk = Desk::found(&server).await;
         let (ann, _) = desk.register("ann").await;
-        let active = (0..many).map(|_| NewTask { lease: Some(5_000), ..tagged("active", "a") });
+        let active = (0..many).map(|_| NewTask {
+            lease: Some(5_000),
+            ..tagged("active", "a")
+        });
         create(&desk, active.collect()).await;
         for _ in 0..many {
             claimed(desk.send(&ann, claim(&["a"])).await.unwrap());
@@ -180,7 +210,9 @@ async fn cost_of_finding_an_agent_does_not_depend_on_held_locks() {
     let server = Server::start().await;
     let desk = Desk::found(&server).await;
     let (ann, registered) = desk.register("ann").await;
-    let store = Store::new(Arc::new(Desk::open(&server, &desk.namespace, desk.admission.clone()).engine));
+    let store = Store::new(Arc::new(
+        Desk::open(&server, &desk.namespace, desk.admission.clone()).engine,
+    ));
     store.now().await.unwrap();
     let mut costs = Vec::new();
     for name in ["ben", "ted"] {
@@ -188,7 +220,10 @@ async fn cost_of_finding_an_agent_does_not_depend_on_held_locks() {
         let by_name = store.agent_known_as("ann", "").await.unwrap().unwrap();
         let by_id = store.agent(&registered.agent).await.unwrap();
         costs.push(server.calls().await - before);
-        assert_eq!((&by_name.key, &by_name.session, by_name.is_live), (&by_id.key, &registered.session, true));
+        assert_eq!(
+            (&by_name.key, &by_name.session, by_name.is_live),
+            (&by_id.key, &registered.session, true)
+        );
         let (other, _) = desk.register(name).await;
         for holder in [&ann, &other] {
             create(&desk, vec![tagged("a task", "a")]).await;
@@ -206,11 +241,21 @@ async fn a_bulk_create_looks_at_each_empty_line_once() {
     let desk = Desk::found(&server).await;
     let (ann, _) = desk.register("ann").await;
     let tags: Vec<String> = (0..16).map(|tag| format!("tag {tag}")).collect();
-    let many: Vec<_> =
-        (0..100).map(|n| NewTask { tags: tags.clone(), ..NewTask::titled(format!("task {n}")) }).collect();
+    let many: Vec<_> = (0..100)
+        .map(|n| NewTask {
+            tags: tags.clone(),
+            ..NewTask::titled(format!("task {n}"))
+        })
+        .collect();
     let cost = async || {
         let before = server.calls().await;
-        let fresh = many.iter().map(|task| NewTask { id: Id::random(), ..task.clone() }).collect();
+        let fresh = many
+            .iter()
+            .map(|task| NewTask {
+                id: Id::random(),
+                ..task.clone()
+            })
+            .collect();
         create(&desk, fresh).await;
         server.calls().await - before
     };
@@ -233,7 +278,14 @@ async fn a_dependency_of_a_new_task_costs_one_call() {
     let depends_on = parts.iter().map(|part| part.id.to_string()).collect();
     create(&desk, parts).await;
     let before = server.calls().await;
-    create(&desk, vec![NewTask { depends_on, ..NewTask::titled("whole") }]).await;
+    create(
+        &desk,
+        vec![NewTask {
+            depends_on,
+            ..NewTask::titled("whole")
+        }],
+    )
+    .await;
     let calls = server.calls().await - before;
     assert!(calls <= limits::DEPENDENCIES as u64 + 20, "{calls} calls");
 }

@@ -47,6 +47,9 @@ async fn follower_waits_in_the_database_of_the_url() {
         () = blocked(&server, "blocked_clients:1") => {}
     }
     let clients: String = server.run(&["CLIENT", "LIST"]).await;
-    let waiting = clients.lines().find(|client| client.contains(" cmd=xread ")).expect("a client that waits");
+    let waiting = clients
+        .lines()
+        .find(|client| client.contains(" cmd=xread "))
+        .expect("a client that waits");
     assert!(waiting.contains(" db=300 "), "{waiting}");
 }

@@ -30,7 +30,11 @@ impl Server {
         for _ in 0..20 {
             let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
             let directory = tempfile::tempdir().unwrap();
-            let mut server = Self { child: spawn(port, directory.path()), port, directory };
+            let mut server = Self {
+                child: spawn(port, directory.path()),
+                port,
+                directory,
+            };
             if server.is_up().await {
                 return server;
             }
@@ -103,8 +107,24 @@ impl Drop for Server {
 
 fn spawn(port: u16, directory: &Path) -> Child {
     Command::new("redis-server")
-        .args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", "", "--appendonly", "yes"])
-        .args(["--appendfsync", "always", "--enable-debug-command", "local", "--databases", "400"])
+        .args([
+            "--port",
+            &port.to_string(),
+            "--bind",
+            "127.0.0.1",
+            "--save",
+            "",
+            "--appendonly",
+            "yes",
+        ])
+        .args([
+            "--appendfsync",
+            "always",
+            "--enable-debug-command",
+            "local",
+            "--databases",
+            "400",
+        ])
         .arg("--dir")
         .arg(directory)
         .stdout(Stdio::null())
@@ -119,7 +139,12 @@ pub(crate) struct Boot(pub(crate) AtomicU64);
 
 impl Clock for Boot {
     fn read(&self) -> Reading {
-        Reading { wall: 0, own_wall: 0, boot_id: "boot".to_owned(), boot: self.0.load(Ordering::SeqCst) }
+        Reading {
+            wall: 0,
+            own_wall: 0,
+            boot_id: "boot".to_owned(),
+            boot: self.0.load(Ordering::SeqCst),
+        }
     }
 }
 
@@ -144,7 +169,10 @@ impl Desk {
         let namespace = format!("ns-{}", Id::random());
         let meta = Meta::new(Epoch(7), Id::random().to_string(), "1", "owner");
         let meta = found(&url, &namespace, &meta, Deadlines::default()).await.unwrap();
-        let run_id = server_info(&url, &namespace, Deadlines::default()).await.unwrap().run_id;
+        let run_id = server_info(&url, &namespace, Deadlines::default())
+            .await
+            .unwrap()
+            .run_id;
         let admission = Admission {
             run_id,
             instance: meta.instance,
@@ -164,16 +192,34 @@ impl Desk {
     pub(crate) fn open_at(url: RedisUrl, namespace: &str, admission: Admission) -> Self {
         let boot = Arc::new(Boot::default());
         // A busy machine must not fail a test that is not about time.
-        let deadlines = Deadlines { connect: Duration::from_secs(5), ..Deadlines::default() };
+        let deadlines = Deadlines {
+            connect: Duration::from_secs(5),
+            ..Deadlines::default()
+        };
         let engine = RedisEngine::new(url, namespace, admission.clone(), deadlines, boot.clone()).unwrap();
         let (client, next) = (Id::random(), AtomicU64::new(1));
-        Self { engine, namespace: namespace.to_owned(), admission, client, boot, next }
+        Self {
+            engine,
+            namespace: namespace.to_owned(),
+            admission,
+            client,
+            boot,
+            next,
+        }
     }
 
     pub(crate) fn call<V: Verb>(&self, actor: &Actor, body: V) -> Call {
         let request = RequestNo(self.next.fetch_add(1, Ordering::SeqCst));
         let (client, actor) = (self.client.clone(), actor.clone());
-        Call::encode(&Op { epoch: self.admission.epoch, client, request, actor, fence: None, body }).unwrap()
+        Call::encode(&Op {
+            epoch: self.admission.epoch,
+            client,
+            request,
+            actor,
+            fence: None,
+            body,
+        })
+        .unwrap()
     }
 
     pub(crate) async fn send<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {

@@ -14,11 +14,17 @@ async fn conversion_that_fails_can_be_tried_again_at_once() {
     let (url, deadlines) = (RedisUrl::parse(&server.url()).unwrap(), Deadlines::default());
     for _ in 0..2 {
         let found = server_info(&url, "shop", deadlines).await.unwrap();
-        let error = upgrade::upgrade(&url, "shop", &found, deadlines).await.unwrap_err().to_string();
+        let error = upgrade::upgrade(&url, "shop", &found, deadlines)
+            .await
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("lock/"), "{error}");
     }
     for _ in 0..2 {
         let is_deleted = upgrade::forget_earlier(&url, "shop", deadlines).await.unwrap();
-        assert!(!is_deleted, "the namespace is closed, so nothing in it is known to be left over");
+        assert!(
+            !is_deleted,
+            "the namespace is closed, so nothing in it is known to be left over"
+        );
     }
 }

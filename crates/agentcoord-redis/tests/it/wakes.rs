@@ -25,7 +25,10 @@ async fn wakes_at(url: RedisUrl, desk: &Desk) -> (RedisEngine, UnboundedReceiver
 }
 
 async fn next(receiver: &mut UnboundedReceiver<Wake>) -> Wake {
-    tokio::time::timeout(PATIENCE, receiver.recv()).await.expect("a wake-up").expect("the sink lives")
+    tokio::time::timeout(PATIENCE, receiver.recv())
+        .await
+        .expect("a wake-up")
+        .expect("the sink lives")
 }
 
 #[tokio::test]
@@ -36,9 +39,21 @@ async fn a_release_wakes_the_client_that_waits() {
     let (bob, _) = desk.register("bob").await;
     let (wakes, mut receiver) = wakes_of(&server, &desk).await;
     wakes.subscribe(&Channel::Client(desk.client.clone())).await.unwrap();
-    let Acquire::Granted(grant) = desk.send(&ann, acquire("a")).await.unwrap() else { panic!("not granted") };
-    let Acquire::Queued { ticket, .. } = desk.send(&bob, acquire("a")).await.unwrap() else { panic!("not queued") };
-    desk.send(&ann, ReleaseLock { number: grant.number, paths: Vec::new() }).await.unwrap();
+    let Acquire::Granted(grant) = desk.send(&ann, acquire("a")).await.unwrap() else {
+        panic!("not granted")
+    };
+    let Acquire::Queued { ticket, .. } = desk.send(&bob, acquire("a")).await.unwrap() else {
+        panic!("not queued")
+    };
+    desk.send(
+        &ann,
+        ReleaseLock {
+            number: grant.number,
+            paths: Vec::new(),
+        },
+    )
+    .await
+    .unwrap();
     assert_eq!(next(&mut receiver).await, Wake::Topic(ticket.to_string()));
 }
 
@@ -49,7 +64,10 @@ async fn vote_notifies_the_waiter_until_it_unsubscribes() {
     let (ann, _) = desk.register("ann").await;
     let (wakes, mut receiver) = wakes_of(&server, &desk).await;
     for subscribed in [true, false] {
-        let asked = desk.send(&ann, RequestApproval::new("deployment", "to production").seal()).await.unwrap();
+        let asked = desk
+            .send(&ann, RequestApproval::new("deployment", "to production").seal())
+            .await
+            .unwrap();
         let channel = Channel::Approval(asked.key.clone());
         wakes.subscribe(&channel).await.unwrap();
         if !subscribed {
@@ -65,7 +83,10 @@ async fn vote_notifies_the_waiter_until_it_unsubscribes() {
         };
         desk.send(&Actor::Human("eve".into()), vote).await.unwrap();
         if subscribed {
-            assert_eq!(next(&mut receiver).await, Wake::Topic(format!("approval/{}", asked.key)));
+            assert_eq!(
+                next(&mut receiver).await,
+                Wake::Topic(format!("approval/{}", asked.key))
+            );
         }
     }
     // This subscription is confirmed after everything that was published before it.
@@ -83,9 +104,17 @@ async fn broken_connection_wakes_everything_and_the_next_one_has_its_channels() 
     wakes.subscribe(&Channel::Client(desk.client.clone())).await.unwrap();
     let killed: u64 = server.run(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
     assert_eq!(killed, 1);
-    assert_eq!(next(&mut receiver).await, Wake::Everything, "waiting clients read the state again");
+    assert_eq!(
+        next(&mut receiver).await,
+        Wake::Everything,
+        "waiting clients read the state again"
+    );
     wakes.state().await.unwrap();
-    assert_eq!(next(&mut receiver).await, Wake::Everything, "and what was missed meanwhile");
+    assert_eq!(
+        next(&mut receiver).await,
+        Wake::Everything,
+        "and what was missed meanwhile"
+    );
     let channel = format!("ac:{{{}}}:wake:{}", desk.namespace, desk.client);
     let heard: u64 = server.run(&["PUBLISH", &channel, "ticket"]).await;
     assert_eq!(heard, 1);
@@ -109,7 +138,9 @@ async fn engine_that_is_dropped_wakes_everything() {
 async fn user_that_must_not_subscribe_can_wait_without_wake_ups() {
     let server = Server::start().await;
     let desk = Desk::found(&server).await;
-    let () = server.run(&["ACL", "SETUSER", "bob", "on", ">pw", "~*", "resetchannels", "+@all"]).await;
+    let () = server
+        .run(&["ACL", "SETUSER", "bob", "on", ">pw", "~*", "resetchannels", "+@all"])
+        .await;
     let url = RedisUrl::parse(&format!("redis://bob:pw@127.0.0.1:{}", server.port)).unwrap();
     let (wakes, _) = wakes_at(url, &desk).await;
     wakes.subscribe(&Channel::Client(desk.client.clone())).await.unwrap();

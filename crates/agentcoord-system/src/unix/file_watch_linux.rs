@@ -24,8 +24,16 @@ impl FileWatch {
         let inotify = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?;
         let file = id(path)?;
         // Processes keep the file open, so its removal shows as a change of its attributes.
-        inotify::add_watch(&inotify, path, WatchFlags::MODIFY | WatchFlags::ATTRIB | WatchFlags::MOVE_SELF)?;
-        Ok(Self { inotify, path: path.to_owned(), file })
+        inotify::add_watch(
+            &inotify,
+            path,
+            WatchFlags::MODIFY | WatchFlags::ATTRIB | WatchFlags::MOVE_SELF,
+        )?;
+        Ok(Self {
+            inotify,
+            path: path.to_owned(),
+            file,
+        })
     }
 
     /// Takes all notifications.

@@ -35,14 +35,25 @@ impl FileWatch {
             }
         };
         let mut watcher = notify::recommended_watcher(notify).map_err(io::Error::other)?;
-        watcher.watch(path, RecursiveMode::NonRecursive).map_err(io::Error::other)?;
-        Ok(Self { _watcher: watcher, notified, path: path.to_owned(), file })
+        watcher
+            .watch(path, RecursiveMode::NonRecursive)
+            .map_err(io::Error::other)?;
+        Ok(Self {
+            _watcher: watcher,
+            notified,
+            path: path.to_owned(),
+            file,
+        })
     }
 
     /// Takes all notifications.
     pub(super) fn drain(&self) -> Noticed {
         while matches!((&self.notified).read(&mut [0; 1024]), Ok(1..)) {}
-        if id(&self.path).ok() == Some(self.file) { Noticed::Writes } else { Noticed::Removed }
+        if id(&self.path).ok() == Some(self.file) {
+            Noticed::Writes
+        } else {
+            Noticed::Removed
+        }
     }
 }
 

@@ -30,7 +30,10 @@ pub fn open_followed(options: &mut OpenOptions, path: &Path) -> Result<File> {
 }
 
 fn open(options: &mut OpenOptions, flags: OFlags, path: &Path) -> Result<File> {
-    options.mode(0o600).custom_flags((flags | OFlags::NONBLOCK).bits().cast_signed()).open(path)
+    options
+        .mode(0o600)
+        .custom_flags((flags | OFlags::NONBLOCK).bits().cast_signed())
+        .open(path)
 }
 
 /// Returns whether [`open_itself`] has failed because of a symbolic link.
@@ -42,7 +45,10 @@ pub fn is_link_refused(error: &std::io::Error) -> bool {
 /// Opens what locks a directory: the directory itself.
 pub fn open_directory_lock(path: &Path) -> Result<File> {
     let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW;
-    OpenOptions::new().read(true).custom_flags(flags.bits().cast_signed()).open(path)
+    OpenOptions::new()
+        .read(true)
+        .custom_flags(flags.bits().cast_signed())
+        .open(path)
 }
 
 /// Writes the names in a directory to the disk.
@@ -126,7 +132,11 @@ pub fn check_writable(directory: &Path) -> Result<()> {
 /// Returns the free bytes of the disk on which a path lies. A file system without a size has no limit.
 pub fn free_space(path: &Path) -> Result<u64> {
     let disk = statvfs(path)?;
-    Ok(if disk.f_blocks == 0 { u64::MAX } else { disk.f_bavail.saturating_mul(disk.f_frsize) })
+    Ok(if disk.f_blocks == 0 {
+        u64::MAX
+    } else {
+        disk.f_bavail.saturating_mul(disk.f_frsize)
+    })
 }
 
 /// Returns whether a file can be run as a program.

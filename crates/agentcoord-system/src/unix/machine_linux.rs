@@ -53,7 +53,9 @@ pub fn file_clock() -> Duration {
 }
 
 fn line(path: &str) -> String {
-    std::fs::read_to_string(path).map(|text| text.trim().to_owned()).unwrap_or_default()
+    std::fs::read_to_string(path)
+        .map(|text| text.trim().to_owned())
+        .unwrap_or_default()
 }
 
 fn inode(path: &str) -> u64 {
@@ -110,7 +112,12 @@ mod tests {
         for local in [0xEF53, 0x5846_5342, 0x9123_683E, 0x794C_7630, 0x0102_1994] {
             assert_eq!(foreign_name(local), None, "{local:#x}");
         }
-        for (magic, name) in [(0x6573_5546, "FUSE"), (0x0102_1997, "9p"), (0x6969, "NFS"), (0x1234, "0x1234")] {
+        for (magic, name) in [
+            (0x6573_5546, "FUSE"),
+            (0x0102_1997, "9p"),
+            (0x6969, "NFS"),
+            (0x1234, "0x1234"),
+        ] {
             assert!(foreign_name(magic).is_some_and(|found| found.ends_with(name)), "{name}");
         }
     }

@@ -23,7 +23,9 @@ pub fn boot_clock_id() -> String {
 /// Returns the kernel's id of this boot; empty in a sandbox that hides it.
 pub fn boot_id() -> String {
     // The time of the boot would be no id: it changes when the wall clock is set.
-    Ctl::new("kern.bootsessionuuid").and_then(|id| id.value_string()).unwrap_or_default()
+    Ctl::new("kern.bootsessionuuid")
+        .and_then(|id| id.value_string())
+        .unwrap_or_default()
 }
 
 /// Returns the id of this machine; empty in a sandbox that hides it.
@@ -33,7 +35,11 @@ pub fn machine_id() -> String {
 
 /// Returns the size of the memory in bytes; 0 when it is unknown.
 pub fn memory() -> u64 {
-    Ctl::new("hw.memsize").and_then(|size| size.value_string()).ok().and_then(|size| size.parse().ok()).unwrap_or(0)
+    Ctl::new("hw.memsize")
+        .and_then(|size| size.value_string())
+        .ok()
+        .and_then(|size| size.parse().ok())
+        .unwrap_or(0)
 }
 
 /// Returns the id of the space in which process numbers are unique. There is only one.
@@ -51,6 +57,9 @@ pub fn file_clock() -> Duration {
 pub fn foreign_file_system(path: &Path) -> io::Result<Option<String>> {
     let name = statfs(path)?.f_fstypename.map(i8::cast_unsigned);
     let name = name.split(|byte| *byte == 0).next().unwrap_or_default();
-    let is_local = matches!(name, b"apfs" | b"hfs" | b"ufs" | b"zfs" | b"tmpfs" | b"msdos" | b"exfat" | b"ntfs");
+    let is_local = matches!(
+        name,
+        b"apfs" | b"hfs" | b"ufs" | b"zfs" | b"tmpfs" | b"msdos" | b"exfat" | b"ntfs"
+    );
     Ok((!is_local).then(|| String::from_utf8_lossy(name).into_owned()))
 }

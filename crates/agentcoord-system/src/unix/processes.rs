@@ -43,7 +43,10 @@ pub fn ends_within(end: &End, most: Duration) -> bool {
 ///
 /// # Errors
 /// When the runtime cannot watch it.
-#[allow(deprecated, reason = "the successor is unsafe; an OwnedFd that is moved in meets all that it asks for")]
+#[allow(
+    deprecated,
+    reason = "the successor is unsafe; an OwnedFd that is moved in meets all that it asks for"
+)]
 pub fn ended(end: End) -> Result<impl Future<Output = ()> + Send + 'static> {
     let end = AsyncFd::with_interest(end, Interest::READABLE)?;
     Ok(async move {

@@ -25,21 +25,31 @@ impl Stat {
         let state = fields.next()?;
         let parent = fields.next()?.parse().ok()?;
         let started = fields.nth(17)?.parse().ok()?;
-        Some(Self { ended: matches!(state, "Z" | "X" | "x"), parent, started })
+        Some(Self {
+            ended: matches!(state, "Z" | "X" | "x"),
+            parent,
+            started,
+        })
     }
 }
 
 /// Returns the numbers of all processes that this one may see.
 pub(super) fn pids() -> Vec<u32> {
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
+    entries
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+        .collect()
 }
 
 /// Reads what the kernel tells about a process. It names no size, so `std::fs::read` would need seven calls, and each command
 /// reads this of all its ancestors.
 fn about(pid: u32, what: &str) -> Option<Vec<u8>> {
     let mut text = Vec::with_capacity(4096);
-    File::open(format!("/proc/{pid}/{what}")).ok()?.take(u64::MAX).read_to_end(&mut text).ok()?;
+    File::open(format!("/proc/{pid}/{what}"))
+        .ok()?
+        .take(u64::MAX)
+        .read_to_end(&mut text)
+        .ok()?;
     Some(text)
 }
 
@@ -49,7 +59,10 @@ pub fn command_line(pid: u32) -> Vec<String> {
     let command = about(pid, "cmdline").unwrap_or_default();
     // Each word ends with a zero.
     let words = command.strip_suffix(&[0]).unwrap_or(&command);
-    words.split(|byte| *byte == 0).map(|word| String::from_utf8_lossy(word).into_owned()).collect()
+    words
+        .split(|byte| *byte == 0)
+        .map(|word| String::from_utf8_lossy(word).into_owned())
+        .collect()
 }
 
 /// Watches a process for its end.

@@ -22,7 +22,11 @@ impl Stat {
 /// Returns the numbers of all processes that this one may see.
 pub(super) fn pids() -> Vec<u32> {
     let mut system = System::new();
-    system.refresh_processes_specifics(ProcessesToUpdate::All, true, ProcessRefreshKind::nothing().without_tasks());
+    system.refresh_processes_specifics(
+        ProcessesToUpdate::All,
+        true,
+        ProcessRefreshKind::nothing().without_tasks(),
+    );
     system.processes().keys().map(|pid| pid.as_u32()).collect()
 }
 
@@ -30,7 +34,13 @@ pub(super) fn pids() -> Vec<u32> {
 #[must_use]
 pub fn command_line(pid: u32) -> Vec<String> {
     let command = ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always);
-    let words = |process: &Process| process.cmd().iter().map(|word| word.to_string_lossy().into_owned()).collect();
+    let words = |process: &Process| {
+        process
+            .cmd()
+            .iter()
+            .map(|word| word.to_string_lossy().into_owned())
+            .collect()
+    };
     process(pid, command, words).unwrap_or_default()
 }
 

@@ -13,7 +13,14 @@ pub use rustix::process::Signal;
 pub const ENDING: &[Signal] = &[Signal::INT, Signal::TERM, Signal::HUP];
 
 /// The signals that are forwarded to a command.
-pub const FORWARDED: &[Signal] = &[Signal::INT, Signal::TERM, Signal::HUP, Signal::QUIT, Signal::USR1, Signal::USR2];
+pub const FORWARDED: &[Signal] = &[
+    Signal::INT,
+    Signal::TERM,
+    Signal::HUP,
+    Signal::QUIT,
+    Signal::USR1,
+    Signal::USR2,
+];
 
 /// Signals that this process catches.
 #[derive(Debug)]
@@ -106,11 +113,19 @@ impl GroupGuard {
     pub fn new(group: u32) -> Self {
         // The watchdog reads from a pipe that only this process holds, so the read ends when this process does.
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", r#"read -r line; kill -9 "-$0""#, &group.to_string()]).current_dir("/");
-        apart(&mut shell).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        shell
+            .args(["-c", r#"read -r line; kill -9 "-$0""#, &group.to_string()])
+            .current_dir("/");
+        apart(&mut shell)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
 
         // Without a watchdog, the group is still killed on drop.
-        Self { group, watchdog: shell.spawn().ok() }
+        Self {
+            group,
+            watchdog: shell.spawn().ok(),
+        }
     }
 
     /// Stops guarding, and leaves the group running.

@@ -44,12 +44,22 @@ impl Listener {
         let (waker, woken) = UnixStream::pair()?;
         waker.set_nonblocking(true)?;
         woken.set_nonblocking(true)?;
-        Ok((Waker(waker), Self { watch: watch(path), woken }))
+        Ok((
+            Waker(waker),
+            Self {
+                watch: watch(path),
+                woken,
+            },
+        ))
     }
 
     /// Waits for a write, for the waker, or for `longest`. Returns none when the waker was dropped.
     pub fn wait(&mut self, longest: Option<Duration>) -> Option<Noticed> {
-        let longest = if self.watch.is_some() { longest } else { longest.map(|longest| longest.min(POLLING)) };
+        let longest = if self.watch.is_some() {
+            longest
+        } else {
+            longest.map(|longest| longest.min(POLLING))
+        };
         let longest = longest.and_then(|longest| Timespec::try_from(longest).ok());
         let mut fds = vec![PollFd::new(&self.woken, PollFlags::IN)];
         fds.extend(self.watch.iter().map(|watch| PollFd::new(watch, PollFlags::IN)));
@@ -69,7 +79,9 @@ impl Listener {
 /// Watches a file; returns none when the system allows no further watch. It limits their number.
 fn watch(path: &Path) -> Option<FileWatch> {
     let watch = FileWatch::on(path);
-    watch.inspect_err(|error| tracing::debug!(%error, "a file cannot be watched; checking it every 50 ms")).ok()
+    watch
+        .inspect_err(|error| tracing::debug!(%error, "a file cannot be watched; checking it every 50 ms"))
+        .ok()
 }
 
 /// Notifications about writes to a file, for a task.
@@ -85,7 +97,9 @@ impl Changes {
     /// # Errors
     /// When the runtime cannot wait for notifications.
     pub fn of(path: &Path) -> Result<Self> {
-        Ok(Self { watch: watch(path).map(on_reactor).transpose()? })
+        Ok(Self {
+            watch: watch(path).map(on_reactor).transpose()?,
+        })
     }
 
     /// Waits for a write. It can be dropped at any time.
@@ -104,7 +118,10 @@ impl Changes {
     }
 }
 
-#[allow(deprecated, reason = "the successor is unsafe; a watch that is moved in meets all that it asks for")]
+#[allow(
+    deprecated,
+    reason = "the successor is unsafe; a watch that is moved in meets all that it asks for"
+)]
 fn on_reactor(watch: FileWatch) -> Result<AsyncFd<FileWatch>> {
     AsyncFd::new(watch)
 }
@@ -134,7 +151,8 @@ mod tests {
         std::fs::write(&path, "").expect("writable");
         let (_waker, mut listener) = Listener::on(&path).expect("a watch");
         let file = std::fs::File::open(&path).expect("created");
-        file.set_modified(std::time::SystemTime::UNIX_EPOCH).expect("its own file");
+        file.set_modified(std::time::SystemTime::UNIX_EPOCH)
+            .expect("its own file");
         assert_eq!(listener.wait(None), Some(Noticed::Writes));
         std::fs::hard_link(&path, dir.path().join("backup")).expect("another name");
         assert_eq!(listener.wait(None), Some(Noticed::Writes));

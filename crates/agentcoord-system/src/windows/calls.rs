@@ -32,7 +32,11 @@ const LOCKED: u32 = 0x4000_0000;
 
 /// Returns the error of the last call if it has failed.
 fn checked(done: BOOL) -> Result<()> {
-    if done == FALSE { Err(Error::last_os_error()) } else { Ok(()) }
+    if done == FALSE {
+        Err(Error::last_os_error())
+    } else {
+        Ok(())
+    }
 }
 
 fn overlapped() -> OVERLAPPED {
@@ -100,7 +104,11 @@ pub(super) fn drive_type(root: &Path) -> u32 {
 /// Nothing else may close it.
 unsafe fn owned(handle: HANDLE) -> Result<OwnedHandle> {
     // SAFETY: the caller has promised it.
-    if handle.is_null() { Err(Error::last_os_error()) } else { Ok(unsafe { OwnedHandle::from_raw_handle(handle) }) }
+    if handle.is_null() {
+        Err(Error::last_os_error())
+    } else {
+        Ok(unsafe { OwnedHandle::from_raw_handle(handle) })
+    }
 }
 
 pub(super) fn open_process(pid: u32, rights: u32) -> Result<OwnedHandle> {
@@ -123,7 +131,9 @@ pub(super) fn creator(process: &OwnedHandle) -> Option<u32> {
     // SAFETY: the process is open, and the call writes as many bytes into `found` as that has.
     let status =
         unsafe { NtQueryInformationProcess(process.as_raw_handle(), ProcessBasicInformation, into, size, null_mut()) };
-    u32::try_from(found.InheritedFromUniqueProcessId).ok().filter(|_| status >= 0)
+    u32::try_from(found.InheritedFromUniqueProcessId)
+        .ok()
+        .filter(|_| status >= 0)
 }
 
 /// Waits for the end of a process, at most for some time. Returns whether it has ended.

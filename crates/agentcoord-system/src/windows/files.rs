@@ -66,7 +66,11 @@ impl std::fmt::Display for IsLink {
 /// Opens a file, or fails on a symbolic link.
 pub fn open_itself(options: &mut OpenOptions, path: &Path) -> Result<File> {
     let file = options.custom_flags(FILE_FLAG_OPEN_REPARSE_POINT).open(path)?;
-    if file.metadata()?.is_symlink() { Err(Error::other(IsLink)) } else { Ok(file) }
+    if file.metadata()?.is_symlink() {
+        Err(Error::other(IsLink))
+    } else {
+        Ok(file)
+    }
 }
 
 /// Returns whether [`open_itself`] has failed because of a symbolic link.
@@ -82,7 +86,10 @@ pub fn open_followed(options: &mut OpenOptions, path: &Path) -> Result<File> {
 
 /// Opens what locks a directory: a file in it, because a directory cannot be locked.
 pub fn open_directory_lock(path: &Path) -> Result<File> {
-    open_itself(OpenOptions::new().write(true).create(true).truncate(false), &path.join(".lock"))
+    open_itself(
+        OpenOptions::new().write(true).create(true).truncate(false),
+        &path.join(".lock"),
+    )
 }
 
 /// Does nothing: Windows writes the names in a directory itself.
@@ -139,7 +146,10 @@ pub type FileId = (u64, u64);
 /// Returns the id of the file to which a path leads.
 pub fn id(path: &Path) -> Result<FileId> {
     // No access is asked for, so this works for files that other programs have open.
-    let file = OpenOptions::new().access_mode(0).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(path)?;
+    let file = OpenOptions::new()
+        .access_mode(0)
+        .custom_flags(FILE_FLAG_BACKUP_SEMANTICS)
+        .open(path)?;
     let found = calls::information(&file)?;
     let number = u64::from(found.nFileIndexHigh) << 32 | u64::from(found.nFileIndexLow);
     Ok((found.dwVolumeSerialNumber.into(), number))
@@ -215,7 +225,12 @@ pub fn check_writable(directory: &Path) -> Result<()> {
     static ATTEMPTS: AtomicU32 = AtomicU32::new(0);
     let attempt = ATTEMPTS.fetch_add(1, Ordering::Relaxed);
     let path = directory.join(format!(".writable-{}-{attempt}", std::process::id()));
-    OpenOptions::new().write(true).create_new(true).custom_flags(FILE_FLAG_DELETE_ON_CLOSE).open(path).map(drop)
+    OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .custom_flags(FILE_FLAG_DELETE_ON_CLOSE)
+        .open(path)
+        .map(drop)
 }
 
 /// Returns the free bytes of the disk on which a directory lies.
@@ -238,7 +253,11 @@ pub fn permissions(_: u32) -> Option<Permissions> {
 /// Returns when the content of a file changed last, in milliseconds since 1970.
 #[must_use]
 pub fn changed(meta: &Metadata) -> u64 {
-    let since = meta.modified().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
+    let since = meta
+        .modified()
+        .ok()
+        .and_then(|time| time.duration_since(UNIX_EPOCH).ok())
+        .unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or_default()
 }
 
@@ -255,5 +274,8 @@ pub fn copy_link(target: &Path, new: &Path) -> Result<()> {
 /// Sets when a file was last modified, even if it's read-only.
 pub fn set_modified(path: &Path, time: std::time::SystemTime) -> Result<()> {
     const FILE_WRITE_ATTRIBUTES: u32 = 0x100;
-    OpenOptions::new().access_mode(FILE_WRITE_ATTRIBUTES).open(path)?.set_modified(time)
+    OpenOptions::new()
+        .access_mode(FILE_WRITE_ATTRIBUTES)
+        .open(path)?
+        .set_modified(time)
 }

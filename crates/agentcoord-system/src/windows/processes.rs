@@ -26,7 +26,11 @@ impl Stat {
         let process = end_of(pid).ok()?;
         let started = calls::started(&process).ok()?;
         // An orphan keeps the number of its parent, and Windows soon gives that number to a stranger.
-        let is_older = |pid: &u32| end_of(*pid).and_then(|it| calls::started(&it)).is_ok_and(|at| at <= started);
+        let is_older = |pid: &u32| {
+            end_of(*pid)
+                .and_then(|it| calls::started(&it))
+                .is_ok_and(|at| at <= started)
+        };
         Some(Self {
             ended: ends_within(&process, Duration::ZERO),
             parent: calls::creator(&process).filter(is_older).unwrap_or(0),
@@ -38,7 +42,10 @@ impl Stat {
 /// Returns the words of the command line of a process; only its name when they are hidden.
 #[must_use]
 pub fn command_line(pid: u32) -> Vec<String> {
-    read(ProcessesToUpdate::Some(&[Pid::from_u32(pid)])).pop().unwrap_or_default().1
+    read(ProcessesToUpdate::Some(&[Pid::from_u32(pid)]))
+        .pop()
+        .unwrap_or_default()
+        .1
 }
 
 /// Returns all processes that this one may see, with the words of their command lines.
@@ -55,7 +62,11 @@ fn read(wanted: ProcessesToUpdate<'_>) -> Vec<(u32, Vec<String>)> {
         [] => vec![process.name().to_string_lossy().into_owned()],
         words => words.iter().map(|word| word.to_string_lossy().into_owned()).collect(),
     };
-    system.processes().iter().map(|(pid, process)| (pid.as_u32(), words(process))).collect()
+    system
+        .processes()
+        .iter()
+        .map(|(pid, process)| (pid.as_u32(), words(process)))
+        .collect()
 }
 
 /// Returns whether no process has a number.
@@ -70,7 +81,13 @@ pub fn is_gone(pid: u32) -> bool {
 /// `NotFound` when there is none; another one when it belongs to another user.
 pub fn end_of(pid: u32) -> Result<End> {
     let process = calls::open_process(pid, PROCESS_QUERY_LIMITED_INFORMATION | PROCESS_SYNCHRONIZE);
-    process.map_err(|error| if error.kind() == ErrorKind::InvalidInput { ErrorKind::NotFound.into() } else { error })
+    process.map_err(|error| {
+        if error.kind() == ErrorKind::InvalidInput {
+            ErrorKind::NotFound.into()
+        } else {
+            error
+        }
+    })
 }
 
 /// Returns a future that resolves when a process ends.

@@ -12,13 +12,20 @@ const EXTENSIONS: [&str; 4] = [".com", ".exe", ".bat", ".cmd"];
 #[must_use]
 pub fn name(word: &str) -> String {
     let file = word.rsplit(is_separator).next().unwrap_or_default().to_lowercase();
-    EXTENSIONS.iter().find_map(|extension| file.strip_suffix(extension)).unwrap_or(&file).to_owned()
+    EXTENSIONS
+        .iter()
+        .find_map(|extension| file.strip_suffix(extension))
+        .unwrap_or(&file)
+        .to_owned()
 }
 
 /// Returns the file of a program, if a directory has it. A file without an extension is a script for Git Bash.
 #[must_use]
 pub fn within(directory: &Path, name: &str) -> Option<PathBuf> {
-    EXTENSIONS.iter().map(|extension| directory.join(format!("{name}{extension}"))).find(|file| file.is_file())
+    EXTENSIONS
+        .iter()
+        .map(|extension| directory.join(format!("{name}{extension}")))
+        .find(|file| file.is_file())
 }
 
 /// Returns what starts a program; `path` has the directories of `PATH`. Windows itself finds only an `.exe` there, and
@@ -29,7 +36,10 @@ pub fn startable(name: &str, path: &[PathBuf]) -> PathBuf {
     // Git for Windows has `sh`, and puts only its folder `cmd` on the `PATH`.
     let of_git = || {
         let git = find("git")?;
-        git.ancestors().skip(2).take(2).find_map(|root| within(root, r"bin\sh").or_else(|| within(root, r"usr\bin\sh")))
+        git.ancestors()
+            .skip(2)
+            .take(2)
+            .find_map(|root| within(root, r"bin\sh").or_else(|| within(root, r"usr\bin\sh")))
     };
     let found = match name {
         "sh" => find(name).or_else(of_git),

@@ -109,7 +109,8 @@ pub fn send(pid: u32, signal: Signal) {
     if [Signal::TERM, Signal::KILL].contains(&signal) {
         let code = ENDED | signal.as_raw().cast_unsigned();
         let job = JOBS.lock().remove(&pid).flatten();
-        job.map_or_else(|| calls::terminate(pid, code), |job| calls::terminate_job(&job, code)).unwrap_or_default();
+        job.map_or_else(|| calls::terminate(pid, code), |job| calls::terminate_job(&job, code))
+            .unwrap_or_default();
     }
 }
 

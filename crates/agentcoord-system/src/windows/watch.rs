@@ -38,7 +38,13 @@ impl Listener {
     /// When it cannot be opened.
     pub fn on(path: &Path) -> Result<(Waker, Self)> {
         let (waker, woken) = channel();
-        Ok((Waker(waker), Self { file: Some(File::open(path)?), woken }))
+        Ok((
+            Waker(waker),
+            Self {
+                file: Some(File::open(path)?),
+                woken,
+            },
+        ))
     }
 
     /// Waits until there may be a write, or for the waker. Returns none when the waker was dropped.

@@ -47,7 +47,13 @@ pub async fn shell_agent_continues_its_session(scene: Scene) {
     };
     let mut first = scene.agent_as(shell("tty-1")).await;
     let held = first.hold(&["a"]).await;
-    let again = first.ask(Register { working_on: Some("locks".to_owned()), ..shell("tty-1") }).await.expect("accepted");
+    let again = first
+        .ask(Register {
+            working_on: Some("locks".to_owned()),
+            ..shell("tty-1")
+        })
+        .await
+        .expect("accepted");
     assert!(again.resumed);
     assert_eq!(again.session, *first.session());
     first.become_session(&again);
@@ -62,8 +68,16 @@ pub async fn shell_agent_continues_its_session(scene: Scene) {
     assert_eq!(new.agent(), first.agent());
     new.leave().await;
     let elsewhere = scene.agent_as(shell("tty-3")).await;
-    assert_eq!((elsewhere.name(), elsewhere.agent()), ("ada", first.agent()), "the name is free for another key");
-    assert_ne!(scene.agent_as(shell("tty-1")).await.agent(), first.agent(), "it belongs to that key now");
+    assert_eq!(
+        (elsewhere.name(), elsewhere.agent()),
+        ("ada", first.agent()),
+        "the name is free for another key"
+    );
+    assert_ne!(
+        scene.agent_as(shell("tty-1")).await.agent(),
+        first.agent(),
+        "it belongs to that key now"
+    );
 }
 
 /// Checks that a session without a heartbeat ends after its time to live, and its locks and tasks pass on.
@@ -82,8 +96,24 @@ pub async fn session_ends_without_heartbeat(scene: Scene) {
     granted(bob.confirm_lock(&ticket).await);
     bob.claim().await;
     refused!(ada.ask(Heartbeat { progress: true }).await, Error::Stale { .. });
-    assert!(scene.store().agents().list(false).await.expect("readable").iter().all(|a| a.name != "ada"));
-    let ended = scene.store().agents().find("ada").await.expect("still known").ended.expect("it has ended");
+    assert!(
+        scene
+            .store()
+            .agents()
+            .list(false)
+            .await
+            .expect("readable")
+            .iter()
+            .all(|a| a.name != "ada")
+    );
+    let ended = scene
+        .store()
+        .agents()
+        .find("ada")
+        .await
+        .expect("still known")
+        .ended
+        .expect("it has ended");
     assert_eq!(ended.1, "no heartbeat");
 }
 
@@ -111,7 +141,12 @@ pub async fn heartbeat_is_not_progress(scene: Scene) {
     scene.pass(5_000).await;
     let agent = scene.store().agents().find("ada").await.expect("there");
     assert_eq!((agent.heartbeat_age, agent.progress_age), (5_000, 15_000));
-    ada.ask(UpdateAgent { status: Some("reading".to_owned()), ..UpdateAgent::default() }).await.expect("live");
+    ada.ask(UpdateAgent {
+        status: Some("reading".to_owned()),
+        ..UpdateAgent::default()
+    })
+    .await
+    .expect("live");
     let agent = scene.store().agents().find("ada").await.expect("there");
     assert_eq!((agent.heartbeat_age, agent.progress_age), (0, 0));
     assert_eq!(agent.status.as_deref(), Some("reading"));
@@ -129,7 +164,11 @@ pub async fn a_heartbeat_leaves_no_event(scene: Scene) {
 /// Checks that at the end of a session its locks go to waiters, its tasks back to the front of their queue, and its
 /// waits are cancelled.
 pub async fn deregister_passes_holdings_on(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     ada.hold(&["a"]).await;
     eve.hold(&["b"]).await;
     queued(ada.lock(&["b"]).await);
@@ -154,7 +193,14 @@ pub async fn late_writes_of_an_ended_session_are_stale(scene: Scene) {
     let again = bob.claim().await;
     let before = scene.csn().await;
     refused!(ada.release(held.number).await, Error::Stale { .. });
-    refused!(ada.ask(RenewLock { number: held.number, ttl: None }).await, Error::Stale { .. });
+    refused!(
+        ada.ask(RenewLock {
+            number: held.number,
+            ttl: None
+        })
+        .await,
+        Error::Stale { .. }
+    );
     refused!(ada.ask(locking(&["b"])).await, Error::Stale { .. });
     refused!(ada.complete(&claim).await, Error::Stale { .. });
     refused!(ada.fail(&claim, "late", true).await, Error::Stale { .. });
@@ -173,38 +219,61 @@ pub async fn a_session_with_many_holdings_ends_in_bounded_steps(scene: Scene) {
     }
     assert_eq!(ada.leave().await, limits::WORK_PER_STEP as u64);
     for (number, token) in tokens.into_iter().enumerate() {
-        assert!(!scene.is_current(&format!("p{number:03}"), token).await, "all are void at once");
+        assert!(
+            !scene.is_current(&format!("p{number:03}"), token).await,
+            "all are void at once"
+        );
     }
     scene.settle().await;
     assert!(scene.store().locks().list().await.expect("readable").is_empty());
-    assert!(matches!(bob.try_lock(&["p000", "p050", "p099"]).await, Acquire::Granted(_)));
+    assert!(matches!(
+        bob.try_lock(&["p000", "p050", "p099"]).await,
+        Acquire::Granted(_)
+    ));
 }
 
 /// Checks that the end of a child session leaves the locks of its agent's own session alone.
 pub async fn a_child_session_ends_alone(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let child = scene.agent_as(Register { parent: Some(ada.owner()), ..registration("ada") }).await;
+    let child = scene
+        .agent_as(Register {
+            parent: Some(ada.owner()),
+            ..registration("ada")
+        })
+        .await;
     assert_eq!(child.agent(), ada.agent());
     let held = ada.hold(&["a"]).await;
     child.hold(&["a", "b"]).await;
     child.leave().await;
     assert!(scene.holders("b").await.is_empty());
     assert!(scene.is_current("a", held.token).await);
-    let orphan = Register { parent: Some(child.owner()), ..registration("ada") };
+    let orphan = Register {
+        parent: Some(child.owner()),
+        ..registration("ada")
+    };
     refused!(ada.ask(orphan).await, Error::Stale { .. });
 }
 
 /// Checks that a session id can be used only once.
 pub async fn a_session_id_is_used_once(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let body = Register { session: ada.session().clone(), ..registration("bob") };
-    refused!(scene.system().await.ask(body).await, Error::Refused { policy: "id_taken", .. });
+    let body = Register {
+        session: ada.session().clone(),
+        ..registration("bob")
+    };
+    refused!(
+        scene.system().await.ask(body).await,
+        Error::Refused { policy: "id_taken", .. }
+    );
 }
 
 /// Checks that an agent without heartbeats is reported as silent, and one that holds a file and has heartbeats but no progress
 /// as stuck, each with evidence.
 pub async fn hung_tells_silent_from_stuck(scene: Scene) {
-    let long = |name: &str| Register { ttl: 3_600_000, ..registration(name) };
+    let long = |name: &str| Register {
+        ttl: 3_600_000,
+        ..registration(name)
+    };
     let silent = scene.agent_as(long("silent")).await;
     let stuck = scene.agent_as(long("stuck")).await;
     let (well, free) = (scene.agent_as(long("well")).await, scene.agent_as(long("free")).await);
@@ -215,15 +284,26 @@ pub async fn hung_tells_silent_from_stuck(scene: Scene) {
         free.beat().await;
         well.ask(Heartbeat { progress: true }).await.expect("live");
     }
-    let suspects = scene.store().agents().hung(limits::HUNG_THRESHOLD).await.expect("readable");
+    let suspects = scene
+        .store()
+        .agents()
+        .hung(limits::HUNG_THRESHOLD)
+        .await
+        .expect("readable");
     let told: Vec<_> = suspects.iter().map(|s| (s.agent.name.as_str(), s.verdict)).collect();
-    assert_eq!(told, [(silent.name(), Suspicion::Silent), (stuck.name(), Suspicion::Stuck)]);
+    assert_eq!(
+        told,
+        [(silent.name(), Suspicion::Silent), (stuck.name(), Suspicion::Stuck)]
+    );
     assert!(suspects.iter().all(|s| s.evidence.contains("600 s")), "{suspects:?}");
 }
 
 /// Checks that an agent that waits for a lock or a task, or has declared a long job, is never reported as stuck.
 pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
-    let long = |name: &str| Register { ttl: 3_600_000, ..registration(name) };
+    let long = |name: &str| Register {
+        ttl: 3_600_000,
+        ..registration(name)
+    };
     let holder = scene.agent_as(long("holder")).await;
     let waiter = scene.agent_as(long("waiter")).await;
     let idle = scene.agent_as(long("worker")).await;
@@ -231,7 +311,12 @@ pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
     holder.hold(&["a"]).await;
     queued(waiter.lock(&["a"]).await);
     waiting(idle.wait_claim(&[]).await);
-    busy.ask(UpdateAgent { busy_for: Some(3_600_000), ..UpdateAgent::default() }).await.expect("live");
+    busy.ask(UpdateAgent {
+        busy_for: Some(3_600_000),
+        ..UpdateAgent::default()
+    })
+    .await
+    .expect("live");
     for _ in 0..10 {
         scene.pass(60_000).await;
         for agent in [&waiter, &idle, &busy] {
@@ -239,13 +324,26 @@ pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
         }
         holder.ask(Heartbeat { progress: true }).await.expect("live");
     }
-    assert!(scene.store().agents().hung(limits::HUNG_THRESHOLD).await.expect("readable").is_empty());
+    assert!(
+        scene
+            .store()
+            .agents()
+            .hung(limits::HUNG_THRESHOLD)
+            .await
+            .expect("readable")
+            .is_empty()
+    );
     let state = async |name: &str| scene.store().agents().find(name).await.expect("there").state;
     assert_eq!(state("waiter").await, AgentState::Waiting);
     assert_eq!(state("worker").await, AgentState::Waiting);
     assert_eq!(state("busy").await, AgentState::Busy);
     assert_eq!(state("holder").await, AgentState::Active);
-    busy.ask(UpdateAgent { busy_for: Some(0), ..UpdateAgent::default() }).await.expect("live");
+    busy.ask(UpdateAgent {
+        busy_for: Some(0),
+        ..UpdateAgent::default()
+    })
+    .await
+    .expect("live");
     assert_eq!(state("busy").await, AgentState::Idle);
 }
 
@@ -264,7 +362,10 @@ pub async fn agents_are_found_by_name_and_prefix(scene: Scene) {
     let ada = scene.agent("ada").await;
     scene.agent("bob").await;
     for typed in ["ada", ada.agent()] {
-        assert_eq!(scene.store().agents().find(typed).await.expect("there").key, ada.agent());
+        assert_eq!(
+            scene.store().agents().find(typed).await.expect("there").key,
+            ada.agent()
+        );
     }
     refused!(scene.store().agents().find("nobody").await, Error::NotFound { .. });
 }
@@ -282,7 +383,11 @@ pub async fn a_tick_says_when_the_next_item_is_due(scene: Scene) {
 
 /// Checks that a lock and a task that were offered to a session pass on when the session ends before it confirms them.
 pub async fn nothing_offered_to_an_ended_session_is_lost(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     let held = ada.hold(&["a"]).await;
     queued(bob.lock(&["a"]).await);
     waiting(bob.wait_claim(&[]).await);
@@ -302,14 +407,56 @@ pub async fn bad_registrations_write_nothing(scene: Scene) {
     let system = scene.system().await;
     let good = registration("ada");
     for (field, bad) in [
-        ("name", Register { name: String::new(), ..good.clone() }),
-        ("name", Register { name: "a\0b".to_owned(), ..good.clone() }),
-        ("name", Register { name: " ada".to_owned(), ..good.clone() }),
-        ("role", Register { role: "x".repeat(limits::NAME_BYTES + 1), ..good.clone() }),
-        ("capabilities", Register { capabilities: vec![String::new()], ..good.clone() }),
-        ("capabilities", Register { capabilities: vec!["x".to_owned(); limits::CLAIM_TAGS + 1], ..good.clone() }),
+        (
+            "name",
+            Register {
+                name: String::new(),
+                ..good.clone()
+            },
+        ),
+        (
+            "name",
+            Register {
+                name: "a\0b".to_owned(),
+                ..good.clone()
+            },
+        ),
+        (
+            "name",
+            Register {
+                name: " ada".to_owned(),
+                ..good.clone()
+            },
+        ),
+        (
+            "role",
+            Register {
+                role: "x".repeat(limits::NAME_BYTES + 1),
+                ..good.clone()
+            },
+        ),
+        (
+            "capabilities",
+            Register {
+                capabilities: vec![String::new()],
+                ..good.clone()
+            },
+        ),
+        (
+            "capabilities",
+            Register {
+                capabilities: vec!["x".to_owned(); limits::CLAIM_TAGS + 1],
+                ..good.clone()
+            },
+        ),
         ("ttl", Register { ttl: 0, ..good.clone() }),
-        ("metadata", Register { metadata: Some("\0".to_owned()), ..good.clone() }),
+        (
+            "metadata",
+            Register {
+                metadata: Some("\0".to_owned()),
+                ..good.clone()
+            },
+        ),
     ] {
         refused!(system.ask(bad).await, Error::Invalid { field: named, .. } if named == field);
     }
@@ -344,21 +491,38 @@ fn evicting(session: &Id) -> EvictAgent {
 }
 
 fn evicting_all(agent: &str) -> EvictAgent {
-    EvictAgent { agent: Some(agent.to_owned()), session: None, ..evicting(&Id::random()) }
+    EvictAgent {
+        agent: Some(agent.to_owned()),
+        session: None,
+        ..evicting(&Id::random())
+    }
 }
 
 /// Checks that an eviction ends every session of an agent as an expiry does: locks pass on, tasks return, late writes
 /// are stale.
 pub async fn eviction_ends_every_session_of_an_agent(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let child = scene.agent_as(Register { parent: Some(ada.owner()), ..registration("ada") }).await;
+    let child = scene
+        .agent_as(Register {
+            parent: Some(ada.owner()),
+            ..registration("ada")
+        })
+        .await;
     let held = ada.hold(&["a"]).await;
     child.hold(&["b"]).await;
     let task = ada.create_titled("a task").await;
     let claim = ada.claim().await;
     let tickets = [queued(bob.lock(&["a"]).await), queued(bob.lock(&["b"]).await)];
-    let evicted = scene.human("eve").await.ask(evicting_all(ada.agent())).await.expect("a person may");
-    assert_eq!((evicted.agent.as_str(), evicted.sessions, evicted.settled), (ada.agent(), 2, 3));
+    let evicted = scene
+        .human("eve")
+        .await
+        .ask(evicting_all(ada.agent()))
+        .await
+        .expect("a person may");
+    assert_eq!(
+        (evicted.agent.as_str(), evicted.sessions, evicted.settled),
+        (ada.agent(), 2, 3)
+    );
     for ticket in &tickets {
         granted(bob.confirm_lock(ticket).await);
     }
@@ -372,10 +536,20 @@ pub async fn eviction_ends_every_session_of_an_agent(scene: Scene) {
 /// Checks that the eviction of one session leaves the agent's other sessions alive.
 pub async fn evicting_a_session_leaves_its_agents_others(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let child = scene.agent_as(Register { parent: Some(ada.owner()), ..registration("ada") }).await;
+    let child = scene
+        .agent_as(Register {
+            parent: Some(ada.owner()),
+            ..registration("ada")
+        })
+        .await;
     ada.hold(&["a"]).await;
     child.hold(&["b"]).await;
-    scene.system().await.ask(evicting(child.session())).await.expect("the system may");
+    scene
+        .system()
+        .await
+        .ask(evicting(child.session()))
+        .await
+        .expect("the system may");
     assert_eq!(scene.holders("a").await, ["ada"]);
     assert!(scene.holders("b").await.is_empty());
     ada.beat().await;
@@ -385,7 +559,10 @@ pub async fn evicting_a_session_leaves_its_agents_others(scene: Scene) {
 /// client to wake.
 pub async fn the_end_of_a_session_is_told_to_its_client(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let shell = Register { kind: SessionKind::Shell, ..registration("eve") };
+    let shell = Register {
+        kind: SessionKind::Shell,
+        ..registration("eve")
+    };
     let eve = scene.agent_as(shell).await;
     let topic = |player: &crate::actor::Player| format!("{}-{}", player.client(), player.session());
     let (system, before) = (scene.system().await, scene.csn().await);
@@ -401,8 +578,18 @@ pub async fn the_end_of_a_session_is_told_to_its_client(scene: Scene) {
 /// Checks that an agent cannot evict any agent, not even itself.
 pub async fn agents_never_evict(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    for body in [evicting(bob.session()), evicting(ada.session()), evicting_all(bob.agent())] {
-        refused!(ada.ask(body).await, Error::Refused { policy: "humans_only", .. });
+    for body in [
+        evicting(bob.session()),
+        evicting(ada.session()),
+        evicting_all(bob.agent()),
+    ] {
+        refused!(
+            ada.ask(body).await,
+            Error::Refused {
+                policy: "humans_only",
+                ..
+            }
+        );
     }
     bob.beat().await;
 }
@@ -411,13 +598,27 @@ pub async fn agents_never_evict(scene: Scene) {
 /// audit entry is written.
 pub async fn an_eviction_names_its_author_and_is_audited_once(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    scene.human("eve").await.ask(evicting(ada.session())).await.expect("a person may");
+    scene
+        .human("eve")
+        .await
+        .ask(evicting(ada.session()))
+        .await
+        .expect("a person may");
     let system = scene.system().await;
     refused!(system.ask(evicting(ada.session())).await, Error::WrongState { actual, .. } if actual == "gone");
     refused!(system.ask(evicting_all(ada.agent())).await, Error::WrongState { actual, .. } if actual == "gone");
     system.ask(evicting(bob.session())).await.expect("the system may");
-    let reason =
-        async |name: &str| scene.store().agents().find(name).await.expect("still known").ended.expect("it has ended").1;
+    let reason = async |name: &str| {
+        scene
+            .store()
+            .agents()
+            .find(name)
+            .await
+            .expect("still known")
+            .ended
+            .expect("it has ended")
+            .1
+    };
     assert_eq!(reason("ada").await, "evicted by human:eve: its process has ended");
     assert_eq!(reason("bob").await, "its process has ended");
     let entries = scene.store().audit().read(0, 10).await.expect("readable").items;
@@ -430,13 +631,23 @@ pub async fn an_eviction_of_many_sessions_is_bounded(scene: Scene) {
     let ada = scene.agent("ada").await;
     let mut held = Vec::new();
     for number in 0..4 {
-        let child = scene.agent_as(Register { parent: Some(ada.owner()), ..registration("ada") }).await;
+        let child = scene
+            .agent_as(Register {
+                parent: Some(ada.owner()),
+                ..registration("ada")
+            })
+            .await;
         for path in 0..40 {
             let path = format!("{number}/{path}");
             held.push((child.hold(&[&path]).await.token, path));
         }
     }
-    let evicted = scene.human("eve").await.ask(evicting_all(ada.agent())).await.expect("a person may");
+    let evicted = scene
+        .human("eve")
+        .await
+        .ask(evicting_all(ada.agent()))
+        .await
+        .expect("a person may");
     assert_eq!(evicted.sessions, 5);
     assert!(evicted.settled < 2 * limits::WORK_PER_STEP as u64, "{evicted:?}");
     for (token, path) in held {
@@ -453,10 +664,34 @@ pub async fn bad_evictions_write_nothing(scene: Scene) {
     let before = scene.csn().await;
     let good = evicting(ada.session());
     for (field, bad) in [
-        ("agent", EvictAgent { session: None, ..good.clone() }),
-        ("agent", EvictAgent { agent: Some(ada.agent().to_owned()), ..good.clone() }),
-        ("reason", EvictAgent { reason: " ".to_owned(), ..good.clone() }),
-        ("audit", EvictAgent { audit: "\0".to_owned(), ..good.clone() }),
+        (
+            "agent",
+            EvictAgent {
+                session: None,
+                ..good.clone()
+            },
+        ),
+        (
+            "agent",
+            EvictAgent {
+                agent: Some(ada.agent().to_owned()),
+                ..good.clone()
+            },
+        ),
+        (
+            "reason",
+            EvictAgent {
+                reason: " ".to_owned(),
+                ..good.clone()
+            },
+        ),
+        (
+            "audit",
+            EvictAgent {
+                audit: "\0".to_owned(),
+                ..good.clone()
+            },
+        ),
     ] {
         refused!(eve.ask(bad).await, Error::Invalid { field: named, .. } if named == field);
     }

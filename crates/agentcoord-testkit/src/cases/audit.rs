@@ -44,16 +44,31 @@ pub async fn audit_sequence_has_no_gaps(scene: Scene) {
 pub async fn an_entry_is_kept_exactly(scene: Scene) {
     let person = scene.human("grace").await;
     let entry = "{\"b\": 1.50, \"a\" : [], \"n\": 9007199254740993, \"t\": \"\\u00e9 \u{1F980}\"}".to_owned();
-    assert_eq!(person.ask(AppendAudit { entry: entry.clone() }).await.expect("accepted").seq, 1);
+    assert_eq!(
+        person
+            .ask(AppendAudit { entry: entry.clone() })
+            .await
+            .expect("accepted")
+            .seq,
+        1
+    );
     let page = scene.store().audit().read(0, 1).await.expect("readable");
-    assert_eq!((page.items[0].seq, &page.items[0].entry, page.cursor), (1, &entry, None));
+    assert_eq!(
+        (page.items[0].seq, &page.items[0].entry, page.cursor),
+        (1, &entry, None)
+    );
 }
 
 /// Checks that reading continues from a cursor.
 pub async fn the_log_is_read_in_pages(scene: Scene) {
     let person = scene.human("grace").await;
     for number in 1..=5 {
-        person.ask(AppendAudit { entry: format!("{{\"n\":{number}}}") }).await.expect("accepted");
+        person
+            .ask(AppendAudit {
+                entry: format!("{{\"n\":{number}}}"),
+            })
+            .await
+            .expect("accepted");
     }
     let first = scene.store().audit().read(0, 2).await.expect("readable");
     assert_eq!(first.items.iter().map(|e| e.seq).collect::<Vec<_>>(), [1, 2]);
@@ -66,13 +81,31 @@ pub async fn the_log_is_read_in_pages(scene: Scene) {
 /// Checks that a refused append leaves no gap.
 pub async fn a_refused_append_leaves_no_gap(scene: Scene) {
     let ada = scene.agent("ada").await;
-    refused!(ada.ask(AppendAudit { entry: " ".to_owned() }).await, Error::Invalid { field: "entry", .. });
+    refused!(
+        ada.ask(AppendAudit { entry: " ".to_owned() }).await,
+        Error::Invalid { field: "entry", .. }
+    );
     let long = "x".repeat(limits::BLOB_BYTES + 1);
-    refused!(ada.ask(AppendAudit { entry: long }).await, Error::Invalid { field: "entry", .. });
+    refused!(
+        ada.ask(AppendAudit { entry: long }).await,
+        Error::Invalid { field: "entry", .. }
+    );
     ada.ask(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
     ada.leave().await;
-    refused!(ada.ask(AppendAudit { entry: "{}".to_owned() }).await, Error::Stale { .. });
-    assert_eq!(scene.human("grace").await.ask(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted").seq, 2);
+    refused!(
+        ada.ask(AppendAudit { entry: "{}".to_owned() }).await,
+        Error::Stale { .. }
+    );
+    assert_eq!(
+        scene
+            .human("grace")
+            .await
+            .ask(AppendAudit { entry: "{}".to_owned() })
+            .await
+            .expect("accepted")
+            .seq,
+        2
+    );
 }
 
 /// Checks that the time of an entry is that of the engine, whatever its text says.
@@ -80,7 +113,12 @@ pub async fn entries_are_stamped_by_the_engine(scene: Scene) {
     let person = scene.human("grace").await;
     let mut times = Vec::new();
     for _ in 0..2 {
-        person.ask(AppendAudit { entry: "{\"time\":\"1970\"}".to_owned() }).await.expect("accepted");
+        person
+            .ask(AppendAudit {
+                entry: "{\"time\":\"1970\"}".to_owned(),
+            })
+            .await
+            .expect("accepted");
         times.push(scene.clock().read().wall);
         scene.pass(1_500).await;
     }
@@ -90,7 +128,12 @@ pub async fn entries_are_stamped_by_the_engine(scene: Scene) {
 
 async fn append(person: &Player, number: u64) {
     for n in 0..number {
-        person.ask(AppendAudit { entry: format!("{{\"n\":{n}}}") }).await.expect("accepted");
+        person
+            .ask(AppendAudit {
+                entry: format!("{{\"n\":{n}}}"),
+            })
+            .await
+            .expect("accepted");
     }
 }
 
@@ -107,7 +150,9 @@ async fn seals(scene: &Scene, head: &mut Head, last: u64) -> SealAudit {
     let after = head.seq;
     let (mut hashes, mut labels) = (String::new(), String::new());
     for place in places(scene, after + 1, last).await {
-        let Stored::Entry(record) = place.stored else { panic!("an entry is at {}", place.seq) };
+        let Stored::Entry(record) = place.stored else {
+            panic!("an entry is at {}", place.seq)
+        };
         *head = head.then(record.at, &record.entry);
         hashes.push_str(&head.hash.to_string());
         labels.push_str(&label::of(&record.entry));
@@ -125,26 +170,52 @@ pub async fn seals_go_on_where_the_last_ones_ended(scene: Scene) {
         let body = seals(&scene, &mut head, part).await;
         assert_eq!(system.ask(body.clone()).await.expect("accepted").sealed, part);
         let csn = scene.csn().await;
-        assert_eq!(system.ask(body).await.expect("an outcome").sealed, part, "they are not taken twice");
+        assert_eq!(
+            system.ask(body).await.expect("an outcome").sealed,
+            part,
+            "they are not taken twice"
+        );
         assert_eq!(scene.csn().await, csn);
     }
-    assert_eq!(extent(&scene).await, Extent { entries: last, sealed: last });
+    assert_eq!(
+        extent(&scene).await,
+        Extent {
+            entries: last,
+            sealed: last
+        }
+    );
     let mut check = Head::START;
     for place in places(&scene, 1, last).await {
-        let Stored::Entry(record) = place.stored else { panic!("an entry is at {}", place.seq) };
+        let Stored::Entry(record) = place.stored else {
+            panic!("an entry is at {}", place.seq)
+        };
         check = check.then(record.at, &record.entry);
         assert_eq!(place.seal, Some(check.hash), "seal {}", place.seq);
         assert_eq!(place.label, Some(label::of(&record.entry)), "label {}", place.seq);
     }
     assert_eq!(check, head);
-    let made_up = |after, hashes, labels| SealAudit { after, hashes: "7".repeat(hashes), labels: "7".repeat(labels) };
+    let made_up = |after, hashes, labels| SealAudit {
+        after,
+        hashes: "7".repeat(hashes),
+        labels: "7".repeat(labels),
+    };
     let beyond = made_up(last, HASH_DIGITS, LABEL_DIGITS);
-    assert_eq!(system.ask(beyond).await.expect("an outcome").sealed, last, "there is no such entry");
+    assert_eq!(
+        system.ask(beyond).await.expect("an outcome").sealed,
+        last,
+        "there is no such entry"
+    );
     for (after, digits) in [(last, 0), (last, 63), (limits::SEAL_RUN - 1, 2 * HASH_DIGITS)] {
-        refused!(system.ask(made_up(after, digits, 0)).await, Error::Invalid { field: "hashes", .. });
+        refused!(
+            system.ask(made_up(after, digits, 0)).await,
+            Error::Invalid { field: "hashes", .. }
+        );
     }
     for labels in [0, LABEL_DIGITS - 1, 2 * LABEL_DIGITS] {
-        refused!(system.ask(made_up(last, HASH_DIGITS, labels)).await, Error::Invalid { field: "labels", .. });
+        refused!(
+            system.ask(made_up(last, HASH_DIGITS, labels)).await,
+            Error::Invalid { field: "labels", .. }
+        );
     }
 }
 
@@ -169,8 +240,16 @@ pub async fn a_search_reads_what_its_labels_leave(scene: Scene) {
         (None, Some("vote"), vec![last]),
         (None, None, (1..=last).collect()),
     ] {
-        let found = scene.store().search_audit(1, last, &Sought::new(None, author, kind)).await.expect("readable");
-        assert_eq!(found.iter().map(|entry| entry.seq).collect::<Vec<_>>(), read, "{author:?} {kind:?}");
+        let found = scene
+            .store()
+            .search_audit(1, last, &Sought::new(None, author, kind))
+            .await
+            .expect("readable");
+        assert_eq!(
+            found.iter().map(|entry| entry.seq).collect::<Vec<_>>(),
+            read,
+            "{author:?} {kind:?}"
+        );
     }
 }
 
@@ -180,14 +259,20 @@ pub async fn a_search_passes_over_the_runs_that_their_summaries_exclude(scene: S
     let (system, person) = (scene.system().await, scene.human("grace").await);
     let last = 2 * RUN + 1;
     for n in 1..=last {
-        let (agent, kind) = (if n == 7 { "ada" } else { "bob" }, if n == 2 * RUN { "vote" } else { "design" });
+        let (agent, kind) = (
+            if n == 7 { "ada" } else { "bob" },
+            if n == 2 * RUN { "vote" } else { "design" },
+        );
         let time = format!("2026-01-31T12:0{}:00Z", u8::from(n == RUN));
         let entry = format!(r#"{{"time":"{time}","agent":"agent:{agent}","decision_type":"{kind}"}}"#);
         person.ask(AppendAudit { entry }).await.expect("accepted");
     }
     let mut head = Head::START;
     for part in [9, RUN, 2 * RUN, last] {
-        system.ask(seals(&scene, &mut head, part).await).await.expect("accepted");
+        system
+            .ask(seals(&scene, &mut head, part).await)
+            .await
+            .expect("accepted");
     }
     for (from, since, author, kind, found) in [
         (last, None, Some("eve"), None, last),
@@ -201,7 +286,11 @@ pub async fn a_search_passes_over_the_runs_that_their_summaries_exclude(scene: S
         (2 * RUN, None, None, None, 2 * RUN),
     ] {
         let sought = Sought::new(since, author, kind);
-        assert_eq!(scene.store().last_sought(from, &sought).await.expect("readable"), found, "{from} {sought:?}");
+        assert_eq!(
+            scene.store().last_sought(from, &sought).await.expect("readable"),
+            found,
+            "{from} {sought:?}"
+        );
     }
 }
 
@@ -213,12 +302,18 @@ pub async fn simultaneous_seals_are_one(scene: Scene) {
     let mut running = Vec::new();
     for _ in 0..4 {
         let (system, body) = (scene.system().await, body.clone());
-        running.push(tokio::spawn(async move { system.ask(body).await.expect("an outcome").sealed }));
+        running.push(tokio::spawn(async move {
+            system.ask(body).await.expect("an outcome").sealed
+        }));
     }
     for task in running {
         assert_eq!(task.await.expect("no panic"), 5);
     }
-    let hashes: String = places(&scene, 1, 5).await.iter().map(|p| p.seal.expect("sealed").to_string()).collect();
+    let hashes: String = places(&scene, 1, 5)
+        .await
+        .iter()
+        .map(|p| p.seal.expect("sealed").to_string())
+        .collect();
     assert_eq!(hashes, body.hashes);
 }
 
@@ -228,7 +323,13 @@ pub async fn agents_do_not_seal(scene: Scene) {
     ada.ask(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
     let mut head = Head::START;
     let body = seals(&scene, &mut head, 1).await;
-    refused!(ada.ask(body.clone()).await, Error::Refused { policy: "sealed_by_no_agent", .. });
+    refused!(
+        ada.ask(body.clone()).await,
+        Error::Refused {
+            policy: "sealed_by_no_agent",
+            ..
+        }
+    );
     assert_eq!(extent(&scene).await, Extent { entries: 1, sealed: 0 });
     assert_eq!(scene.human("grace").await.ask(body).await.expect("accepted").sealed, 1);
 }

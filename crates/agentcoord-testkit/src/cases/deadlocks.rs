@@ -19,7 +19,13 @@ fn names(cycle: &[Waits]) -> Vec<&str> {
 }
 
 async fn share(player: &Player, paths: &[&str]) -> Acquire {
-    player.ask(AcquireLock { mode: LockMode::Shared, ..locking(paths) }).await.expect("well-formed")
+    player
+        .ask(AcquireLock {
+            mode: LockMode::Shared,
+            ..locking(paths)
+        })
+        .await
+        .expect("well-formed")
 }
 
 /// Checks that the request that would cause a deadlock is answered with the cycle, its paths and intents, and is not
@@ -28,9 +34,15 @@ pub async fn a_deadlock_is_answered_when_it_would_arise(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let first = ada.hold(&["a"]).await;
     bob.hold(&["b"]).await;
-    let waiting = AcquireLock { intent: Some("needs both".to_owned()), ..locking(&["b"]) };
+    let waiting = AcquireLock {
+        intent: Some("needs both".to_owned()),
+        ..locking(&["b"])
+    };
     queued(ada.ask(waiting).await.expect("accepted"));
-    let closing = AcquireLock { intent: Some("the other way round".to_owned()), ..locking(&["a"]) };
+    let closing = AcquireLock {
+        intent: Some("the other way round".to_owned()),
+        ..locking(&["a"])
+    };
     let cycle = cycle_of(bob.ask(closing).await.expect("accepted"));
     assert_eq!(names(&cycle), ["bob", "ada"]);
     assert_eq!((cycle[0].path.as_str(), cycle[1].path.as_str()), ("a", "b"));
@@ -49,7 +61,11 @@ pub async fn a_deadlock_is_found_in_either_order(scene: Scene) {
     let ticket = queued(bob.lock(&["a"]).await);
     assert_eq!(names(&cycle_of(ada.lock(&["b"]).await)), ["ada", "bob"]);
     bob.release(held.number).await.expect("held");
-    assert_eq!(queued(bob.confirm_lock(&ticket).await), ticket, "the other still waits, and there is no deadlock");
+    assert_eq!(
+        queued(bob.confirm_lock(&ticket).await),
+        ticket,
+        "the other still waits, and there is no deadlock"
+    );
     ada.hold(&["b"]).await;
 }
 
@@ -74,7 +90,11 @@ pub async fn a_deadlock_of_many_is_found(scene: Scene) {
 
 /// Checks that two readers that each want to write what the other reads are a deadlock.
 pub async fn a_deadlock_of_readers_is_found(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     for reader in [&ada, &eve] {
         granted(share(reader, &["a"]).await);
     }
@@ -88,7 +108,11 @@ pub async fn a_deadlock_of_readers_is_found(scene: Scene) {
 
 /// Checks that a deadlock through an agent that holds nothing but is earlier in the queue is found.
 pub async fn a_deadlock_through_an_older_waiter_is_found(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     bob.hold(&["x"]).await;
     eve.hold(&["b"]).await;
     queued(ada.lock(&["a", "b"]).await);
@@ -98,7 +122,11 @@ pub async fn a_deadlock_through_an_older_waiter_is_found(scene: Scene) {
 
 /// Checks that a request for several paths waits for the holders of all of them.
 pub async fn a_deadlock_over_one_of_several_paths_is_found(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     ada.hold(&["a1", "a2"]).await;
     bob.hold(&["b"]).await;
     eve.hold(&["e"]).await;
@@ -120,7 +148,10 @@ pub async fn a_deadlock_over_subtrees_is_found(scene: Scene) {
 /// itself.
 pub async fn lanes_of_one_program_can_deadlock(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let of = |name: &str, path: &str| AcquireLock { lane: lane(name), ..locking(&[path]) };
+    let of = |name: &str, path: &str| AcquireLock {
+        lane: lane(name),
+        ..locking(&[path])
+    };
     granted(ada.ask(of("one", "a")).await.expect("accepted"));
     granted(ada.ask(of("two", "b")).await.expect("accepted"));
     granted(ada.ask(of("one", "a")).await.expect("accepted"));
@@ -130,7 +161,11 @@ pub async fn lanes_of_one_program_can_deadlock(scene: Scene) {
 
 /// Checks that a chain of waits is not a deadlock: every request is granted in the end.
 pub async fn a_chain_of_waits_is_no_deadlock(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     let one = ada.hold(&["a"]).await;
     let two = bob.hold(&["b"]).await;
     eve.hold(&["c"]).await;
@@ -145,11 +180,29 @@ pub async fn a_chain_of_waits_is_no_deadlock(scene: Scene) {
 
 /// Checks that a wait behind another lane of the same program is not a deadlock when that lane holds nothing.
 pub async fn waiting_without_holding_is_no_deadlock(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     ada.hold(&["a"]).await;
-    queued(bob.ask(AcquireLock { lane: lane("first"), ..locking(&["a", "b"]) }).await.expect("accepted"));
+    queued(
+        bob.ask(AcquireLock {
+            lane: lane("first"),
+            ..locking(&["a", "b"])
+        })
+        .await
+        .expect("accepted"),
+    );
     queued(eve.lock(&["b", "a"]).await);
-    queued(bob.ask(AcquireLock { lane: lane("second"), ..locking(&["b"]) }).await.expect("accepted"));
+    queued(
+        bob.ask(AcquireLock {
+            lane: lane("second"),
+            ..locking(&["b"])
+        })
+        .await
+        .expect("accepted"),
+    );
 }
 
 /// Checks that shared locks do not wait for each other.
@@ -207,12 +260,19 @@ pub async fn a_deadlock_is_found_behind_a_crowd(scene: Scene) {
     bob.hold(&["b"]).await;
     let crowd = scene.agent("crowd").await;
     for number in 0..150 {
-        let body = AcquireLock { lane: lane(&format!("{number}")), ..locking(&["hot"]) };
+        let body = AcquireLock {
+            lane: lane(&format!("{number}")),
+            ..locking(&["hot"])
+        };
         queued(crowd.ask(body).await.expect("accepted"));
     }
     let ticket = queued(scene.agent("eve").await.lock(&["b"]).await);
     let waiting = bob.op(locking(&["hot"]));
     assert!(!ticket.as_str().is_empty());
-    queued(bob.send(&waiting).await.expect("no cycle, though another agent waits for bob"));
+    queued(
+        bob.send(&waiting)
+            .await
+            .expect("no cycle, though another agent waits for bob"),
+    );
     assert_eq!(names(&cycle_of(ada.lock(&["b"]).await)), ["ada", "bob"]);
 }

@@ -9,7 +9,10 @@ use crate::actor::{Player, Scene, claimed, waiting};
 use crate::refused;
 
 fn after(title: &str, depends_on: &[&str]) -> NewTask {
-    NewTask { depends_on: depends_on.iter().map(|id| (*id).to_owned()).collect(), ..NewTask::titled(title) }
+    NewTask {
+        depends_on: depends_on.iter().map(|id| (*id).to_owned()).collect(),
+        ..NewTask::titled(title)
+    }
 }
 
 async fn complete(player: &Player, key: &str) {
@@ -22,7 +25,12 @@ async fn crowd(scene: &Scene, player: &Player, number: usize, like: &NewTask) ->
     let mut keys = Vec::new();
     while keys.len() < number {
         let many = (number - keys.len()).min(limits::CREATE_CHUNK);
-        let tasks = (0..many).map(|_| NewTask { id: NewTask::titled("").id, ..like.clone() }).collect();
+        let tasks = (0..many)
+            .map(|_| NewTask {
+                id: NewTask::titled("").id,
+                ..like.clone()
+            })
+            .collect();
         let created = player.ask(CreateTasks::new(tasks)).await.expect("accepted");
         keys.extend(created.items.into_iter().map(|item| item.key));
     }
@@ -35,7 +43,12 @@ async fn assert_bounded(scene: &Scene, since: Csn) {
     // A verb changes a few records when its step is full already.
     let most = limits::WORK_PER_STEP + 16;
     for event in scene.events(since).await {
-        assert!(event.images.len() <= most, "{} touched {} records", event.verb, event.images.len());
+        assert!(
+            event.images.len() <= most,
+            "{} touched {} records",
+            event.verb,
+            event.images.len()
+        );
     }
 }
 
@@ -43,9 +56,17 @@ async fn assert_bounded(scene: &Scene, since: Csn) {
 pub async fn a_task_waits_for_what_it_depends_on(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let (one, two) = (ada.create_titled("one").await, ada.create_titled("two").await);
-    let last = ada.create(NewTask { priority: 5, ..after("last", &[&one, &two]) }).await;
+    let last = ada
+        .create(NewTask {
+            priority: 5,
+            ..after("last", &[&one, &two])
+        })
+        .await;
     let task = scene.task(&last).await;
-    assert_eq!((task.status, task.waits_for, task.lost), (TaskStatus::Blocked, Some(2), None));
+    assert_eq!(
+        (task.status, task.waits_for, task.lost),
+        (TaskStatus::Blocked, Some(2), None)
+    );
     refused!(bob.claim_id(&last).await, Error::WrongState { actual, .. } if actual == "blocked");
     complete(&ada, &two).await;
     assert_eq!(scene.task(&last).await.waits_for, Some(1));
@@ -54,7 +75,11 @@ pub async fn a_task_waits_for_what_it_depends_on(scene: Scene) {
     let ticket = waiting(bob.wait_claim(&[]).await);
     let before = scene.csn().await;
     ada.complete(&claim).await.expect("claimed");
-    assert_eq!(scene.wakes(before).await, [ticket.as_str()], "released in the same step");
+    assert_eq!(
+        scene.wakes(before).await,
+        [ticket.as_str()],
+        "released in the same step"
+    );
     assert_eq!(claimed(bob.confirm_task(&ticket).await).key, last);
     let listed = scene.detail(&last).await.depends_on;
     let done = |d: &agentcoord_core::task::Dependency| {
@@ -69,7 +94,12 @@ pub async fn a_dependency_named_twice_is_one(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("one").await;
     let whole = scene.task(&key).await.record.id;
-    let last = ada.create(after("last", &[&key, whole.as_str(), &whole.as_str().to_uppercase(), &key])).await;
+    let last = ada
+        .create(after(
+            "last",
+            &[&key, whole.as_str(), &whole.as_str().to_uppercase(), &key],
+        ))
+        .await;
     assert_eq!(scene.task(&last).await.waits_for, Some(1));
     complete(&ada, &key).await;
     assert_eq!(scene.task(&last).await.status, TaskStatus::Pending);
@@ -90,14 +120,29 @@ pub async fn a_completed_dependency_is_no_obstacle(scene: Scene) {
 pub async fn only_existing_tasks_are_depended_on(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;
-    refused!(ada.ask(CreateTasks::new(vec![after("x", &["0123456789"])])).await, Error::NotFound { .. });
+    refused!(
+        ada.ask(CreateTasks::new(vec![after("x", &["0123456789"])])).await,
+        Error::NotFound { .. }
+    );
     let (first, second) = (NewTask::titled("first"), NewTask::titled("second"));
-    let itself = NewTask { depends_on: vec![first.id.to_string()], ..first.clone() };
+    let itself = NewTask {
+        depends_on: vec![first.id.to_string()],
+        ..first.clone()
+    };
     refused!(ada.ask(CreateTasks::new(vec![itself])).await, Error::NotFound { .. });
-    let early = NewTask { depends_on: vec![second.id.to_string()], ..first.clone() };
-    refused!(ada.ask(CreateTasks::new(vec![early, second.clone()])).await, Error::NotFound { .. });
+    let early = NewTask {
+        depends_on: vec![second.id.to_string()],
+        ..first.clone()
+    };
+    refused!(
+        ada.ask(CreateTasks::new(vec![early, second.clone()])).await,
+        Error::NotFound { .. }
+    );
     assert_eq!(scene.csn().await, before);
-    let late = NewTask { depends_on: vec![first.id.to_string()], ..second };
+    let late = NewTask {
+        depends_on: vec![first.id.to_string()],
+        ..second
+    };
     let created = ada.ask(CreateTasks::new(vec![first, late])).await.expect("accepted");
     assert_eq!(scene.task(&created.items[1].key).await.status, TaskStatus::Blocked);
     complete(&ada, &created.items[0].key).await;
@@ -108,7 +153,10 @@ pub async fn only_existing_tasks_are_depended_on(scene: Scene) {
 /// can release it later.
 pub async fn what_depends_on_a_lost_task_stays_blocked(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let fragile = || NewTask { max_attempts: 1, ..NewTask::titled("fragile") };
+    let fragile = || NewTask {
+        max_attempts: 1,
+        ..NewTask::titled("fragile")
+    };
     let (failed, dead) = (ada.create(fragile()).await, ada.create(fragile()).await);
     let cancelled = ada.create_titled("cancelled").await;
     let last = ada.create(after("last", &[&failed, &dead, &cancelled])).await;
@@ -116,10 +164,23 @@ pub async fn what_depends_on_a_lost_task_stays_blocked(scene: Scene) {
     ada.fail(&ada.claim().await, "no luck", true).await.expect("claimed");
     ada.cancel(&cancelled, None).await.expect("pending");
     let task = scene.task(&last).await;
-    assert_eq!((task.status, task.waits_for, task.lost), (TaskStatus::Blocked, Some(3), Some(3)));
-    assert!(scene.detail(&last).await.depends_on.iter().all(|d| d.state == DependencyState::Lost));
+    assert_eq!(
+        (task.status, task.waits_for, task.lost),
+        (TaskStatus::Blocked, Some(3), Some(3))
+    );
+    assert!(
+        scene
+            .detail(&last)
+            .await
+            .depends_on
+            .iter()
+            .all(|d| d.state == DependencyState::Lost)
+    );
     let late = ada.create(after("late", &[&dead])).await;
-    assert_eq!((scene.task(&late).await.status, scene.task(&late).await.lost), (TaskStatus::Blocked, Some(1)));
+    assert_eq!(
+        (scene.task(&late).await.status, scene.task(&late).await.lost),
+        (TaskStatus::Blocked, Some(1))
+    );
     for (at, key) in [&failed, &dead, &cancelled].into_iter().enumerate() {
         ada.redrive(key).await.expect("ended");
         assert_eq!(scene.task(&last).await.lost.unwrap_or(0) as usize, 2 - at);
@@ -140,8 +201,14 @@ pub async fn a_settled_task_releases_what_waits_for_it(scene: Scene) {
     let first = ada.create_titled("first").await;
     let second = ada.create(after("second", &[&first])).await;
     let last = ada.create(after("last", &[&second])).await;
-    let settle = |key: &str| SettleTask { key: key.to_owned(), note: Some("on paper".to_owned()) };
-    assert_eq!(grace.ask(settle(&second)).await.expect("blocked").status, TaskStatus::Completed);
+    let settle = |key: &str| SettleTask {
+        key: key.to_owned(),
+        note: Some("on paper".to_owned()),
+    };
+    assert_eq!(
+        grace.ask(settle(&second)).await.expect("blocked").status,
+        TaskStatus::Completed
+    );
     let task = scene.task(&second).await;
     assert_eq!((task.note.as_deref(), task.name.as_deref()), (Some("on paper"), None));
     assert!(task.completed_at.is_some());
@@ -172,7 +239,12 @@ pub async fn a_released_task_waits_for_its_start_time(scene: Scene) {
     let ada = scene.agent("ada").await;
     let one = ada.create_titled("one").await;
     let at = agentcoord_core::time::Clock::read(&*scene.clock()).wall + 10_000;
-    let last = ada.create(NewTask { not_before: Some(at), ..after("last", &[&one]) }).await;
+    let last = ada
+        .create(NewTask {
+            not_before: Some(at),
+            ..after("last", &[&one])
+        })
+        .await;
     assert_eq!(scene.task(&last).await.status, TaskStatus::Blocked);
     complete(&ada, &one).await;
     assert_eq!(scene.task(&last).await.status, TaskStatus::Scheduled);
@@ -205,7 +277,12 @@ pub async fn many_dependents_are_released_in_bounded_steps(scene: Scene) {
 pub async fn a_task_waits_for_the_last_of_many(scene: Scene) {
     let ada = scene.agent("ada").await;
     let parts = crowd(&scene, &ada, limits::DEPENDENCIES, &NewTask::titled("part")).await;
-    let whole = ada.create(NewTask { depends_on: parts.clone(), ..NewTask::titled("whole") }).await;
+    let whole = ada
+        .create(NewTask {
+            depends_on: parts.clone(),
+            ..NewTask::titled("whole")
+        })
+        .await;
     for part in &parts {
         assert_eq!(scene.task(&whole).await.status, TaskStatus::Blocked);
         complete(&ada, part).await;

@@ -9,11 +9,16 @@ use crate::actor::{Player, Scene, claimed, strings, waiting};
 use crate::refused;
 
 pub(super) fn task(title: &str, tags: &[&str], requires: &[&str]) -> NewTask {
-    NewTask { tags: strings(tags), requires: strings(requires), ..NewTask::titled(title) }
+    NewTask {
+        tags: strings(tags),
+        requires: strings(requires),
+        ..NewTask::titled(title)
+    }
 }
 
-pub(super) const SKILLS: [&str; 16] =
-    ["c00", "c01", "c02", "c03", "c04", "c05", "c06", "c07", "c08", "c09", "c10", "c11", "c12", "c13", "c14", "c15"];
+pub(super) const SKILLS: [&str; 16] = [
+    "c00", "c01", "c02", "c03", "c04", "c05", "c06", "c07", "c08", "c09", "c10", "c11", "c12", "c13", "c14", "c15",
+];
 
 /// Returns tasks that no agent can do, with more combinations of required skills than one claim looks at.
 pub(super) fn puzzles() -> Vec<NewTask> {
@@ -33,7 +38,10 @@ pub(super) fn puzzles() -> Vec<NewTask> {
 
 pub(super) async fn create_all(player: &Player, tasks: Vec<NewTask>) {
     for chunk in tasks.chunks(limits::CREATE_CHUNK) {
-        player.ask(CreateTasks::new(chunk.to_vec())).await.expect("well-formed tasks");
+        player
+            .ask(CreateTasks::new(chunk.to_vec()))
+            .await
+            .expect("well-formed tasks");
     }
 }
 
@@ -57,14 +65,20 @@ pub async fn a_claim_that_missed_its_task_asks_again(scene: Scene) {
     let before = scene.csn().await;
     assert_eq!(claimed(ada.confirm_task(&sleeps).await).key, second);
     assert_eq!(scene.wakes(before).await, Vec::<String>::new());
-    assert_eq!((scene.task(&first).await.crashes, scene.task(&second).await.attempt), (0, 1));
+    assert_eq!(
+        (scene.task(&first).await.crashes, scene.task(&second).await.attempt),
+        (0, 1)
+    );
 }
 
 /// Checks that a task goes to the longest-waiting claim that matches, whatever its tags and capabilities, with one
 /// wake-up per task.
 pub async fn a_task_goes_to_the_longest_waiting_of_all_lines(scene: Scene) {
     let plain = scene.agent("plain").await;
-    let (able, both) = (scene.able("able", &["gpu"]).await, scene.able("both", &["gpu", "rust"]).await);
+    let (able, both) = (
+        scene.able("able", &["gpu"]).await,
+        scene.able("both", &["gpu", "rust"]).await,
+    );
     let anything = waiting(plain.wait_claim(&[]).await);
     let second = waiting(both.wait_claim(&["a", "b"]).await);
     let third = waiting(able.wait_claim(&["b"]).await);
@@ -74,7 +88,10 @@ pub async fn a_task_goes_to_the_longest_waiting_of_all_lines(scene: Scene) {
     let rust = grace.create(task("for both", &["b"], &["gpu", "rust"])).await;
     let more = grace.create(task("for a gpu, too", &["b"], &["gpu"])).await;
     let rest = grace.create(task("for all", &["c"], &[])).await;
-    assert_eq!(scene.wakes(before).await, [second.as_str(), third.as_str(), anything.as_str()]);
+    assert_eq!(
+        scene.wakes(before).await,
+        [second.as_str(), third.as_str(), anything.as_str()]
+    );
     assert_eq!(claimed(both.confirm_task(&second).await).key, gpu);
     assert_eq!(claimed(able.confirm_task(&third).await).key, more);
     assert_eq!(claimed(plain.confirm_task(&anything).await).key, rest);
@@ -102,9 +119,16 @@ pub async fn a_task_finds_its_claim_behind_many_dead_ones(scene: Scene) {
     let events = scene.events(before).await;
     let most = events.iter().map(|event| event.images.len()).max().unwrap_or(0);
     // What a step looks at, what it reaps, and its own records.
-    assert!(most <= limits::WORK_PER_STEP * 2 + limits::REAP_PER_STEP + 8, "{most} records in one step");
+    assert!(
+        most <= limits::WORK_PER_STEP * 2 + limits::REAP_PER_STEP + 8,
+        "{most} records in one step"
+    );
     let wakes = scene.wakes(before).await;
-    assert_eq!(wakes.iter().filter(|wake| **wake == ticket.as_str()).count(), 1, "one wake-up: {wakes:?}");
+    assert_eq!(
+        wakes.iter().filter(|wake| **wake == ticket.as_str()).count(),
+        1,
+        "one wake-up: {wakes:?}"
+    );
 }
 
 /// Checks that tasks that an agent cannot do add no work to its claim. A claim with too many combinations to look at is
@@ -116,8 +140,17 @@ pub async fn a_claim_looks_only_at_what_it_can_do(scene: Scene) {
     let pending = limits::SEEKS_PER_STEP as u64 + 1;
     assert_eq!(plain.try_claim(&[]).await, Claim::Nothing { pending });
     assert_eq!(able.try_claim(&[]).await, Claim::Nothing { pending });
-    let body = ClaimTask { wait: Some(0), ..ClaimTask::new(Vec::new()) };
-    refused!(clever.ask(body).await, Error::Refused { policy: "too_complex", .. });
+    let body = ClaimTask {
+        wait: Some(0),
+        ..ClaimTask::new(Vec::new())
+    };
+    refused!(
+        clever.ask(body).await,
+        Error::Refused {
+            policy: "too_complex",
+            ..
+        }
+    );
     let key = plain.create(task("easy", &[], &["x1"])).await;
     assert_eq!(claimed(able.try_claim(&[]).await).key, key);
 }
@@ -126,25 +159,51 @@ pub async fn a_claim_looks_only_at_what_it_can_do(scene: Scene) {
 pub async fn pending_tasks_are_listed_in_claim_order_under_change(scene: Scene) {
     let ada = scene.able("ada", &["gpu", "rust"]).await;
     let mut keys = Vec::new();
-    for (number, requires) in [&[][..], &["gpu"], &["rust"], &["gpu", "rust"], &[], &["gpu"]].into_iter().enumerate() {
+    for (number, requires) in [&[][..], &["gpu"], &["rust"], &["gpu", "rust"], &[], &["gpu"]]
+        .into_iter()
+        .enumerate()
+    {
         let title = format!("task {number}");
-        keys.push(ada.create(task(&title, if number % 2 == 0 { &["even"] } else { &["odd", "even"] }, requires)).await);
+        keys.push(
+            ada.create(task(
+                &title,
+                if number % 2 == 0 { &["even"] } else { &["odd", "even"] },
+                requires,
+            ))
+            .await,
+        );
     }
     let page = async |limit, cursor, tags: &[&str]| {
-        let filter = TaskFilter { limit, cursor, tags: strings(tags), ..TaskFilter::default() };
+        let filter = TaskFilter {
+            limit,
+            cursor,
+            tags: strings(tags),
+            ..TaskFilter::default()
+        };
         let page = scene.store().tasks().list(&filter).await.expect("readable");
-        (page.items.into_iter().map(|task| task.record.title).collect::<Vec<_>>(), page.cursor)
+        (
+            page.items.into_iter().map(|task| task.record.title).collect::<Vec<_>>(),
+            page.cursor,
+        )
     };
     let (first, cursor) = page(3, None, &[]).await;
     assert_eq!(first, ["task 0", "task 1", "task 2"]);
     let gone = claimed(ada.claim_id(&keys[3]).await.expect("pending"));
     claimed(ada.claim_id(&keys[2]).await.expect("pending"));
-    ada.create(NewTask { priority: 5, ..NewTask::titled("urgent") }).await;
+    ada.create(NewTask {
+        priority: 5,
+        ..NewTask::titled("urgent")
+    })
+    .await;
     let (rest, _) = page(2, cursor.clone(), &[]).await;
     assert_eq!(rest, ["task 4", "task 5"]);
     ada.release_task(&gone).await.expect("claimed");
     let (rest, _) = page(9, cursor, &[]).await;
-    assert_eq!(rest, ["task 3", "task 4", "task 5", "task 2"], "the claimed one comes with its state");
+    assert_eq!(
+        rest,
+        ["task 3", "task 4", "task 5", "task 2"],
+        "the claimed one comes with its state"
+    );
     let (all, _) = page(4, None, &["even", "odd"]).await;
     assert_eq!(all, ["task 0", "task 1", "task 3", "task 4"], "each once");
 }
@@ -159,11 +218,20 @@ pub async fn a_task_that_no_live_agent_can_take_is_marked(scene: Scene) {
     able.leave().await;
     assert!(scene.task(&both).await.stranded);
     assert!(scene.detail(&both).await.task.stranded);
-    let filter = TaskFilter { limit: 10, ..TaskFilter::default() };
+    let filter = TaskFilter {
+        limit: 10,
+        ..TaskFilter::default()
+    };
     let listed = scene.store().tasks().list(&filter).await.expect("readable").items;
     let marks: Vec<(&str, bool)> = listed.iter().map(|task| (task.key.as_str(), task.stranded)).collect();
     assert_eq!(marks, [(free.as_str(), false), (both.as_str(), true)]);
-    refused!(half.claim_id(&both).await, Error::Refused { policy: "not_capable", .. });
+    refused!(
+        half.claim_id(&both).await,
+        Error::Refused {
+            policy: "not_capable",
+            ..
+        }
+    );
     let other = scene.able("other", &["gpu", "python", "rust"]).await;
     assert!(!scene.task(&both).await.stranded);
     scene.outlive_sessions().await;
@@ -178,8 +246,14 @@ pub async fn a_withdrawn_confirm_gives_its_task_back(scene: Scene) {
     let key = bob.create_titled("a task").await;
     let confirm = ada.op(agentcoord_core::task::ConfirmTask { ticket });
     claimed(ada.send(&confirm).await.expect("live"));
-    let body = WithdrawTask { request: op.request, confirm: Some(confirm.request) };
-    assert_eq!(ada.ask(body).await.expect("accepted").key.as_deref(), Some(key.as_str()));
+    let body = WithdrawTask {
+        request: op.request,
+        confirm: Some(confirm.request),
+    };
+    assert_eq!(
+        ada.ask(body).await.expect("accepted").key.as_deref(),
+        Some(key.as_str())
+    );
     assert_eq!(bob.claim().await.key, key);
 }
 

@@ -26,10 +26,24 @@ async fn stale(player: &Player, fence: Token) {
 /// afterwards.
 pub async fn a_write_under_a_lost_lock_is_refused(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let held = granted(ada.ask(AcquireLock { ttl: Some(1_000), ..locking(&["a"]) }).await.expect("accepted")).token;
-    ada.ask_under(held, CreateTasks::new(vec![NewTask::titled("under the lock")])).await.expect("it is held");
+    let held = granted(
+        ada.ask(AcquireLock {
+            ttl: Some(1_000),
+            ..locking(&["a"])
+        })
+        .await
+        .expect("accepted"),
+    )
+    .token;
+    ada.ask_under(held, CreateTasks::new(vec![NewTask::titled("under the lock")]))
+        .await
+        .expect("it is held");
     let claim = ada.claim().await;
-    let thread = ada.ask_under(held, OpenThread::new("news", None)).await.expect("it is held").thread;
+    let thread = ada
+        .ask_under(held, OpenThread::new("news", None))
+        .await
+        .expect("it is held")
+        .thread;
     ada.ask_under(held, entry()).await.expect("it is held");
     scene.pass(1_000).await;
     bob.hold(&["a"]).await;
@@ -38,9 +52,18 @@ pub async fn a_write_under_a_lost_lock_is_refused(scene: Scene) {
     let post = PostMessage::new(thread, "late");
     refused!(ada.ask_under(held, post).await, Error::Stale { noun: Noun::Lock, .. });
     let request = RequestApproval::new("deploy", "late").seal();
-    refused!(ada.ask_under(held, request).await, Error::Stale { noun: Noun::Lock, .. });
-    let back = ReleaseTask { key: claim.key.clone(), token: claim.token };
-    refused!(ada.ask_under(held, back.clone()).await, Error::Stale { noun: Noun::Lock, .. });
+    refused!(
+        ada.ask_under(held, request).await,
+        Error::Stale { noun: Noun::Lock, .. }
+    );
+    let back = ReleaseTask {
+        key: claim.key.clone(),
+        token: claim.token,
+    };
+    refused!(
+        ada.ask_under(held, back.clone()).await,
+        Error::Stale { noun: Noun::Lock, .. }
+    );
     assert_eq!(scene.csn().await, before, "nothing was written");
     ada.ask(back).await.expect("without the lock it is as ever");
 }
@@ -48,13 +71,21 @@ pub async fn a_write_under_a_lost_lock_is_refused(scene: Scene) {
 /// Checks that a fence is stale after its lock has ended by a release, a revocation, or the end of its session. The
 /// token of a lock that is only offered, or was never granted, is stale too.
 pub async fn a_fence_ends_with_its_lock(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.human("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.human("eve").await,
+    );
     stale(&ada, Token(7)).await;
     let released = ada.hold(&["a"]).await.token;
     ada.release(released).await.expect("held");
     stale(&ada, released).await;
     let revoked = ada.hold(&["a"]).await.token;
-    let revoke = RevokeLock { path: lock_path("a"), reason: String::new(), audit: "{}".to_owned() };
+    let revoke = RevokeLock {
+        path: lock_path("a"),
+        reason: String::new(),
+        audit: "{}".to_owned(),
+    };
     eve.ask(revoke).await.expect("a person may");
     stale(&ada, revoked).await;
     let left = ada.hold(&["a"]).await.token;
@@ -72,7 +103,12 @@ pub async fn a_fence_ends_with_its_lock(scene: Scene) {
 /// it.
 pub async fn a_fence_is_the_lock_of_any_session(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let child = scene.agent_as(Register { parent: Some(ada.owner()), ..registration("ada") }).await;
+    let child = scene
+        .agent_as(Register {
+            parent: Some(ada.owner()),
+            ..registration("ada")
+        })
+        .await;
     let held = child.hold(&["a"]).await.token;
     ada.ask_under(held, entry()).await.expect("it is held");
     child.leave().await;
@@ -92,7 +128,11 @@ pub async fn a_repeat_is_answered_after_its_lock(scene: Scene) {
 
 /// Checks that the lock on a subtree protects every file in it. A lock inside a subtree does not protect the subtree.
 pub async fn a_file_in_a_held_subtree_is_held(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     let tree = ada.hold(&["src/"]).await.token;
     queued(bob.lock(&["src/deep/a"]).await);
     for path in ["src/deep/a", "src/deep/", "src/", "src"] {
@@ -101,10 +141,15 @@ pub async fn a_file_in_a_held_subtree_is_held(scene: Scene) {
     assert!(!scene.is_current("srcs/a", tree).await);
     let around = async |path: &str| {
         let around = scene.store().locks().around(&lock_path(path)).await.expect("readable");
-        let told = around.into_iter().map(|(path, state)| (path.to_string(), state.holders.len(), state.waiters.len()));
+        let told = around
+            .into_iter()
+            .map(|(path, state)| (path.to_string(), state.holders.len(), state.waiters.len()));
         told.collect::<Vec<_>>()
     };
-    assert_eq!(around("src/deep/a").await, [("src/".to_owned(), 1, 0), ("src/deep/a".to_owned(), 0, 1)]);
+    assert_eq!(
+        around("src/deep/a").await,
+        [("src/".to_owned(), 1, 0), ("src/deep/a".to_owned(), 0, 1)]
+    );
     assert_eq!(around("src/other").await, [("src/".to_owned(), 1, 0)]);
     assert_eq!(around("docs/").await, []);
     let inside = eve.hold(&["docs/a"]).await.token;

@@ -17,7 +17,10 @@ use crate::actor::{Player, Scene, id};
 use crate::refused;
 
 /// Removes all final records.
-const ALL: PruneHistory = PruneHistory { older_than: 0, keep: u64::MAX >> 20 };
+const ALL: PruneHistory = PruneHistory {
+    older_than: 0,
+    keep: u64::MAX >> 20,
+};
 
 /// Prunes until no record is left to remove.
 async fn prune(player: &Player, body: PruneHistory) -> Pruned {
@@ -47,7 +50,10 @@ async fn completed(agent: &Player, titles: &[String]) -> Vec<String> {
 }
 
 async fn titles(scene: &Scene) -> Vec<String> {
-    let filter = TaskFilter { limit: 1_000, ..TaskFilter::default() };
+    let filter = TaskFilter {
+        limit: 1_000,
+        ..TaskFilter::default()
+    };
     let page = scene.store().tasks().list(&filter).await.expect("readable");
     page.items.into_iter().map(|task| task.record.title).collect()
 }
@@ -55,7 +61,11 @@ async fn titles(scene: &Scene) -> Vec<String> {
 /// Checks that final records are removed together with their texts. The audit log stays, and so does the idempotency
 /// key of a task for its own time. The key of an approval is removed with it.
 pub async fn final_records_are_forgotten_with_all_that_is_theirs(scene: Scene) {
-    let (ada, grace, system) = (scene.agent("ada").await, scene.human("grace").await, scene.system().await);
+    let (ada, grace, system) = (
+        scene.agent("ada").await,
+        scene.human("grace").await,
+        scene.system().await,
+    );
     let new = || {
         let mut task = NewTask::titled("ship it");
         task.description = Some("with care".to_owned());
@@ -66,7 +76,14 @@ pub async fn final_records_are_forgotten_with_all_that_is_theirs(scene: Scene) {
     let task = new();
     let key = ada.create(task.clone()).await;
     let claim = ada.claim().await;
-    ada.ask(CompleteTask::new(key.clone(), task.id.clone(), claim.token, Some("{}".to_owned()))).await.expect("done");
+    ada.ask(CompleteTask::new(
+        key.clone(),
+        task.id.clone(),
+        claim.token,
+        Some("{}".to_owned()),
+    ))
+    .await
+    .expect("done");
     let opened = OpenThread::new("how?", Some("like this".to_owned()));
     let message = opened.message.clone().expect("a first message");
     let thread = ada.ask(opened).await.expect("accepted").thread;
@@ -88,24 +105,62 @@ pub async fn final_records_are_forgotten_with_all_that_is_theirs(scene: Scene) {
         Blob::name("approval", &asked_id, "payload"),
         Blob::name("approval", &asked_id, "diff"),
     ];
-    let texts = async || scene.store().engine().blobs(&blobs).await.expect("readable").into_iter().flatten().count();
+    let texts = async || {
+        scene
+            .store()
+            .engine()
+            .blobs(&blobs)
+            .await
+            .expect("readable")
+            .into_iter()
+            .flatten()
+            .count()
+    };
     assert_eq!(texts().await, blobs.len());
     let log = scene.store().audit().read(0, 100).await.expect("readable").items;
     assert!(!log.is_empty());
 
     let pruned = prune(&system, ALL).await;
-    assert_eq!(pruned, Pruned { tasks: 1, threads: 1, approvals: 1, ..Pruned::default() });
+    assert_eq!(
+        pruned,
+        Pruned {
+            tasks: 1,
+            threads: 1,
+            approvals: 1,
+            ..Pruned::default()
+        }
+    );
     refused!(scene.store().tasks().find(&id(&key)).await, Error::NotFound { .. });
     refused!(scene.store().board().find(&id(&thread)).await, Error::NotFound { .. });
-    refused!(scene.store().approvals().find(&id(&approval)).await, Error::NotFound { .. });
+    refused!(
+        scene.store().approvals().find(&id(&approval)).await,
+        Error::NotFound { .. }
+    );
     assert_eq!(texts().await, 0);
     assert_eq!(scene.store().audit().read(0, 100).await.expect("readable").items, log);
     let (counts, _) = scene.store().now().await.expect("readable");
     assert_eq!((counts.completed, counts.resolved, counts.decided), (0, 0, 0));
-    let again = async || grace.ask(CreateTasks::new(vec![new()])).await.expect("accepted").items.remove(0);
-    assert_eq!(again().await, CreatedTask { key, duplicate: true }, "it was done, however soon it was forgotten");
-    let once_more = RequestApproval { id: Id::random(), ..asked };
-    assert!(!ada.ask(once_more.seal()).await.expect("accepted").duplicate, "people are asked again");
+    let again = async || {
+        grace
+            .ask(CreateTasks::new(vec![new()]))
+            .await
+            .expect("accepted")
+            .items
+            .remove(0)
+    };
+    assert_eq!(
+        again().await,
+        CreatedTask { key, duplicate: true },
+        "it was done, however soon it was forgotten"
+    );
+    let once_more = RequestApproval {
+        id: Id::random(),
+        ..asked
+    };
+    assert!(
+        !ada.ask(once_more.seal()).await.expect("accepted").duplicate,
+        "people are asked again"
+    );
     scene.pass(limits::KEY_TTL).await;
     assert!(!again().await.duplicate);
 }
@@ -119,7 +174,10 @@ pub async fn work_in_progress_is_never_deleted(scene: Scene) {
     let thread = ada.ask(OpenThread::new("open", None)).await.expect("accepted").thread;
     let approval = ada.request(RequestApproval::new("deploy", "2.0")).await;
     scene.pass(1_000).await;
-    assert_eq!(prune(&grace, PruneHistory { older_than: 0, keep: 0 }).await, Pruned::default());
+    assert_eq!(
+        prune(&grace, PruneHistory { older_than: 0, keep: 0 }).await,
+        Pruned::default()
+    );
     assert_eq!(titles(&scene).await, ["pending", "claimed"]);
     ada.complete(&claim).await.expect("its claimer is still here");
     scene.store().board().find(&id(&thread)).await.expect("there");
@@ -133,9 +191,15 @@ pub async fn old_records_are_forgotten_and_young_ones_stay(scene: Scene) {
     scene.pass(5_000).await;
     completed(&ada, &["young".to_owned()]).await;
     scene.pass(5_000).await;
-    let body = PruneHistory { older_than: 10_001, ..PruneHistory::default() };
+    let body = PruneHistory {
+        older_than: 10_001,
+        ..PruneHistory::default()
+    };
     assert_eq!(prune(&system, body).await.tasks, 0);
-    let body = PruneHistory { older_than: 10_000, ..PruneHistory::default() };
+    let body = PruneHistory {
+        older_than: 10_000,
+        ..PruneHistory::default()
+    };
     assert_eq!(prune(&system, body).await.tasks, 1);
     assert_eq!(titles(&scene).await, ["young"]);
     // The default is a week.
@@ -162,14 +226,34 @@ pub async fn of_too_many_records_the_oldest_are_forgotten(scene: Scene) {
     for number in 1..=5 {
         completed(&ada, &[format!("task {number}")]).await;
         scene.pass(1).await;
-        let thread = ada.ask(OpenThread::new(format!("thread {number}"), None)).await.expect("accepted").thread;
-        ada.ask(UpdateThread::to(thread, ThreadStatus::Resolved)).await.expect("accepted");
+        let thread = ada
+            .ask(OpenThread::new(format!("thread {number}"), None))
+            .await
+            .expect("accepted")
+            .thread;
+        ada.ask(UpdateThread::to(thread, ThreadStatus::Resolved))
+            .await
+            .expect("accepted");
     }
-    let pruned = prune(&system, PruneHistory { keep: 2, ..PruneHistory::default() }).await;
+    let pruned = prune(
+        &system,
+        PruneHistory {
+            keep: 2,
+            ..PruneHistory::default()
+        },
+    )
+    .await;
     assert_eq!((pruned.tasks, pruned.threads), (3, 3));
     assert_eq!(titles(&scene).await, ["task 4", "task 5"]);
-    let filter = ThreadFilter { statuses: vec![ThreadStatus::Resolved], limit: 10, ..ThreadFilter::default() };
-    assert_eq!(scene.store().board().list(&filter).await.expect("readable").items.len(), 2);
+    let filter = ThreadFilter {
+        statuses: vec![ThreadStatus::Resolved],
+        limit: 10,
+        ..ThreadFilter::default()
+    };
+    assert_eq!(
+        scene.store().board().list(&filter).await.expect("readable").items.len(),
+        2
+    );
 }
 
 /// Checks that one step removes a bounded number of records and reports whether there are more.
@@ -178,7 +262,14 @@ pub async fn a_step_forgets_a_bounded_part(scene: Scene) {
     let names: Vec<String> = (0..150).map(|number| format!("task {number:03}")).collect();
     completed(&ada, &names).await;
     let first = system.ask(ALL).await.expect("accepted");
-    assert_eq!(first, Pruned { tasks: limits::WORK_PER_STEP as u64, more: true, ..Pruned::default() });
+    assert_eq!(
+        first,
+        Pruned {
+            tasks: limits::WORK_PER_STEP as u64,
+            more: true,
+            ..Pruned::default()
+        }
+    );
     assert_eq!(titles(&scene).await.len(), 150 - limits::WORK_PER_STEP);
     assert_eq!(prune(&system, ALL).await.tasks, 150 - first.tasks);
     assert_eq!(system.ask(ALL).await.expect("accepted"), Pruned::default());
@@ -191,11 +282,20 @@ pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Sce
     let mut first = NewTask::titled("first");
     first.priority = 5;
     first.max_attempts = 2;
-    first.backoff = Some(Backoff { first: 0, most: 0, jitter: 0 });
+    first.backoff = Some(Backoff {
+        first: 0,
+        most: 0,
+        jitter: 0,
+    });
     let key = ada.create(first).await;
-    let waiting = |number: usize| NewTask { depends_on: vec![key.clone()], ..NewTask::titled(format!("{number:03}")) };
+    let waiting = |number: usize| NewTask {
+        depends_on: vec![key.clone()],
+        ..NewTask::titled(format!("{number:03}"))
+    };
     for chunk in [0..100, 100..200] {
-        ada.ask(CreateTasks::new(chunk.map(waiting).collect())).await.expect("accepted");
+        ada.ask(CreateTasks::new(chunk.map(waiting).collect()))
+            .await
+            .expect("accepted");
         scene.settle().await;
     }
     let claim = ada.claim().await;
@@ -213,11 +313,23 @@ pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Sce
         ada.complete(&claim).await.expect("accepted");
     }
     assert_eq!(prune(&system, ALL).await.tasks, 200);
-    for range in [Range::under(&["dep"]), Range::under(&["needs"]), Range::under(&["final"])] {
+    for range in [
+        Range::under(&["dep"]),
+        Range::under(&["needs"]),
+        Range::under(&["final"]),
+    ] {
         assert_eq!(scene.store().engine().scan(&range, 10).await.expect("readable"), []);
     }
     let failed_attempts = [FailedAttemptRecord::key(&key, 1)];
-    assert_eq!(scene.store().engine().fetch(Table::FailedAttempt, &failed_attempts).await.expect("readable"), [None]);
+    assert_eq!(
+        scene
+            .store()
+            .engine()
+            .fetch(Table::FailedAttempt, &failed_attempts)
+            .await
+            .expect("readable"),
+        [None]
+    );
 }
 
 /// Checks that a thread that is too long for one step loses its messages first, and can be read meanwhile.
@@ -228,11 +340,24 @@ pub async fn a_long_thread_is_forgotten_message_by_message(scene: Scene) {
         let body = PostMessage::new(&thread, format!("{number}"));
         ada.ask(body).await.expect("accepted");
     }
-    ada.ask(UpdateThread::to(&thread, ThreadStatus::Resolved)).await.expect("accepted");
+    ada.ask(UpdateThread::to(&thread, ThreadStatus::Resolved))
+        .await
+        .expect("accepted");
     let first = system.ask(ALL).await.expect("accepted");
-    assert_eq!(first, Pruned { more: true, ..Pruned::default() });
+    assert_eq!(
+        first,
+        Pruned {
+            more: true,
+            ..Pruned::default()
+        }
+    );
     let found = scene.store().board().find(&id(&thread)).await.expect("there");
-    let left = scene.store().board().messages(&found, 0, 1_000).await.expect("readable");
+    let left = scene
+        .store()
+        .board()
+        .messages(&found, 0, 1_000)
+        .await
+        .expect("readable");
     assert_eq!(left.len() as u64, found.count);
     assert!(!left.is_empty() && left.len() < 100, "{} are left", left.len());
     assert_eq!(prune(&system, ALL).await.threads, 1);
@@ -245,11 +370,24 @@ pub async fn an_agent_is_forgotten_with_its_last_session(scene: Scene) {
     let (key, name) = (ada.agent().to_owned(), ada.name().to_owned());
     ada.leave().await;
     let pruned = prune(&system, ALL).await;
-    assert_eq!(pruned, Pruned { sessions: 1, agents: 1, ..Pruned::default() });
+    assert_eq!(
+        pruned,
+        Pruned {
+            sessions: 1,
+            agents: 1,
+            ..Pruned::default()
+        }
+    );
     let prefix = IdPrefix::parse("agent", &key).expect("a key");
-    refused!(scene.store().agents().find(prefix.as_str()).await, Error::NotFound { .. });
+    refused!(
+        scene.store().agents().find(prefix.as_str()).await,
+        Error::NotFound { .. }
+    );
     let all = scene.store().agents().list(true).await.expect("readable");
-    assert_eq!(all.iter().map(|agent| agent.name.as_str()).collect::<Vec<_>>(), [bob.name()]);
+    assert_eq!(
+        all.iter().map(|agent| agent.name.as_str()).collect::<Vec<_>>(),
+        [bob.name()]
+    );
     let newcomer = scene.agent("ada").await;
     assert_eq!(newcomer.name(), name);
     assert_ne!(newcomer.agent(), key);
@@ -257,7 +395,13 @@ pub async fn an_agent_is_forgotten_with_its_last_session(scene: Scene) {
     newcomer.leave().await;
     let next = scene.agent("ada").await;
     let pruned = prune(&system, ALL).await;
-    assert_eq!(pruned, Pruned { sessions: 1, ..Pruned::default() });
+    assert_eq!(
+        pruned,
+        Pruned {
+            sessions: 1,
+            ..Pruned::default()
+        }
+    );
     next.create_titled("still at work").await;
 }
 
@@ -265,21 +409,51 @@ pub async fn an_agent_is_forgotten_with_its_last_session(scene: Scene) {
 /// message that it covers.
 pub async fn an_inbox_goes_on_until_its_messages_are_forgotten(scene: Scene) {
     let (ada, bob, system) = (scene.agent("ada").await, scene.agent("bob").await, scene.system().await);
-    let unread = async || scene.store().board().inbox("agent:ada", None, 10).await.expect("readable");
-    let mark = async || scene.store().engine().fetch(Table::Inbox, &["agent:ada".to_owned()]).await.expect("readable");
-    let letter = OpenThread { to: vec!["ada".to_owned()], ..OpenThread::new("a letter", Some("read".to_owned())) };
+    let unread = async || {
+        scene
+            .store()
+            .board()
+            .inbox("agent:ada", None, 10)
+            .await
+            .expect("readable")
+    };
+    let mark = async || {
+        scene
+            .store()
+            .engine()
+            .fetch(Table::Inbox, &["agent:ada".to_owned()])
+            .await
+            .expect("readable")
+    };
+    let letter = OpenThread {
+        to: vec!["ada".to_owned()],
+        ..OpenThread::new("a letter", Some("read".to_owned()))
+    };
     let thread = bob.ask(letter).await.expect("accepted").thread;
-    ada.ask(ReadInbox { up_to: unread().await.up_to }).await.expect("accepted");
+    ada.ask(ReadInbox {
+        up_to: unread().await.up_to,
+    })
+    .await
+    .expect("accepted");
     ada.leave().await;
-    bob.ask(PostMessage::new(&thread, "while she was away")).await.expect("accepted");
+    bob.ask(PostMessage::new(&thread, "while she was away"))
+        .await
+        .expect("accepted");
     assert_eq!(prune(&system, ALL).await.agents, 1);
     let ada = scene.agent("ada").await;
-    let waiting: Vec<String> = unread().await.items.into_iter().map(|mail| mail.message.content).collect();
+    let waiting: Vec<String> = unread()
+        .await
+        .items
+        .into_iter()
+        .map(|mail| mail.message.content)
+        .collect();
     assert_eq!(waiting, ["while she was away"]);
     ada.leave().await;
     assert_eq!(prune(&system, ALL).await.agents, 1);
     assert!(mark().await[0].is_some());
-    bob.ask(UpdateThread::to(&thread, ThreadStatus::Resolved)).await.expect("accepted");
+    bob.ask(UpdateThread::to(&thread, ThreadStatus::Resolved))
+        .await
+        .expect("accepted");
     assert_eq!(prune(&system, ALL).await.threads, 1);
     assert!(mark().await[0].is_none());
 }
@@ -289,7 +463,13 @@ pub async fn agents_do_not_prune_history(scene: Scene) {
     let ada = scene.agent("ada").await;
     completed(&ada, &["done".to_owned()]).await;
     let csn = scene.csn().await;
-    refused!(ada.ask(ALL).await, Error::Refused { policy: "humans_only", .. });
+    refused!(
+        ada.ask(ALL).await,
+        Error::Refused {
+            policy: "humans_only",
+            ..
+        }
+    );
     assert_eq!(scene.csn().await, csn);
     assert_eq!(titles(&scene).await, ["done"]);
 }

@@ -11,16 +11,29 @@ use crate::refused;
 
 /// Returns a new thread with addressees.
 fn letter(to: &[&str], text: &str) -> OpenThread {
-    OpenThread { to: strings(to), ..OpenThread::new("a letter", Some(text.to_owned())) }
+    OpenThread {
+        to: strings(to),
+        ..OpenThread::new("a letter", Some(text.to_owned()))
+    }
 }
 
 async fn inbox(scene: &Scene, reader: &str) -> Inbox {
-    scene.store().board().inbox(reader, None, usize::MAX).await.expect("readable")
+    scene
+        .store()
+        .board()
+        .inbox(reader, None, usize::MAX)
+        .await
+        .expect("readable")
 }
 
 /// Returns the unread texts of a reader.
 async fn waiting(scene: &Scene, reader: &str) -> Vec<String> {
-    inbox(scene, reader).await.items.into_iter().map(|mail| mail.message.content).collect()
+    inbox(scene, reader)
+        .await
+        .items
+        .into_iter()
+        .map(|mail| mail.message.content)
+        .collect()
 }
 
 async fn read(player: &Player, up_to: u64) -> u64 {
@@ -28,7 +41,12 @@ async fn read(player: &Player, up_to: u64) -> u64 {
 }
 
 async fn with_role(scene: &Scene, name: &str, role: &str) -> Player {
-    scene.agent_as(Register { role: role.to_owned(), ..registration(name) }).await
+    scene
+        .agent_as(Register {
+            role: role.to_owned(),
+            ..registration(name)
+        })
+        .await
 }
 
 /// Checks that a message reaches its addressees, together with its thread, and no other inbox.
@@ -39,14 +57,23 @@ pub async fn an_addressed_message_arrives_in_the_inbox(scene: Scene) {
     assert!(posted.away.is_empty());
     let mail = inbox(&scene, "agent:bob").await.items;
     assert_eq!(mail.len(), 1);
-    assert_eq!((mail[0].thread.key.as_str(), mail[0].thread.title.as_str()), (posted.thread.as_str(), "a letter"));
+    assert_eq!(
+        (mail[0].thread.key.as_str(), mail[0].thread.title.as_str()),
+        (posted.thread.as_str(), "a letter")
+    );
     let message = &mail[0].message;
-    assert_eq!((message.number, message.author.as_str(), message.content.as_str()), (1, "agent:ada", "hello"));
+    assert_eq!(
+        (message.number, message.author.as_str(), message.content.as_str()),
+        (1, "agent:ada", "hello")
+    );
     assert_eq!(message.to, ["agent:bob"]);
     for other in ["agent:ada", "agent:cyd", "human:bob"] {
         assert!(waiting(&scene, other).await.is_empty(), "{other}");
     }
-    assert_eq!(scene.store().board().unread("agent:bob", 10).await.expect("readable"), 1);
+    assert_eq!(
+        scene.store().board().unread("agent:bob", 10).await.expect("readable"),
+        1
+    );
 }
 
 /// Checks that a message to a role reaches every agent with that role. An agent with that name takes
@@ -71,9 +98,14 @@ pub async fn a_mention_addresses_the_named_agent(scene: Scene) {
     let ada = scene.agent("ada").await;
     scene.agent("bob").await;
     let text = "@bob: see @types/node and @Override, or mail x@bob.org";
-    let posted = ada.ask(OpenThread::new("a question", Some(text.to_owned()))).await.expect("accepted");
+    let posted = ada
+        .ask(OpenThread::new("a question", Some(text.to_owned())))
+        .await
+        .expect("accepted");
     assert_eq!(waiting(&scene, "agent:bob").await, [text]);
-    ada.ask(PostMessage::new(&posted.thread, "nobody goes by @nobody")).await.expect("accepted");
+    ada.ask(PostMessage::new(&posted.thread, "nobody goes by @nobody"))
+        .await
+        .expect("accepted");
 }
 
 /// Checks that a person has an inbox without being registered, and reads it by name.
@@ -85,35 +117,58 @@ pub async fn a_person_has_an_inbox(scene: Scene) {
     assert_eq!(page.items[0].message.content, "may I?");
     read(&eve, page.up_to).await;
     assert!(waiting(&scene, "human:eve").await.is_empty());
-    eve.ask(PostMessage::new(&posted.thread, "yes")).await.expect("accepted");
+    eve.ask(PostMessage::new(&posted.thread, "yes"))
+        .await
+        .expect("accepted");
     assert_eq!(waiting(&scene, "agent:ada").await, ["yes"]);
 }
 
 /// Checks that the last message to a person in an open thread is a question until a person answers.
 pub async fn a_question_waits_for_the_answer_of_a_person(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.human("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.human("eve").await,
+    );
     let questions = async || {
         let found = scene.store().questions().await.expect("readable");
         found.into_iter().map(|mail| mail.message.content).collect::<Vec<_>>()
     };
-    let first = ada.ask(letter(&["human:eve", "bob"], "may I?")).await.expect("accepted").thread;
-    let second = bob.ask(letter(&["human:eve"], "and I?")).await.expect("accepted").thread;
+    let first = ada
+        .ask(letter(&["human:eve", "bob"], "may I?"))
+        .await
+        .expect("accepted")
+        .thread;
+    let second = bob
+        .ask(letter(&["human:eve"], "and I?"))
+        .await
+        .expect("accepted")
+        .thread;
     bob.ask(PostMessage::new(&first, "please")).await.expect("accepted");
     assert_eq!(questions().await, ["and I?", "please"]);
     eve.ask(PostMessage::new(&first, "yes")).await.expect("accepted");
     assert_eq!(questions().await, ["and I?"]);
-    bob.ask(UpdateThread::to(&second, ThreadStatus::Resolved)).await.expect("accepted");
+    bob.ask(UpdateThread::to(&second, ThreadStatus::Resolved))
+        .await
+        .expect("accepted");
     assert!(questions().await.is_empty());
 }
 
 /// Checks that a message to an unknown name or role is refused, and nothing is posted.
 pub async fn an_unknown_addressee_is_refused_and_nothing_is_written(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let thread = ada.ask(OpenThread::new("a question", None)).await.expect("accepted").thread;
+    let thread = ada
+        .ask(OpenThread::new("a question", None))
+        .await
+        .expect("accepted")
+        .thread;
     let before = scene.csn().await;
     for nobody in ["bob", "agent:bob", "role:ada", "agent:Engineers", "x:y"] {
         refused!(ada.ask(letter(&["ada", nobody], "hello")).await, Error::NotFound { id, .. } if id == nobody);
-        let reply = PostMessage { to: strings(&[nobody]), ..PostMessage::new(&thread, "hello") };
+        let reply = PostMessage {
+            to: strings(&[nobody]),
+            ..PostMessage::new(&thread, "hello")
+        };
         refused!(ada.ask(reply).await, Error::NotFound { id, .. } if id == nobody);
     }
     assert_eq!(scene.csn().await, before);
@@ -129,18 +184,28 @@ pub async fn a_message_to_an_absent_agent_is_reported_and_kept(scene: Scene) {
     let back = scene.agent("bob").await;
     assert_eq!(back.name(), "bob");
     assert_eq!(waiting(&scene, "agent:bob").await, ["hello"]);
-    let again = ada.ask(PostMessage::new(&posted.thread, "still there?")).await.expect("accepted");
+    let again = ada
+        .ask(PostMessage::new(&posted.thread, "still there?"))
+        .await
+        .expect("accepted");
     assert!(again.away.is_empty());
     scene.pass(limits::SESSION_TTL / 2).await;
     ada.beat().await;
     scene.pass(limits::SESSION_TTL / 2 + 1).await;
-    let late = ada.ask(PostMessage::new(&posted.thread, "hello?")).await.expect("accepted");
+    let late = ada
+        .ask(PostMessage::new(&posted.thread, "hello?"))
+        .await
+        .expect("accepted");
     assert_eq!(late.away, ["agent:bob"]);
 }
 
 /// Checks that a reply reaches the thread's author, its addressees and all its authors, and no other agent.
 pub async fn replies_reach_the_participants(scene: Scene) {
-    let (ada, bob, cyd) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("cyd").await);
+    let (ada, bob, cyd) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("cyd").await,
+    );
     scene.agent("dan").await;
     let thread = ada.ask(letter(&["bob"], "one")).await.expect("accepted").thread;
     bob.ask(PostMessage::new(&thread, "two")).await.expect("accepted");
@@ -156,14 +221,22 @@ pub async fn replies_reach_the_participants(scene: Scene) {
 pub async fn authors_do_not_receive_their_own_messages(scene: Scene) {
     let ada = with_role(&scene, "ada", "reviewer").await;
     with_role(&scene, "bob", "reviewer").await;
-    let thread = ada.ask(letter(&["role:reviewer", "ada"], "one")).await.expect("accepted").thread;
+    let thread = ada
+        .ask(letter(&["role:reviewer", "ada"], "one"))
+        .await
+        .expect("accepted")
+        .thread;
     for _ in 0..5 {
         ada.ask(PostMessage::new(&thread, "more")).await.expect("accepted");
     }
     assert!(waiting(&scene, "agent:ada").await.is_empty());
     assert_eq!(waiting(&scene, "agent:bob").await.len(), 6);
     let board = scene.store().board();
-    assert_eq!(board.unread("agent:ada", 2).await.expect("readable"), 0, "also when the page is full of them");
+    assert_eq!(
+        board.unread("agent:ada", 2).await.expect("readable"),
+        0,
+        "also when the page is full of them"
+    );
 }
 
 /// Checks that reading an inbox without marking it as read changes nothing.
@@ -191,7 +264,13 @@ pub async fn reading_advances_only_over_what_was_delivered(scene: Scene) {
     let all = read(&bob, u64::from(u32::MAX)).await;
     ada.ask(PostMessage::new(&thread, "three")).await.expect("accepted");
     assert_eq!(waiting(&scene, "agent:bob").await, ["three"], "the mark was at {all}");
-    refused!(scene.system().await.ask(ReadInbox { up_to: 1 }).await, Error::Refused { policy: "no_session", .. });
+    refused!(
+        scene.system().await.ask(ReadInbox { up_to: 1 }).await,
+        Error::Refused {
+            policy: "no_session",
+            ..
+        }
+    );
 }
 
 /// Checks that paging shows every message once, in the order of the board, whichever of its addresses matched.
@@ -208,7 +287,12 @@ pub async fn an_inbox_is_read_in_pages(scene: Scene) {
     }
     let mut seen = Vec::new();
     loop {
-        let page = scene.store().board().inbox("agent:bob", None, 5).await.expect("readable");
+        let page = scene
+            .store()
+            .board()
+            .inbox("agent:bob", None, 5)
+            .await
+            .expect("readable");
         seen.extend(page.items.iter().map(|mail| mail.message.content.clone()));
         read(&bob, page.up_to).await;
         if !page.more {
@@ -245,16 +329,31 @@ pub async fn a_new_agent_begins_with_an_empty_inbox(scene: Scene) {
 /// audience is full.
 pub async fn an_audience_is_bounded(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let thread = ada.ask(OpenThread::new("a crowd", Some("hello".to_owned()))).await.expect("accepted").thread;
+    let thread = ada
+        .ask(OpenThread::new("a crowd", Some("hello".to_owned())))
+        .await
+        .expect("accepted")
+        .thread;
     for number in 0..limits::AUDIENCE {
         let to = vec![format!("human:{number}")];
-        ada.ask(PostMessage { to, ..PostMessage::new(&thread, "come") }).await.expect("accepted");
+        ada.ask(PostMessage {
+            to,
+            ..PostMessage::new(&thread, "come")
+        })
+        .await
+        .expect("accepted");
     }
     ada.ask(PostMessage::new(&thread, "welcome")).await.expect("accepted");
     // The thread's author takes one place.
     let last = limits::AUDIENCE - 1;
     assert_eq!(waiting(&scene, &format!("human:{last}")).await, ["come"]);
-    assert_eq!(waiting(&scene, &format!("human:{}", last - 1)).await.last().map(String::as_str), Some("welcome"));
+    assert_eq!(
+        waiting(&scene, &format!("human:{}", last - 1))
+            .await
+            .last()
+            .map(String::as_str),
+        Some("welcome")
+    );
 }
 
 /// Checks that a post wakes the readers that wait for their inbox, and those that wait for news of the thread.
@@ -262,9 +361,18 @@ pub async fn a_post_wakes_its_addressees_and_the_followers_of_its_thread(scene: 
     let ada = scene.agent("ada").await;
     with_role(&scene, "bob", "reviewer").await;
     let before = scene.csn().await;
-    let thread = ada.ask(letter(&["role:reviewer", "bob", "human:eve"], "hello")).await.expect("accepted").thread;
+    let thread = ada
+        .ask(letter(&["role:reviewer", "bob", "human:eve"], "hello"))
+        .await
+        .expect("accepted")
+        .thread;
     let woken = scene.wakes(before).await;
-    for topic in ["inbox/role:reviewer", "inbox/agent:bob", "inbox/human:eve", &format!("thread/{thread}")] {
+    for topic in [
+        "inbox/role:reviewer",
+        "inbox/agent:bob",
+        "inbox/human:eve",
+        &format!("thread/{thread}"),
+    ] {
         assert!(woken.iter().any(|w| w == topic), "{topic} in {woken:?}");
     }
     assert_eq!(woken.len(), 4);

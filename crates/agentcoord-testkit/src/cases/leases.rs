@@ -12,7 +12,12 @@ use crate::refused;
 /// Checks that the task of a dead worker returns to its place, and the crash does not count as a failed attempt.
 pub async fn a_dead_workers_task_returns_to_the_queue(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let key = ada.create(NewTask { max_attempts: 1, ..NewTask::titled("first") }).await;
+    let key = ada
+        .create(NewTask {
+            max_attempts: 1,
+            ..NewTask::titled("first")
+        })
+        .await;
     bob.create_titled("second").await;
     let claim = ada.claim().await;
     for _ in 0..2 {
@@ -20,7 +25,11 @@ pub async fn a_dead_workers_task_returns_to_the_queue(scene: Scene) {
         bob.beat().await;
     }
     let again = bob.claim().await;
-    assert_eq!((again.key.as_str(), again.attempt), (key.as_str(), 1), "a crash is no failed attempt");
+    assert_eq!(
+        (again.key.as_str(), again.attempt),
+        (key.as_str(), 1),
+        "a crash is no failed attempt"
+    );
     assert_eq!(scene.task(&key).await.crashes, 1);
     refused!(ada.complete(&claim).await, Error::Stale { .. });
 }
@@ -28,7 +37,12 @@ pub async fn a_dead_workers_task_returns_to_the_queue(scene: Scene) {
 /// Checks that a task that loses too many workers ends dead and does not stop the queue.
 pub async fn a_task_that_loses_its_workers_ends_dead(scene: Scene) {
     let boss = scene.agent("boss").await;
-    let key = boss.create(NewTask { priority: 5, ..NewTask::titled("poison") }).await;
+    let key = boss
+        .create(NewTask {
+            priority: 5,
+            ..NewTask::titled("poison")
+        })
+        .await;
     let next = boss.create_titled("next").await;
     for number in 0..limits::MAX_CRASHES {
         let victim = scene.agent(&format!("victim {number}")).await;
@@ -50,22 +64,46 @@ pub async fn a_task_survives_evictions_of_its_workers(scene: Scene) {
         let victim = scene.agent(&format!("victim {number}")).await;
         assert_eq!(victim.claim().await.key, key);
         let (reason, audit) = ("it hangs".to_owned(), "{}".to_owned());
-        let evict = EvictAgent { session: None, agent: Some(victim.agent().to_owned()), reason, audit };
+        let evict = EvictAgent {
+            session: None,
+            agent: Some(victim.agent().to_owned()),
+            reason,
+            audit,
+        };
         eve.ask(evict).await.expect("a person may");
     }
     let detail = scene.detail(&key).await;
-    assert_eq!((detail.task.status, detail.task.crashes, detail.task.attempt), (TaskStatus::Pending, 0, 0));
+    assert_eq!(
+        (detail.task.status, detail.task.crashes, detail.task.attempt),
+        (TaskStatus::Pending, 0, 0)
+    );
     assert_eq!(detail.failed_attempts.len(), limits::MAX_CRASHES as usize + 1);
-    assert!(detail.failed_attempts.iter().all(|lost| lost.reason == "evicted by human:eve: it hangs"));
+    assert!(
+        detail
+            .failed_attempts
+            .iter()
+            .all(|lost| lost.reason == "evicted by human:eve: it hangs")
+    );
 }
 
 /// Checks that a claim with a lease ends with it unless the lease is extended. Heartbeats do not extend it.
 pub async fn a_lease_ends_a_claim_unless_extended(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let key = ada.create(NewTask { lease: Some(5_000), ..NewTask::titled("a task") }).await;
+    let key = ada
+        .create(NewTask {
+            lease: Some(5_000),
+            ..NewTask::titled("a task")
+        })
+        .await;
     let claim = ada.claim().await;
     scene.pass(4_000).await;
-    ada.ask(ExtendTask { key: key.clone(), token: claim.token, lease: 5_000 }).await.expect("claimed");
+    ada.ask(ExtendTask {
+        key: key.clone(),
+        token: claim.token,
+        lease: 5_000,
+    })
+    .await
+    .expect("claimed");
     scene.pass(4_999).await;
     ada.beat().await;
     assert!(matches!(bob.try_claim(&[]).await, Claim::Nothing { .. }));
@@ -77,8 +115,16 @@ pub async fn a_lease_ends_a_claim_unless_extended(scene: Scene) {
 /// Checks that the lease of a claim takes precedence over that of the task.
 pub async fn a_claims_own_lease_comes_first(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let key = ada.create(NewTask { lease: Some(5_000), ..NewTask::titled("a task") }).await;
-    let body = ClaimTask { lease: Some(1_000), ..ClaimTask::new(Vec::new()) };
+    let key = ada
+        .create(NewTask {
+            lease: Some(5_000),
+            ..NewTask::titled("a task")
+        })
+        .await;
+    let body = ClaimTask {
+        lease: Some(1_000),
+        ..ClaimTask::new(Vec::new())
+    };
     claimed(ada.ask(body).await.expect("accepted"));
     scene.pass(1_000).await;
     scene.settle().await;
@@ -89,16 +135,34 @@ pub async fn a_claims_own_lease_comes_first(scene: Scene) {
 /// was claimed.
 pub async fn a_claims_fallback_comes_last(scene: Scene) {
     let ada = scene.agent("ada").await;
-    for (own, of_task, lasts) in [(Some(1_000), None, 1_000), (None, Some(5_000), 5_000), (None, None, 9_000)] {
-        let body = ClaimTask { lease: own, fallback: Some(9_000), ..ClaimTask::new(Vec::new()) };
-        let task = || NewTask { lease: of_task, ..NewTask::titled("a task") };
+    for (own, of_task, lasts) in [
+        (Some(1_000), None, 1_000),
+        (None, Some(5_000), 5_000),
+        (None, None, 9_000),
+    ] {
+        let body = ClaimTask {
+            lease: own,
+            fallback: Some(9_000),
+            ..ClaimTask::new(Vec::new())
+        };
+        let task = || NewTask {
+            lease: of_task,
+            ..NewTask::titled("a task")
+        };
         let at_once = ada.create(task()).await;
         claimed(ada.ask(body.clone()).await.expect("accepted"));
         let ticket = waiting(ada.ask(body.clone()).await.expect("accepted"));
         let waited_for = ada.create(task()).await;
         claimed(ada.confirm_task(&ticket).await);
         let named = ada.create(task()).await;
-        claimed(ada.ask(ClaimTask { id: Some(named.clone()), ..body }).await.expect("accepted"));
+        claimed(
+            ada.ask(ClaimTask {
+                id: Some(named.clone()),
+                ..body
+            })
+            .await
+            .expect("accepted"),
+        );
         let (_, clock) = scene.store().now().await.expect("readable");
         for key in [at_once, waited_for, named] {
             assert_eq!(scene.task(&key).await.deadline, Some(clock.now + lasts));
@@ -110,23 +174,37 @@ pub async fn a_claims_fallback_comes_last(scene: Scene) {
 pub async fn the_end_of_a_lease_is_told_to_its_holder(scene: Scene) {
     let ada = scene.agent("ada").await;
     ada.create_titled("a task").await;
-    let op = ada.op(ClaimTask { lease: Some(1_000), ..ClaimTask::new(Vec::new()) });
+    let op = ada.op(ClaimTask {
+        lease: Some(1_000),
+        ..ClaimTask::new(Vec::new())
+    });
     claimed(ada.send(&op).await.expect("accepted"));
     scene.pass(1_000).await;
     let before = scene.csn().await;
     scene.settle().await;
-    assert_eq!(scene.wakes(before).await, [Ticket::of(ada.client(), op.request).as_str()]);
+    assert_eq!(
+        scene.wakes(before).await,
+        [Ticket::of(ada.client(), op.request).as_str()]
+    );
 }
 
 /// Checks that a failure reported by a stale worker is not written to the new owner's task.
 pub async fn a_stale_workers_failure_is_not_written(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let key = ada.create(NewTask { lease: Some(1_000), ..NewTask::titled("a task") }).await;
+    let key = ada
+        .create(NewTask {
+            lease: Some(1_000),
+            ..NewTask::titled("a task")
+        })
+        .await;
     let old = ada.claim().await;
     scene.pass(1_000).await;
     let new = bob.claim().await;
     refused!(ada.fail(&old, "too late", false).await, Error::Stale { .. });
     let task = scene.task(&key).await;
-    assert_eq!((task.status, task.error.clone(), task.token), (TaskStatus::Claimed, None, Some(new.token)));
+    assert_eq!(
+        (task.status, task.error.clone(), task.token),
+        (TaskStatus::Claimed, None, Some(new.token))
+    );
     bob.complete(&new).await.expect("claimed");
 }

@@ -14,7 +14,11 @@ pub async fn a_wait_ends_when_the_path_is_free(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     assert_eq!(bob.wait_free(&["a"]).await, Acquire::Free);
     let held = ada.hold(&["a"]).await;
-    assert_eq!(ada.wait_free(&["a"]).await, Acquire::Free, "one's own lock is not in one's way");
+    assert_eq!(
+        ada.wait_free(&["a"]).await,
+        Acquire::Free,
+        "one's own lock is not in one's way"
+    );
     let ticket = queued(bob.wait_free(&["a"]).await);
     assert_eq!(queued(bob.confirm_lock(&ticket).await), ticket, "not yet");
     let before = scene.csn().await;
@@ -22,13 +26,23 @@ pub async fn a_wait_ends_when_the_path_is_free(scene: Scene) {
     assert_eq!(scene.wakes(before).await, [ticket.as_str()]);
     assert_eq!(bob.confirm_lock(&ticket).await, Acquire::Free);
     assert!(scene.holders("a").await.is_empty());
-    assert!(matches!(bob.confirm_lock(&ticket).await, Acquire::Lapsed { .. }), "it has left");
+    assert!(
+        matches!(bob.confirm_lock(&ticket).await, Acquire::Lapsed { .. }),
+        "it has left"
+    );
 }
 
 /// Checks that a wait does not delay later requests for the same path.
 pub async fn a_wait_delays_no_later_request(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
-    let share = |paths: &[&str]| AcquireLock { mode: LockMode::Shared, ..locking(paths) };
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
+    let share = |paths: &[&str]| AcquireLock {
+        mode: LockMode::Shared,
+        ..locking(paths)
+    };
     let read = granted(ada.ask(share(&["a"])).await.expect("accepted"));
     let ticket = queued(eve.wait_free(&["a"]).await);
     let other = granted(bob.ask(share(&["a"])).await.expect("accepted"));
@@ -42,7 +56,11 @@ pub async fn a_wait_delays_no_later_request(scene: Scene) {
 
 /// Checks that a wait ends only after the requests that came before it.
 pub async fn a_wait_comes_after_earlier_requests(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     let held = ada.hold(&["a"]).await;
     let write = queued(bob.lock(&["a"]).await);
     let ticket = queued(eve.wait_free(&["a"]).await);
@@ -56,7 +74,11 @@ pub async fn a_wait_comes_after_earlier_requests(scene: Scene) {
 /// Checks that a wait for several paths ends when all of them are free at the same time. A subtree includes the paths
 /// in it.
 pub async fn a_wait_for_several_paths_ends_when_all_are_free(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     let (file, tree) = (ada.hold(&["src/deep/a"]).await, bob.hold(&["docs/"]).await);
     let ticket = queued(eve.wait_free(&["src/", "docs/index"]).await);
     ada.release(file.number).await.expect("held");
@@ -70,8 +92,13 @@ pub async fn a_wait_that_would_close_a_cycle_is_a_deadlock(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let (a, b) = (ada.hold(&["a"]).await, bob.hold(&["b"]).await);
     let ticket = queued(bob.wait_free(&["a"]).await);
-    let Acquire::Deadlock { cycle } = ada.lock(&["b"]).await else { panic!("a cycle") };
-    let told: Vec<_> = cycle.iter().map(|waits| (waits.name.as_str(), waits.path.as_str())).collect();
+    let Acquire::Deadlock { cycle } = ada.lock(&["b"]).await else {
+        panic!("a cycle")
+    };
+    let told: Vec<_> = cycle
+        .iter()
+        .map(|waits| (waits.name.as_str(), waits.path.as_str()))
+        .collect();
     assert_eq!(told, [("ada", "b"), ("bob", "a")]);
     ada.release(a.number).await.expect("held");
     assert_eq!(bob.confirm_lock(&ticket).await, Acquire::Free);
@@ -84,11 +111,25 @@ pub async fn a_wait_that_would_close_a_cycle_is_a_deadlock(scene: Scene) {
 
 /// Checks that a wait ends at its time limit, with its session, or when it is withdrawn, and leaves nothing behind.
 pub async fn a_wait_leaves_nothing_behind(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     let held = ada.hold(&["a"]).await;
-    let refusing = WaitLock { wait: Some(0), ..locking(&["a"]).into() };
+    let refusing = WaitLock {
+        wait: Some(0),
+        ..locking(&["a"]).into()
+    };
     assert_eq!(contended(bob.ask(refusing).await.expect("accepted"))[0].name, "ada");
-    let ticket = queued(bob.ask(WaitLock { wait: Some(1_000), ..locking(&["a"]).into() }).await.expect("accepted"));
+    let ticket = queued(
+        bob.ask(WaitLock {
+            wait: Some(1_000),
+            ..locking(&["a"]).into()
+        })
+        .await
+        .expect("accepted"),
+    );
     let withdrawn = bob.op(WaitLock::new(vec![lock_path("a")]));
     queued(bob.send(&withdrawn).await.expect("accepted"));
     queued(eve.wait_free(&["a"]).await);
@@ -116,7 +157,10 @@ pub async fn many_waits_end_in_bounded_steps(scene: Scene) {
     let many = 2 * limits::WORK_PER_STEP + 7;
     let mut tickets = Vec::new();
     for number in 0..many {
-        let body = WaitLock { lane: lane(&format!("{number}")), ..locking(&["src/a"]).into() };
+        let body = WaitLock {
+            lane: lane(&format!("{number}")),
+            ..locking(&["src/a"]).into()
+        };
         tickets.push(queued(crowd.ask(body).await.expect("accepted")));
     }
     let write = queued(bob.lock(&["src/a"]).await);
@@ -139,11 +183,29 @@ pub async fn bad_wait_requests_write_nothing(scene: Scene) {
     let before = scene.csn().await;
     let good = WaitLock::new(vec![lock_path("a")]);
     for (field, bad) in [
-        ("paths", WaitLock { paths: Vec::new(), ..good.clone() }),
-        ("wait", WaitLock { wait: Some(u64::MAX), ..good.clone() }),
+        (
+            "paths",
+            WaitLock {
+                paths: Vec::new(),
+                ..good.clone()
+            },
+        ),
+        (
+            "wait",
+            WaitLock {
+                wait: Some(u64::MAX),
+                ..good.clone()
+            },
+        ),
     ] {
         refused!(ada.ask(bad).await, Error::Invalid { field: named, .. } if named == field);
     }
-    refused!(scene.human("eve").await.ask(good).await, Error::Refused { policy: "no_session", .. });
+    refused!(
+        scene.human("eve").await.ask(good).await,
+        Error::Refused {
+            policy: "no_session",
+            ..
+        }
+    );
     assert_eq!(scene.csn().await, before);
 }

@@ -11,7 +11,10 @@ use crate::actor::{Player, Scene, contended, granted, lane, lock_path, locking, 
 use crate::refused;
 
 fn reading(paths: &[&str]) -> AcquireLock {
-    AcquireLock { mode: LockMode::Shared, ..locking(paths) }
+    AcquireLock {
+        mode: LockMode::Shared,
+        ..locking(paths)
+    }
 }
 
 async fn share(player: &Player, paths: &[&str]) -> Acquire {
@@ -20,13 +23,21 @@ async fn share(player: &Player, paths: &[&str]) -> Acquire {
 
 fn revoking(path: &str) -> RevokeLock {
     let audit = r#"{"decision_type":"lock_revoked","reason":"urgent"}"#.to_owned();
-    RevokeLock { path: lock_path(path), reason: "urgent".to_owned(), audit }
+    RevokeLock {
+        path: lock_path(path),
+        reason: "urgent".to_owned(),
+        audit,
+    }
 }
 
 /// Checks that several agents can share a path, each with its own token. An exclusive lock waits until all of them are
 /// released.
 pub async fn shared_locks_coexist(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     let one = granted(share(&ada, &["a"]).await);
     let two = granted(share(&bob, &["a"]).await);
     assert_ne!(one.token, two.token);
@@ -38,12 +49,23 @@ pub async fn shared_locks_coexist(scene: Scene) {
     assert_eq!(queued(eve.confirm_lock(&ticket).await), ticket, "bob still reads");
     bob.release(two.number).await.expect("held");
     granted(eve.confirm_lock(&ticket).await);
-    contended(ada.ask(AcquireLock { wait: Some(0), ..reading(&["a"]) }).await.expect("accepted"));
+    contended(
+        ada.ask(AcquireLock {
+            wait: Some(0),
+            ..reading(&["a"])
+        })
+        .await
+        .expect("accepted"),
+    );
 }
 
 /// Checks that a reader waits behind an older writer, so that a stream of readers does not starve the writer.
 pub async fn a_reader_waits_behind_an_older_writer(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     let read = granted(share(&ada, &["a"]).await);
     let write = queued(bob.lock(&["a"]).await);
     let late = queued(share(&eve, &["a"]).await);
@@ -72,7 +94,10 @@ pub async fn readers_go_together(scene: Scene) {
     let before = scene.csn().await;
     ada.release(held.number).await.expect("held");
     let woken = scene.wakes(before).await;
-    assert_eq!(woken, readers.iter().map(|(_, ticket)| ticket.to_string()).collect::<Vec<_>>());
+    assert_eq!(
+        woken,
+        readers.iter().map(|(_, ticket)| ticket.to_string()).collect::<Vec<_>>()
+    );
     for (reader, ticket) in readers {
         let token = granted(reader.confirm_lock(&ticket).await).token;
         reader.release(token).await.expect("held");
@@ -83,7 +108,11 @@ pub async fn readers_go_together(scene: Scene) {
 
 /// Checks that when a waiting writer withdraws, the readers behind it join the current holders.
 pub async fn readers_join_when_the_writer_between_them_leaves(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     granted(share(&ada, &["a"]).await);
     let op = bob.op(locking(&["a"]));
     queued(bob.send(&op).await.expect("accepted"));
@@ -100,7 +129,13 @@ pub async fn a_shared_lock_is_not_upgraded(scene: Scene) {
     let read = granted(share(&ada, &["src/a"]).await);
     let before = scene.csn().await;
     for paths in [&["src/a"][..], &["src/"], &["b", "src/a"]] {
-        refused!(ada.ask(locking(paths)).await, Error::Refused { policy: "lock_upgrade", .. });
+        refused!(
+            ada.ask(locking(paths)).await,
+            Error::Refused {
+                policy: "lock_upgrade",
+                ..
+            }
+        );
     }
     assert_eq!(scene.csn().await, before);
     ada.release(read.number).await.expect("held");
@@ -131,7 +166,10 @@ pub async fn a_subtree_conflicts_with_everything_inside(scene: Scene) {
     }
     ada.release(tree.number).await.expect("held");
     let deep = bob.hold(&["src/deep/er/b"]).await;
-    assert_eq!(contended(ada.try_lock(&["src/"]).await)[0].path, lock_path("src/deep/er/b"));
+    assert_eq!(
+        contended(ada.try_lock(&["src/"]).await)[0].path,
+        lock_path("src/deep/er/b")
+    );
     contended(ada.try_lock(&["src/deep/"]).await);
     let ticket = queued(ada.lock(&["src/"]).await);
     bob.release(deep.number).await.expect("held");
@@ -143,14 +181,27 @@ pub async fn a_subtree_conflicts_with_everything_inside(scene: Scene) {
 pub async fn a_subtree_leaves_its_neighbours_alone(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["src/deep/"]).await;
-    for other in ["src/deeper", "src/dee", "src/deep-", "src/deep0", "src/de/", "other/", "@src/deep/x", "src"] {
+    for other in [
+        "src/deeper",
+        "src/dee",
+        "src/deep-",
+        "src/deep0",
+        "src/de/",
+        "other/",
+        "@src/deep/x",
+        "src",
+    ] {
         bob.hold(&[other]).await;
     }
 }
 
 /// Checks that a file waits behind the subtrees that contain it, whether they are held or requested earlier.
 pub async fn a_file_conflicts_with_the_subtrees_above(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     let file = ada.hold(&["a/b/c"]).await;
     let tree = queued(bob.lock(&["a/"]).await);
     let conflicts = contended(eve.try_lock(&["a/x/y"]).await);
@@ -165,7 +216,11 @@ pub async fn a_file_conflicts_with_the_subtrees_above(scene: Scene) {
 
 /// Checks that subtrees can be shared like files.
 pub async fn subtrees_are_shared_too(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     granted(share(&ada, &["src/"]).await);
     granted(share(&bob, &["src/a"]).await);
     granted(share(&eve, &["src/deep/"]).await);
@@ -185,7 +240,11 @@ pub async fn a_lane_never_waits_for_its_own_subtree(scene: Scene) {
 /// Checks that a holder is granted a path ahead of an older waiter when that waiter waits for one of the holder's own
 /// locks.
 pub async fn a_holder_does_not_wait_for_its_own_waiters(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     ada.hold(&["x"]).await;
     let other = eve.hold(&["q"]).await;
     queued(bob.lock(&["q", "x"]).await);
@@ -196,12 +255,19 @@ pub async fn a_holder_does_not_wait_for_its_own_waiters(scene: Scene) {
 
 /// Checks that the same holds when many other lanes of the session wait: they do not hide the lane that can proceed.
 pub async fn a_lane_is_found_among_many_of_its_session(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     ada.hold(&["x"]).await;
     let other = eve.hold(&["q"]).await;
     eve.hold(&["z"]).await;
     for number in 0..2 * limits::WORK_PER_STEP {
-        let body = AcquireLock { lane: lane(&format!("{number}")), ..locking(&["z"]) };
+        let body = AcquireLock {
+            lane: lane(&format!("{number}")),
+            ..locking(&["z"])
+        };
         queued(ada.ask(body).await.expect("accepted"));
     }
     queued(bob.lock(&["q", "x"]).await);
@@ -218,7 +284,10 @@ pub async fn a_subtree_with_many_waiters_passes_on_in_bounded_steps(scene: Scene
     let many = 3 * limits::WORK_PER_STEP;
     let mut tickets = Vec::new();
     for number in 0..many {
-        let body = AcquireLock { lane: lane(&format!("{number}")), ..locking(&[&format!("src/{number:03}")]) };
+        let body = AcquireLock {
+            lane: lane(&format!("{number}")),
+            ..locking(&[&format!("src/{number:03}")])
+        };
         tickets.push(queued(crowd.ask(body).await.expect("accepted")));
     }
     let before = scene.csn().await;
@@ -240,7 +309,10 @@ pub async fn many_readers_go_in_bounded_steps(scene: Scene) {
     let crowd = scene.agent("crowd").await;
     let many = 2 * limits::WORK_PER_STEP + 7;
     for number in 0..many {
-        let body = AcquireLock { lane: lane(&format!("{number}")), ..reading(&["a"]) };
+        let body = AcquireLock {
+            lane: lane(&format!("{number}")),
+            ..reading(&["a"])
+        };
         queued(crowd.ask(body).await.expect("accepted"));
     }
     let before = scene.csn().await;
@@ -254,18 +326,31 @@ pub async fn many_readers_go_in_bounded_steps(scene: Scene) {
 /// Checks that when a person revokes a lock, its token is stale and the next waiter gets the path. The holder is woken,
 /// and the revocation is audited.
 pub async fn a_revoked_lock_passes_on(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.human("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.human("eve").await,
+    );
     let held = ada.hold(&["a"]).await;
     let ticket = queued(bob.lock(&["a"]).await);
     let before = scene.csn().await;
     let revoked = eve.ask(revoking("a")).await.expect("a person may");
     assert_eq!(revoked.grants.len(), 1);
-    assert_eq!((revoked.grants[0].token, revoked.grants[0].name.as_str()), (held.token, "ada"));
+    assert_eq!(
+        (revoked.grants[0].token, revoked.grants[0].name.as_str()),
+        (held.token, "ada")
+    );
     let woken = scene.wakes(before).await;
-    assert!(woken.contains(&held.ticket.to_string()) && woken.contains(&ticket.to_string()), "{woken:?}");
+    assert!(
+        woken.contains(&held.ticket.to_string()) && woken.contains(&ticket.to_string()),
+        "{woken:?}"
+    );
     let new = granted(bob.confirm_lock(&ticket).await);
     assert!(new.token > held.token && !scene.is_current("a", held.token).await);
-    let late = ReleaseLock { number: held.number, paths: Vec::new() };
+    let late = ReleaseLock {
+        number: held.number,
+        paths: Vec::new(),
+    };
     refused!(ada.ask(late).await, Error::Stale { .. });
     let log = scene.store().audit().read(0, 10).await.expect("readable").items;
     assert!(log.last().expect("an entry").entry.contains("urgent"));
@@ -274,22 +359,41 @@ pub async fn a_revoked_lock_passes_on(scene: Scene) {
 
 /// Checks that news of lost locks is kept for a shell agent until its next call. A process is woken instead.
 pub async fn a_shell_agent_finds_what_it_has_lost(scene: Scene) {
-    let shell = Register { kind: SessionKind::Shell, ttl: limits::SHELL_SESSION_TTL, ..registration("ada") };
-    let (ada, bob, eve) = (scene.agent_as(shell).await, scene.agent("bob").await, scene.human("eve").await);
+    let shell = Register {
+        kind: SessionKind::Shell,
+        ttl: limits::SHELL_SESSION_TTL,
+        ..registration("ada")
+    };
+    let (ada, bob, eve) = (
+        scene.agent_as(shell).await,
+        scene.agent("bob").await,
+        scene.human("eve").await,
+    );
     ada.hold(&["a", "b"]).await;
     bob.hold(&["c"]).await;
     for path in ["a", "c"] {
         eve.ask(revoking(path)).await.expect("a person may");
     }
-    let body = AcquireLock { ttl: Some(1_000), ..locking(&["d", "e"]) };
+    let body = AcquireLock {
+        ttl: Some(1_000),
+        ..locking(&["d", "e"])
+    };
     granted(ada.ask(body).await.expect("free"));
     scene.pass(1_001).await;
     scene.settle().await;
     let news = async |name: &str| scene.store().agent(name).await.expect("there").news;
-    let told = ["human:eve revoked the lock on a: urgent", "the lock on d and 1 more has expired"];
+    let told = [
+        "human:eve revoked the lock on a: urgent",
+        "the lock on d and 1 more has expired",
+    ];
     assert_eq!(news("ada").await, told);
     assert!(news("bob").await.is_empty(), "a process is woken instead");
-    ada.ask(UpdateAgent { heard: Some(1), ..UpdateAgent::default() }).await.expect("live");
+    ada.ask(UpdateAgent {
+        heard: Some(1),
+        ..UpdateAgent::default()
+    })
+    .await
+    .expect("live");
     assert_eq!(news("ada").await, told[1..]);
 }
 
@@ -305,10 +409,17 @@ pub async fn revoking_a_path_leaves_the_others(scene: Scene) {
 
 /// Checks that a revocation takes a path from all that share it, in bounded steps. A lock of a later request stays.
 pub async fn a_path_is_revoked_from_all_that_share_it(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.human("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.human("eve").await,
+    );
     let mut held = Vec::new();
     for number in 0..2 * limits::WORK_PER_STEP + 7 {
-        let body = AcquireLock { lane: lane(&number.to_string()), ..reading(&["a", "b"]) };
+        let body = AcquireLock {
+            lane: lane(&number.to_string()),
+            ..reading(&["a", "b"])
+        };
         held.push(granted(ada.ask(body).await.expect("shared")));
     }
     let before = scene.csn().await;
@@ -319,7 +430,10 @@ pub async fn a_path_is_revoked_from_all_that_share_it(scene: Scene) {
     assert!(scene.is_current("a", later.token).await);
     assert_eq!(scene.holders("b").await.len(), held.len());
     let woken = scene.wakes(before).await;
-    assert!(held.iter().all(|lock| woken.contains(&lock.ticket.to_string())), "each holder is told");
+    assert!(
+        held.iter().all(|lock| woken.contains(&lock.ticket.to_string())),
+        "each holder is told"
+    );
     assert_eq!(scene.store().audit().extent().await.expect("readable").entries, 1);
 }
 
@@ -329,7 +443,13 @@ pub async fn only_people_revoke_locks(scene: Scene) {
     let held = ada.hold(&["a"]).await;
     let before = scene.csn().await;
     for player in [&ada, &bob, &system] {
-        refused!(player.ask(revoking("a")).await, Error::Refused { policy: "revoke_humans_only", .. });
+        refused!(
+            player.ask(revoking("a")).await,
+            Error::Refused {
+                policy: "revoke_humans_only",
+                ..
+            }
+        );
     }
     assert_eq!(scene.csn().await, before);
     assert!(scene.is_current("a", held.token).await && held.token > Token(0));
@@ -337,7 +457,11 @@ pub async fn only_people_revoke_locks(scene: Scene) {
 
 /// Checks that an offered lock can be revoked before it is confirmed. The waiter's ticket has then lapsed.
 pub async fn an_offered_lock_is_revoked(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.human("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.human("eve").await,
+    );
     let held = ada.hold(&["a"]).await;
     let ticket = queued(bob.lock(&["a"]).await);
     ada.release(held.number).await.expect("held");

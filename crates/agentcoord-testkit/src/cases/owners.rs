@@ -14,12 +14,20 @@ use crate::refused;
 
 /// Registers a session of the same agent below another one, as each `locks run` does.
 async fn below(scene: &Scene, above: &Player) -> Player {
-    scene.agent_as(Register { parent: Some(above.owner()), ..registration(above.name()) }).await
+    scene
+        .agent_as(Register {
+            parent: Some(above.owner()),
+            ..registration(above.name())
+        })
+        .await
 }
 
 /// Requests locks for a claim, a lane or a guard.
 async fn ask(player: &Player, lane: Lane, paths: &[&str]) -> Acquire {
-    player.ask(AcquireLock { lane, ..locking(paths) }).await.expect("well-formed")
+    player
+        .ask(AcquireLock { lane, ..locking(paths) })
+        .await
+        .expect("well-formed")
 }
 
 async fn claim(player: &Player) -> ClaimRef {
@@ -85,9 +93,16 @@ pub async fn a_covered_lock_carries_the_token_above(scene: Scene) {
     assert!(covered.number > tree.number);
     let wider = command.hold(&["src/a", "y"]).await;
     assert_eq!(wider.token, wider.number);
-    assert_eq!(below(&scene, &command).await.hold(&["src/a"]).await.token, wider.token, "the highest that covers");
+    assert_eq!(
+        below(&scene, &command).await.hold(&["src/a"]).await.token,
+        wider.token,
+        "the highest that covers"
+    );
     ada.release(tree.number).await.expect("held");
-    assert!(scene.is_current("src/a", tree.token).await, "a lock with this token is left");
+    assert!(
+        scene.is_current("src/a", tree.token).await,
+        "a lock with this token is left"
+    );
     command.release(covered.number).await.expect("held");
     assert!(!scene.is_current("x", tree.token).await);
 }
@@ -96,10 +111,21 @@ pub async fn a_covered_lock_carries_the_token_above(scene: Scene) {
 pub async fn a_command_does_not_upgrade_its_agents_lock(scene: Scene) {
     let ada = scene.agent("ada").await;
     granted(
-        ada.ask(AcquireLock { mode: agentcoord_core::lock::LockMode::Shared, ..locking(&["a"]) }).await.expect("free"),
+        ada.ask(AcquireLock {
+            mode: agentcoord_core::lock::LockMode::Shared,
+            ..locking(&["a"])
+        })
+        .await
+        .expect("free"),
     );
     let command = below(&scene, &ada).await;
-    refused!(command.ask(locking(&["a"])).await, Error::Refused { policy: "lock_upgrade", .. });
+    refused!(
+        command.ask(locking(&["a"])).await,
+        Error::Refused {
+            policy: "lock_upgrade",
+            ..
+        }
+    );
 }
 
 /// Checks that guards of one lane exclude each other. A guard below another one passes its lock.
@@ -125,19 +151,37 @@ pub async fn locks_of_a_claim_end_with_it(scene: Scene) {
     granted(ask(&ada, of_claim.guard(1), &["b"]).await);
     bob.hold(&["c"]).await;
     let waiting = queued(ask(&ada, of_claim.clone(), &["c"]).await);
-    let above = Owner { session: ada.session().clone(), lane: of_claim.clone() };
-    let command = scene.agent_as(Register { parent: Some(above), ..registration("ada") }).await;
+    let above = Owner {
+        session: ada.session().clone(),
+        lane: of_claim.clone(),
+    };
+    let command = scene
+        .agent_as(Register {
+            parent: Some(above),
+            ..registration("ada")
+        })
+        .await;
     command.hold(&["a"]).await;
     let own = ada.hold(&["own"]).await;
 
     let before = scene.csn().await;
     ada.complete(&task).await.expect("its claim");
-    assert!(scene.wakes(before).await.contains(&waiting.to_string()), "the waiter is told");
+    assert!(
+        scene.wakes(before).await.contains(&waiting.to_string()),
+        "the waiter is told"
+    );
     assert!(matches!(ada.confirm_lock(&waiting).await, Acquire::Lapsed { .. }));
     assert_eq!(scene.holders("a").await, ["ada"], "the command's");
     assert!(scene.holders("b").await.is_empty());
     assert!(scene.is_current("own", own.token).await);
-    refused!(ada.ask(AcquireLock { lane: of_claim, ..locking(&["a"]) }).await, Error::Stale { .. });
+    refused!(
+        ada.ask(AcquireLock {
+            lane: of_claim,
+            ..locking(&["a"])
+        })
+        .await,
+        Error::Stale { .. }
+    );
 }
 
 /// Checks that the second attempt at a task is another owner, and the many locks of a claim end in bounded steps.
@@ -149,7 +193,12 @@ pub async fn many_locks_of_a_claim_end_in_bounded_steps(scene: Scene) {
     for number in 0..many {
         granted(ask(&ada, Lane::of_claim(&task.key, task.token), &[&format!("{number}")]).await);
     }
-    ada.ask(agentcoord_core::task::ReleaseTask { key: task.key.clone(), token: task.token }).await.expect("its claim");
+    ada.ask(agentcoord_core::task::ReleaseTask {
+        key: task.key.clone(),
+        token: task.token,
+    })
+    .await
+    .expect("its claim");
     let again = claim(&ada).await;
     assert_eq!((&again.key, again.token > task.token), (&task.key, true));
     scene.settle().await;
@@ -194,7 +243,12 @@ pub async fn a_command_keeps_its_agent_alive(scene: Scene) {
 pub async fn an_agent_below_another_ends_with_it(scene: Scene) {
     let ada = scene.agent("ada").await;
     ada.hold(&["a"]).await;
-    let helper = scene.agent_as(Register { parent: Some(ada.owner()), ..registration("helper") }).await;
+    let helper = scene
+        .agent_as(Register {
+            parent: Some(ada.owner()),
+            ..registration("helper")
+        })
+        .await;
     assert!(helper.name() == "helper" && helper.agent() != ada.agent());
     helper.hold(&["a"]).await;
     let inner = below(&scene, &helper).await;
@@ -205,7 +259,16 @@ pub async fn an_agent_below_another_ends_with_it(scene: Scene) {
         reason: "it hangs".to_owned(),
         audit: "{}".to_owned(),
     };
-    assert_eq!(scene.human("eve").await.ask(eviction).await.expect("a person may").sessions, 3);
+    assert_eq!(
+        scene
+            .human("eve")
+            .await
+            .ask(eviction)
+            .await
+            .expect("a person may")
+            .sessions,
+        3
+    );
     for ended in [&ada, &helper, &inner] {
         refused!(ended.ask(locking(&["x"])).await, Error::Stale { .. });
     }
@@ -224,7 +287,11 @@ pub async fn nested_commands_in_opposite_order_are_a_deadlock(scene: Scene) {
 
 /// Checks that two simultaneous waits of one agent can close a cycle, because its earlier wait blocks later requests.
 pub async fn two_waits_of_one_agent_can_close_a_cycle(scene: Scene) {
-    let (zoe, ada, bob) = (scene.agent("zoe").await, scene.agent("ada").await, scene.agent("bob").await);
+    let (zoe, ada, bob) = (
+        scene.agent("zoe").await,
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+    );
     zoe.hold(&["x"]).await;
     bob.hold(&["y"]).await;
     queued(ada.lock(&["x"]).await);
@@ -234,18 +301,36 @@ pub async fn two_waits_of_one_agent_can_close_a_cycle(scene: Scene) {
 
 /// Checks that a cycle through a subtree is found when the requester itself holds a file in that subtree.
 pub async fn a_cycle_through_the_askers_own_subtree_is_found(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     ada.hold(&["o/b"]).await;
     queued(bob.lock(&["o/"]).await);
     queued(eve.lock(&["o/a"]).await);
-    assert_eq!(names(ada.ask(AcquireLock { lane: lane("other"), ..locking(&["o/"]) }).await.expect("asked"))[0], "ada");
+    assert_eq!(
+        names(
+            ada.ask(AcquireLock {
+                lane: lane("other"),
+                ..locking(&["o/"])
+            })
+            .await
+            .expect("asked")
+        )[0],
+        "ada"
+    );
 }
 
 /// Checks that a release that puts an older waiter in the way again can close a cycle without a new request. The next
 /// confirmation finds it.
 pub async fn a_cycle_that_a_release_closes_is_found_at_the_next_look(scene: Scene) {
-    let (zoe, ada, bob, eve) =
-        (scene.agent("zoe").await, scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (zoe, ada, bob, eve) = (
+        scene.agent("zoe").await,
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     let x = zoe.hold(&["x"]).await;
     let y = bob.hold(&["y"]).await;
     bob.hold(&["z"]).await;
@@ -255,7 +340,11 @@ pub async fn a_cycle_that_a_release_closes_is_found_at_the_next_look(scene: Scen
     let third = queued(bob.lock(&["x"]).await);
     bob.release(y.number).await.expect("held");
     zoe.release(x.number).await.expect("held");
-    assert_eq!(queued(ada.confirm_lock(&first).await), first, "nothing waits for what it holds");
+    assert_eq!(
+        queued(ada.confirm_lock(&first).await),
+        first,
+        "nothing waits for what it holds"
+    );
     assert_eq!(names(eve.confirm_lock(&second).await), ["eve", "bob", "ada"]);
     assert_eq!(queued(bob.confirm_lock(&third).await), third, "the cycle is gone");
     eve.leave().await;
@@ -286,9 +375,21 @@ pub async fn owners_nest_to_a_limit(scene: Scene) {
     let ada = scene.agent("ada").await;
     let deep = (1..limits::OWNER_DEPTH as u64).fold(Lane::default(), |lane, number| lane.guard(number));
     granted(ask(&ada, deep.clone(), &["a"]).await);
-    let deeper = AcquireLock { lane: deep.guard(99), ..locking(&["a"]) };
+    let deeper = AcquireLock {
+        lane: deep.guard(99),
+        ..locking(&["a"])
+    };
     refused!(ada.ask(deeper).await, Error::Refused { policy: "too_deep", .. });
-    let above = Owner { session: ada.session().clone(), lane: deep };
-    let session = Register { parent: Some(above), ..registration("command") };
-    refused!(scene.system().await.ask(session).await, Error::Refused { policy: "too_deep", .. });
+    let above = Owner {
+        session: ada.session().clone(),
+        lane: deep,
+    };
+    let session = Register {
+        parent: Some(above),
+        ..registration("command")
+    };
+    refused!(
+        scene.system().await.ask(session).await,
+        Error::Refused { policy: "too_deep", .. }
+    );
 }

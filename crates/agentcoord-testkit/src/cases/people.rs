@@ -13,26 +13,54 @@ use crate::refused;
 /// Checks that a person gives a task to an agent, whether or not another one has claimed it, and back to the queue. The
 /// attempt does not count, the old claim is stale, and both shell agents are told.
 pub async fn a_person_gives_a_task_to_another_agent_or_back(scene: Scene) {
-    let shell =
-        |name: &str| Register { kind: SessionKind::Shell, ttl: limits::SHELL_SESSION_TTL, ..registration(name) };
+    let shell = |name: &str| Register {
+        kind: SessionKind::Shell,
+        ttl: limits::SHELL_SESSION_TTL,
+        ..registration(name)
+    };
     let (ada, bob) = (scene.agent_as(shell("ada")).await, scene.agent_as(shell("bob")).await);
     let grace = scene.human("grace").await;
     let key = grace.create_titled("wanted").await;
     let claim = ada.claim().await;
-    let give = |to: Option<&Id>| AssignTask { key: key.clone(), to: to.cloned(), fallback: Some(60_000) };
-    refused!(bob.ask(give(Some(bob.session()))).await, Error::Refused { policy: "humans_only", .. });
+    let give = |to: Option<&Id>| AssignTask {
+        key: key.clone(),
+        to: to.cloned(),
+        fallback: Some(60_000),
+    };
+    refused!(
+        bob.ask(give(Some(bob.session()))).await,
+        Error::Refused {
+            policy: "humans_only",
+            ..
+        }
+    );
     refused!(grace.ask(give(Some(ada.session()))).await, Error::Held { .. });
-    assert_eq!(grace.ask(give(Some(bob.session()))).await.expect("a person may").status, TaskStatus::Claimed);
+    assert_eq!(
+        grace.ask(give(Some(bob.session()))).await.expect("a person may").status,
+        TaskStatus::Claimed
+    );
     let task = scene.task(&key).await;
     assert_eq!((task.name.as_deref(), task.attempt), (Some("bob"), 1));
     assert!(task.deadline.is_some());
     refused!(ada.complete(&claim).await, Error::Stale { .. });
     let news = async |name: &str| scene.store().agent(name).await.expect("there").news;
-    assert_eq!(news("ada").await, [format!("human:grace has taken the task {key} from you: wanted")]);
-    assert_eq!(news("bob").await, [format!("human:grace has given you the task {key}: wanted")]);
-    assert_eq!(grace.ask(give(None)).await.expect("a person may").status, TaskStatus::Pending);
+    assert_eq!(
+        news("ada").await,
+        [format!("human:grace has taken the task {key} from you: wanted")]
+    );
+    assert_eq!(
+        news("bob").await,
+        [format!("human:grace has given you the task {key}: wanted")]
+    );
+    assert_eq!(
+        grace.ask(give(None)).await.expect("a person may").status,
+        TaskStatus::Pending
+    );
     assert_eq!(scene.task(&key).await.attempt, 0);
-    grace.ask(give(Some(ada.session()))).await.expect("a pending task can be given too");
+    grace
+        .ask(give(Some(ada.session())))
+        .await
+        .expect("a pending task can be given too");
     // A task that returns to the queue goes to the agent that waits for one.
     let ticket = waiting(bob.wait_claim(&[]).await);
     grace.ask(give(None)).await.expect("a person may");
@@ -45,16 +73,30 @@ pub async fn a_person_gives_a_task_to_another_agent_or_back(scene: Scene) {
 
 /// Checks that an agent that a person leaves alone is not stuck for that time, and that agents cannot do it themselves.
 pub async fn an_agent_that_a_person_leaves_alone_is_not_stuck(scene: Scene) {
-    let ada = scene.agent_as(Register { ttl: 36_000_000, ..registration("ada") }).await;
+    let ada = scene
+        .agent_as(Register {
+            ttl: 36_000_000,
+            ..registration("ada")
+        })
+        .await;
     ada.hold(&["a"]).await;
-    let leave = || LeaveAgent { agent: ada.agent().to_owned(), time: 600_000 };
+    let leave = || LeaveAgent {
+        agent: ada.agent().to_owned(),
+        time: 600_000,
+    };
     let pass = async || {
         scene.pass(limits::HUNG_THRESHOLD).await;
         ada.beat().await;
         scene.store().agents().find("ada").await.expect("there").state
     };
     assert_eq!(pass().await, AgentState::Stuck);
-    refused!(ada.ask(leave()).await, Error::Refused { policy: "humans_only", .. });
+    refused!(
+        ada.ask(leave()).await,
+        Error::Refused {
+            policy: "humans_only",
+            ..
+        }
+    );
     scene.human("grace").await.ask(leave()).await.expect("a person may");
     assert_eq!(pass().await, AgentState::Busy);
     assert_eq!(pass().await, AgentState::Stuck);
@@ -69,7 +111,13 @@ pub async fn a_failed_task_can_be_given_up(scene: Scene) {
     let claim = ada.claim().await;
     ada.fail(&claim, "no luck", false).await.expect("claimed");
     assert_eq!(scene.task(&key).await.status, TaskStatus::Failed);
-    assert_eq!(ada.cancel(&key, Some("not needed")).await.expect("it has failed").status, TaskStatus::Cancelled);
+    assert_eq!(
+        ada.cancel(&key, Some("not needed"))
+            .await
+            .expect("it has failed")
+            .status,
+        TaskStatus::Cancelled
+    );
     refused!(ada.cancel(&key, None).await, Error::WrongState { .. });
     assert_eq!(ada.redrive(&key).await.expect("cancelled").status, TaskStatus::Pending);
 }

@@ -63,9 +63,21 @@ pub async fn a_number_with_another_body_is_refused(scene: Scene) {
     let before = scene.csn().await;
     let number = op.request.0;
     let other = ada.op_numbered(number, entry("{\"a\":2}"));
-    refused!(ada.send(&other).await, Error::Refused { policy: "request_reused", .. });
+    refused!(
+        ada.send(&other).await,
+        Error::Refused {
+            policy: "request_reused",
+            ..
+        }
+    );
     let other_verb = ada.op_numbered(number, locking(&["a"]));
-    refused!(ada.send(&other_verb).await, Error::Refused { policy: "request_reused", .. });
+    refused!(
+        ada.send(&other_verb).await,
+        Error::Refused {
+            policy: "request_reused",
+            ..
+        }
+    );
     assert_eq!(scene.csn().await, before);
 }
 
@@ -75,15 +87,30 @@ pub async fn a_number_with_another_blob_is_refused(scene: Scene) {
     let body = OpenThread::new("a question", Some("first".to_owned()));
     let op = ada.op(body.clone());
     ada.send(&op).await.expect("accepted");
-    let other = ada.op_numbered(op.request.0, OpenThread { text: Some("second".to_owned()), ..body });
-    refused!(ada.send(&other).await, Error::Refused { policy: "request_reused", .. });
+    let other = ada.op_numbered(
+        op.request.0,
+        OpenThread {
+            text: Some("second".to_owned()),
+            ..body
+        },
+    );
+    refused!(
+        ada.send(&other).await,
+        Error::Refused {
+            policy: "request_reused",
+            ..
+        }
+    );
 }
 
 /// Checks that equal request numbers of two clients are different requests.
 pub async fn numbers_belong_to_their_client(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let (one, two) = (ada.op_numbered(77, entry("{}")), bob.op_numbered(77, entry("{}")));
-    let (one, two) = (ada.send(&one).await.expect("accepted"), bob.send(&two).await.expect("accepted"));
+    let (one, two) = (
+        ada.send(&one).await.expect("accepted"),
+        bob.send(&two).await.expect("accepted"),
+    );
     assert_eq!((one.seq, two.seq), (1, 2));
 }
 
@@ -122,11 +149,21 @@ pub async fn the_window_holds_the_newest_requests(scene: Scene) {
 pub async fn a_refused_request_may_be_asked_again(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = ada.hold(&["a"]).await;
-    let body = agentcoord_core::lock::AcquireLock { wait: Some(0), ..locking(&["a"]) };
+    let body = agentcoord_core::lock::AcquireLock {
+        wait: Some(0),
+        ..locking(&["a"])
+    };
     let op = bob.op(body);
     let before = scene.csn().await;
-    assert!(matches!(bob.send(&op).await, Ok(agentcoord_core::lock::Acquire::Contended { .. })));
-    assert_eq!(scene.csn().await, before, "an answer that changed nothing leaves nothing");
+    assert!(matches!(
+        bob.send(&op).await,
+        Ok(agentcoord_core::lock::Acquire::Contended { .. })
+    ));
+    assert_eq!(
+        scene.csn().await,
+        before,
+        "an answer that changed nothing leaves nothing"
+    );
     ada.release(held.token).await.expect("held");
     granted(bob.send(&op).await.expect("accepted"));
 }
@@ -136,7 +173,13 @@ pub async fn withdrawing_another_kind_of_request_does_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let create = ada.op(CreateTasks::new(vec![NewTask::titled("a task")]));
     ada.send(&create).await.expect("accepted");
-    let released = ada.ask(WithdrawLock { request: create.request, confirm: None }).await.expect("accepted");
+    let released = ada
+        .ask(WithdrawLock {
+            request: create.request,
+            confirm: None,
+        })
+        .await
+        .expect("accepted");
     assert!(released.paths.is_empty());
     assert!(!ada.send(&create).await.expect("still answered").items[0].duplicate);
     let append = ada.op(entry("{}"));
@@ -155,7 +198,12 @@ pub async fn replay_slots_live_an_hour_past_the_last_use(scene: Scene) {
     scene.pass(2 * limits::REPLAY_TTL).await;
     scene.settle().await;
     let slot = RingRecord::key(person.client(), op.request);
-    let fetched = scene.store().engine().fetch(Table::Ring, &[slot]).await.expect("readable");
+    let fetched = scene
+        .store()
+        .engine()
+        .fetch(Table::Ring, &[slot])
+        .await
+        .expect("readable");
     assert_eq!(fetched, [None]);
 }
 
@@ -173,9 +221,20 @@ pub async fn every_mutation_is_one_event(scene: Scene) {
         ["lock/acquire", "task/create", "lock/release"]
     );
     assert!(events.iter().zip(before.0 + 1..).all(|(e, csn)| e.csn.0 == csn));
-    assert_eq!((&events[0].client, events[0].request, &events[0].actor), (&op.client, op.request, &op.actor));
-    let image = events[2].images.iter().find(|i| i.table == Table::Lock).expect("the lock is in it");
-    assert_eq!((image.key.as_str(), image.record.len()), (lock.token.to_string().as_str(), 0), "gone");
+    assert_eq!(
+        (&events[0].client, events[0].request, &events[0].actor),
+        (&op.client, op.request, &op.actor)
+    );
+    let image = events[2]
+        .images
+        .iter()
+        .find(|i| i.table == Table::Lock)
+        .expect("the lock is in it");
+    assert_eq!(
+        (image.key.as_str(), image.record.len()),
+        (lock.token.to_string().as_str(), 0),
+        "gone"
+    );
     assert_eq!(scene.store().events(before, 2).await.expect("readable"), events[..2]);
 }
 
@@ -196,7 +255,9 @@ pub async fn simultaneous_repeats_are_one_request(scene: Scene) {
     let mut running = Vec::new();
     for _ in 0..8 {
         let person = person.clone();
-        running.push(tokio::spawn(async move { person.send(&person.op_numbered(number, entry("{}"))).await }));
+        running.push(tokio::spawn(async move {
+            person.send(&person.op_numbered(number, entry("{}"))).await
+        }));
     }
     for task in running {
         assert_eq!(task.await.expect("no panic").expect("accepted").seq, 1);
@@ -218,7 +279,10 @@ pub async fn an_empty_state_is_empty(scene: Scene) {
 pub async fn late_copy_of_a_request_asked_again_does_nothing(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = bob.hold(&["a"]).await;
-    let first = ada.op(AcquireLock { wait: Some(0), ..locking(&["a"]) });
+    let first = ada.op(AcquireLock {
+        wait: Some(0),
+        ..locking(&["a"])
+    });
     let mut again = Call::encode(&first).expect("a valid request");
     again.again = true;
     let heard = scene.store().engine().step(again).await.expect("an answer");
@@ -233,14 +297,32 @@ pub async fn a_voided_request_never_happens(scene: Scene) {
     let (ada, bob, system) = (scene.agent("ada").await, scene.agent("bob").await, scene.system().await);
     let (done, late) = (ada.op(entry("{\"a\":1}")), ada.op(entry("{\"a\":2}")));
     let seq = ada.send(&done).await.expect("accepted");
-    let void = |op: &Op<AppendAudit>| VoidRequest { client: op.client.clone(), request: op.request };
-    assert!(system.ask(void(&done)).await.expect("accepted").settled, "it has happened");
+    let void = |op: &Op<AppendAudit>| VoidRequest {
+        client: op.client.clone(),
+        request: op.request,
+    };
+    assert!(
+        system.ask(void(&done)).await.expect("accepted").settled,
+        "it has happened"
+    );
     assert!(!system.ask(void(&late)).await.expect("accepted").settled, "it has not");
     let csn = scene.csn().await;
-    assert!(matches!(ada.send(&late).await, Err(Error::TooOld { .. })), "it came too late");
+    assert!(
+        matches!(ada.send(&late).await, Err(Error::TooOld { .. })),
+        "it came too late"
+    );
     assert_eq!(ada.send(&done).await.expect("repeated"), seq);
-    assert!(system.ask(void(&late)).await.expect("accepted").settled, "nothing is left to settle");
-    refused!(bob.ask(void(&late)).await, Error::Refused { policy: "system_only", .. });
+    assert!(
+        system.ask(void(&late)).await.expect("accepted").settled,
+        "nothing is left to settle"
+    );
+    refused!(
+        bob.ask(void(&late)).await,
+        Error::Refused {
+            policy: "system_only",
+            ..
+        }
+    );
     assert_eq!(scene.csn().await, csn);
 }
 
@@ -254,7 +336,10 @@ pub async fn late_copy_of_a_request_refused_again_does_nothing(scene: Scene) {
     assert!(matches!(answer::<PostMessage>(&heard), Err(Error::NotFound { .. })));
     let csn = scene.csn().await;
     assert!(matches!(ada.send(&first).await, Err(Error::NotFound { .. })));
-    assert_eq!(scene.store().engine().step(again).await.expect("the same answer"), heard);
+    assert_eq!(
+        scene.store().engine().step(again).await.expect("the same answer"),
+        heard
+    );
     assert_eq!(scene.csn().await, csn, "the refusal was remembered once");
 }
 

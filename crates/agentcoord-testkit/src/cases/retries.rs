@@ -11,7 +11,11 @@ use crate::actor::{Scene, claimed, waiting};
 use crate::refused;
 
 fn steady(first: u64, most: u64, max_attempts: u32) -> NewTask {
-    NewTask { max_attempts, backoff: Some(Backoff { first, most, jitter: 0 }), ..NewTask::titled("fragile") }
+    NewTask {
+        max_attempts,
+        backoff: Some(Backoff { first, most, jitter: 0 }),
+        ..NewTask::titled("fragile")
+    }
 }
 
 /// Checks that each pause after a failure is twice as long as the one before, up to the maximum.
@@ -20,10 +24,19 @@ pub async fn a_failed_task_rests_longer_each_time(scene: Scene) {
     let key = ada.create(steady(1_000, 3_000, 5)).await;
     for pause in [1_000, 2_000, 3_000, 3_000] {
         let claim = ada.claim().await;
-        assert_eq!(ada.fail(&claim, "no luck", true).await.expect("claimed").status, TaskStatus::Scheduled);
-        assert_eq!(scene.task(&key).await.next_attempt_at, Some(scene.clock().read().wall + pause));
+        assert_eq!(
+            ada.fail(&claim, "no luck", true).await.expect("claimed").status,
+            TaskStatus::Scheduled
+        );
+        assert_eq!(
+            scene.task(&key).await.next_attempt_at,
+            Some(scene.clock().read().wall + pause)
+        );
         scene.pass(pause - 1).await;
-        assert!(matches!(ada.try_claim(&[]).await, Claim::Nothing { pending: 0 }), "it rests");
+        assert!(
+            matches!(ada.try_claim(&[]).await, Claim::Nothing { pending: 0 }),
+            "it rests"
+        );
         refused!(ada.claim_id(&key).await, Error::WrongState { actual, .. } if actual == "scheduled");
         scene.pass(1).await;
     }
@@ -37,9 +50,16 @@ pub async fn a_pause_varies_with_the_luck_of_the_attempt(scene: Scene) {
         let key = ada.create_titled("fragile").await;
         let claim = claimed(ada.claim_id(&key).await.expect("pending"));
         let reason = "no luck".to_owned();
-        let fail = FailTask { chance, ..FailTask::new(key.clone(), claim.token, reason, true, "{}".to_owned()) };
+        let fail = FailTask {
+            chance,
+            ..FailTask::new(key.clone(), claim.token, reason, true, "{}".to_owned())
+        };
         ada.ask(fail).await.expect("claimed");
-        assert_eq!(scene.task(&key).await.next_attempt_at, Some(scene.clock().read().wall + pause), "chance {chance}");
+        assert_eq!(
+            scene.task(&key).await.next_attempt_at,
+            Some(scene.clock().read().wall + pause),
+            "chance {chance}"
+        );
     }
 }
 
@@ -64,7 +84,12 @@ pub async fn a_task_that_has_rested_is_back_in_its_place(scene: Scene) {
 /// Checks that the reason of every failure and crash is kept, with the worker and the time, even after a redrive.
 pub async fn every_attempts_reason_is_kept(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let key = ada.create(NewTask { lease: Some(5_000), ..steady(0, 0, 2) }).await;
+    let key = ada
+        .create(NewTask {
+            lease: Some(5_000),
+            ..steady(0, 0, 2)
+        })
+        .await;
     ada.fail(&ada.claim().await, "no disk", true).await.expect("claimed");
     bob.claim().await;
     scene.pass(5_000).await;
@@ -74,15 +99,29 @@ pub async fn every_attempts_reason_is_kept(scene: Scene) {
     let claim = bob.claim().await;
     let logged = scene.store().audit().extent().await.expect("readable").entries;
     bob.fail(&claim, "no disk again", true).await.expect("claimed");
-    assert_eq!(scene.store().audit().extent().await.expect("readable").entries, logged + 1, "a dead letter is audited");
+    assert_eq!(
+        scene.store().audit().extent().await.expect("readable").entries,
+        logged + 1,
+        "a dead letter is audited"
+    );
     bob.redrive(&key).await.expect("dead");
     bob.fail(&bob.claim().await, "never", false).await.expect("claimed");
-    assert_eq!(scene.store().audit().extent().await.expect("readable").entries, logged + 2);
+    assert_eq!(
+        scene.store().audit().extent().await.expect("readable").entries,
+        logged + 2
+    );
     let detail = scene.detail(&key).await;
     let told: Vec<_> = detail
         .failed_attempts
         .iter()
-        .map(|s| (s.attempt, s.crashed == Some(true), s.reason.as_str(), s.name.as_deref().unwrap_or_default()))
+        .map(|s| {
+            (
+                s.attempt,
+                s.crashed == Some(true),
+                s.reason.as_str(),
+                s.name.as_deref().unwrap_or_default(),
+            )
+        })
         .collect();
     assert_eq!(
         told,
@@ -102,7 +141,12 @@ pub async fn every_attempts_reason_is_kept(scene: Scene) {
 /// next claimer.
 pub async fn a_worker_is_lost_once(scene: Scene) {
     let boss = scene.agent("boss").await;
-    let key = boss.create(NewTask { lease: Some(limits::SESSION_TTL), ..NewTask::titled("a task") }).await;
+    let key = boss
+        .create(NewTask {
+            lease: Some(limits::SESSION_TTL),
+            ..NewTask::titled("a task")
+        })
+        .await;
     for (name, waits) in [("ada", false), ("bob", true)] {
         scene.agent(name).await.claim().await;
         scene.pass(limits::SESSION_TTL / 2).await;
@@ -117,15 +161,26 @@ pub async fn a_worker_is_lost_once(scene: Scene) {
     let detail = scene.detail(&key).await;
     assert_eq!((detail.task.crashes, detail.task.attempt), (2, 1));
     assert_eq!(detail.task.name.as_deref(), Some("boss"));
-    let told: Vec<_> =
-        detail.failed_attempts.iter().map(|s| (s.attempt, s.reason.as_str(), s.name.as_deref())).collect();
-    assert_eq!(told, [(1, "no heartbeat", Some("ada")), (1, "no heartbeat", Some("bob"))]);
+    let told: Vec<_> = detail
+        .failed_attempts
+        .iter()
+        .map(|s| (s.attempt, s.reason.as_str(), s.name.as_deref()))
+        .collect();
+    assert_eq!(
+        told,
+        [(1, "no heartbeat", Some("ada")), (1, "no heartbeat", Some("bob"))]
+    );
 }
 
 /// Checks that a task that always fails pauses between its attempts while other tasks are done.
 pub async fn a_poison_task_cannot_stop_a_queue(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let poison = ada.create(NewTask { priority: 5, ..steady(1_000, 1_000, 3) }).await;
+    let poison = ada
+        .create(NewTask {
+            priority: 5,
+            ..steady(1_000, 1_000, 3)
+        })
+        .await;
     for number in 0..6 {
         ada.create_titled(&format!("task {number}")).await;
     }
@@ -180,7 +235,12 @@ pub async fn a_reused_name_neither_keeps_nor_takes_a_claim(scene: Scene) {
 pub async fn a_task_is_not_claimed_before_its_time(scene: Scene) {
     let ada = scene.agent("ada").await;
     let at = scene.clock().read().wall + 20_000;
-    let key = ada.create(NewTask { not_before: Some(at), ..NewTask::titled("later") }).await;
+    let key = ada
+        .create(NewTask {
+            not_before: Some(at),
+            ..NewTask::titled("later")
+        })
+        .await;
     assert_eq!(scene.task(&key).await.status, TaskStatus::Scheduled);
     assert!(matches!(ada.try_claim(&[]).await, Claim::Nothing { pending: 0 }));
     let ticket = waiting(ada.wait_claim(&[]).await);
@@ -190,7 +250,12 @@ pub async fn a_task_is_not_claimed_before_its_time(scene: Scene) {
     scene.pass(1).await;
     scene.settle().await;
     assert_eq!(claimed(ada.confirm_task(&ticket).await).key, key);
-    let past = ada.create(NewTask { not_before: Some(at), ..NewTask::titled("now") }).await;
+    let past = ada
+        .create(NewTask {
+            not_before: Some(at),
+            ..NewTask::titled("now")
+        })
+        .await;
     assert_eq!(scene.task(&past).await.status, TaskStatus::Pending);
 }
 
@@ -198,7 +263,12 @@ pub async fn a_task_is_not_claimed_before_its_time(scene: Scene) {
 pub async fn a_start_time_follows_the_wall_clock(scene: Scene) {
     let ada = scene.agent("ada").await;
     let at = scene.clock().read().wall + 3_600_000;
-    let key = ada.create(NewTask { not_before: Some(at), ..NewTask::titled("later") }).await;
+    let key = ada
+        .create(NewTask {
+            not_before: Some(at),
+            ..NewTask::titled("later")
+        })
+        .await;
     scene.set_wall_by(3_600_000).await;
     scene.settle().await;
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
@@ -213,7 +283,10 @@ pub async fn a_cancelled_claim_is_over_and_its_holder_is_told(scene: Scene) {
     let ticket = Ticket::of(ada.client(), op.request);
     assert_eq!(scene.task(&key).await.ticket.as_ref(), Some(&ticket));
     let before = scene.csn().await;
-    assert_eq!(bob.cancel(&key, Some("not needed")).await.expect("there").status, TaskStatus::Cancelled);
+    assert_eq!(
+        bob.cancel(&key, Some("not needed")).await.expect("there").status,
+        TaskStatus::Cancelled
+    );
     assert_eq!(scene.wakes(before).await, [ticket.as_str()]);
     let before = scene.csn().await;
     refused!(ada.complete(&claim).await, Error::Stale { owner: None, .. });
@@ -233,12 +306,28 @@ pub async fn only_a_task_that_has_not_ended_is_cancelled(scene: Scene) {
     let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
     let pending = ada.create_titled("pending").await;
     let later = scene.clock().read().wall + 60_000;
-    let scheduled = ada.create(NewTask { not_before: Some(later), ..NewTask::titled("scheduled") }).await;
-    let blocked = ada.create(NewTask { depends_on: vec![pending.clone()], ..NewTask::titled("blocked") }).await;
+    let scheduled = ada
+        .create(NewTask {
+            not_before: Some(later),
+            ..NewTask::titled("scheduled")
+        })
+        .await;
+    let blocked = ada
+        .create(NewTask {
+            depends_on: vec![pending.clone()],
+            ..NewTask::titled("blocked")
+        })
+        .await;
     for key in [&blocked, &scheduled, &pending] {
-        assert_eq!(grace.cancel(key, None).await.expect("there").status, TaskStatus::Cancelled);
+        assert_eq!(
+            grace.cancel(key, None).await.expect("there").status,
+            TaskStatus::Cancelled
+        );
     }
-    assert_eq!(scene.task(&pending).await.error.as_deref(), Some("cancelled by human:grace"));
+    assert_eq!(
+        scene.task(&pending).await.error.as_deref(),
+        Some("cancelled by human:grace")
+    );
     let done = ada.create_titled("done").await;
     ada.complete(&ada.claim().await).await.expect("claimed");
     refused!(
@@ -247,12 +336,19 @@ pub async fn only_a_task_that_has_not_ended_is_cancelled(scene: Scene) {
     );
     refused!(grace.cancel("0123456789", None).await, Error::NotFound { .. });
     let (counts, _) = scene.store().now().await.expect("readable");
-    assert_eq!((counts.cancelled, counts.pending, counts.blocked, counts.scheduled), (3, 0, 0, 0));
+    assert_eq!(
+        (counts.cancelled, counts.pending, counts.blocked, counts.scheduled),
+        (3, 0, 0, 0)
+    );
 }
 
 /// Checks that an agent gets another task when the offered one is cancelled, or keeps its place in the queue.
 pub async fn a_cancelled_hand_off_leaves_its_waiter_in_line(scene: Scene) {
-    let (ada, bob, grace) = (scene.agent("ada").await, scene.agent("bob").await, scene.human("grace").await);
+    let (ada, bob, grace) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.human("grace").await,
+    );
     let first = waiting(ada.wait_claim(&[]).await);
     let offered = grace.create_titled("offered").await;
     let second = waiting(bob.wait_claim(&[]).await);
@@ -270,7 +366,11 @@ pub async fn a_cancelled_hand_off_leaves_its_waiter_in_line(scene: Scene) {
 
 /// Checks that a task that is cancelled while waiting claims are still being searched is offered to none of them.
 pub async fn a_cancelled_task_is_never_offered(scene: Scene) {
-    let (dead, eve, grace) = (scene.agent("dead").await, scene.agent("eve").await, scene.human("grace").await);
+    let (dead, eve, grace) = (
+        scene.agent("dead").await,
+        scene.agent("eve").await,
+        scene.human("grace").await,
+    );
     // More waiters than the create, the cancellation and the settling before them can look at.
     for _ in 0..6 * limits::WORK_PER_STEP {
         waiting(dead.wait_claim(&[]).await);
@@ -300,14 +400,22 @@ pub async fn a_cancelled_task_does_not_rest(scene: Scene) {
 /// Checks that a redriven task has all its attempts again, keeps its place, and has no error from before.
 pub async fn a_redriven_task_begins_anew(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let key = ada.create(NewTask { max_attempts: 1, ..NewTask::titled("a task") }).await;
+    let key = ada
+        .create(NewTask {
+            max_attempts: 1,
+            ..NewTask::titled("a task")
+        })
+        .await;
     ada.create_titled("younger").await;
     refused!(ada.redrive(&key).await, Error::WrongState { actual, .. } if actual == "pending");
     for retry in [true, false] {
         ada.fail(&ada.claim().await, "no luck", retry).await.expect("claimed");
         assert_eq!(ada.redrive(&key).await.expect("ended").status, TaskStatus::Pending);
         let task = scene.task(&key).await;
-        assert_eq!((task.attempt, &task.error, task.completed_at, &task.name), (0, &None, None, &None));
+        assert_eq!(
+            (task.attempt, &task.error, task.completed_at, &task.name),
+            (0, &None, None, &None)
+        );
     }
     ada.cancel(&key, None).await.expect("pending");
     ada.redrive(&key).await.expect("cancelled");

@@ -9,7 +9,10 @@ use crate::actor::{Player, Scene, claimed, granted, locking, registration, strin
 use crate::refused;
 
 fn touching(title: &str, paths: &[&str]) -> NewTask {
-    NewTask { touches: strings(paths), ..NewTask::titled(title) }
+    NewTask {
+        touches: strings(paths),
+        ..NewTask::titled(title)
+    }
 }
 
 /// Claims a task and returns its title.
@@ -20,15 +23,27 @@ async fn next(scene: &Scene, player: &Player) -> String {
 /// Checks that a claim takes the oldest task whose files are neither locked nor touched by a claimed task of another
 /// agent. A locked directory has all files in it, and a name is a path like any other.
 pub async fn a_claim_prefers_a_task_whose_files_are_free(scene: Scene) {
-    let (ada, bob, eve) = (scene.agent("ada").await, scene.agent("bob").await, scene.agent("eve").await);
+    let (ada, bob, eve) = (
+        scene.agent("ada").await,
+        scene.agent("bob").await,
+        scene.agent("eve").await,
+    );
     ada.create(touching("time", &["src/time.rs"])).await;
-    ada.create(touching("time again", &["README.md", "./src/x/../time.rs"])).await;
+    ada.create(touching("time again", &["README.md", "./src/x/../time.rs"]))
+        .await;
     ada.create(touching("all of docs", &["docs/"])).await;
     ada.create(touching("a name", &["@release"])).await;
     ada.create(touching("a page", &["docs/a.md"])).await;
     ada.create(touching("number", &["src/number.rs"])).await;
     eve.hold(&["docs/"]).await;
-    granted(eve.ask(AcquireLock { mode: LockMode::Shared, ..locking(&["@release"]) }).await.expect("accepted"));
+    granted(
+        eve.ask(AcquireLock {
+            mode: LockMode::Shared,
+            ..locking(&["@release"])
+        })
+        .await
+        .expect("accepted"),
+    );
     assert_eq!(next(&scene, &ada).await, "time");
     assert_eq!(next(&scene, &bob).await, "number");
     // What eve has locked herself is no reason to pass a task over.
@@ -40,7 +55,10 @@ pub async fn a_claim_prefers_a_task_whose_files_are_free(scene: Scene) {
 pub async fn a_task_is_passed_over_a_bounded_number_of_times(scene: Scene) {
     let (ada, eve) = (scene.agent("ada").await, scene.agent("eve").await);
     eve.hold(&["a"]).await;
-    let (first, second) = (ada.create(touching("first", &["a"])).await, ada.create(touching("second", &["a"])).await);
+    let (first, second) = (
+        ada.create(touching("first", &["a"])).await,
+        ada.create(touching("second", &["a"])).await,
+    );
     for _ in 0..2 * limits::PASSES {
         ada.create(touching("other", &["b"])).await;
     }
@@ -62,9 +80,17 @@ pub async fn a_task_is_passed_over_a_bounded_number_of_times(scene: Scene) {
 pub async fn a_claim_takes_the_best_task_when_all_files_are_in_use(scene: Scene) {
     let (ada, eve) = (scene.agent("ada").await, scene.agent("eve").await);
     eve.hold(&["src/"]).await;
-    ada.create(NewTask { priority: 2, ..touching("low", &["docs/a.md"]) }).await;
+    ada.create(NewTask {
+        priority: 2,
+        ..touching("low", &["docs/a.md"])
+    })
+    .await;
     let second = ada.create(touching("second", &["src/a.rs"])).await;
-    ada.create(NewTask { priority: 4, ..touching("first", &["src/b.rs"]) }).await;
+    ada.create(NewTask {
+        priority: 4,
+        ..touching("first", &["src/b.rs"])
+    })
+    .await;
     assert_eq!(next(&scene, &ada).await, "first");
     for _ in 1..limits::TASKS_COMPARED {
         ada.create(touching("in use", &["src/c.rs"])).await;
@@ -72,7 +98,11 @@ pub async fn a_claim_takes_the_best_task_when_all_files_are_in_use(scene: Scene)
     ada.create(touching("free, but too far", &["docs/b.md"])).await;
     assert_eq!(scene.task(&second).await.passed_over, None);
     assert_eq!(next(&scene, &ada).await, "second");
-    assert_eq!(next(&scene, &ada).await, "free, but too far", "it is near enough by then");
+    assert_eq!(
+        next(&scene, &ada).await,
+        "free, but too far",
+        "it is near enough by then"
+    );
 }
 
 /// Checks that a turn claims tasks that do not meet each other, and fills up with others in their order.
@@ -83,7 +113,10 @@ pub async fn tasks_of_one_turn_touch_different_files(scene: Scene) {
     }
     let mut titles = Vec::new();
     for most in [3, 4] {
-        let body = TurnTasks { ends: Vec::new(), claim: Some(NextTasks::new(Vec::new(), most)) };
+        let body = TurnTasks {
+            ends: Vec::new(),
+            claim: Some(NextTasks::new(Vec::new(), most)),
+        };
         for claim in ada.ask(body).await.expect("a live session").claims {
             titles.push(scene.task(&claim.key).await.record.title);
         }
@@ -93,13 +126,20 @@ pub async fn tasks_of_one_turn_touch_different_files(scene: Scene) {
 
 /// Checks that the tasks of a shell agent do not keep it from others in the same files: it does one thing at a time.
 pub async fn the_own_tasks_of_a_shell_agent_do_not_count(scene: Scene) {
-    let shell = Register { kind: SessionKind::Shell, ttl: limits::SHELL_SESSION_TTL, ..registration("shell") };
+    let shell = Register {
+        kind: SessionKind::Shell,
+        ttl: limits::SHELL_SESSION_TTL,
+        ..registration("shell")
+    };
     let (shell, process) = (scene.agent_as(shell).await, scene.agent("process").await);
     for title in ["first", "second", "third"] {
         shell.create(touching(title, &["a"])).await;
     }
     shell.create(touching("elsewhere", &["b"])).await;
-    assert_eq!((next(&scene, &shell).await, next(&scene, &shell).await), ("first".to_owned(), "second".to_owned()));
+    assert_eq!(
+        (next(&scene, &shell).await, next(&scene, &shell).await),
+        ("first".to_owned(), "second".to_owned())
+    );
     assert_eq!(next(&scene, &process).await, "elsewhere");
 }
 
@@ -120,6 +160,11 @@ pub async fn paths_that_cannot_be_locked_are_refused(scene: Scene) {
         refused!(created, agentcoord_core::Error::Invalid { field: "touches", given, .. } if given.matches('`').count() <= 2);
     }
     let many: Vec<String> = (0..=limits::TOUCHES).map(|n| format!("f{n}")).collect();
-    let created = ada.ask(CreateTasks::new(vec![NewTask { touches: many, ..NewTask::titled("a task") }])).await;
+    let created = ada
+        .ask(CreateTasks::new(vec![NewTask {
+            touches: many,
+            ..NewTask::titled("a task")
+        }]))
+        .await;
     refused!(created, agentcoord_core::Error::Invalid { field: "touches", given, .. } if given == "`17 paths`");
 }

@@ -32,7 +32,13 @@ pub(super) struct Comparison {
 
 impl Comparison {
     pub(super) fn new(oracle: MemoryEngine, engine: Arc<dyn Engine>) -> Self {
-        Self { oracle, engine, keys: BTreeSet::new(), blobs: BTreeSet::new(), csn: Csn(0) }
+        Self {
+            oracle,
+            engine,
+            keys: BTreeSet::new(),
+            blobs: BTreeSet::new(),
+            csn: Csn(0),
+        }
     }
 
     /// Records the keys of what a call may leave behind.
@@ -55,7 +61,8 @@ impl Comparison {
             let actual = told(self.engine.events(self.csn, PAGE).await)?;
             for event in &expected {
                 self.csn = self.csn.max(event.csn);
-                self.keys.extend(event.images.iter().map(|image| (image.table, image.key.clone())));
+                self.keys
+                    .extend(event.images.iter().map(|image| (image.table, image.key.clone())));
             }
             // Events with different bytes can have the same content.
             if expected != actual {
@@ -79,7 +86,12 @@ impl Comparison {
         self.keys.extend(beyond(&expected.state, &expected.records));
         let mut derived = Derived::default();
         for table in Table::ALL {
-            let keys: Vec<String> = self.keys.iter().filter(|(t, _)| *t == table).map(|(_, k)| k.clone()).collect();
+            let keys: Vec<String> = self
+                .keys
+                .iter()
+                .filter(|(t, _)| *t == table)
+                .map(|(_, k)| k.clone())
+                .collect();
             for page in keys.chunks(PAGE) {
                 let records = told(self.engine.fetch(table, page).await)?;
                 same("the number of fetched records", &page.len(), &records.len())?;
@@ -103,11 +115,21 @@ impl Comparison {
         if derived.entries != *entries {
             let missing: Vec<_> = derived.entries.difference(entries).take(5).collect();
             let extra: Vec<_> = entries.difference(&derived.entries).take(5).collect();
-            return Err(format!("the index is not what the records imply; missing {missing:?}, too many {extra:?}"));
+            return Err(format!(
+                "the index is not what the records imply; missing {missing:?}, too many {extra:?}"
+            ));
         }
         let (state, _) = told(self.engine.state().await)?;
-        same("the counters and what the records imply", &derived.counts, &state.counts)?;
-        for (index, hint) in [("due", state.next_due), ("idle", state.next_due), ("cal", state.next_calendar)] {
+        same(
+            "the counters and what the records imply",
+            &derived.counts,
+            &state.counts,
+        )?;
+        for (index, hint) in [
+            ("due", state.next_due),
+            ("idle", state.next_due),
+            ("cal", state.next_calendar),
+        ] {
             let range = Range::under(&[index]);
             let first = entries.range(Entry(range.from)..Entry(range.to)).next();
             if let Some(first) = first
@@ -132,7 +154,10 @@ impl Comparison {
     }
 
     async fn all_entries(&self) -> std::result::Result<BTreeSet<Entry>, String> {
-        let mut range = Range { from: Vec::new(), to: vec![0xff] };
+        let mut range = Range {
+            from: Vec::new(),
+            to: vec![0xff],
+        };
         let mut all = BTreeSet::new();
         loop {
             let page = told(self.engine.scan(&range, PAGE).await)?;
@@ -164,7 +189,18 @@ struct Told {
 
 impl Told {
     fn new(event: &Event) -> Self {
-        let Event { csn, at, client, request, actor, verb, wakes, images, texts, gone } = event;
+        let Event {
+            csn,
+            at,
+            client,
+            request,
+            actor,
+            verb,
+            wakes,
+            images,
+            texts,
+            gone,
+        } = event;
         let record = |i: &Image| (!i.record.is_empty()).then(|| describe(i.table, &i.record));
         let mut images: Vec<_> = images.iter().map(|i| (i.table, i.key.clone(), record(i))).collect();
         images.sort();
@@ -220,7 +256,9 @@ fn unmatched(records: &BTreeMap<(Table, String), Vec<u8>>) -> std::result::Resul
                 && task.requires.iter().all(|r| waiter.capabilities.contains(r))
         };
         if let Some((ticket, _)) = waiting.iter().find(|(_, w)| is_ready && w.is_in_line() && matches(w)) {
-            return Err(format!("claim {ticket} waits, and task {key} is pending, which it would match"));
+            return Err(format!(
+                "claim {ticket} waits, and task {key} is pending, which it would match"
+            ));
         }
     }
     Ok(())
@@ -247,5 +285,7 @@ fn same<T: PartialEq + Debug>(what: &str, expected: &T, actual: &T) -> std::resu
     if expected == actual {
         return Ok(());
     }
-    Err(format!("{what}: the machine has\n    {expected:?}\nthe engine\n    {actual:?}"))
+    Err(format!(
+        "{what}: the machine has\n    {expected:?}\nthe engine\n    {actual:?}"
+    ))
 }

@@ -151,7 +151,11 @@ impl Teach for Acquire {
 /// Learns which tasks a request has claimed.
 fn learn_claims(claims: impl IntoIterator<Item = ClaimRef>, call: &Call, known: &mut Known) {
     for claim in claims {
-        known.claims.push(Claimed { key: claim.key, token: claim.token, session: session(call) });
+        known.claims.push(Claimed {
+            key: claim.key,
+            token: claim.token,
+            session: session(call),
+        });
     }
     known.claims.keep(12);
 }

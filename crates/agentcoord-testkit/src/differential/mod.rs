@@ -48,13 +48,20 @@ pub const SEQUENCE: usize = 20_000;
 pub fn sequences(seed: u64) -> Vec<(u64, usize)> {
     let named = |name: &str| {
         let text = std::env::var(name).ok()?;
-        Some(text.parse::<u64>().unwrap_or_else(|_| panic!("{name} is no number: {text}")))
+        Some(
+            text.parse::<u64>()
+                .unwrap_or_else(|_| panic!("{name} is no number: {text}")),
+        )
     };
-    let operations =
-        named(OPERATIONS).map_or(size::pick(1_500, SEQUENCE), |n| usize::try_from(n).unwrap_or(usize::MAX));
+    let operations = named(OPERATIONS).map_or(size::pick(1_500, SEQUENCE), |n| {
+        usize::try_from(n).unwrap_or(usize::MAX)
+    });
     let first = named(SEED).unwrap_or(seed);
     let starts = (0..operations).step_by(SEQUENCE);
-    (first..).zip(starts).map(|(seed, start)| (seed, SEQUENCE.min(operations - start))).collect()
+    (first..)
+        .zip(starts)
+        .map(|(seed, start)| (seed, SEQUENCE.min(operations - start)))
+        .collect()
 }
 
 /// Counts of a run without a difference.
@@ -165,7 +172,13 @@ where
         }
     }
     let (csn, records) = comparison.size();
-    Ok(Report { operations, done: verbs.values().sum(), verbs, csn, records })
+    Ok(Report {
+        operations,
+        done: verbs.values().sum(),
+        verbs,
+        csn,
+        records,
+    })
 }
 
 /// Sends one operation to both engines and compares the answers. Returns whether it was not refused.
@@ -181,7 +194,9 @@ async fn ask_both(comparison: &Comparison, asked: Asked, generator: &mut Generat
     if !matches!((&expected, &actual), (Ok(expected), Ok(actual)) if expected == actual) {
         let actual_told = told(&actual);
         if expected_told != actual_told {
-            return Err(format!("the machine answers\n    {expected_told}\nthe engine\n    {actual_told}"));
+            return Err(format!(
+                "the machine answers\n    {expected_told}\nthe engine\n    {actual_told}"
+            ));
         }
     }
     let is_outcome = expected_told.starts_with("Done");

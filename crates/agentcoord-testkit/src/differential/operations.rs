@@ -22,15 +22,34 @@ use agentcoord_core::task::ClaimedTask;
 use super::known::{Asking, Claimed, Client, Known, Teach, learn};
 use crate::random::Random;
 
-pub(super) const PATHS: [&str; 11] =
-    ["a", "a/", "a/b", "a/b/", "a-b", "b", "ä/ö", "src/main.rs", "src/main.rs.bak", "src/", "@git/index"];
+pub(super) const PATHS: [&str; 11] = [
+    "a",
+    "a/",
+    "a/b",
+    "a/b/",
+    "a-b",
+    "b",
+    "ä/ö",
+    "src/main.rs",
+    "src/main.rs.bak",
+    "src/",
+    "@git/index",
+];
 pub(super) const TAGS: [&str; 5] = ["backend", "back", "frontend", "docs", "ünïcode tag"];
 pub(super) const CAPABILITIES: [&str; 4] = ["rust", "python", "gpu", "c++"];
 /// Checkouts that automatic locks protect.
 const CHECKOUTS: [&str; 2] = ["c0000000000040008000000000000001", "c0000000000040008000000000000002"];
 const NAMES: [&str; 4] = ["ada", "bob", "grace hopper", "ada-2"];
-const ADDRESSES: [&str; 8] =
-    ["ada", "agent:bob", "grace hopper", "Engineer", "role:Reviewer", "human:eve", "nobody", "agent:Engineer"];
+const ADDRESSES: [&str; 8] = [
+    "ada",
+    "agent:bob",
+    "grace hopper",
+    "Engineer",
+    "role:Reviewer",
+    "human:eve",
+    "nobody",
+    "agent:Engineer",
+];
 const PEOPLE: [&str; 4] = ["eve", "mallory", "trent", "ada"];
 
 /// An encoded operation that knows how to read its answer.
@@ -46,8 +65,19 @@ pub(super) struct Asked {
 
 impl Debug for Asked {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Call { verb, client, request, actor, .. } = &self.call;
-        write!(f, "{verb} by {actor:?} as {}-{request}: {}", &client.as_str()[..8], (self.words)(&self.call))
+        let Call {
+            verb,
+            client,
+            request,
+            actor,
+            ..
+        } = &self.call;
+        write!(
+            f,
+            "{verb} by {actor:?} as {}-{request}: {}",
+            &client.as_str()[..8],
+            (self.words)(&self.call)
+        )
     }
 }
 
@@ -92,8 +122,20 @@ pub(super) struct Generator {
 impl Generator {
     pub(super) fn new(seed: u64, epoch: Epoch) -> Self {
         let mut random = Random::new(seed);
-        let clients = (0..4).map(|_| Client { id: random.id(), next: 1 }).collect();
-        Self { random, known: Known::default(), epoch, clients, asked: Vec::new(), wall: 0 }
+        let clients = (0..4)
+            .map(|_| Client {
+                id: random.id(),
+                next: 1,
+            })
+            .collect();
+        Self {
+            random,
+            known: Known::default(),
+            epoch,
+            clients,
+            asked: Vec::new(),
+            wall: 0,
+        }
     }
 
     /// Returns the next event, at the time `wall` of the wall clock.
@@ -133,7 +175,11 @@ impl Generator {
     /// Returns an earlier request: the same one, its number with another body, or a number far below the window.
     fn again(&mut self) -> Option<Asked> {
         // Mostly one of the last requests, as after a lost answer.
-        let recent = if self.random.one_in(4) { 0 } else { self.asked.len().saturating_sub(12) };
+        let recent = if self.random.one_in(4) {
+            0
+        } else {
+            self.asked.len().saturating_sub(12)
+        };
         let old = self.random.pick(&self.asked[recent..]).cloned()?;
         match self.random.below(6) {
             0 => {
@@ -159,7 +205,10 @@ impl Generator {
     fn number(&mut self) -> (Id, RequestNo) {
         let at = self.random.below(self.clients.len());
         if self.random.one_in(400) {
-            self.clients[at] = Client { id: self.random.id(), next: 1 };
+            self.clients[at] = Client {
+                id: self.random.id(),
+                next: 1,
+            };
         }
         // A jump takes earlier requests out of the window in which the store keeps their answers.
         let step = if self.random.one_in(300) { REPLAY_WINDOW - 3 } else { 1 };
@@ -182,10 +231,22 @@ impl Generator {
         body: V,
     ) -> Asked {
         let fence = self.random.one_in(25).then(|| self.token().0);
-        let op = Op { epoch: self.epoch, client, request, actor, fence, body };
+        let op = Op {
+            epoch: self.epoch,
+            client,
+            request,
+            actor,
+            fence,
+            body,
+        };
         let mut call = Call::encode(&op).expect("the generator makes requests that pass the client's checks");
         call.again = self.random.one_in(20);
-        Asked { call, words: words::<V>, read: read::<V>, learn: learn::<V::Reply> }
+        Asked {
+            call,
+            words: words::<V>,
+            read: read::<V>,
+            learn: learn::<V::Reply>,
+        }
     }
 
     pub(super) fn actor(&mut self) -> Actor {
@@ -239,7 +300,11 @@ impl Generator {
 
     fn token(&mut self) -> (Token, Option<Id>) {
         let made_up = (Token(self.random.number() % 50), None);
-        if self.random.one_in(20) { made_up } else { self.known.locks.pick(&mut self.random).unwrap_or(made_up) }
+        if self.random.one_in(20) {
+            made_up
+        } else {
+            self.known.locks.pick(&mut self.random).unwrap_or(made_up)
+        }
     }
 
     /// Returns an id as typed by a user: mostly the key of a record, sometimes an unknown id.
@@ -257,9 +322,16 @@ impl Generator {
         match self.random.below(100) {
             0..6 => self.register(),
             6..7 => {
-                let actor = if self.random.one_in(4) { self.actor() } else { self.human() };
+                let actor = if self.random.one_in(4) {
+                    self.actor()
+                } else {
+                    self.human()
+                };
                 let known = self.known.agents.pick(&mut self.random);
-                let body = LeaveAgent { agent: self.typed(known), time: 1 + self.random.number() % 60_000 };
+                let body = LeaveAgent {
+                    agent: self.typed(known),
+                    time: 1 + self.random.number() % 60_000,
+                };
                 self.ask(actor, body)
             }
             7..12 => {
@@ -286,7 +358,11 @@ impl Generator {
                 self.ask(actor, Deregister { reason })
             }
             15..19 => {
-                let actor = if self.random.one_in(2) { Actor::System } else { self.actor() };
+                let actor = if self.random.one_in(2) {
+                    Actor::System
+                } else {
+                    self.actor()
+                };
                 let most = 1 + self.random.number() % 64;
                 self.ask(actor, Tick { most })
             }
@@ -305,8 +381,15 @@ impl Generator {
         let at = self.random.below(self.clients.len());
         let next = self.clients[at].next + 3;
         let request = RequestNo(next.saturating_sub(self.random.number() % 8).max(1));
-        let body = VoidRequest { client: self.clients[at].id.clone(), request };
-        let actor = if self.random.one_in(5) { self.actor() } else { Actor::System };
+        let body = VoidRequest {
+            client: self.clients[at].id.clone(),
+            request,
+        };
+        let actor = if self.random.one_in(5) {
+            self.actor()
+        } else {
+            Actor::System
+        };
         self.ask(actor, body)
     }
 
@@ -321,27 +404,59 @@ impl Generator {
         let session = known.filter(|_| self.random.one_in(2));
         let agent = session.is_none().then(|| self.typed(agent));
         let audit = "{\"decision_type\":\"eviction\"}".to_owned();
-        self.ask(actor, EvictAgent { session, agent, reason: "it hangs".to_owned(), audit })
+        self.ask(
+            actor,
+            EvictAgent {
+                session,
+                agent,
+                reason: "it hangs".to_owned(),
+                audit,
+            },
+        )
     }
 
     fn register(&mut self) -> Asked {
         let shell = self.random.one_in(3);
         let known = self.known.sessions.pick(&mut self.random);
         let fresh = self.random.id();
-        let process = ProcessIdentity { pid: 42, started: 7, boot_id: "boot-1".to_owned(), pid_namespace: 1 << 40 };
-        let above = Owner { session: known.clone().unwrap_or_else(|| fresh.clone()), lane: self.lane() };
+        let process = ProcessIdentity {
+            pid: 42,
+            started: 7,
+            boot_id: "boot-1".to_owned(),
+            pid_namespace: 1 << 40,
+        };
+        let above = Owner {
+            session: known.clone().unwrap_or_else(|| fresh.clone()),
+            lane: self.lane(),
+        };
         let body = Register {
             agent: self.random.id(),
-            session: if self.random.one_in(12) { known.clone().unwrap_or(fresh) } else { fresh },
+            session: if self.random.one_in(12) {
+                known.clone().unwrap_or(fresh)
+            } else {
+                fresh
+            },
             name: self.one(&NAMES),
-            key: if shell { self.one(&["", "tty-1", "tty-2"]) } else { String::new() },
+            key: if shell {
+                self.one(&["", "tty-1", "tty-2"])
+            } else {
+                String::new()
+            },
             role: self.one(&["Engineer", "Reviewer"]),
             working_on: self.maybe(2, "locks".to_owned()),
             capabilities: self.some(&CAPABILITIES, 3),
             host: "host".to_owned(),
             process: self.maybe(2, process),
-            kind: if shell { SessionKind::Shell } else { SessionKind::Process },
-            ttl: if self.random.one_in(4) { 1 + self.random.number() % 5_000 } else { 600_000 },
+            kind: if shell {
+                SessionKind::Shell
+            } else {
+                SessionKind::Process
+            },
+            ttl: if self.random.one_in(4) {
+                1 + self.random.number() % 5_000
+            } else {
+                600_000
+            },
             parent: self.maybe(3, above),
             resume: shell && !self.random.one_in(4),
             metadata: self.maybe(4, "{}".to_owned()),
@@ -365,9 +480,20 @@ impl Generator {
     fn locks(&mut self) -> Asked {
         match self.random.below(30) {
             29 => {
-                let actor = if self.random.one_in(4) { self.actor() } else { self.human() };
+                let actor = if self.random.one_in(4) {
+                    self.actor()
+                } else {
+                    self.human()
+                };
                 let path = LockPath::parse(&self.one(&PATHS)).expect("a path that can be locked");
-                self.ask(actor, RevokeLock { path, reason: "urgent".to_owned(), audit: "{}".to_owned() })
+                self.ask(
+                    actor,
+                    RevokeLock {
+                        path,
+                        reason: "urgent".to_owned(),
+                        audit: "{}".to_owned(),
+                    },
+                )
             }
             0..13 => {
                 let (mut actor, mut body) = (self.actor(), AcquireLock::new(self.paths(1)));
@@ -378,11 +504,19 @@ impl Generator {
                     actor = self.owner(session);
                     body.lane = Lane::of_claim(&key, token);
                 }
-                body.mode = if self.random.one_in(3) { LockMode::Shared } else { LockMode::Exclusive };
+                body.mode = if self.random.one_in(3) {
+                    LockMode::Shared
+                } else {
+                    LockMode::Exclusive
+                };
                 body.intent = self.maybe(3, "refactoring".to_owned());
                 let (ttl, wait) = (1 + self.random.number() % 5_000, self.random.number() % 8_000);
                 body.ttl = self.maybe(3, ttl);
-                body.wait = if self.random.one_in(4) { Some(0) } else { self.maybe(3, wait) };
+                body.wait = if self.random.one_in(4) {
+                    Some(0)
+                } else {
+                    self.maybe(3, wait)
+                };
                 if self.random.one_in(5) {
                     return self.ask(actor, WaitLock::from(body));
                 }
@@ -392,7 +526,11 @@ impl Generator {
                 self.ask(actor, body)
             }
             13..19 => match self.known.lock_requests.pick(&mut self.random) {
-                Some(Asking { ticket: Some(ticket), session, .. }) => {
+                Some(Asking {
+                    ticket: Some(ticket),
+                    session,
+                    ..
+                }) => {
                     let actor = self.owner(session);
                     self.ask(actor, ConfirmLock { ticket })
                 }
@@ -411,7 +549,11 @@ impl Generator {
             21..26 => {
                 let (number, session) = self.token();
                 let actor = self.owner(session);
-                let paths = if self.random.one_in(3) { self.paths(0) } else { Vec::new() };
+                let paths = if self.random.one_in(3) {
+                    self.paths(0)
+                } else {
+                    Vec::new()
+                };
                 self.ask(actor, ReleaseLock { number, paths })
             }
             _ => {
@@ -502,7 +644,11 @@ impl Generator {
 
     /// Returns mostly no addressees, because an unknown one makes the engine refuse the whole message.
     fn addressees(&mut self) -> Vec<String> {
-        if self.random.one_in(3) { self.some(&ADDRESSES, 2) } else { Vec::new() }
+        if self.random.one_in(3) {
+            self.some(&ADDRESSES, 2)
+        } else {
+            Vec::new()
+        }
     }
 
     fn one_of<T: Copy>(&mut self, of: &[T]) -> T {
@@ -536,10 +682,25 @@ impl Generator {
                 self.ask(actor, body)
             }
             4..9 => {
-                let actor = if self.random.one_in(8) { self.actor() } else { self.human() };
-                let verdict = if self.random.one_in(3) { Verdict::Reject } else { Verdict::Approve };
-                let digest = self.known.digests.pick(&mut self.random).filter(|_| self.random.one_in(3));
-                let signature = digest.as_ref().filter(|_| self.random.one_in(2)).map(|_| "signed".to_owned());
+                let actor = if self.random.one_in(8) {
+                    self.actor()
+                } else {
+                    self.human()
+                };
+                let verdict = if self.random.one_in(3) {
+                    Verdict::Reject
+                } else {
+                    Verdict::Approve
+                };
+                let digest = self
+                    .known
+                    .digests
+                    .pick(&mut self.random)
+                    .filter(|_| self.random.one_in(3));
+                let signature = digest
+                    .as_ref()
+                    .filter(|_| self.random.one_in(2))
+                    .map(|_| "signed".to_owned());
                 let body = CastVote {
                     approval,
                     verdict,

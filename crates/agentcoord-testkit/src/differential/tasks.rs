@@ -17,11 +17,19 @@ impl Generator {
         let mut task = NewTask::titled(format!("task {}", self.random.number() % 100));
         let known = self.known.task_ids.pick(&mut self.random);
         let fresh = self.random.id();
-        task.id = if self.random.one_in(40) { known.unwrap_or(fresh) } else { fresh };
+        task.id = if self.random.one_in(40) {
+            known.unwrap_or(fresh)
+        } else {
+            fresh
+        };
         self.known.task_ids.push(task.id.clone());
         task.priority = u8::try_from(1 + self.random.below(5)).unwrap_or(3);
         task.tags = self.some(&TAGS, 2);
-        task.requires = if self.random.one_in(3) { self.some(&CAPABILITIES, 2) } else { Vec::new() };
+        task.requires = if self.random.one_in(3) {
+            self.some(&CAPABILITIES, 2)
+        } else {
+            Vec::new()
+        };
         task.max_attempts = 1 + u32::try_from(self.random.below(4)).unwrap_or(0);
         let lease = 1 + self.random.number() % 5_000;
         task.lease = self.maybe(3, lease);
@@ -29,12 +37,20 @@ impl Generator {
         task.key = self.maybe(5, key);
         if self.random.one_in(4) {
             // A repeated key is a duplicate only when the content is the same.
-            task = NewTask { id: task.id, key: task.key, ..NewTask::titled("the same") };
+            task = NewTask {
+                id: task.id,
+                key: task.key,
+                ..NewTask::titled("the same")
+            };
         }
         if self.random.one_in(3) {
             let first = self.random.number() % 2_000;
             let jitter = u32::try_from(self.random.below(101)).unwrap_or(0);
-            task.backoff = Some(Backoff { first, most: first + self.random.number() % 8_000, jitter });
+            task.backoff = Some(Backoff {
+                first,
+                most: first + self.random.number() % 8_000,
+                jitter,
+            });
         }
         let start = (self.wall + self.random.number() % 12_000).saturating_sub(2_000);
         task.not_before = self.maybe(8, start);
@@ -58,7 +74,11 @@ impl Generator {
         let ids: Vec<Id> = tasks.iter().map(|task| task.id.clone()).collect();
         for (at, task) in tasks.iter_mut().enumerate() {
             task.depends_on.extend(hub.clone());
-            let most = if many || self.random.one_in(4) { self.random.below(3) } else { 0 };
+            let most = if many || self.random.one_in(4) {
+                self.random.below(3)
+            } else {
+                0
+            };
             for _ in 0..most {
                 let known = match self.random.below(4) {
                     0 if at > 0 => Some(ids[self.random.below(at)].to_string()),
@@ -67,7 +87,11 @@ impl Generator {
                 };
                 // A known id may belong to a task that was refused.
                 let missing = self.random.one_in(200);
-                task.depends_on.push(known.filter(|_| !missing).unwrap_or_else(|| self.random.id().to_string()));
+                task.depends_on.push(
+                    known
+                        .filter(|_| !missing)
+                        .unwrap_or_else(|| self.random.id().to_string()),
+                );
             }
         }
     }
@@ -83,7 +107,11 @@ impl Generator {
         let made_up = self.random.number() % 90;
         match self.known.claims.pick(&mut self.random) {
             Some(claim) => {
-                let token = if self.random.one_in(12) { Token(made_up) } else { claim.token };
+                let token = if self.random.one_in(12) {
+                    Token(made_up)
+                } else {
+                    claim.token
+                };
                 (self.typed(Some(claim.key)), token, self.owner(claim.session))
             }
             None => (self.typed(None), Token(made_up), self.actor()),
@@ -96,7 +124,10 @@ impl Generator {
         let id = if self.random.one_in(10) {
             self.known.task_ids.pick(&mut self.random).unwrap_or(fresh)
         } else {
-            self.known.task_ids.find(|id| id.as_str().starts_with(&key)).unwrap_or(fresh)
+            self.known
+                .task_ids
+                .find(|id| id.as_str().starts_with(&key))
+                .unwrap_or(fresh)
         };
         let result = format!("{}", self.random.below(100));
         let result = self.maybe(2, result);
@@ -108,13 +139,27 @@ impl Generator {
         let retry = !self.random.one_in(3);
         let chance = u32::try_from(self.random.below(1_001)).unwrap_or(0);
         let (reason, audit) = ("no luck".to_owned(), "{\"decision_type\":\"dead_letter\"}".to_owned());
-        (FailTask { key, token, reason, retry, chance, audit }, actor)
+        (
+            FailTask {
+                key,
+                token,
+                reason,
+                retry,
+                chance,
+                audit,
+            },
+            actor,
+        )
     }
 
     /// Returns a turn. Some of its ends are stale, unknown or repeated.
     fn turn(&mut self) -> Asked {
         let mut actor = self.actor();
-        let many = if self.random.one_in(10) { self.random.below(40) } else { self.random.below(5) };
+        let many = if self.random.one_in(10) {
+            self.random.below(40)
+        } else {
+            self.random.below(5)
+        };
         let mut ends: Vec<EndTask> = Vec::with_capacity(many);
         for _ in 0..many {
             let (end, of_claim) = if self.random.one_in(3) {
@@ -130,9 +175,16 @@ impl Generator {
             ends.extend(repeated);
         }
         ends.truncate(limits::TURN);
-        let most = 1 + if self.random.one_in(10) { self.random.below(limits::TURN) } else { self.random.below(5) };
+        let most = 1 + if self.random.one_in(10) {
+            self.random.below(limits::TURN)
+        } else {
+            self.random.below(5)
+        };
         let lease = 1 + self.random.number() % 5_000;
-        let claim = NextTasks { lease: self.maybe(3, lease), ..NextTasks::new(self.some(&TAGS, 3), most) };
+        let claim = NextTasks {
+            lease: self.maybe(3, lease),
+            ..NextTasks::new(self.some(&TAGS, 3), most)
+        };
         let claim = if self.random.one_in(4) { None } else { Some(claim) };
         self.ask(actor, TurnTasks { ends, claim })
     }
@@ -140,10 +192,23 @@ impl Generator {
     /// Returns a change of a task, sometimes with the id of another one.
     fn update(&mut self) -> Asked {
         let actor = self.actor();
-        let id = self.known.task_ids.pick(&mut self.random).unwrap_or_else(|| self.random.id());
-        let key = if self.random.one_in(12) { self.fated() } else { id.to_string() };
+        let id = self
+            .known
+            .task_ids
+            .pick(&mut self.random)
+            .unwrap_or_else(|| self.random.id());
+        let key = if self.random.one_in(12) {
+            self.fated()
+        } else {
+            id.to_string()
+        };
         let number = u32::try_from(self.random.below(9)).unwrap_or(0);
-        let issue = Issue { number, repository: None, closed: self.random.one_in(2), digest: String::new() };
+        let issue = Issue {
+            number,
+            repository: None,
+            closed: self.random.one_in(2),
+            digest: String::new(),
+        };
         let description = format!("text {}", self.random.below(3));
         let task = NewTask {
             id,
@@ -159,7 +224,11 @@ impl Generator {
         match self.random.below(51) {
             0..8 => {
                 let actor = self.actor();
-                let many = if self.random.one_in(25) { 1 + self.random.below(100) } else { 1 + self.random.below(3) };
+                let many = if self.random.one_in(25) {
+                    1 + self.random.below(100)
+                } else {
+                    1 + self.random.below(3)
+                };
                 let mut tasks: Vec<NewTask> = (0..many).map(|_| self.task()).collect();
                 self.depend(&mut tasks);
                 self.ask(actor, CreateTasks::new(tasks))
@@ -172,14 +241,26 @@ impl Generator {
                 let (lease, wait) = (1 + self.random.number() % 5_000, self.random.number() % 8_000);
                 body.lease = self.maybe(3, lease);
                 body.fallback = self.maybe(3, lease);
-                body.wait = if self.random.one_in(3) { Some(0) } else { self.maybe(3, wait) };
+                body.wait = if self.random.one_in(3) {
+                    Some(0)
+                } else {
+                    self.maybe(3, wait)
+                };
                 if body.id.is_some() {
-                    body = ClaimTask { tags: Vec::new(), wait: None, ..body };
+                    body = ClaimTask {
+                        tags: Vec::new(),
+                        wait: None,
+                        ..body
+                    };
                 }
                 self.ask(actor, body)
             }
             17..20 => match self.known.task_requests.pick(&mut self.random) {
-                Some(Asking { ticket: Some(ticket), session, .. }) => {
+                Some(Asking {
+                    ticket: Some(ticket),
+                    session,
+                    ..
+                }) => {
                     let actor = self.owner(session);
                     self.ask(actor, ConfirmTask { ticket })
                 }
@@ -240,10 +321,18 @@ impl Generator {
                 self.ask(actor, SettleTask { key, note })
             }
             47..49 => {
-                let actor = if self.random.one_in(4) { self.actor() } else { self.human() };
+                let actor = if self.random.one_in(4) {
+                    self.actor()
+                } else {
+                    self.human()
+                };
                 let (key, lease) = (self.fated(), 1 + self.random.number() % 5_000);
                 let fallback = self.maybe(2, lease);
-                let to = self.known.sessions.pick(&mut self.random).filter(|_| !self.random.one_in(3));
+                let to = self
+                    .known
+                    .sessions
+                    .pick(&mut self.random)
+                    .filter(|_| !self.random.one_in(3));
                 self.ask(actor, AssignTask { key, to, fallback })
             }
             _ => {

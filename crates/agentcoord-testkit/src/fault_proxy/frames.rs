@@ -40,10 +40,15 @@ fn frames(stream: &mut Vec<u8>, end: fn(&[u8]) -> Result<usize, Not>) -> Vec<Vec
 /// Returns the words of a request, which is an array of bulk strings or an inline command.
 pub(super) fn words(request: &[u8]) -> Vec<&[u8]> {
     if request.first() != Some(&b'*') {
-        return request.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
+        return request
+            .split(u8::is_ascii_whitespace)
+            .filter(|word| !word.is_empty())
+            .collect();
     }
     let mut cursor = Cursor { bytes: request, at: 0 };
-    let Ok((_, count)) = cursor.header() else { return Vec::new() };
+    let Ok((_, count)) = cursor.header() else {
+        return Vec::new();
+    };
     (0..count).map_while(|_| cursor.bulk()).collect()
 }
 
@@ -69,7 +74,9 @@ fn request_end(bytes: &[u8]) -> Result<usize, Not> {
     }
     let (_, count) = cursor.header()?;
     for _ in 0..count {
-        let (b'$', length @ 0..) = cursor.header()? else { return Err(Not::Resp) };
+        let (b'$', length @ 0..) = cursor.header()? else {
+            return Err(Not::Resp);
+        };
         cursor.skip(length)?;
     }
     Ok(cursor.at)
@@ -118,7 +125,9 @@ impl<'a> Cursor<'a> {
         let (kind, number) = line.split_first().ok_or(Not::Resp)?;
         let number = std::str::from_utf8(number).ok().and_then(|number| number.parse().ok());
         // No server accepts more in one frame, and sums of such numbers do not overflow.
-        let number = number.filter(|number| (-1..=1 << 30).contains(number)).ok_or(Not::Resp)?;
+        let number = number
+            .filter(|number| (-1..=1 << 30).contains(number))
+            .ok_or(Not::Resp)?;
         Ok((*kind, number))
     }
 
@@ -151,7 +160,12 @@ mod tests {
             slowly.push(*byte);
             one_by_one.extend(take(&mut slowly));
         }
-        assert_eq!((&one_by_one, &slowly), (&frames, &at_once), "in {:?}", String::from_utf8_lossy(stream));
+        assert_eq!(
+            (&one_by_one, &slowly),
+            (&frames, &at_once),
+            "in {:?}",
+            String::from_utf8_lossy(stream)
+        );
         (frames, at_once)
     }
 
@@ -189,7 +203,11 @@ mod tests {
         assert_eq!(frames, whole);
         assert!(rest.is_empty());
         let (frames, rest) = taken(b"*2\r\n:1\r\n", replies);
-        assert_eq!((frames.len(), rest.len()), (0, 8), "an array without its second element is not whole");
+        assert_eq!(
+            (frames.len(), rest.len()),
+            (0, 8),
+            "an array without its second element is not whole"
+        );
     }
 
     #[test]

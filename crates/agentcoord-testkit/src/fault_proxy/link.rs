@@ -109,7 +109,11 @@ impl Link {
             counts.held += usize::from(held);
             counts.rounds += usize::from(!self.waits);
             self.waits = true;
-            self.queue.push_back(Request { bytes, held, late: false });
+            self.queue.push_back(Request {
+                bytes,
+                held,
+                late: false,
+            });
         }
         if self.requests.is_over() {
             self.requests.arrived.clear();
@@ -119,7 +123,9 @@ impl Link {
     /// Sends the requests before the first that is held or cut.
     fn send_requests(&mut self, plan: &mut Plan) {
         while !self.cut && self.queue.front().is_some_and(|request| !request.held) {
-            let Some(Request { bytes, late, .. }) = self.queue.pop_front() else { return };
+            let Some(Request { bytes, late, .. }) = self.queue.pop_front() else {
+                return;
+            };
             if plan.cuts_request(&bytes) {
                 self.cut = true;
             } else if let Some((command, rest)) = frames::words(&bytes).split_first() {
@@ -127,7 +133,11 @@ impl Link {
                 self.subscribed |= subscribes;
                 let confirmations = if subscribes { rest.len().max(1) } else { 0 };
                 self.cut = plan.cuts_reply(&bytes);
-                self.expected.push_back(Expected { confirmations, cut: self.cut, late });
+                self.expected.push_back(Expected {
+                    confirmations,
+                    cut: self.cut,
+                    late,
+                });
                 self.requests.out.extend(bytes);
             } else {
                 // An empty line, which the server does not answer.
@@ -242,8 +252,14 @@ impl Link {
     /// Returns when [`Link::turn`] can move data without a socket event.
     pub(super) fn wakes_at(&self, now: Instant, delay: Duration) -> Option<Instant> {
         let lanes = [&self.requests, &self.replies];
-        let arrivals = lanes.iter().filter_map(|lane| lane.travelling.front()).map(|(read, _)| *read + delay);
-        let slices = lanes.iter().filter(|lane| !lane.out.is_empty()).filter_map(|lane| lane.not_before);
+        let arrivals = lanes
+            .iter()
+            .filter_map(|lane| lane.travelling.front())
+            .map(|(read, _)| *read + delay);
+        let slices = lanes
+            .iter()
+            .filter(|lane| !lane.out.is_empty())
+            .filter_map(|lane| lane.not_before);
         arrivals.chain(slices.filter(|at| *at > now)).min()
     }
 }
@@ -295,7 +311,9 @@ impl Lane {
 
     fn arrive(&mut self, now: Instant, delay: Duration) {
         while self.travelling.front().is_some_and(|(read, _)| *read + delay <= now) {
-            let Some((_, chunk)) = self.travelling.pop_front() else { return };
+            let Some((_, chunk)) = self.travelling.pop_front() else {
+                return;
+            };
             self.arrived.extend(chunk);
         }
     }

@@ -43,8 +43,15 @@ impl FaultProxy {
         let (waker, woken) = UnixStream::pair().expect("a pair of sockets");
         waker.set_nonblocking(true).expect("a socket takes its options");
         let relay = Relay::new(target_port, listening, shared.clone(), woken).expect("the port can be listened on");
-        let thread = std::thread::Builder::new().name(format!("proxy-{port}")).spawn(|| relay.run());
-        Self { port, shared, waker, thread: Some(thread.expect("a thread")) }
+        let thread = std::thread::Builder::new()
+            .name(format!("proxy-{port}"))
+            .spawn(|| relay.run());
+        Self {
+            port,
+            shared,
+            waker,
+            thread: Some(thread.expect("a thread")),
+        }
     }
 
     /// Returns the port on 127.0.0.1.

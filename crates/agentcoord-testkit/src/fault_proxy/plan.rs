@@ -24,7 +24,10 @@ impl Requests {
     /// Matches every request, including handshakes.
     #[must_use]
     pub fn all() -> Self {
-        Self { text: Text::Any, left: None }
+        Self {
+            text: Text::Any,
+            left: None,
+        }
     }
 
     /// Matches requests that contain these bytes anywhere. A library that is loaded contains the names of all its
@@ -36,13 +39,19 @@ impl Requests {
     pub fn containing(bytes: impl AsRef<[u8]>) -> Self {
         let bytes = bytes.as_ref().to_vec();
         assert!(!bytes.is_empty(), "say which bytes, or Requests::all()");
-        Self { text: Text::Containing(bytes), left: None }
+        Self {
+            text: Text::Containing(bytes),
+            left: None,
+        }
     }
 
     /// Matches requests with this whole word, ignoring case: a command, a key, or the function of an FCALL.
     #[must_use]
     pub fn naming(word: impl AsRef<[u8]>) -> Self {
-        Self { text: Text::Naming(word.as_ref().to_vec()), left: None }
+        Self {
+            text: Text::Naming(word.as_ref().to_vec()),
+            left: None,
+        }
     }
 
     /// Limits the match to the next `times` requests.
@@ -57,7 +66,9 @@ impl Requests {
         let meant = match &self.text {
             Text::Any => true,
             Text::Containing(bytes) => request.windows(bytes.len()).any(|part| part == bytes),
-            Text::Naming(word) => frames::words(request).iter().any(|part| part.eq_ignore_ascii_case(word)),
+            Text::Naming(word) => frames::words(request)
+                .iter()
+                .any(|part| part.eq_ignore_ascii_case(word)),
         };
         match &mut self.left {
             _ if !meant => false,
@@ -106,7 +117,9 @@ impl Edits {
 
 impl Plan {
     pub(super) fn cuts_request(&mut self, request: &[u8]) -> bool {
-        self.cut_requests.as_mut().is_some_and(|requests| requests.take(request))
+        self.cut_requests
+            .as_mut()
+            .is_some_and(|requests| requests.take(request))
     }
 
     pub(super) fn cuts_reply(&mut self, request: &[u8]) -> bool {

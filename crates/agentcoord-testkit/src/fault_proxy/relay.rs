@@ -47,7 +47,9 @@ impl Shared {
         let asked = state.asked;
         // A full socket needs no further byte to wake the thread.
         drop((&*waker).write(&[1]));
-        let waited = self.changed.wait_while(state, |state| state.done < asked && !state.over);
+        let waited = self
+            .changed
+            .wait_while(state, |state| state.done < asked && !state.over);
         drop(waited.unwrap_or_else(PoisonError::into_inner));
     }
 
@@ -57,7 +59,9 @@ impl Shared {
 
     /// Waits until the counts satisfy a condition. Returns false after the time-out.
     pub(super) fn wait(&self, timeout: Duration, come: impl Fn(Counts) -> bool) -> bool {
-        let waited = self.changed.wait_timeout_while(self.lock(), timeout, |state| !come(state.counts) && !state.over);
+        let waited = self
+            .changed
+            .wait_timeout_while(self.lock(), timeout, |state| !come(state.counts) && !state.over);
         let state = waited.unwrap_or_else(PoisonError::into_inner).0;
         come(state.counts)
     }
@@ -104,7 +108,14 @@ impl Relay {
         woken.set_nonblocking(true)?;
         let target = SocketAddr::from((Ipv4Addr::LOCALHOST, target));
         let listener = Some(Listener::on(&port)?);
-        Ok(Self { target, port, listener, links: Vec::new(), shared, woken })
+        Ok(Self {
+            target,
+            port,
+            listener,
+            links: Vec::new(),
+            shared,
+            woken,
+        })
     }
 
     /// Runs until the test stops the thread.
@@ -137,7 +148,9 @@ impl Relay {
                 Ok((client, _)) => {
                     counts.accepted += 1;
                     match TcpStream::connect_timeout(&self.target, CONNECT) {
-                        Ok(server) => self.links.push(Link::new(client, server).expect("sockets take their options")),
+                        Ok(server) => self
+                            .links
+                            .push(Link::new(client, server).expect("sockets take their options")),
                         // A reset is the nearest to a refusal that is possible after the connection was accepted.
                         Err(_) => abort(&client),
                     }
@@ -168,7 +181,11 @@ impl Relay {
     fn sleep(&mut self, half_open: bool, delay: Duration) {
         let now = Instant::now();
         let mut sockets = vec![PollFd::new(&self.woken, PollFlags::IN)];
-        sockets.extend(self.listener.iter().map(|listener| PollFd::new(&listener.0, PollFlags::IN)));
+        sockets.extend(
+            self.listener
+                .iter()
+                .map(|listener| PollFd::new(&listener.0, PollFlags::IN)),
+        );
         let mut until = None;
         if !half_open {
             self.links.iter().for_each(|link| link.watch(now, &mut sockets));

@@ -35,7 +35,14 @@ where
     let action = |(_, ends, at): (u64, bool, usize)| {
         let step = spans[at].step.clone();
         // Every step is a process of its own, so that only the times order them.
-        (at, if ends { Action::Response(step) } else { Action::Call(step) })
+        (
+            at,
+            if ends {
+                Action::Response(step)
+            } else {
+                Action::Call(step)
+            },
+        )
     };
     WGLChecker::<S>::is_linearizable(History::from_actions(moments.into_iter().map(action).collect()))
 }

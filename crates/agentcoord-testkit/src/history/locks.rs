@@ -108,7 +108,10 @@ pub struct Report {
 /// # Errors
 /// A violation, with the calls that show it.
 pub fn check(history: &[Operation]) -> Result<Report, String> {
-    let mut report = Report { calls: history.len(), ..Report::default() };
+    let mut report = Report {
+        calls: history.len(),
+        ..Report::default()
+    };
     for operation in history {
         match operation.returned {
             None => report.unknown += 1,
@@ -147,7 +150,11 @@ fn objects(history: &[Operation]) -> BTreeMap<String, Vec<&Operation>> {
         let concerned = match &operation.call {
             Call::Acquire { paths, .. } | Call::Release { paths, .. } => vec![object(paths.first())],
             Call::Verify { path, .. } => vec![object(Some(path))],
-            Call::Withdraw { acquire } => of_acquire.get(&(operation.process, *acquire)).cloned().into_iter().collect(),
+            Call::Withdraw { acquire } => of_acquire
+                .get(&(operation.process, *acquire))
+                .cloned()
+                .into_iter()
+                .collect(),
             Call::Count { .. } => Vec::new(),
             Call::End { process } => of_process.get(process).into_iter().flatten().cloned().collect(),
         };
@@ -159,7 +166,9 @@ fn objects(history: &[Operation]) -> BTreeMap<String, Vec<&Operation>> {
 }
 
 fn object(path: Option<&LockPath>) -> String {
-    path.and_then(|path| path.as_str().split('/').next()).unwrap_or_default().to_owned()
+    path.and_then(|path| path.as_str().split('/').next())
+        .unwrap_or_default()
+        .to_owned()
 }
 
 /// Returns whether two paths overlap: they are equal, or one is a subtree that contains the other.
@@ -182,8 +191,10 @@ fn tokens_increase(history: &[Operation]) -> Result<(), String> {
         }
     }
     let mut asked: Vec<(Token, &Operation)> = first.into_iter().collect();
-    let mut there: Vec<(u64, Token, &Operation)> =
-        asked.iter().filter_map(|(token, o)| Some((o.returned?.0, *token, *o))).collect();
+    let mut there: Vec<(u64, Token, &Operation)> = asked
+        .iter()
+        .filter_map(|(token, o)| Some((o.returned?.0, *token, *o)))
+        .collect();
     // Both lists are in the order of time, so that one pass compares each lock with all before it.
     asked.sort_by_key(|(_, o)| o.invoked);
     there.sort_by_key(|(at, ..)| *at);
@@ -205,7 +216,9 @@ fn tokens_increase(history: &[Operation]) -> Result<(), String> {
 fn counters_are_exact(history: &[Operation]) -> Result<(), String> {
     let mut files: BTreeMap<&str, (BTreeSet<u64>, u64)> = BTreeMap::new();
     for operation in history {
-        let Call::Count { file } = &operation.call else { continue };
+        let Call::Count { file } = &operation.call else {
+            continue;
+        };
         let (numbers, unknown) = files.entry(file).or_default();
         match operation.returned {
             Some((_, Outcome::Counted(number))) if !numbers.insert(number) => {
@@ -218,7 +231,9 @@ fn counters_are_exact(history: &[Operation]) -> Result<(), String> {
     for (file, (numbers, unknown)) in files {
         let missing = numbers.last().map_or(0, |last| last - numbers.len() as u64);
         if missing > unknown {
-            return Err(format!("{file}: {missing} numbers too many, of {unknown} writers without an answer"));
+            return Err(format!(
+                "{file}: {missing} numbers too many, of {unknown} writers without an answer"
+            ));
         }
     }
     Ok(())
@@ -240,14 +255,21 @@ fn holders_exclude_each_other(history: &[&Operation]) -> Result<(), String> {
         match &operation.call {
             Call::End { process } => drop(ends.insert(*process, operation.invoked)),
             Call::Release { token, .. } => {
-                releases.entry((operation.process, *token)).or_default().push(operation.invoked);
+                releases
+                    .entry((operation.process, *token))
+                    .or_default()
+                    .push(operation.invoked);
             }
             _ => {}
         }
     }
     let held = |grant: &&'_ Operation| {
-        let (from, Outcome::Granted(token)) = grant.returned? else { return None };
-        let released = releases.get(&(grant.process, token)).and_then(|all| all.iter().find(|at| **at >= from));
+        let (from, Outcome::Granted(token)) = grant.returned? else {
+            return None;
+        };
+        let released = releases
+            .get(&(grant.process, token))
+            .and_then(|all| all.iter().find(|at| **at >= from));
         let ended = ends.get(&grant.process);
         let to = released.into_iter().chain(ended).min().copied().unwrap_or(u64::MAX);
         Some((from, to, token))
@@ -260,7 +282,10 @@ fn holders_exclude_each_other(history: &[&Operation]) -> Result<(), String> {
     let mut live: Vec<&Held<'_>> = Vec::new();
     for held in &all {
         live.retain(|other| other.to > held.from);
-        if let Some(other) = live.iter().find(|other| conflict(&held.grant.call, held.grant.process, other)) {
+        if let Some(other) = live
+            .iter()
+            .find(|other| conflict(&held.grant.call, held.grant.process, other))
+        {
             return Err(format!("two hold at once:\n{}", told(&[other.grant, held.grant])));
         }
         live.push(held);
@@ -271,16 +296,32 @@ fn holders_exclude_each_other(history: &[&Operation]) -> Result<(), String> {
             continue;
         };
         let holds = |h: &&Held<'_>| h.grant.process == operation.process && h.token == *token;
-        if let Some(held) = all.iter().filter(holds).find(|h| h.from <= operation.invoked && at <= h.to) {
-            return Err(format!("a holder has lost its lock:\n{}", told(&[held.grant, operation])));
+        if let Some(held) = all
+            .iter()
+            .filter(holds)
+            .find(|h| h.from <= operation.invoked && at <= h.to)
+        {
+            return Err(format!(
+                "a holder has lost its lock:\n{}",
+                told(&[held.grant, operation])
+            ));
         }
     }
     Ok(())
 }
 
 fn conflict(call: &Call, process: u32, other: &Held<'_>) -> bool {
-    let Call::Acquire { paths, mode, owner } = call else { return false };
-    let Call::Acquire { paths: theirs, mode: their_mode, owner: above } = &other.grant.call else { return false };
+    let Call::Acquire { paths, mode, owner } = call else {
+        return false;
+    };
+    let Call::Acquire {
+        paths: theirs,
+        mode: their_mode,
+        owner: above,
+    } = &other.grant.call
+    else {
+        return false;
+    };
     let is_below = process == other.grant.process && owner.starts_with(above);
     let shared = *mode == LockMode::Shared && *their_mode == LockMode::Shared;
     !(is_below || shared) && paths.iter().any(|p| theirs.iter().any(|t| overlap(p, t)))
@@ -297,9 +338,16 @@ fn has_an_order(history: &[&Operation]) -> Result<(), String> {
     returns.sort_unstable();
     let last = returns[returns.partition_point(|at| fits(*at)).min(returns.len() - 1)];
     let shown: Vec<&Operation> = history.iter().copied().filter(|o| o.invoked <= last).collect();
-    let until = shown.iter().position(|o| o.returned.is_some_and(|(at, _)| at == last)).unwrap_or(0);
+    let until = shown
+        .iter()
+        .position(|o| o.returned.is_some_and(|(at, _)| at == last))
+        .unwrap_or(0);
     let from = until.saturating_sub(TOLD);
-    Err(format!("no order explains the last outcome of process {}:\n{}", shown[until].process, told(&shown[from..])))
+    Err(format!(
+        "no order explains the last outcome of process {}:\n{}",
+        shown[until].process,
+        told(&shown[from..])
+    ))
 }
 
 /// How many calls before the impossible outcome an error message shows.
@@ -315,11 +363,24 @@ fn spans(history: &[&Operation], until: u64) -> Vec<Span<Step>> {
     for operation in history.iter().filter(|o| o.invoked <= until) {
         let (from, process, number) = (operation.invoked, operation.process, operation.number);
         let returned = operation.returned.filter(|(at, _)| *at <= until);
-        let mut add = |from, to, step| spans.push(Span { from, to: Some(to), step });
+        let mut add = |from, to, step| {
+            spans.push(Span {
+                from,
+                to: Some(to),
+                step,
+            })
+        };
         match (&operation.call, returned) {
             (Call::Acquire { paths, mode, owner }, returned) => {
                 let shared = *mode == LockMode::Shared;
-                let hold = |by| Hold { by, process, owner: owner.clone(), shared, paths: paths.clone(), goes: false };
+                let hold = |by| Hold {
+                    by,
+                    process,
+                    owner: owner.clone(),
+                    shared,
+                    paths: paths.clone(),
+                    goes: false,
+                };
                 match returned {
                     Some((to, Outcome::Granted(token))) => add(from, to, Step::Grant(hold(By::Token(token)))),
                     Some((to, Outcome::Contended)) => add(from, to, Step::Contend),
@@ -421,7 +482,12 @@ impl Locks {
     /// Grants the lock if no conflicting hold remains once those that may be released are gone. Returns whether that is
     /// possible.
     fn grant(&mut self, hold: &Hold) -> bool {
-        let known = self.holds.iter().any(|h| Hold { goes: false, ..h.clone() } == *hold);
+        let known = self.holds.iter().any(|h| {
+            Hold {
+                goes: false,
+                ..h.clone()
+            } == *hold
+        });
         self.holds.retain(|other| !(other.goes && other.excludes(hold)));
         let By::Token(token) = hold.by else { return false };
         let is_free = !self.ended.contains(&hold.process) && !self.holds.iter().any(|other| other.excludes(hold));
@@ -429,7 +495,10 @@ impl Locks {
             return known;
         }
         self.newest = Some(token);
-        self.holds.insert(Hold { goes: self.ending.contains(&hold.process), ..hold.clone() });
+        self.holds.insert(Hold {
+            goes: self.ending.contains(&hold.process),
+            ..hold.clone()
+        });
         true
     }
 
@@ -445,7 +514,13 @@ impl Locks {
     /// Marks holds that may be released from now on.
     fn mark(&mut self, of: impl Fn(&Hold) -> bool) {
         for holds in [&mut self.holds, &mut self.asked] {
-            *holds = std::mem::take(holds).into_iter().map(|h| Hold { goes: h.goes || of(&h), ..h }).collect();
+            *holds = std::mem::take(holds)
+                .into_iter()
+                .map(|h| Hold {
+                    goes: h.goes || of(&h),
+                    ..h
+                })
+                .collect();
         }
     }
 

@@ -67,13 +67,21 @@ impl Recorder {
     pub fn invoke<C: Serialize>(&mut self, call: C) -> u64 {
         let number = self.next;
         self.next += 1;
-        self.write(&Line::<C, ()>::Invoked { at: now(), number, call });
+        self.write(&Line::<C, ()>::Invoked {
+            at: now(),
+            number,
+            call,
+        });
         number
     }
 
     /// Records the outcome of a call.
     pub fn complete<O: Serialize>(&mut self, number: u64, outcome: O) {
-        self.write(&Line::<(), O>::Returned { at: now(), number, outcome });
+        self.write(&Line::<(), O>::Returned {
+            at: now(),
+            number,
+            outcome,
+        });
     }
 
     /// Writes a line at once and without a buffer, so that a kill loses nothing that was recorded.
@@ -99,7 +107,16 @@ pub fn read<C: DeserializeOwned, O: DeserializeOwned>(directory: &Path) -> Vec<O
         for line in text.lines() {
             match serde_json::from_str(line).expect("a line of a history") {
                 Line::Invoked { at, number, call } => {
-                    operations.insert(number, Operation { process, number, invoked: at, call, returned: None });
+                    operations.insert(
+                        number,
+                        Operation {
+                            process,
+                            number,
+                            invoked: at,
+                            call,
+                            returned: None,
+                        },
+                    );
                 }
                 Line::Returned { at, number, outcome } => {
                     operations.get_mut(&number).expect("a call before its outcome").returned = Some((at, outcome));
@@ -124,7 +141,12 @@ fn told<C: std::fmt::Debug, O: std::fmt::Debug>(history: &[&Operation<C, O>]) ->
             o.process,
             o.call
         ),
-        None => format!("  {:>9.3} to       ?    process {}: {:?}", millis(o.invoked), o.process, o.call),
+        None => format!(
+            "  {:>9.3} to       ?    process {}: {:?}",
+            millis(o.invoked),
+            o.process,
+            o.call
+        ),
     };
     history.iter().map(line).collect::<Vec<_>>().join("\n")
 }

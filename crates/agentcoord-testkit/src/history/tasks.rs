@@ -75,7 +75,10 @@ pub struct Report {
 /// # Errors
 /// A violation, with the calls that show it.
 pub fn check(history: &[Operation]) -> Result<Report, String> {
-    let mut report = Report { calls: history.len(), ..Report::default() };
+    let mut report = Report {
+        calls: history.len(),
+        ..Report::default()
+    };
     for operation in history {
         match (&operation.call, &operation.returned) {
             (_, None) => report.unknown += 1,
@@ -124,10 +127,17 @@ fn tasks(history: &[Operation]) -> BTreeMap<String, Vec<&Operation>> {
 /// Checks that at most one completion of a task is acknowledged.
 fn completed_once(history: &[&Operation]) -> Result<(), String> {
     let done = |o: &&&Operation| {
-        matches!((&o.call, &o.returned), (Call::Complete(..), Some((_, Outcome::Now(TaskStatus::Completed)))))
+        matches!(
+            (&o.call, &o.returned),
+            (Call::Complete(..), Some((_, Outcome::Now(TaskStatus::Completed))))
+        )
     };
     let done: Vec<&Operation> = history.iter().filter(done).copied().collect();
-    if done.len() > 1 { Err(format!("completed more than once:\n{}", told(&done))) } else { Ok(()) }
+    if done.len() > 1 {
+        Err(format!("completed more than once:\n{}", told(&done)))
+    } else {
+        Ok(())
+    }
 }
 
 /// Checks that one order of all calls explains every outcome.
@@ -140,7 +150,11 @@ fn has_an_order(task: &str, history: &[&Operation]) -> Result<(), String> {
             (Call::Claim { leased }, Some(Outcome::Claimed(_, token))) => {
                 if *leased {
                     let step = Step::MayFinish(process, *token, TaskStatus::Pending);
-                    spans.push(Span { from: operation.invoked, to: None, step });
+                    spans.push(Span {
+                        from: operation.invoked,
+                        to: None,
+                        step,
+                    });
                 }
                 Step::Claim(process, *token)
             }
@@ -161,7 +175,11 @@ fn has_an_order(task: &str, history: &[&Operation]) -> Result<(), String> {
             (Call::Read(_), _) => continue,
             (Call::End(process), _) => Step::End(*process),
         };
-        spans.push(Span { from: operation.invoked, to, step });
+        spans.push(Span {
+            from: operation.invoked,
+            to,
+            step,
+        });
     }
     if is_linearizable::<Task>(&spans) {
         return Ok(());
@@ -210,7 +228,12 @@ impl Specification for Task {
     type Operation = Step;
 
     fn init() -> State {
-        State { status: TaskStatus::Pending.word(), claim: None, newest: None, ended: BTreeSet::new() }
+        State {
+            status: TaskStatus::Pending.word(),
+            claim: None,
+            newest: None,
+            ended: BTreeSet::new(),
+        }
     }
 
     fn apply(step: &Step, state: &State) -> (bool, State) {

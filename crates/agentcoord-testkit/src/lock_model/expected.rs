@@ -7,7 +7,11 @@ use agentcoord_core::record::{LockRecord, LockTicketRecord};
 /// Returns whether two requests or locks of unrelated owners conflict.
 fn conflict(one: (&[LockPath], LockMode), other: (&[LockPath], LockMode)) -> bool {
     let shared = one.1 == LockMode::Shared && other.1 == LockMode::Shared;
-    !shared && one.0.iter().any(|path| other.0.iter().any(|theirs| path.overlaps(theirs)))
+    !shared
+        && one
+            .0
+            .iter()
+            .any(|path| other.0.iter().any(|theirs| path.overlaps(theirs)))
 }
 
 fn of_lock(lock: &LockRecord) -> (&[LockPath], LockMode) {
@@ -60,7 +64,10 @@ pub(super) fn blockers<'a>(
         let apart = are_apart(lock.checkout.as_ref(), waiter.checkout.as_ref());
         !apart && !waiter.owner.starts_with(&lock.owner) && conflict(of_lock(lock), of_waiter(waiter))
     };
-    let holders = locks.iter().filter(|lock| !passes(&lock.owner) && blocks(lock, asked)).map(|lock| &*lock.owner);
+    let holders = locks
+        .iter()
+        .filter(|lock| !passes(&lock.owner) && blocks(lock, asked))
+        .map(|lock| &*lock.owner);
     let older = waiters.iter().filter(|waiter| {
         let comes_first = waiter.seq < asked.seq && waiter.offered.is_none() && waiter.look.is_none();
         // A waiter that waits for the requester, or for an owner above it, does not block it.
@@ -81,7 +88,10 @@ pub(super) fn waits_for_itself(asked: &LockTicketRecord, locks: &[LockRecord], w
         if asked.owner.starts_with(owner) {
             return true;
         }
-        for waiter in waiters.iter().filter(|waiter| waiter.offered.is_none() && waiter.owner.starts_with(owner)) {
+        for waiter in waiters
+            .iter()
+            .filter(|waiter| waiter.offered.is_none() && waiter.owner.starts_with(owner))
+        {
             for next in blockers(waiter, locks, waiters) {
                 if !reached.contains(&next) {
                     reached.push(next);

@@ -28,19 +28,37 @@ pub enum Guard {
 
 impl Guard {
     /// All parts.
-    pub const ALL: [Self; 6] =
-        [Self::Tree, Self::WaitersForTheAsker, Self::WaitsBelow, Self::Queue, Self::Search, Self::Looks];
+    pub const ALL: [Self; 6] = [
+        Self::Tree,
+        Self::WaitersForTheAsker,
+        Self::WaitsBelow,
+        Self::Queue,
+        Self::Search,
+        Self::Looks,
+    ];
 
     /// Returns the property that fails without this part, and a scenario that shows it.
     #[must_use]
     pub fn noticed_in(self) -> (&'static str, Scenario) {
         let without = Some(self);
         match self {
-            Self::Tree => (GRANTED_IN_TURN, Scenario { owners: &[None, Some(0)], without, ..PLAIN }),
+            Self::Tree => (
+                GRANTED_IN_TURN,
+                Scenario {
+                    owners: &[None, Some(0)],
+                    without,
+                    ..PLAIN
+                },
+            ),
             Self::WaitersForTheAsker | Self::Queue => (GRANTED_IN_TURN, Scenario { without, ..PLAIN }),
-            Self::WaitsBelow => {
-                (DEADLOCKS_ARE_TOLD, Scenario { owners: &[None, Some(0), None, Some(2)], without, ..PLAIN })
-            }
+            Self::WaitsBelow => (
+                DEADLOCKS_ARE_TOLD,
+                Scenario {
+                    owners: &[None, Some(0), None, Some(2)],
+                    without,
+                    ..PLAIN
+                },
+            ),
             Self::Search | Self::Looks => (DEADLOCKS_ARE_TOLD, Scenario { without, ..PLAIN }),
         }
     }

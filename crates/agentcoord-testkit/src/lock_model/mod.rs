@@ -58,7 +58,12 @@ pub struct Wish {
 /// Returns a request for an exclusive lock on some paths.
 #[must_use]
 pub const fn take(paths: &'static [&'static str]) -> Wish {
-    Wish { paths, mode: LockMode::Exclusive, takes: true, checkout: None }
+    Wish {
+        paths,
+        mode: LockMode::Exclusive,
+        takes: true,
+        checkout: None,
+    }
 }
 
 /// Three unrelated owners and three paths that overlap.
@@ -107,7 +112,11 @@ impl Scenario {
             }
         }
         steps.extend((0..world.waiters().len()).map(Action::Look));
-        steps.extend((0..world.locks().len()).filter(|at| world.locks()[*at].offer.is_none()).map(Action::Release));
+        steps.extend(
+            (0..world.locks().len())
+                .filter(|at| world.locks()[*at].offer.is_none())
+                .map(Action::Release),
+        );
         if world.locks().iter().any(|lock| lock.offer.is_some()) {
             steps.push(Action::Pass);
         }
@@ -160,9 +169,13 @@ impl Model for Scenario {
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             Property::always(ONE_HOLDER, |_, world: &World| expected::one_holder(world.locks())),
-            Property::always(GRANTED_IN_TURN, |_, world: &World| world.fault() != Some(GRANTED_IN_TURN)),
+            Property::always(GRANTED_IN_TURN, |_, world: &World| {
+                world.fault() != Some(GRANTED_IN_TURN)
+            }),
             Property::always(TRUE_CYCLES, |_, world: &World| world.fault() != Some(TRUE_CYCLES)),
-            Property::always(DEADLOCKS_ARE_TOLD, |scenario: &Self, world: &World| !scenario.is_stuck(world)),
+            Property::always(DEADLOCKS_ARE_TOLD, |scenario: &Self, world: &World| {
+                !scenario.is_stuck(world)
+            }),
         ]
     }
 }

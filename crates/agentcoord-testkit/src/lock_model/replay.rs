@@ -18,12 +18,28 @@ pub async fn run<H: Harness>(runs: u64) {
     for variant in H::variants() {
         for guard in Guard::ALL {
             let (broken, scenario) = guard.noticed_in();
-            let steps = scenario.counterexample(broken).unwrap_or_else(|| panic!("without {guard:?}, {broken} holds"));
+            let steps = scenario
+                .counterexample(broken)
+                .unwrap_or_else(|| panic!("without {guard:?}, {broken} holds"));
             let mut steps = steps.into_iter();
-            replay(&H::start(&variant).await, &Scenario { without: None, ..scenario }, |_| steps.next()).await;
+            replay(
+                &H::start(&variant).await,
+                &Scenario {
+                    without: None,
+                    ..scenario
+                },
+                |_| steps.next(),
+            )
+            .await;
         }
         for seed in 0..runs {
-            let scenario = Scenario { owners: &[None, Some(0), Some(0), None], held: 3, asked: 2, ends: 1, ..PLAIN };
+            let scenario = Scenario {
+                owners: &[None, Some(0), Some(0), None],
+                held: 3,
+                asked: 2,
+                ends: 1,
+                ..PLAIN
+            };
             let (mut random, mut left) = (Random::new(seed), STEPS);
             let choose = |steps: &[Action]| {
                 left = left.checked_sub(1)?;

@@ -71,7 +71,9 @@ pub struct Sent {
 
 /// Returns an id for a number, the same in each run.
 fn id(number: usize) -> Id {
-    format!("{number:08x}{:024x}", 0).parse().expect("32 hex digits are an id")
+    format!("{number:08x}{:024x}", 0)
+        .parse()
+        .expect("32 hex digits are an id")
 }
 
 /// Returns the records of a table.
@@ -88,7 +90,11 @@ impl World {
         for (owner, above) in scenario.owners.iter().enumerate() {
             let session = id(0x100 + owner);
             let path = format!("{}{session}/", above.map_or("", |above| &seats[above].path));
-            seats.push(Seat { client: id(1 + owner), session, path });
+            seats.push(Seat {
+                client: id(1 + owner),
+                session,
+                path,
+            });
         }
         let mut world = Self {
             rows: MemoryRows::default(),
@@ -112,7 +118,11 @@ impl World {
     /// Returns the calls that bring another engine into the first state.
     #[must_use]
     pub fn beginning(scenario: &Scenario) -> Sent {
-        let mut world = Self { requests: 0, rows: MemoryRows::default(), ..Self::new(scenario) };
+        let mut world = Self {
+            requests: 0,
+            rows: MemoryRows::default(),
+            ..Self::new(scenario)
+        };
         let mut sent = Sent::default();
         for (owner, above) in scenario.owners.iter().enumerate() {
             world.register(scenario, owner, *above, &mut sent);
@@ -136,8 +146,14 @@ impl World {
     /// Returns how many locks an owner holds, and how many of its requests wait.
     pub(super) fn busy(&self, owner: usize) -> (usize, usize) {
         let session = &self.seats[owner].session;
-        let held = self.locks.iter().filter(|lock| lock.session == *session && lock.offer.is_none());
-        (held.count(), self.waiters.iter().filter(|waiter| waiter.session == *session).count())
+        let held = self
+            .locks
+            .iter()
+            .filter(|lock| lock.session == *session && lock.offer.is_none());
+        (
+            held.count(),
+            self.waiters.iter().filter(|waiter| waiter.session == *session).count(),
+        )
     }
 
     /// Returns whether the session of an owner is alive.
@@ -173,8 +189,15 @@ impl World {
         match action {
             Action::Ask(owner, wish) => {
                 let wish = &scenario.wishes[wish];
-                let paths = wish.paths.iter().map(|path| LockPath::parse(path).expect("a path")).collect();
-                let mut body = AcquireLock { mode: wish.mode, ..AcquireLock::new(paths) };
+                let paths = wish
+                    .paths
+                    .iter()
+                    .map(|path| LockPath::parse(path).expect("a path"))
+                    .collect();
+                let mut body = AcquireLock {
+                    mode: wish.mode,
+                    ..AcquireLock::new(paths)
+                };
                 if let Some(number) = wish.checkout {
                     (body.checkout, body.wait) = (Some(id(number)), Some(0));
                 }
@@ -189,31 +212,64 @@ impl World {
             Action::Look(at) => {
                 let waiter = self.waiters[at].clone();
                 if scenario.without == Some(Guard::Looks) && waiter.waits() {
-                    sent.answer = Some(Acquire::Queued { ticket: ticket(&id(0), 0), tick_in: None });
+                    sent.answer = Some(Acquire::Queued {
+                        ticket: ticket(&id(0), 0),
+                        tick_in: None,
+                    });
                     return sent;
                 }
-                let owner = self.seats.iter().position(|seat| seat.session == waiter.session).expect("an owner");
+                let owner = self
+                    .seats
+                    .iter()
+                    .position(|seat| seat.session == waiter.session)
+                    .expect("an owner");
                 let key = self.key_of(&waiter);
-                sent.answer =
-                    self.send(scenario, owner, self.actor(owner), ConfirmLock { ticket: key.into() }, &mut sent);
+                sent.answer = self.send(
+                    scenario,
+                    owner,
+                    self.actor(owner),
+                    ConfirmLock { ticket: key.into() },
+                    &mut sent,
+                );
                 if waiter.waits() {
                     self.judge(&waiter, sent.answer.as_ref());
                 }
             }
             Action::Release(at) => {
                 let lock = self.locks[at].clone();
-                let owner = self.seats.iter().position(|seat| seat.session == lock.session).expect("an owner");
-                let body = ReleaseLock { number: lock.number, paths: Vec::new() };
+                let owner = self
+                    .seats
+                    .iter()
+                    .position(|seat| seat.session == lock.session)
+                    .expect("an owner");
+                let body = ReleaseLock {
+                    number: lock.number,
+                    paths: Vec::new(),
+                };
                 self.send(scenario, owner, self.actor(owner), body, &mut sent);
             }
             Action::End(owner) => {
-                self.send(scenario, owner, self.actor(owner), Deregister { reason: None }, &mut sent);
+                self.send(
+                    scenario,
+                    owner,
+                    self.actor(owner),
+                    Deregister { reason: None },
+                    &mut sent,
+                );
                 self.live[owner] = false;
             }
             Action::Pass => {
                 self.reading.boot += limits::OFFER;
                 self.reading.wall += limits::OFFER;
-                self.send(scenario, 0, Actor::System, Tick { most: limits::WORK_PER_STEP as u64 }, &mut sent);
+                self.send(
+                    scenario,
+                    0,
+                    Actor::System,
+                    Tick {
+                        most: limits::WORK_PER_STEP as u64,
+                    },
+                    &mut sent,
+                );
             }
         }
         self.look();
@@ -261,7 +317,11 @@ impl World {
 
     fn key_of(&self, waiter: &LockTicketRecord) -> String {
         let is = |bytes: &Vec<u8>| decode::<LockTicketRecord>(bytes, "ticket").is_ok_and(|record| record == *waiter);
-        let found = self.rows.records.iter().find(|((table, _), bytes)| *table == Table::LockTicket && is(bytes));
+        let found = self
+            .rows
+            .records
+            .iter()
+            .find(|((table, _), bytes)| *table == Table::LockTicket && is(bytes));
         found.expect("the waiter's record").0.1.clone()
     }
 
@@ -276,14 +336,28 @@ impl World {
     ) -> Option<V::Reply> {
         self.requests += 1;
         let client = self.seats[owner].client.clone();
-        let op = Op { epoch: Epoch(1), client, request: RequestNo(self.requests), actor, fence: None, body };
+        let op = Op {
+            epoch: Epoch(1),
+            client,
+            request: RequestNo(self.requests),
+            actor,
+            fence: None,
+            body,
+        };
         let call = Call::encode(&op).expect("well-formed");
-        let mut shown = Shown { rows: &mut self.rows, without: scenario.without };
-        let answer = machine::run(&mut shown, &call, &self.reading).expect("rows in memory do not fail").answer;
+        let mut shown = Shown {
+            rows: &mut self.rows,
+            without: scenario.without,
+        };
+        let answer = machine::run(&mut shown, &call, &self.reading)
+            .expect("rows in memory do not fail")
+            .answer;
         // Each request is new, so the records for repeats make no difference.
         let is_kept_for_repeats = |table| matches!(table, Table::Ring | Table::Client);
         self.rows.records.retain(|(table, _), _| !is_kept_for_repeats(*table));
-        self.rows.entries.retain(|entry| entry.parts().get(2) != Some(&"client"));
+        self.rows
+            .entries
+            .retain(|entry| entry.parts().get(2) != Some(&"client"));
         let reply = match decode::<Answer<V::Reply>>(&answer, V::NAME) {
             Ok(Answer::Done { reply, .. }) => Some(reply),
             _ => None,
@@ -299,10 +373,24 @@ impl World {
         self.waiters = all::<LockTicketRecord>(&self.rows);
         self.waiters.sort_by_key(|waiter| waiter.seq);
         let offered = |number| self.locks.iter().position(|lock| lock.number == number);
-        let lock = |l: &LockRecord| (l.owner.clone(), l.paths.clone(), l.mode, l.offer.is_some(), l.checkout.clone());
+        let lock = |l: &LockRecord| {
+            (
+                l.owner.clone(),
+                l.paths.clone(),
+                l.mode,
+                l.offer.is_some(),
+                l.checkout.clone(),
+            )
+        };
         let waiter = |w: &LockTicketRecord| {
             let look = w.look.map(|look| look == Look::Free);
-            (w.owner.clone(), w.paths.clone(), w.mode, look, w.offered.and_then(offered))
+            (
+                w.owner.clone(),
+                w.paths.clone(),
+                w.mode,
+                look,
+                w.offered.and_then(offered),
+            )
         };
         self.summary = Summary {
             locks: self.locks.iter().map(lock).collect(),

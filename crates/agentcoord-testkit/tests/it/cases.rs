@@ -9,16 +9,25 @@ fn sources(noun: &str) -> Vec<String> {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../agentcoord-core/src/{noun}.rs"));
     let folder = fs::read_dir(file.with_extension("")).into_iter().flatten();
     let parts = folder.map(|entry| entry.expect("readable").path());
-    std::iter::once(file).chain(parts).map(|path| fs::read_to_string(path).expect("readable")).collect()
+    std::iter::once(file)
+        .chain(parts)
+        .map(|path| fs::read_to_string(path).expect("readable"))
+        .collect()
 }
 
 /// Returns the names of all cases.
 fn cases() -> BTreeSet<String> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/cases");
-    let files = fs::read_dir(folder).expect("there are cases").map(|entry| entry.expect("readable").path());
+    let files = fs::read_dir(folder)
+        .expect("there are cases")
+        .map(|entry| entry.expect("readable").path());
     let sources: Vec<String> = files.map(|file| fs::read_to_string(file).expect("readable")).collect();
     let name = |line: &str| Some(line.strip_prefix("pub async fn ")?.split_once('(')?.0.to_owned());
-    sources.iter().flat_map(|source| source.lines()).filter_map(name).collect()
+    sources
+        .iter()
+        .flat_map(|source| source.lines())
+        .filter_map(name)
+        .collect()
 }
 
 #[test]

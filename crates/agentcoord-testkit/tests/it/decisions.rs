@@ -39,13 +39,20 @@ impl World {
             run: self.word(&["1", "2"]),
             generation: 1,
         });
-        Found { run_id: self.word(&["1", "2"]), meta }
+        Found {
+            run_id: self.word(&["1", "2"]),
+            meta,
+        }
     }
 
     fn row(&mut self) -> ModeRow {
         let engine = self.any(&[ModeEngine::Redis, ModeEngine::Files]);
         let phases = [Phase::Serving, Phase::Serving, Phase::Preparing, Phase::Returning];
-        let phase = if engine == ModeEngine::Redis { Phase::Serving } else { self.any(&phases) };
+        let phase = if engine == ModeEngine::Redis {
+            Phase::Serving
+        } else {
+            self.any(&phases)
+        };
         let owner = self.any(&[Some(self.hosts[0].clone()), None]);
         ModeRow {
             phase,
@@ -79,7 +86,10 @@ impl World {
         let row = (!self.random.one_in(3)).then(|| self.row());
         let last = self.row().word();
         Known {
-            last: row.as_ref().map(ModeRow::word).or((!self.random.one_in(2)).then_some(last)),
+            last: row
+                .as_ref()
+                .map(ModeRow::word)
+                .or((!self.random.one_in(2)).then_some(last)),
             has_database: row.is_some() || self.random.one_in(2),
             row: row.clone(),
             engines: self.any(&[Engines::Files, Engines::Redis, Engines::Both]),
@@ -110,27 +120,49 @@ impl World {
         match &question {
             Question::Probe => {
                 let gone = self.random.one_in(4);
-                known.redis = Some(if gone { Probed::Gone("gone".to_owned()) } else { Probed::There(self.found()) });
+                known.redis = Some(if gone {
+                    Probed::Gone("gone".to_owned())
+                } else {
+                    Probed::There(self.found())
+                });
             }
             Question::Found(_) | Question::Raise(..) if is_late => {
                 // Another host was faster.
-                let there = FoundMeta { epoch: Epoch(12), closed: false, ..self.there() };
-                known.redis = Some(Probed::There(Found { run_id: "1".to_owned(), meta: Some(there) }));
+                let there = FoundMeta {
+                    epoch: Epoch(12),
+                    closed: false,
+                    ..self.there()
+                };
+                known.redis = Some(Probed::There(Found {
+                    run_id: "1".to_owned(),
+                    meta: Some(there),
+                }));
             }
             Question::Found(epoch) => {
                 let (instance, owner) = (known.new_instance.clone(), Some(known.host.clone()));
                 let owner = owner.filter(|_| known.engines != Engines::Redis);
                 if let Some(found) = meta {
                     let run = found.run_id.clone();
-                    found.meta = Some(FoundMeta { epoch: *epoch, instance, owner, closed: false, run, generation: 1 });
+                    found.meta = Some(FoundMeta {
+                        epoch: *epoch,
+                        instance,
+                        owner,
+                        closed: false,
+                        run,
+                        generation: 1,
+                    });
                 }
                 known.has_founded = true;
             }
             Question::Raise(epoch, owner) => {
                 if let Some(found) = meta {
                     let run = found.run_id.clone();
-                    found.meta =
-                        found.meta.take().map(|meta| FoundMeta { epoch: *epoch, owner: owner.clone(), run, ..meta });
+                    found.meta = found.meta.take().map(|meta| FoundMeta {
+                        epoch: *epoch,
+                        owner: owner.clone(),
+                        run,
+                        ..meta
+                    });
                 }
             }
             Question::Clear => known.is_unused = self.random.one_in(2),
@@ -160,7 +192,10 @@ impl World {
 /// Takes all steps of a decision. Returns whether an engine serves at the end.
 fn ends(seed: u64) -> bool {
     let hosts = ["1", "2"].map(|digit| digit.repeat(32).parse().expect("an id"));
-    let mut world = World { random: Random::new(seed), hosts };
+    let mut world = World {
+        random: Random::new(seed),
+        hosts,
+    };
     let (mut known, goal) = (world.known(), world.goal());
     let begun = format!("seed {seed}: {goal:?} {known:?}");
     for _ in 0..STEPS {
@@ -173,11 +208,17 @@ fn ends(seed: u64) -> bool {
             Next::Ask(question) => world.answer(&mut known, question),
             Next::Write(row) => {
                 let before = known.row.as_ref();
-                assert!(before.is_none_or(|before| before.epoch <= row.epoch), "{begun}: {row:?} after {before:?}");
+                assert!(
+                    before.is_none_or(|before| before.epoch <= row.epoch),
+                    "{begun}: {row:?} after {before:?}"
+                );
                 let leaves =
                     before.filter(|before| before.engine == ModeEngine::Redis && row.engine == ModeEngine::Files);
                 let is_by_hand = matches!(goal, Goal::UseFiles(_));
-                assert!(leaves.is_none_or(|before| before.is_journaled() || is_by_hand), "{begun}: {row:?}");
+                assert!(
+                    leaves.is_none_or(|before| before.is_journaled() || is_by_hand),
+                    "{begun}: {row:?}"
+                );
                 known.row = Some(row);
             }
         }

@@ -57,7 +57,9 @@ impl Client {
     }
 
     fn is_reset(&mut self) -> bool {
-        self.0.read(&mut [0; 64]).is_err_and(|error| error.kind() == ErrorKind::ConnectionReset)
+        self.0
+            .read(&mut [0; 64])
+            .is_err_and(|error| error.kind() == ErrorKind::ConnectionReset)
     }
 
     fn hears_nothing_for(&mut self, time: Duration) -> bool {
@@ -87,7 +89,10 @@ fn without_faults_everything_passes() {
     assert_eq!(server.command(&["GET", "n"]), "$1");
     assert!(client.ask("HELLO 3").starts_with('%'));
     assert_eq!(proxy.url(), format!("redis://127.0.0.1:{}/", proxy.port()));
-    assert_eq!((proxy.accepted(), proxy.cuts(), proxy.held(), proxy.delivered()), (1, 0, 0, 0));
+    assert_eq!(
+        (proxy.accepted(), proxy.cuts(), proxy.held(), proxy.delivered()),
+        (1, 0, 0, 0)
+    );
 }
 
 #[test]
@@ -120,7 +125,11 @@ fn a_request_that_is_cut_never_reaches_the_server() {
     again.send(&["INCR n"]);
     assert!(again.is_cut(), "every such request is cut");
     assert_eq!(server.command(&["EXISTS", "n"]), ":0");
-    assert_eq!(server.command(&["STRLEN", "log"]), ":1", "nothing that follows arrives either");
+    assert_eq!(
+        server.command(&["STRLEN", "log"]),
+        ":1",
+        "nothing that follows arrives either"
+    );
     proxy.heal();
     assert_eq!(Client::connect(&proxy).ask("INCR n"), ":1");
     assert_eq!(proxy.cuts(), 2);
@@ -233,7 +242,11 @@ fn a_half_open_network_passes_nothing_until_it_is_healed() {
         assert!(client.hears_nothing_for(Duration::from_millis(20)));
     }
     proxy.delay(Duration::ZERO);
-    assert_eq!(server.command(&["INCR", "n"]), ":2", "other faults do not let anything pass");
+    assert_eq!(
+        server.command(&["INCR", "n"]),
+        ":2",
+        "other faults do not let anything pass"
+    );
     proxy.heal();
     let mut late = [before.reply().expect("open"), meanwhile.reply().expect("open")];
     late.sort();
@@ -264,7 +277,10 @@ fn a_reset_ends_the_connections_that_there_are() {
     let mut clients = [Client::connect(&proxy), Client::connect(&proxy)];
     assert_eq!(clients[0].ask("PING"), "+PONG");
     proxy.reset();
-    assert!(clients.iter_mut().all(Client::is_reset), "also the one that has said nothing yet");
+    assert!(
+        clients.iter_mut().all(Client::is_reset),
+        "also the one that has said nothing yet"
+    );
     assert_eq!(Client::connect(&proxy).ask("PING"), "+PONG");
 }
 
@@ -316,7 +332,11 @@ fn what_follows_a_held_request_waits_behind_it() {
     assert_eq!(client.reply().expect("what came before is answered"), ":1");
     assert_eq!(server.command(&["STRLEN", "log"]), ":1");
     proxy.release_requests();
-    assert_eq!(client.replies(3), [":1", ":2", ":2"], "its client is still there and gets the answers");
+    assert_eq!(
+        client.replies(3),
+        [":1", ":2", ":2"],
+        "its client is still there and gets the answers"
+    );
     assert_eq!(proxy.delivered(), 2);
     assert_eq!(client.ask("INCR n"), ":3", "nothing more is held");
 }

@@ -8,7 +8,13 @@ use agentcoord_testkit::history::{Operation, Recorder, read, tasks};
 
 /// Returns a call of a process with its start, and its end and outcome if they are known.
 fn call<C, O>(process: u32, from: u64, to: impl Into<Option<(u64, O)>>, call: C) -> Operation<C, O> {
-    Operation { process, number: from, invoked: from, call, returned: to.into() }
+    Operation {
+        process,
+        number: from,
+        invoked: from,
+        call,
+        returned: to.into(),
+    }
 }
 
 fn path(text: &str) -> LockPath {
@@ -16,7 +22,11 @@ fn path(text: &str) -> LockPath {
 }
 
 fn acquire(text: &str, mode: LockMode) -> Call {
-    Call::Acquire { paths: vec![path(text)], mode, owner: String::new() }
+    Call::Acquire {
+        paths: vec![path(text)],
+        mode,
+        owner: String::new(),
+    }
 }
 
 fn exclusive(text: &str) -> Call {
@@ -24,7 +34,10 @@ fn exclusive(text: &str) -> Call {
 }
 
 fn release(text: &str, token: u64) -> Call {
-    Call::Release { paths: vec![path(text)], token: Token(token) }
+    Call::Release {
+        paths: vec![path(text)],
+        token: Token(token),
+    }
 }
 
 fn granted(at: u64, token: u64) -> (u64, Outcome) {
@@ -61,21 +74,39 @@ fn what_is_recorded_is_read_again_and_a_call_without_an_outcome_is_unknown() {
 #[test]
 fn two_holders_of_overlapping_paths_are_found() {
     for (one, two) in [("d/a", "d/a"), ("d/", "d/a"), ("d/a", "d/"), ("d", "d/")] {
-        let history = [call(1, 0, granted(10, 1), exclusive(one)), call(2, 5, granted(20, 2), exclusive(two))];
+        let history = [
+            call(1, 0, granted(10, 1), exclusive(one)),
+            call(2, 5, granted(20, 2), exclusive(two)),
+        ];
         assert!(fault(&history).contains("two hold at once"), "{one} {two}");
     }
-    good(&[call(1, 0, granted(10, 1), exclusive("d/a")), call(2, 5, granted(20, 2), exclusive("d/b"))]);
+    good(&[
+        call(1, 0, granted(10, 1), exclusive("d/a")),
+        call(2, 5, granted(20, 2), exclusive("d/b")),
+    ]);
     let shared = acquire("d/a", LockMode::Shared);
-    good(&[call(1, 0, granted(10, 1), shared.clone()), call(2, 5, granted(20, 2), shared)]);
+    good(&[
+        call(1, 0, granted(10, 1), shared.clone()),
+        call(2, 5, granted(20, 2), shared),
+    ]);
 }
 
 #[test]
 fn token_that_goes_back_or_is_given_twice_is_found() {
-    let back = [call(1, 0, granted(10, 5), exclusive("a")), call(2, 20, granted(30, 4), exclusive("b"))];
+    let back = [
+        call(1, 0, granted(10, 5), exclusive("a")),
+        call(2, 20, granted(30, 4), exclusive("b")),
+    ];
     assert!(fault(&back).contains("token 4 after 5"));
-    let twice = [call(1, 0, granted(10, 5), exclusive("a")), call(2, 5, granted(30, 5), exclusive("b"))];
+    let twice = [
+        call(1, 0, granted(10, 5), exclusive("a")),
+        call(2, 5, granted(30, 5), exclusive("b")),
+    ];
     assert!(fault(&twice).contains("one token, two grants"));
-    good(&[call(1, 0, granted(10, 5), exclusive("a")), call(1, 20, granted(30, 5), exclusive("a"))]);
+    good(&[
+        call(1, 0, granted(10, 5), exclusive("a")),
+        call(1, 20, granted(30, 5), exclusive("a")),
+    ]);
 }
 
 #[test]
@@ -86,7 +117,10 @@ fn release_that_frees_nothing_is_found() {
     assert!(fault(&[held.clone(), freed.clone(), late(40)]).contains("no order explains"));
     // During the release, the lock may still be held.
     good(&[held.clone(), freed, late(25)]);
-    let verify = Call::Verify { path: path("a"), token: Token(1) };
+    let verify = Call::Verify {
+        path: path("a"),
+        token: Token(1),
+    };
     let still = call(2, 40, (50, Outcome::Current(true)), verify.clone());
     let gone = call(2, 40, (50, Outcome::Current(false)), verify);
     let freed = call(1, 20, (30, Outcome::Released), release("a", 1));
@@ -96,8 +130,14 @@ fn release_that_frees_nothing_is_found() {
 
 #[test]
 fn lock_that_its_holder_has_lost_is_found() {
-    let verify = Call::Verify { path: path("a"), token: Token(1) };
-    let history = [call(1, 0, granted(10, 1), exclusive("a")), call(1, 20, (30, Outcome::Current(false)), verify)];
+    let verify = Call::Verify {
+        path: path("a"),
+        token: Token(1),
+    };
+    let history = [
+        call(1, 0, granted(10, 1), exclusive("a")),
+        call(1, 20, (30, Outcome::Current(false)), verify),
+    ];
     assert!(fault(&history).contains("a holder has lost its lock"));
 }
 
@@ -139,8 +179,18 @@ fn good_history_of_a_busy_lock_is_judged_in_time() {
     for turn in 0..400_u64 {
         let (process, at) = (u32::try_from(turn % 32).expect("small"), turn * 10);
         // Every process requests the lock long before its turn.
-        history.push(call(process, at.saturating_sub(300) + 1, granted(at + 301, turn), exclusive("a")));
-        history.push(call(process, at + 303, (at + 309, Outcome::Released), release("a", turn)));
+        history.push(call(
+            process,
+            at.saturating_sub(300) + 1,
+            granted(at + 301, turn),
+            exclusive("a"),
+        ));
+        history.push(call(
+            process,
+            at + 303,
+            (at + 309, Outcome::Released),
+            release("a", turn),
+        ));
         history.push(call(100, at + 302, (at + 308, Outcome::Contended), exclusive("a")));
     }
     good(&history);
@@ -189,7 +239,11 @@ fn unheard_completion_may_have_happened_once() {
     for status in [TaskStatus::Completed, TaskStatus::Pending, TaskStatus::Dead] {
         check(&[&history[..], &[read(40, status)]].concat()).expect("either is possible");
     }
-    let both = [&history[..], &[read(40, TaskStatus::Completed), read(50, TaskStatus::Pending)]].concat();
+    let both = [
+        &history[..],
+        &[read(40, TaskStatus::Completed), read(50, TaskStatus::Pending)],
+    ]
+    .concat();
     check(&both).expect_err("done is done");
     let again = call(2, 60, claimed(70, 2), Call::Claim { leased: false });
     check(&[&history[..], &[read(40, TaskStatus::Completed), again]].concat()).expect_err("done is done");

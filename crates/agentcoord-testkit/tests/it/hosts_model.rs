@@ -102,9 +102,20 @@ impl Hosts {
             run: if self.has(Guard::Run) { found.run } else { run }.to_string(),
             generation: 1,
         };
-        let look = Found { run_id: run.to_string(), meta: Some(meta) };
-        let known =
-            row.as_ref().map(|(epoch, of)| (*epoch, if self.has(Guard::Run) { of.as_str() } else { &look.run_id }));
+        let look = Found {
+            run_id: run.to_string(),
+            meta: Some(meta),
+        };
+        let known = row.as_ref().map(|(epoch, of)| {
+            (
+                *epoch,
+                if self.has(Guard::Run) {
+                    of.as_str()
+                } else {
+                    &look.run_id
+                },
+            )
+        });
         let is_same = world.data.epoch == found.epoch && world.run == run || !self.has(Guard::Comparison);
         let is_current = look.is_current(known, world.hosts[at].has_lost);
         if !is_current && is_same {
@@ -150,8 +161,17 @@ impl Model for Hosts {
     type Action = Action;
 
     fn init_states(&self) -> Vec<World> {
-        let data = Data { epoch: 1, ..Data::default() };
-        vec![World { second: 1, moved: 1, data: data.clone(), replica: data, ..World::default() }]
+        let data = Data {
+            epoch: 1,
+            ..Data::default()
+        };
+        vec![World {
+            second: 1,
+            moved: 1,
+            data: data.clone(),
+            replica: data,
+            ..World::default()
+        }]
     }
 
     fn actions(&self, _: &World, actions: &mut Vec<Action>) {
@@ -205,8 +225,15 @@ const RISING: &str = "tokens rise";
 const RISING_ON_A_HOST: &str = "the tokens of a host rise";
 const ONE_EPOCH: &str = "one epoch begins in a run";
 
-const VISIBLE: Hosts = Hosts { promotions: 2, is_hidden: false, without: None };
-const HIDDEN: Hosts = Hosts { is_hidden: true, ..VISIBLE };
+const VISIBLE: Hosts = Hosts {
+    promotions: 2,
+    is_hidden: false,
+    without: None,
+};
+const HIDDEN: Hosts = Hosts {
+    is_hidden: true,
+    ..VISIBLE
+};
 
 #[test]
 fn tokens_rise_and_one_epoch_begins_for_all_hosts() {
@@ -227,7 +254,17 @@ fn each_guard_is_needed() {
         (Guard::LastChange, HIDDEN, RISING_ON_A_HOST),
     ] {
         let found = HasDiscoveries::AnyOf([broken].into());
-        let checker = Hosts { without: Some(guard), ..hosts }.checker().finish_when(found).spawn_bfs().join();
-        assert!(checker.discovery(broken).is_some(), "without {guard:?} this still holds: {broken}");
+        let checker = Hosts {
+            without: Some(guard),
+            ..hosts
+        }
+        .checker()
+        .finish_when(found)
+        .spawn_bfs()
+        .join();
+        assert!(
+            checker.discovery(broken).is_some(),
+            "without {guard:?} this still holds: {broken}"
+        );
     }
 }

@@ -18,9 +18,17 @@ const QUICK_STATES: usize = 500;
 fn report(name: &str, checker: &impl Checker<Scenario>, began: Instant) {
     let (states, depth) = (checker.unique_state_count(), checker.max_depth());
     let seconds = began.elapsed().as_secs_f32();
-    writeln!(std::io::stderr(), "{name}: {states} states, depth {depth}, {seconds:.1} s").expect("a stream");
+    writeln!(
+        std::io::stderr(),
+        "{name}: {states} states, depth {depth}, {seconds:.1} s"
+    )
+    .expect("a stream");
     let broken = checker.discoveries().into_iter().next();
-    assert!(broken.is_none(), "{name}: not true: {:?}", broken.map(|(broken, path)| (broken, path.into_actions())));
+    assert!(
+        broken.is_none(),
+        "{name}: not true: {:?}",
+        broken.map(|(broken, path)| (broken, path.into_actions()))
+    );
 }
 
 /// Checks every order of steps. At the quick size, checks a sample instead.
@@ -36,13 +44,23 @@ fn holds(name: &str, scenario: Scenario) {
 /// Checks a limited number of states near the start, and as many on random paths that lead far from it.
 fn holds_so_far(name: &str, scenario: &Scenario, states: usize, seed: u64) {
     // With one thread, the seed determines which states are checked.
-    let checker = || scenario.clone().checker().threads(size::pick(1, 2)).target_state_count(states);
+    let checker = || {
+        scenario
+            .clone()
+            .checker()
+            .threads(size::pick(1, 2))
+            .target_state_count(states)
+    };
 
     let began = Instant::now();
     report(&format!("{name}, near"), &checker().spawn_bfs().join(), began);
 
     let began = Instant::now();
-    report(&format!("{name}, far"), &checker().spawn_simulation(seed, UniformChooser).join(), began);
+    report(
+        &format!("{name}, far"),
+        &checker().spawn_simulation(seed, UniformChooser).join(),
+        began,
+    );
 }
 
 #[test]
@@ -52,18 +70,37 @@ fn strangers_with_overlapping_paths() {
 
 #[test]
 fn strangers_with_two_requests_each() {
-    holds("two strangers with two requests", Scenario { owners: &[None, None], held: 3, asked: 2, ..PLAIN });
+    holds(
+        "two strangers with two requests",
+        Scenario {
+            owners: &[None, None],
+            held: 3,
+            asked: 2,
+            ..PLAIN
+        },
+    );
 }
 
 #[test]
 fn command_below_its_agent() {
-    holds("a command, its agent and a stranger", Scenario { owners: &[None, Some(0), None], ends: 1, ..PLAIN });
+    holds(
+        "a command, its agent and a stranger",
+        Scenario {
+            owners: &[None, Some(0), None],
+            ends: 1,
+            ..PLAIN
+        },
+    );
 }
 
 #[test]
 fn siblings_and_a_stranger() {
     const FILES: &[Wish] = &[take(&["a"]), take(&["b"])];
-    let scenario = Scenario { owners: &[None, Some(0), Some(0), None], wishes: FILES, ..PLAIN };
+    let scenario = Scenario {
+        owners: &[None, Some(0), Some(0), None],
+        wishes: FILES,
+        ..PLAIN
+    };
     holds("two commands, their agent and a stranger", scenario);
 }
 
@@ -71,18 +108,50 @@ fn siblings_and_a_stranger() {
 fn readers_and_waits_that_take_nothing() {
     const MIXED: &[Wish] = &[
         take(&["o/a"]),
-        Wish { mode: LockMode::Shared, ..take(&["o/a"]) },
-        Wish { mode: LockMode::Shared, ..take(&["o/"]) },
-        Wish { takes: false, ..take(&["o/"]) },
+        Wish {
+            mode: LockMode::Shared,
+            ..take(&["o/a"])
+        },
+        Wish {
+            mode: LockMode::Shared,
+            ..take(&["o/"])
+        },
+        Wish {
+            takes: false,
+            ..take(&["o/"])
+        },
     ];
-    holds("readers and onlookers", Scenario { owners: &[None, Some(0), None], wishes: MIXED, ..PLAIN });
+    holds(
+        "readers and onlookers",
+        Scenario {
+            owners: &[None, Some(0), None],
+            wishes: MIXED,
+            ..PLAIN
+        },
+    );
 }
 
 #[test]
 fn automatic_locks_of_two_checkouts() {
-    const HOOKS: &[Wish] =
-        &[Wish { checkout: Some(1), ..take(&["o/a"]) }, Wish { checkout: Some(2), ..take(&["o/a"]) }, take(&["o/"])];
-    holds("automatic locks of two checkouts", Scenario { owners: &[None, Some(0), None], wishes: HOOKS, ..PLAIN });
+    const HOOKS: &[Wish] = &[
+        Wish {
+            checkout: Some(1),
+            ..take(&["o/a"])
+        },
+        Wish {
+            checkout: Some(2),
+            ..take(&["o/a"])
+        },
+        take(&["o/"]),
+    ];
+    holds(
+        "automatic locks of two checkouts",
+        Scenario {
+            owners: &[None, Some(0), None],
+            wishes: HOOKS,
+            ..PLAIN
+        },
+    );
 }
 
 #[test]
@@ -95,7 +164,13 @@ fn requests_for_several_paths() {
 #[test]
 fn a_family_as_far_as_there_is_time() {
     let setting = |name, usual| std::env::var(name).map_or(usual, |text| text.parse().expect("a number"));
-    let scenario = Scenario { owners: &[None, Some(0), Some(0), None], held: 3, asked: 2, ends: 1, ..PLAIN };
+    let scenario = Scenario {
+        owners: &[None, Some(0), Some(0), None],
+        held: 3,
+        asked: 2,
+        ends: 1,
+        ..PLAIN
+    };
     let states = setting(STATES, size::pick(QUICK_STATES, 20_000));
     holds_so_far("a family", &scenario, states, setting(SEED, 1) as u64);
 }
@@ -103,7 +178,9 @@ fn a_family_as_far_as_there_is_time() {
 /// Checks that a property fails without a guard.
 fn is_noticed(guard: Guard) {
     let (broken, scenario) = guard.noticed_in();
-    let path = scenario.counterexample(broken).unwrap_or_else(|| panic!("without {guard:?}, {broken} holds"));
+    let path = scenario
+        .counterexample(broken)
+        .unwrap_or_else(|| panic!("without {guard:?}, {broken} holds"));
     writeln!(std::io::stderr(), "without {guard:?}, not: {broken}, after {path:?}").expect("a stream");
 }
 

@@ -19,15 +19,41 @@ pub(crate) struct Terms {
 
 impl From<&Approval> for Terms {
     fn from(approval: &Approval) -> Self {
-        let ApprovalRecord { id, digest, quorum, rejections, eligible, .. } = approval.record.clone();
-        Self { id, digest, quorum, rejections, eligible }
+        let ApprovalRecord {
+            id,
+            digest,
+            quorum,
+            rejections,
+            eligible,
+            ..
+        } = approval.record.clone();
+        Self {
+            id,
+            digest,
+            quorum,
+            rejections,
+            eligible,
+        }
     }
 }
 
 impl From<&RequestApproval> for Terms {
     fn from(request: &RequestApproval) -> Self {
-        let RequestApproval { id, digest, quorum, rejections, eligible, .. } = request.clone();
-        Self { id, digest, quorum, rejections, eligible }
+        let RequestApproval {
+            id,
+            digest,
+            quorum,
+            rejections,
+            eligible,
+            ..
+        } = request.clone();
+        Self {
+            id,
+            digest,
+            quorum,
+            rejections,
+            eligible,
+        }
     }
 }
 
@@ -54,11 +80,23 @@ impl<'a> Counting<'a> {
         (expires_at, requested_by): (WallMs, &'a str),
         now: WallMs,
     ) -> Self {
-        Self { roll, namespace, terms, expires_at, requested_by, now, seen: Vec::new(), yes: 0, no: 0 }
+        Self {
+            roll,
+            namespace,
+            terms,
+            expires_at,
+            requested_by,
+            now,
+            seen: Vec::new(),
+            yes: 0,
+            no: 0,
+        }
     }
 
     pub(crate) fn add(&mut self, vote: &Vote) -> Result<(), Doubt> {
-        let Terms { id, digest, eligible, .. } = self.terms;
+        let Terms {
+            id, digest, eligible, ..
+        } = self.terms;
         let name = vote.by.strip_prefix("human:").ok_or(Doubt::NotAPerson)?;
         let signature = vote.signature.as_deref().ok_or(Doubt::Unsigned)?;
         let text = spell(self.namespace, id, digest, vote.verdict, self.expires_at);
@@ -71,7 +109,11 @@ impl<'a> Counting<'a> {
         if !eligible.is_empty() && !eligible.iter().any(|known| same_name(known, name)) {
             return Err(Doubt::NotEligible);
         }
-        if self.seen.iter().any(|(known, with)| same_name(known, name) || *with == key) {
+        if self
+            .seen
+            .iter()
+            .any(|(known, with)| same_name(known, name) || *with == key)
+        {
             return Err(Doubt::VotedBefore);
         }
         self.seen.push((name.to_owned(), key));

@@ -73,7 +73,11 @@ impl KeyList {
 /// `Invalid` naming the setting and the file.
 pub fn read_named(field: &'static str, path: &Path) -> Result<Vec<u8>> {
     agentcoord_fs::open::read_named(path, LIST).map_err(|e| {
-        Error::invalid(field, path.display().to_string(), format!("a file of at most 1 MiB that can be read ({e})"))
+        Error::invalid(
+            field,
+            path.display().to_string(),
+            format!("a file of at most 1 MiB that can be read ({e})"),
+        )
     })
 }
 
@@ -88,7 +92,8 @@ impl Approvers {
             Roll::parse(&allowed.bytes("approvers")?).map_err(|wrong| wrong.in_file("approvers", allowed.path()))?;
         if let Some(revoked) = &self.revoked_keys {
             let bytes = revoked.bytes("revoked_approvers")?;
-            roll.revoke(&bytes).map_err(|wrong| wrong.in_file("revoked_approvers", revoked.path()))?;
+            roll.revoke(&bytes)
+                .map_err(|wrong| wrong.in_file("revoked_approvers", revoked.path()))?;
         }
         Ok(roll)
     }

@@ -76,7 +76,11 @@ impl fmt::Display for Doubt {
             Self::Unsigned => f.write_str("it is not signed"),
             Self::Unreadable(why) => write!(f, "its signature cannot be read: {why}"),
             Self::OtherPurpose(given) => {
-                write!(f, "its signature was made for `{}`, not for `{SIGNATURE_NAMESPACE}`", given.escape_debug())
+                write!(
+                    f,
+                    "its signature was made for `{}`, not for `{SIGNATURE_NAMESPACE}`",
+                    given.escape_debug()
+                )
             }
             Self::Forged => f.write_str("its signature does not match this approval, content, decision and expiry"),
             Self::UnknownKey(key) => write!(f, "its key {key} belongs to no approver"),
@@ -116,7 +120,9 @@ pub(super) fn check(signature: &SshSig, text: &str) -> Result<(), Doubt> {
         (KeyData::Ecdsa(key), Algorithm::Ecdsa { curve }) if key.curve() == curve => ecdsa(key, &signed, bytes),
         (KeyData::Rsa(key), Algorithm::Rsa { hash: Some(hash) }) => {
             let (n, e) = (key.n.as_positive_bytes(), key.e.as_positive_bytes());
-            let (Some(n), Some(e)) = (n, e) else { return Err(Doubt::Forged) };
+            let (Some(n), Some(e)) = (n, e) else {
+                return Err(Doubt::Forged);
+            };
             if n.len() > LONGEST_RSA {
                 return Err(unsupported("RSA keys of more than 8192 bits"));
             }
@@ -126,7 +132,9 @@ pub(super) fn check(signature: &SshSig, text: &str) -> Result<(), Doubt> {
                 HashAlg::Sha512 => &RSA_PKCS1_1024_8192_SHA512_FOR_LEGACY_USE_ONLY,
                 other => return Err(Doubt::Unreadable(format!("RSA with {other} is not supported"))),
             };
-            RsaPublicKeyComponents { n, e }.verify(algorithm, &signed, bytes).map_err(|_| Doubt::Forged)
+            RsaPublicKeyComponents { n, e }
+                .verify(algorithm, &signed, bytes)
+                .map_err(|_| Doubt::Forged)
         }
         (KeyData::SkEd25519(key), Algorithm::SkEd25519) => {
             let (bytes, touched) = touched(bytes, key.application(), &signed)?;
@@ -147,7 +155,9 @@ fn unsupported(what: &str) -> Doubt {
 }
 
 fn verify(with: &'static dyn VerificationAlgorithm, key: &[u8], signed: &[u8], bytes: &[u8]) -> Result<(), Doubt> {
-    UnparsedPublicKey::new(with, key).verify(signed, bytes).map_err(|_| Doubt::Forged)
+    UnparsedPublicKey::new(with, key)
+        .verify(signed, bytes)
+        .map_err(|_| Doubt::Forged)
 }
 
 fn ecdsa(key: &EcdsaPublicKey, signed: &[u8], bytes: &[u8]) -> Result<(), Doubt> {
@@ -173,7 +183,10 @@ fn fixed(mut bytes: &[u8], curve: EcdsaCurve) -> Result<Vec<u8>, Doubt> {
         let (number, rest) = rest.split_at_checked(length).ok_or(Doubt::Forged)?;
         bytes = rest;
         let number = Mpint::from_bytes(number).map_err(|e| Doubt::Unreadable(e.to_string()))?;
-        let digits = number.as_positive_bytes().filter(|d| d.len() <= width).ok_or(Doubt::Forged)?;
+        let digits = number
+            .as_positive_bytes()
+            .filter(|d| d.len() <= width)
+            .ok_or(Doubt::Forged)?;
         // SSH leaves out leading zeros, which the fixed format needs.
         both.resize(both.len() + width - digits.len(), 0);
         both.extend_from_slice(digits);

@@ -60,7 +60,11 @@ impl Roll {
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, Wrong> {
         let mut roll = Self::default();
         for (line, text) in lines(bytes)? {
-            let wrong = |allowed: String| Wrong { line, given: text.to_owned(), allowed };
+            let wrong = |allowed: String| Wrong {
+                line,
+                given: text.to_owned(),
+                allowed,
+            };
             roll.signers.extend(signer(text).map_err(wrong)?);
         }
         Ok(roll)
@@ -69,10 +73,18 @@ impl Roll {
     pub(super) fn revoke(&mut self, bytes: &[u8]) -> Result<(), Wrong> {
         if bytes.starts_with(b"SSHKRL") {
             let allowed = "public keys, one a line; binary revocation lists are not supported".to_owned();
-            return Err(Wrong { line: 1, given: "SSHKRL".to_owned(), allowed });
+            return Err(Wrong {
+                line: 1,
+                given: "SSHKRL".to_owned(),
+                allowed,
+            });
         }
         for (line, text) in lines(bytes)? {
-            let key = key(text).map_err(|allowed| Wrong { line, given: text.to_owned(), allowed })?;
+            let key = key(text).map_err(|allowed| Wrong {
+                line,
+                given: text.to_owned(),
+                allowed,
+            })?;
             self.revoked.push(key);
         }
         Ok(())
@@ -100,7 +112,9 @@ impl Roll {
 
     /// Returns whether a key, given by its fingerprint, is listed under a name, for any time and any use.
     pub(super) fn is_key_of(&self, print: &str, name: &str) -> bool {
-        self.signers.iter().any(|s| s.names.fit(name) && fingerprint(&s.key) == print)
+        self.signers
+            .iter()
+            .any(|s| s.names.fit(name) && fingerprint(&s.key) == print)
     }
 
     /// Returns the name under which a public key may vote at this time: the first of `wanted` that it is listed under,
@@ -151,7 +165,9 @@ fn lines(bytes: &[u8]) -> Result<Vec<(usize, &str)>, Wrong> {
         allowed: "text in UTF-8".to_owned(),
     })?;
     let numbered = text.lines().enumerate().map(|(at, line)| (at + 1, line.trim()));
-    Ok(numbered.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')).collect())
+    Ok(numbered
+        .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+        .collect())
 }
 
 /// Splits off the first word; blanks inside double quotes do not end it.
@@ -170,7 +186,8 @@ fn key(text: &str) -> Result<KeyData, String> {
     let mut words = text.split_ascii_whitespace();
     let (kind, base64) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     let key = PublicKey::from_openssh(&format!("{kind} {base64}"));
-    key.map(|key| key.key_data().clone()).map_err(|e| format!("a public key as in a .pub file ({e})"))
+    key.map(|key| key.key_data().clone())
+        .map_err(|e| format!("a public key as in a .pub file ({e})"))
 }
 
 /// Reads a line `names [options] key`. Returns none for a certificate authority: certificates are not supported, and
@@ -183,9 +200,17 @@ fn signer(line: &str) -> Result<Option<Signer>, String> {
         Ok(_) => ("", rest),
         Err(_) => word(rest).ok_or_else(shape)?,
     };
-    let mut signer = Signer { names, namespaces: None, valid_after: None, valid_before: None, key: key(rest)? };
+    let mut signer = Signer {
+        names,
+        namespaces: None,
+        valid_after: None,
+        valid_before: None,
+        key: key(rest)?,
+    };
     for option in split(options) {
-        let (name, value) = option.split_once('=').map_or((option, None), |(n, v)| (n, Some(v.trim_matches('"'))));
+        let (name, value) = option
+            .split_once('=')
+            .map_or((option, None), |(n, v)| (n, Some(v.trim_matches('"'))));
         match (name.to_ascii_lowercase().as_str(), value) {
             ("cert-authority", None) => return Ok(None),
             ("namespaces", Some(list)) => signer.namespaces = Some(Patterns::new(list)),
@@ -214,7 +239,9 @@ fn split(options: &str) -> impl Iterator<Item = &str> {
 /// first one in which it ends.
 fn moment(text: &str, local: UtcOffset) -> Result<WallMs, String> {
     let wrong = || "a time as YYYYMMDDZ, YYYYMMDDHHMMZ or YYYYMMDDHHMMSSZ, in UTC with the Z".to_owned();
-    let (digits, zone) = text.strip_suffix(['Z', 'z']).map_or((text, local), |digits| (digits, UtcOffset::UTC));
+    let (digits, zone) = text
+        .strip_suffix(['Z', 'z'])
+        .map_or((text, local), |digits| (digits, UtcOffset::UTC));
     if !matches!(digits.len(), 8 | 12 | 14) || !digits.bytes().all(|b| b.is_ascii_digit()) {
         return Err(wrong());
     }
@@ -234,7 +261,13 @@ struct Patterns(Vec<String>);
 
 impl Patterns {
     fn new(list: &str) -> Self {
-        Self(list.split(',').map(str::trim).filter(|p| !p.is_empty()).map(str::to_owned).collect())
+        Self(
+            list.split(',')
+                .map(str::trim)
+                .filter(|p| !p.is_empty())
+                .map(str::to_owned)
+                .collect(),
+        )
     }
 
     fn fit(&self, text: &str) -> bool {
@@ -258,7 +291,9 @@ fn fits(pattern: &str, text: &str) -> bool {
             None => return text.next().is_none(),
             Some('*') => {
                 let text = text.as_str();
-                return (0..=text.len()).filter_map(|at| text.get(at..)).any(|tail| fits(pattern.as_str(), tail));
+                return (0..=text.len())
+                    .filter_map(|at| text.get(at..))
+                    .any(|tail| fits(pattern.as_str(), tail));
             }
             Some(wanted) => match text.next() {
                 Some(c) if wanted == '?' || wanted == c => {}
@@ -278,7 +313,10 @@ mod tests {
         assert!(fit("ada", "ada") && fit("eve,ada", "ada") && fit("*@example.com", "ada@example.com"));
         assert!(fit("a?a", "ada") && fit("*", "") && fit("a*a*", "abracadabra"));
         assert!(!fit("ada", "Ada") && !fit("ad", "ada") && !fit("a?", "ada") && !fit("", "ada"));
-        assert!(!fit("*,!eve", "eve") && fit("*,!eve", "ada") && !fit("!eve", "ada"), "a denial alone matches no name");
+        assert!(
+            !fit("*,!eve", "eve") && fit("*,!eve", "ada") && !fit("!eve", "ada"),
+            "a denial alone matches no name"
+        );
     }
 
     #[test]
@@ -290,7 +328,16 @@ mod tests {
         assert_eq!(moment("19700102Z", EASTERNMOST), Ok(86_400_000));
         assert_eq!(moment("19700102", WESTERNMOST), Ok(36 * 3_600_000));
         assert_eq!(moment("19700102", EASTERNMOST), Ok(10 * 3_600_000));
-        for wrong in ["2026010", "2026010203Z", "20261302Z", "20260132", "202601022460Z", "Z", "soon", ""] {
+        for wrong in [
+            "2026010",
+            "2026010203Z",
+            "20261302Z",
+            "20260132",
+            "202601022460Z",
+            "Z",
+            "soon",
+            "",
+        ] {
             assert!(utc(wrong).is_err(), "{wrong}");
         }
     }
@@ -301,10 +348,17 @@ mod tests {
         let signers = |text: &str| Roll::parse(text.as_bytes()).map(|roll| roll.signers.len());
         assert_eq!(signers(&format!("# people\n\n  ada {KEY} a comment\n")).ok(), Some(1));
         assert_eq!(
-            signers(&format!("\"ada,eve\" namespaces=\"git,x\",valid-before=\"20300101Z\" {KEY}")).ok(),
+            signers(&format!(
+                "\"ada,eve\" namespaces=\"git,x\",valid-before=\"20300101Z\" {KEY}"
+            ))
+            .ok(),
             Some(1)
         );
-        assert_eq!(signers(&format!("*@example.com cert-authority {KEY}")).ok(), Some(0), "certificates do not count");
+        assert_eq!(
+            signers(&format!("*@example.com cert-authority {KEY}")).ok(),
+            Some(0),
+            "certificates do not count"
+        );
         for wrong in [
             "ada",
             "ada ssh-ed25519",

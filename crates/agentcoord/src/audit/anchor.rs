@@ -33,8 +33,14 @@ pub struct Anchor {
 pub async fn anchor(connection: &Connection) -> Result<Anchor> {
     seal::seal(connection, u64::MAX).await?;
     let head = seal::head(connection).await?;
-    let time = OffsetDateTime::from(SystemTime::now()).format(&Rfc3339).unwrap_or_default();
-    Ok(Anchor { namespace: connection.namespace().to_owned(), head, time })
+    let time = OffsetDateTime::from(SystemTime::now())
+        .format(&Rfc3339)
+        .unwrap_or_default();
+    Ok(Anchor {
+        namespace: connection.namespace().to_owned(),
+        head,
+        time,
+    })
 }
 
 impl fmt::Display for Anchor {
@@ -68,11 +74,22 @@ mod tests {
     #[test]
     fn anchor_is_read_back_as_it_was_written() {
         let head = Head::START.then(1, "x");
-        let anchor = Anchor { namespace: "shop".into(), head, time: "2026-01-31T12:00:00Z".into() };
+        let anchor = Anchor {
+            namespace: "shop".into(),
+            head,
+            time: "2026-01-31T12:00:00Z".into(),
+        };
         assert_eq!(anchor.to_string().parse::<Anchor>().expect("an anchor"), anchor);
-        for bad in ["", "agentcoord-audit shop 1", "something else entirely of five", "agentcoord-audit shop 1 00 now"]
-        {
-            assert!(matches!(bad.parse::<Anchor>(), Err(Error::Invalid { field: "anchor", .. })), "{bad:?}");
+        for bad in [
+            "",
+            "agentcoord-audit shop 1",
+            "something else entirely of five",
+            "agentcoord-audit shop 1 00 now",
+        ] {
+            assert!(
+                matches!(bad.parse::<Anchor>(), Err(Error::Invalid { field: "anchor", .. })),
+                "{bad:?}"
+            );
         }
     }
 }

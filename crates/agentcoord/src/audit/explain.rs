@@ -15,7 +15,10 @@ use crate::connection::Connection;
 /// # Errors
 /// `Refused` when no entry is missing that this host has sealed, or when the log was changed in another way.
 pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Result<AuditEntry> {
-    let refused = |reason: String| Error::Refused { policy: "audit_loss", reason };
+    let refused = |reason: String| Error::Refused {
+        policy: "audit_loss",
+        reason,
+    };
     let checkpoint = AuditCheckpoint::of(connection.host().namespace());
     let heads = checkpoint.read()?;
     let report = verify(connection, Vec::new(), |_| ()).await?;
@@ -26,7 +29,12 @@ pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Res
         }
         (None, None) => return Err(refused("no entry is missing that this host has sealed".to_owned())),
     };
-    let entry = Entry::new(format!("human:{person}"), "audit_loss", format!("missing: {missing}"), reason);
+    let entry = Entry::new(
+        format!("human:{person}"),
+        "audit_loss",
+        format!("missing: {missing}"),
+        reason,
+    );
     let entry = entry.encode()?;
     let append = AppendAudit { entry: entry.clone() };
     let seq = connection.run(&Actor::Human(person.to_owned()), append).await?.seq;
@@ -35,5 +43,8 @@ pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Res
     checkpoint.replace(&heads, known)?;
     seal(connection, u64::MAX).await?;
     let stored = connection.store().await?.read(seq - 1, 1).await?;
-    stored.items.into_iter().next().ok_or_else(|| Error::Corrupt { key: format!("audit/{seq}"), source: None })
+    stored.items.into_iter().next().ok_or_else(|| Error::Corrupt {
+        key: format!("audit/{seq}"),
+        source: None,
+    })
 }

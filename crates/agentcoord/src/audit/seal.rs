@@ -21,7 +21,9 @@ use crate::connection::Connection;
 pub async fn seal(connection: &Connection, most: u64) -> Result<Extent> {
     let store = connection.store().await?;
     let kept = AuditCheckpoint::of(connection.host().namespace()).read().ok();
-    let kept = kept.and_then(|heads| heads.first().map(|head| head.seq)).unwrap_or_default();
+    let kept = kept
+        .and_then(|heads| heads.first().map(|head| head.seq))
+        .unwrap_or_default();
     // Usually one entry was added since this host has sealed the log. It is read at once.
     let ahead = (kept, kept + 1);
     let (mut extent, places) = tokio::try_join!(biased; store.extent(), store.inspect(ahead.0, ahead.1))?;
@@ -63,13 +65,23 @@ fn seals(places: Vec<Place>, from: Head) -> Result<(SealAudit, Head)> {
     for place in places.into_iter().filter(|place| place.seq > from.seq) {
         let Stored::Entry(record) = place.stored else {
             let source = Some("it cannot be sealed; `agentcoord audit verify` says more".into());
-            return Err(Error::Corrupt { key: format!("audit/{}", place.seq), source });
+            return Err(Error::Corrupt {
+                key: format!("audit/{}", place.seq),
+                source,
+            });
         };
         head = head.then(record.at, &record.entry);
         hashes.push_str(&head.hash.to_string());
         labels.push_str(&label::of(&record.entry));
     }
-    Ok((SealAudit { after: from.seq, hashes, labels }, head))
+    Ok((
+        SealAudit {
+            after: from.seq,
+            hashes,
+            labels,
+        },
+        head,
+    ))
 }
 
 #[boxed]
@@ -81,8 +93,14 @@ fn head_in(places: &[Place], seq: u64) -> Result<Head> {
     if seq == 0 {
         return Ok(Head::START);
     }
-    let seal = places.iter().find(|place| place.seq == seq).and_then(|place| place.seal);
-    let hash = seal.ok_or_else(|| Error::Corrupt { key: format!("seal of audit/{seq}"), source: None })?;
+    let seal = places
+        .iter()
+        .find(|place| place.seq == seq)
+        .and_then(|place| place.seal);
+    let hash = seal.ok_or_else(|| Error::Corrupt {
+        key: format!("seal of audit/{seq}"),
+        source: None,
+    })?;
     Ok(Head { seq, hash })
 }
 

@@ -58,9 +58,16 @@ impl Report {
     #[must_use]
     pub fn missing(&self) -> Option<Missing> {
         let finding = self.finding.as_ref()?;
-        let last = [self.kept, self.anchored].into_iter().flatten().map(|head| head.seq).max()?;
+        let last = [self.kept, self.anchored]
+            .into_iter()
+            .flatten()
+            .map(|head| head.seq)
+            .max()?;
         let is_missing = matches!(finding.what, Tampering::Truncated | Tampering::Recomputed);
-        (is_missing && finding.seq <= last).then_some(Missing { first: finding.seq, last })
+        (is_missing && finding.seq <= last).then_some(Missing {
+            first: finding.seq,
+            last,
+        })
     }
 }
 
@@ -77,7 +84,10 @@ pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress
     let anchored = anchors.iter().map(|anchor| anchor.head).max_by_key(|head| head.seq);
     let mut witnesses = anchors;
     let file = checkpoint.path().display();
-    witnesses.extend(heads.first().map(|head| Witness { head: *head, kept: file.to_string() }));
+    witnesses.extend(heads.first().map(|head| Witness {
+        head: *head,
+        kept: file.to_string(),
+    }));
     let store = connection.store().await?;
     // Read after the witnesses: the log may have grown since, but it cannot have become shorter.
     let mut extent = store.extent().await?;
@@ -109,7 +119,13 @@ pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress
         extent.sealed = sealed.min(extent.entries);
     }
     let kept = checkpoint.read()?.first().copied();
-    Ok(Report { extent, kept, anchored, head, finding })
+    Ok(Report {
+        extent,
+        kept,
+        anchored,
+        head,
+        finding,
+    })
 }
 
 /// Reads the log in pages, some of them ahead of the receiver.

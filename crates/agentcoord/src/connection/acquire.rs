@@ -68,7 +68,9 @@ impl Connection {
     /// # Cancel safety
     /// Cancel-safe: dropped, it leaves the queue or puts the task back, with the next [`Connection::settle`].
     pub async fn claim_and_read(&self, actor: &Actor, body: ClaimTask) -> Result<Option<TaskDetail>> {
-        let Claim::Claimed(claim) = self.claim(actor, body).await? else { return Ok(None) };
+        let Claim::Claimed(claim) = self.claim(actor, body).await? else {
+            return Ok(None);
+        };
         let claimed = Claimed::new(self.clone(), actor.clone(), claim);
         let read = claimed.read().await;
         if read.is_err() {
@@ -93,20 +95,32 @@ impl Connection {
         let number = request.number;
         // After a lost answer, only the same request under the same number tells which tasks it has claimed.
         let turn = Cancellation::Turn(actor.clone(), Box::new(body.clone()), request, self.fence);
-        let mut flight = InFlight { cancellations: self.cancellations(), if_dropped: Some(turn) };
+        let mut flight = InFlight {
+            cancellations: self.cancellations(),
+            if_dropped: Some(turn),
+        };
         let outcome = self.send(number, actor, body).await;
         // With an answer, also a refusal, nothing is left to settle.
-        if outcome.as_ref().err().is_none_or(|error| error.disposition() == Disposition::Permanent) {
+        if outcome
+            .as_ref()
+            .err()
+            .is_none_or(|error| error.disposition() == Disposition::Permanent)
+        {
             flight.if_dropped = None;
         }
         let Turned { ends, claims } = outcome?;
-        let claims = claims.into_iter().map(|claim| Claimed::new(self.clone(), actor.clone(), claim));
+        let claims = claims
+            .into_iter()
+            .map(|claim| Claimed::new(self.clone(), actor.clone(), claim));
         Ok((ends, claims.collect()))
     }
 
     /// Puts a claimed task back in the background.
     pub(crate) fn unclaim_later(&self, actor: &Actor, claim: &ClaimRef) {
-        let body = ReleaseTask { key: claim.key.clone(), token: claim.token };
+        let body = ReleaseTask {
+            key: claim.key.clone(),
+            token: claim.token,
+        };
         self.cancel_later(Cancellation::Unclaim(actor.clone(), body));
     }
 }
@@ -124,7 +138,12 @@ pub(crate) struct Claimed {
 
 impl Claimed {
     pub(crate) fn new(connection: Connection, actor: Actor, claim: ClaimRef) -> Self {
-        Self { connection, actor, claim, is_kept: false }
+        Self {
+            connection,
+            actor,
+            claim,
+            is_kept: false,
+        }
     }
 
     /// Reads the task as it was claimed.
@@ -136,11 +155,17 @@ impl Claimed {
     #[boxed]
     async fn put_back(&self) -> Result<()> {
         let request = self.connection.next_number().await;
-        let body = ReleaseTask { key: self.claim.key.clone(), token: self.claim.token };
+        let body = ReleaseTask {
+            key: self.claim.key.clone(),
+            token: self.claim.token,
+        };
         // Under a lock that has ended, the release would be `Stale`, which here means that the claim is over.
         match self.connection.unfenced().send(request.number, &self.actor, body).await {
             Ok(_) | Err(Error::Stale { .. }) => Ok(()),
-            Err(error) => Err(Error::OutcomeUnknown { request: request.number, source: Some(Box::new(error)) }),
+            Err(error) => Err(Error::OutcomeUnknown {
+                request: request.number,
+                source: Some(Box::new(error)),
+            }),
         }
     }
 

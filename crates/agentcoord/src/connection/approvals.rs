@@ -35,18 +35,29 @@ impl Ballot {
     /// Creates a vote to approve, without a signature.
     #[must_use]
     pub fn approve() -> Self {
-        Self { verdict: Verdict::Approve, note: None, signature: None }
+        Self {
+            verdict: Verdict::Approve,
+            note: None,
+            signature: None,
+        }
     }
 
     /// Creates a vote to reject, without a signature.
     pub fn reject(reason: impl Into<String>) -> Self {
-        Self { verdict: Verdict::Reject, note: Some(reason.into()), signature: None }
+        Self {
+            verdict: Verdict::Reject,
+            note: Some(reason.into()),
+            signature: None,
+        }
     }
 
     /// Adds a signature.
     #[must_use]
     pub fn signed(self, signature: impl Into<String>) -> Self {
-        Self { signature: Some(signature.into()), ..self }
+        Self {
+            signature: Some(signature.into()),
+            ..self
+        }
     }
 }
 
@@ -65,13 +76,23 @@ impl Asked {
     /// Refers to an approval by its id, or by a prefix that `approve` accepts.
     #[must_use]
     pub fn known_as(id: impl Into<String>) -> Self {
-        Self { key: id.into(), idempotency_key: None, digest: None, terms: None }
+        Self {
+            key: id.into(),
+            idempotency_key: None,
+            digest: None,
+            terms: None,
+        }
     }
 
     fn of(request: RequestApproval, answer: ApprovalRef) -> Self {
         // When the idempotency key was used before, the approval is an earlier record with its own terms.
         let terms = (!answer.duplicate).then(|| Terms::from(&request));
-        Self { key: answer.key, idempotency_key: request.key, digest: Some(request.digest), terms }
+        Self {
+            key: answer.key,
+            idempotency_key: request.key,
+            digest: Some(request.digest),
+            terms,
+        }
     }
 
     /// Returns the short id, for `agentcoord approve`.
@@ -119,10 +140,17 @@ impl Connection {
 
     #[boxed]
     async fn cast(&self, actor: &Actor, name: &str, approval: &Approval, ballot: &Ballot) -> Result<ApprovalRef> {
-        let Ballot { verdict, note, signature } = ballot.clone();
+        let Ballot {
+            verdict,
+            note,
+            signature,
+        } = ballot.clone();
         if let Some(approvers) = &self.config().approvers {
             let roll = approvers.read()?;
-            let (terms, record) = (Terms::from(approval), (approval.expires_at, approval.requested_by.as_str()));
+            let (terms, record) = (
+                Terms::from(approval),
+                (approval.expires_at, approval.requested_by.as_str()),
+            );
             let mut counting = Counting::new(&roll, self.namespace(), &terms, record, now());
             for earlier in &approval.votes {
                 // Earlier votes that do not count are ignored.
@@ -130,10 +158,19 @@ impl Connection {
             }
             let by = format!("human:{name}");
             // The signature covers neither the note nor the time.
-            let vote = Vote { by, verdict, note: None, at: 0, signature: signature.clone() };
+            let vote = Vote {
+                by,
+                verdict,
+                note: None,
+                at: 0,
+                signature: signature.clone(),
+            };
             if let Err(doubt) = counting.add(&vote) {
                 let reason = format!("the vote does not count: {doubt}");
-                return Err(Error::Refused { policy: doubt.word(), reason });
+                return Err(Error::Refused {
+                    policy: doubt.word(),
+                    reason,
+                });
             }
         }
         let what = format!("{}: {}", approval.action_type, approval.description);
@@ -141,7 +178,12 @@ impl Connection {
             Verdict::Approve => "approved",
             Verdict::Reject => "rejected",
         };
-        let mut entry = Entry::new(format!("human:{name}"), "approval", what, note.as_deref().unwrap_or(word));
+        let mut entry = Entry::new(
+            format!("human:{name}"),
+            "approval",
+            what,
+            note.as_deref().unwrap_or(word),
+        );
         entry.details = Some(json!({
             "approval": approval.id,
             "verdict": verdict,
@@ -151,7 +193,18 @@ impl Connection {
             "signature": signature,
         }));
         let (key, digest) = (approval.key.clone(), Some(approval.digest.clone()));
-        self.run(actor, CastVote { approval: key, verdict, digest, note, signature, audit: entry.encode()? }).await
+        self.run(
+            actor,
+            CastVote {
+                approval: key,
+                verdict,
+                digest,
+                note,
+                signature,
+                audit: entry.encode()?,
+            },
+        )
+        .await
     }
 
     /// Returns for each vote on an approval why it does not count, in order; none for a vote that counts. Returns none
@@ -160,11 +213,18 @@ impl Connection {
     /// # Errors
     /// `Invalid` for approvers that cannot be read.
     pub fn doubts(&self, approval: &Approval) -> Result<Option<Vec<Option<Doubt>>>> {
-        let Some(approvers) = &self.config().approvers else { return Ok(None) };
+        let Some(approvers) = &self.config().approvers else {
+            return Ok(None);
+        };
         let roll = approvers.read()?;
-        let (terms, record) = (Terms::from(approval), (approval.expires_at, approval.requested_by.as_str()));
+        let (terms, record) = (
+            Terms::from(approval),
+            (approval.expires_at, approval.requested_by.as_str()),
+        );
         let mut counting = Counting::new(&roll, self.namespace(), &terms, record, now());
-        Ok(Some(approval.votes.iter().map(|vote| counting.add(vote).err()).collect()))
+        Ok(Some(
+            approval.votes.iter().map(|vote| counting.add(vote).err()).collect(),
+        ))
     }
 
     /// Waits for the verdict on an approval, at most until `deadline`, and consumes it if it is a yes.
@@ -188,7 +248,9 @@ impl Connection {
         let terms = connection.terms(asked).await?;
         let answer = connection.wait_for_decision(actor, asked, deadline).await?;
         // The keys are read after the wait, so that one revoked meanwhile does not count.
-        connection.verify_votes(actor, &terms, &answer, &approvers.read()?).await?;
+        connection
+            .verify_votes(actor, &terms, &answer, &approvers.read()?)
+            .await?;
         Ok(answer)
     }
 
@@ -198,11 +260,19 @@ impl Connection {
         if let Some(terms) = &asked.terms {
             return Ok(terms.clone());
         }
-        let stored = self.store().await?.approvals().show(&IdPrefix::parse("approval", &asked.key)?).await?;
+        let stored = self
+            .store()
+            .await?
+            .approvals()
+            .show(&IdPrefix::parse("approval", &asked.key)?)
+            .await?;
         let digest = stored.digest();
         if digest != stored.approval.digest || asked.digest.as_ref().is_some_and(|known| *known != digest) {
             let reason = format!("the stored content of approval {} is not what was requested", asked.key);
-            return Err(Error::Refused { policy: "digest_mismatch", reason });
+            return Err(Error::Refused {
+                policy: "digest_mismatch",
+                reason,
+            });
         }
         Ok(Terms::from(&stored.approval))
     }
@@ -221,7 +291,13 @@ impl Connection {
             Actor::Human(name) => format!("human:{name}"),
             Actor::Session(_) | Actor::System => answer.requested_by.clone(),
         };
-        let mut counting = Counting::new(roll, self.namespace(), terms, (answer.expires_at, requester.as_str()), now());
+        let mut counting = Counting::new(
+            roll,
+            self.namespace(),
+            terms,
+            (answer.expires_at, requester.as_str()),
+            now(),
+        );
         let mut doubts = Vec::new();
         for vote in &answer.votes {
             if let Err(doubt) = counting.add(vote) {
@@ -230,14 +306,21 @@ impl Connection {
             }
         }
         let (yes, no) = counting.result();
-        let counted = if answer.status == ApprovalStatus::Approved { yes } else { no };
+        let counted = if answer.status == ApprovalStatus::Approved {
+            yes
+        } else {
+            no
+        };
         if counted >= needed {
             return Ok(());
         }
         let (status, why) = (answer.status.word(), doubts.join("; "));
         let reason =
             format!("the store says {status}, but only {counted} of {needed} required votes are valid ({why})");
-        Err(Error::Refused { policy: "votes_not_verified", reason })
+        Err(Error::Refused {
+            policy: "votes_not_verified",
+            reason,
+        })
     }
 
     async fn log_refused_vote(
@@ -261,7 +344,10 @@ impl Connection {
         // An approval that is decided already needs no subscription.
         let mut subscription = None;
         loop {
-            let body = ConsumeApproval { approval: asked.key.clone(), key: asked.idempotency_key.clone() };
+            let body = ConsumeApproval {
+                approval: asked.key.clone(),
+                key: asked.idempotency_key.clone(),
+            };
             let answer = self.run(actor, body).await?;
             if answer.status != ApprovalStatus::Pending || deadline.is_some_and(|at| at <= Instant::now()) {
                 // Each approval has a channel of its own. Without this, an agent would stay subscribed to all that it

@@ -22,12 +22,20 @@ pub(crate) struct CancelledRequest {
 impl CancelledRequest {
     /// The request is sent, and its answer is unknown.
     pub(super) fn asked(request: Unresolved) -> Self {
-        Self { request: request.number, confirm: None, _unresolved: Some(request) }
+        Self {
+            request: request.number,
+            confirm: None,
+            _unresolved: Some(request),
+        }
     }
 
     /// The request is queued. Its ticket stays in the store; the answer to a confirm is kept only while it is unknown.
     pub(super) fn waiting(request: RequestNo, confirm: Option<Unresolved>) -> Self {
-        Self { request, confirm: confirm.as_ref().map(|confirm| confirm.number), _unresolved: confirm }
+        Self {
+            request,
+            confirm: confirm.as_ref().map(|confirm| confirm.number),
+            _unresolved: confirm,
+        }
     }
 }
 
@@ -78,7 +86,11 @@ pub(crate) struct UnderWay<'a> {
 
 impl Cancellations {
     pub(crate) fn new() -> Self {
-        Self { waiting: Mutex::default(), ready: Notify::new(), outstanding: watch::Sender::new(0) }
+        Self {
+            waiting: Mutex::default(),
+            ready: Notify::new(),
+            outstanding: watch::Sender::new(0),
+        }
     }
 
     pub(crate) fn add(&self, cancellation: Cancellation) {
@@ -99,7 +111,10 @@ impl Cancellations {
 
     pub(crate) fn begin(&self) -> Option<UnderWay<'_>> {
         let cancellation = self.waiting.lock().pop_front()?;
-        Some(UnderWay { cancellations: self, cancellation: Some(cancellation) })
+        Some(UnderWay {
+            cancellations: self,
+            cancellation: Some(cancellation),
+        })
     }
 
     pub(crate) async fn all_over(&self) {
@@ -132,7 +147,10 @@ mod tests {
             order.extend(under_way.cancellation.take());
         }
         assert!(
-            matches!(order[..], [Cancellation::Release(_, Token(1)), Cancellation::Release(_, Token(2))]),
+            matches!(
+                order[..],
+                [Cancellation::Release(_, Token(1)), Cancellation::Release(_, Token(2))]
+            ),
             "{order:?}"
         );
         cancellations.all_over().await;

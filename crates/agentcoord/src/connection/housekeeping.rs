@@ -71,7 +71,9 @@ impl Connection {
     pub async fn evict_ended(&self, agents: &[Agent]) -> bool {
         let mut any = false;
         for agent in agents.iter().filter(|agent| agent.ended.is_none()) {
-            let Some(pid) = self.dead(&agent.session, agent.process.as_ref()) else { continue };
+            let Some(pid) = self.dead(&agent.session, agent.process.as_ref()) else {
+                continue;
+            };
             match self.evict(&agent.session, pid).await {
                 Ok(()) => any = true,
                 // It also ends by its time to live.
@@ -96,7 +98,12 @@ impl Connection {
     pub(crate) async fn evict(&self, session: &Id, pid: u32) -> Result<()> {
         let reason = format!("its process {pid} has ended");
         let audit = Entry::new("system", "eviction", format!("session {session}"), &reason).encode()?;
-        let body = EvictAgent { session: Some(session.clone()), agent: None, reason, audit };
+        let body = EvictAgent {
+            session: Some(session.clone()),
+            agent: None,
+            reason,
+            audit,
+        };
         match self.run(&Actor::System, body).await {
             Ok(_) => tracing::info!(%session, pid, "a session's process has ended"),
             // The session has ended by itself, or another process has ended it.

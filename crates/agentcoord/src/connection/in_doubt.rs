@@ -17,7 +17,9 @@ use super::Connection;
 #[boxed]
 pub(crate) async fn settle_all(link: &Connection) -> Result<()> {
     settle_own(link).await?;
-    let Some((epoch, journal)) = journal(link).await? else { return Ok(()) };
+    let Some((epoch, journal)) = journal(link).await? else {
+        return Ok(());
+    };
     let namespace = link.host().namespace();
     for mut orphaned in journal.orphaned(epoch) {
         let requests = orphaned.requests();
@@ -37,10 +39,16 @@ pub(crate) async fn settle_all(link: &Connection) -> Result<()> {
 /// The first failure.
 pub(super) async fn settle_own(link: &Connection) -> Result<()> {
     // Usually there are none, and then no engine is opened.
-    if link.host().journal_if_open().is_none_or(|journal| journal.in_doubt().is_empty()) {
+    if link
+        .host()
+        .journal_if_open()
+        .is_none_or(|journal| journal.in_doubt().is_empty())
+    {
         return Ok(());
     }
-    let Some((_, journal)) = journal(link).await? else { return Ok(()) };
+    let Some((_, journal)) = journal(link).await? else {
+        return Ok(());
+    };
     let in_doubt = journal.in_doubt();
     let csn = void_all(link, &in_doubt).await?;
     journal.settled(&in_doubt, csn)
@@ -65,7 +73,10 @@ async fn void_all(link: &Connection, in_doubt: &[InDoubtRequest]) -> Result<Csn>
 }
 
 async fn void(link: &Connection, request: &InDoubtRequest) -> Result<()> {
-    let body = VoidRequest { client: request.client.clone(), request: request.request };
+    let body = VoidRequest {
+        client: request.client.clone(),
+        request: request.request,
+    };
     let voided = link.run(&Actor::System, body).await?;
     tracing::debug!(client = %request.client, request = %request.request, voided.settled, "settled an abandoned request");
     Ok(())

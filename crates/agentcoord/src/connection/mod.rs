@@ -85,7 +85,12 @@ impl Shared {
     fn new(host: &Host) -> Self {
         let host = host.clone();
         let requests = Requests::new(move |client, request| host.is_over(client, request));
-        Self { requests, cancellations: Cancellations::new(), waits: Arc::default(), taken: Taken::default() }
+        Self {
+            requests,
+            cancellations: Cancellations::new(),
+            waits: Arc::default(),
+            taken: Taken::default(),
+        }
     }
 }
 
@@ -128,14 +133,27 @@ impl Connection {
 
     /// Creates a connection of the same client for another runtime: same request numbers, own link to the engine.
     pub(crate) fn sibling(&self) -> Self {
-        Self::with(self.inner.engine.clone(), Arc::clone(&self.inner.shared), self.inner.notifications.clone())
+        Self::with(
+            self.inner.engine.clone(),
+            Arc::clone(&self.inner.shared),
+            self.inner.notifications.clone(),
+        )
     }
 
     fn with(engine: ActiveEngine, shared: Arc<Shared>, notifications: Notifications) -> Self {
         // With a limit that is over already, only the configured patience counts.
-        let inner =
-            Inner { engine, shared, notifications, opened: AsyncMutex::default(), subscribed: AsyncMutex::default() };
-        Self { inner: Arc::new(inner), fence: None, retries_until: Some(Instant::now()) }
+        let inner = Inner {
+            engine,
+            shared,
+            notifications,
+            opened: AsyncMutex::default(),
+            subscribed: AsyncMutex::default(),
+        };
+        Self {
+            inner: Arc::new(inner),
+            fence: None,
+            retries_until: Some(Instant::now()),
+        }
     }
 
     /// Returns a connection for writes under a lock: once the lock has ended, writes of tasks, threads, approvals
@@ -143,7 +161,10 @@ impl Connection {
     /// affected.
     #[must_use]
     pub fn under(&self, lock: Token) -> Self {
-        Self { fence: Some(lock), ..self.clone() }
+        Self {
+            fence: Some(lock),
+            ..self.clone()
+        }
     }
 
     /// Returns a connection for a wait: in an outage of the engine, its calls are repeated until the wait's own
@@ -151,12 +172,19 @@ impl Connection {
     #[must_use]
     pub fn waiting_until(&self, deadline: Option<tokio::time::Instant>) -> Self {
         let later = |known: Instant| deadline.map(|at| known.max(at.into_std()));
-        Self { retries_until: self.retries_until.and_then(later), ..self.clone() }
+        Self {
+            retries_until: self.retries_until.and_then(later),
+            ..self.clone()
+        }
     }
 
     /// Creates a connection of a new client of the same workspace, with its own link.
     pub(crate) fn with_new_client(&self) -> Self {
-        Self::with(self.inner.engine.clone(), Arc::new(Shared::new(self.host())), Notifications::default())
+        Self::with(
+            self.inner.engine.clone(),
+            Arc::new(Shared::new(self.host())),
+            Notifications::default(),
+        )
     }
 
     pub(crate) fn engine(&self) -> &ActiveEngine {
@@ -254,7 +282,10 @@ impl Connection {
 
     /// Drops the fence, for requests that must succeed after the lock has ended.
     pub(crate) fn unfenced(&self) -> Self {
-        Self { fence: None, ..self.clone() }
+        Self {
+            fence: None,
+            ..self.clone()
+        }
     }
 
     pub(crate) async fn send<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
@@ -264,7 +295,10 @@ impl Connection {
 
     /// Repeats a request that had no answer, under its number. A refusal now is also valid for the first copy.
     pub(crate) async fn send_again<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
-        let call = Call { again: true, ..self.call(number, actor, body)? };
+        let call = Call {
+            again: true,
+            ..self.call(number, actor, body)?
+        };
         self.send_call::<V>(call).await
     }
 
@@ -308,7 +342,10 @@ impl Connection {
             // A copy may still be on its way. The engine keeps the answer to a repeated request for it, even a refusal.
             call.again |= matches!(error, Error::OutcomeUnknown { .. });
             if let Err(error) = retries.wait_or_fail(error).await {
-                let unknown = |error: BoxError| Error::OutcomeUnknown { request: call.request, source: Some(error) };
+                let unknown = |error: BoxError| Error::OutcomeUnknown {
+                    request: call.request,
+                    source: Some(error),
+                };
                 return Err(if call.again { unknown(error.into()) } else { error });
             }
         }
@@ -317,7 +354,14 @@ impl Connection {
     async fn send_once(&self, call: &Call) -> Result<Vec<u8>> {
         let begun = Instant::now();
         let opened = self.opened().await?;
-        let outcome = opened.store.engine().step(Call { epoch: opened.epoch, ..call.clone() }).await;
+        let outcome = opened
+            .store
+            .engine()
+            .step(Call {
+                epoch: opened.epoch,
+                ..call.clone()
+            })
+            .await;
         match &outcome {
             Ok(_) => self.inner.engine.has_answered(&opened, call.verb),
             Err(error) => self.has_failed(&opened, error, begun).await,
@@ -352,7 +396,10 @@ impl Connection {
             EngineKind::Redis => ModeEngine::Redis,
             EngineKind::Files | EngineKind::Memory => ModeEngine::Files,
         };
-        self.host().namespace().word().is_none_or(|word| !word.serves(opened.epoch, engine))
+        self.host()
+            .namespace()
+            .word()
+            .is_none_or(|word| !word.serves(opened.epoch, engine))
     }
 
     #[boxed]
@@ -435,7 +482,10 @@ mod tests {
     use crate::config::BackendChoice;
 
     fn fenced() -> Error {
-        Error::Fenced { epoch: Epoch(1), reason: "another epoch".to_owned() }
+        Error::Fenced {
+            epoch: Epoch(1),
+            reason: "another epoch".to_owned(),
+        }
     }
 
     #[tokio::test]

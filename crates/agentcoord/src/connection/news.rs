@@ -19,7 +19,10 @@ impl News {
     /// Returns the news about a ticket from now on; without a ticket, only switches of the engine.
     pub(crate) fn about(ticket: Option<&Ticket>, connection: &Connection) -> Self {
         let topic = ticket.map_or("", Ticket::as_str);
-        Self { interest: connection.notifications().subscribe(topic), switches: connection.engine().switches() }
+        Self {
+            interest: connection.notifications().subscribe(topic),
+            switches: connection.engine().switches(),
+        }
     }
 
     /// Waits for a wake-up or a switch of the engine, at most for `pause`, because a wake-up can be lost.

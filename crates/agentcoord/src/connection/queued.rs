@@ -141,7 +141,10 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
     let _counted = Arc::clone(connection.waits());
     let withdraw = |left| Some(V::Reply::cancellation(actor.clone(), left));
     let if_dropped = withdraw(CancelledRequest::asked(request));
-    let mut flight = InFlight { cancellations: connection.cancellations(), if_dropped };
+    let mut flight = InFlight {
+        cancellations: connection.cancellations(),
+        if_dropped,
+    };
     let mut is_queued = false;
     let mut outcome = connection.send(number, actor, body).await;
     loop {
@@ -172,7 +175,10 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
             }
             // No wake-ups for a moment. The next check also finds out which engine serves.
             Err(error) => {
-                subscribe_retries.get_or_insert_with(|| connection.retry_limit()).wait_or_fail(error).await?;
+                subscribe_retries
+                    .get_or_insert_with(|| connection.retry_limit())
+                    .wait_or_fail(error)
+                    .await?;
                 false
             }
         };

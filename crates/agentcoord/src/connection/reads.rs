@@ -59,7 +59,11 @@ impl Connection {
                 Err(error) => retries.wait_or_fail(error).await?,
             }
         };
-        let reads = ActiveReads { connection: self.clone(), kind: opened.serving.engine, epoch: opened.epoch };
+        let reads = ActiveReads {
+            connection: self.clone(),
+            kind: opened.serving.engine,
+            epoch: opened.epoch,
+        };
         Ok(Store::new(Arc::new(reads)))
     }
 
@@ -141,6 +145,7 @@ impl Engine for ActiveReads {
     }
 
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        self.read(|engine| async move { engine.events(after, limit).await }).await
+        self.read(|engine| async move { engine.events(after, limit).await })
+            .await
     }
 }

@@ -33,7 +33,10 @@ struct Shared {
 
 impl fmt::Debug for Shared {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shared").field("client", &self.client).field("window", &self.window).finish_non_exhaustive()
+        f.debug_struct("Shared")
+            .field("client", &self.client)
+            .field("window", &self.window)
+            .finish_non_exhaustive()
     }
 }
 
@@ -58,7 +61,11 @@ impl Requests {
     pub(crate) fn new(over: impl Fn(&Id, RequestNo) + Send + Sync + 'static) -> Self {
         let slots = usize::try_from(REPLAY_WINDOW).unwrap_or(usize::MAX);
         Self {
-            shared: Arc::new(Shared { client: Id::random(), window: Mutex::default(), over: Box::new(over) }),
+            shared: Arc::new(Shared {
+                client: Id::random(),
+                window: Mutex::default(),
+                over: Box::new(over),
+            }),
             common: Arc::new(Semaphore::new(slots - SPARE)),
             spare: Arc::new(Semaphore::new(SPARE)),
         }
@@ -82,7 +89,11 @@ impl Requests {
         // The semaphore is never closed.
         let permit = Arc::clone(slots).acquire_owned().await.ok();
         let number = RequestNo(self.shared.window.lock().take());
-        Unresolved { number, shared: Arc::clone(&self.shared), _permit: permit }
+        Unresolved {
+            number,
+            shared: Arc::clone(&self.shared),
+            _permit: permit,
+        }
     }
 }
 

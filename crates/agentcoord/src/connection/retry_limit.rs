@@ -25,7 +25,11 @@ impl RetryLimit {
     /// Sets a limit that is reached after `patience`, or at `until` if that is later (none: never).
     pub(super) fn new(patience: Duration, until: Option<Instant>) -> Self {
         let warn_at = Instant::now() + patience;
-        Self { warn_at, give_up_at: until.map(|at| at.max(warn_at)), pause: Duration::ZERO }
+        Self {
+            warn_at,
+            give_up_at: until.map(|at| at.max(warn_at)),
+            pause: Duration::ZERO,
+        }
     }
 
     /// Returns when a call may be tried again: at once after the first failure, because the engine is looked up anew.
@@ -58,16 +62,32 @@ mod tests {
 
     #[tokio::test]
     async fn another_epoch_is_waited_for_with_pauses() {
-        let fenced = || Error::Fenced { epoch: Epoch(1), reason: "another epoch".to_owned() };
+        let fenced = || Error::Fenced {
+            epoch: Epoch(1),
+            reason: "another epoch".to_owned(),
+        };
         let begun = Instant::now();
         let later = begun + Duration::from_secs(60);
-        let mut retries = RetryLimit { warn_at: later, give_up_at: Some(later), pause: Duration::ZERO };
+        let mut retries = RetryLimit {
+            warn_at: later,
+            give_up_at: Some(later),
+            pause: Duration::ZERO,
+        };
         assert!(retries.wait_or_fail(fenced()).await.is_ok());
         assert!(retries.wait_or_fail(fenced()).await.is_ok());
         assert!(begun.elapsed() >= RETRY);
-        let refused = Error::Refused { policy: "engine_is_files", reason: String::new() };
-        assert!(matches!(retries.wait_or_fail(refused).await, Err(Error::Refused { .. })));
+        let refused = Error::Refused {
+            policy: "engine_is_files",
+            reason: String::new(),
+        };
+        assert!(matches!(
+            retries.wait_or_fail(refused).await,
+            Err(Error::Refused { .. })
+        ));
         retries.give_up_at = Some(begun);
-        assert!(matches!(retries.wait_or_fail(fenced()).await, Err(Error::Fenced { .. })));
+        assert!(matches!(
+            retries.wait_or_fail(fenced()).await,
+            Err(Error::Fenced { .. })
+        ));
     }
 }

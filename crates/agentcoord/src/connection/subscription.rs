@@ -24,8 +24,17 @@ pub(crate) struct Subscription<'a> {
 impl<'a> Subscription<'a> {
     pub(crate) fn to(connection: &'a Connection, channels: impl IntoIterator<Item = Channel>) -> Self {
         let channels: Vec<Channel> = channels.into_iter().collect();
-        let interests = channels.iter().map(|channel| connection.notifications().subscribe(&channel.name())).collect();
-        Self { connection, channels, interests, subscribed: None, switches: connection.engine().switches() }
+        let interests = channels
+            .iter()
+            .map(|channel| connection.notifications().subscribe(&channel.name()))
+            .collect();
+        Self {
+            connection,
+            channels,
+            interests,
+            subscribed: None,
+            switches: connection.engine().switches(),
+        }
     }
 
     /// Waits for a wake-up after a read without result, at most until `deadline` or until the next periodic check. The
@@ -52,7 +61,9 @@ impl<'a> Subscription<'a> {
     /// Ends the subscription on the engine, for channels that no other task of this process uses.
     pub(crate) async fn end(self) {
         // A subscription that is left over does no harm.
-        let Ok(opened) = self.connection.opened().await else { return };
+        let Ok(opened) = self.connection.opened().await else {
+            return;
+        };
         for (channel, interest) in self.channels.iter().zip(&self.interests) {
             if self.subscribed == Some(opened.serial) && interest.is_alone() {
                 drop(opened.wakes.unsubscribe(channel).await);

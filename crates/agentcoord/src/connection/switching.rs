@@ -60,7 +60,9 @@ impl Connection {
     /// # Errors
     /// `Unavailable` when Redis does not answer; `Invalid` without a URL.
     pub async fn of_clones(&self) -> Result<Option<(String, String)>> {
-        Ok(clones::founder(self.host()).await?.map(|founder| (founder.namespace, founder.host)))
+        Ok(clones::founder(self.host())
+            .await?
+            .map(|founder| (founder.namespace, founder.host)))
     }
 
     /// Returns the first commit of another repository that has founded this namespace in Redis. It has the same name by

@@ -35,7 +35,10 @@ impl Taken {
         locks.next += 1;
         let number = locks.next;
         locks.held.insert(number, (paths, at));
-        TakenHere { taken: self.clone(), number }
+        TakenHere {
+            taken: self.clone(),
+            number,
+        }
     }
 
     /// Returns a lock that overlaps with any of these paths, and where it was acquired.

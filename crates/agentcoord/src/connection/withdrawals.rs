@@ -12,26 +12,46 @@ impl Cancellation {
     async fn run(&self, connection: &Connection) -> Result<()> {
         match self {
             Self::Lock(actor, left) => {
-                let body = WithdrawLock { request: left.request, confirm: left.confirm };
+                let body = WithdrawLock {
+                    request: left.request,
+                    confirm: left.confirm,
+                };
                 connection.keep_up(actor, body).await.map(drop)
             }
             Self::Task(actor, left) => {
-                let body = WithdrawTask { request: left.request, confirm: left.confirm };
+                let body = WithdrawTask {
+                    request: left.request,
+                    confirm: left.confirm,
+                };
                 connection.keep_up(actor, body).await.map(drop)
             }
             Self::Turn(actor, body, request, fence) => {
-                let fenced = Connection { fence: *fence, ..connection.clone() };
+                let fenced = Connection {
+                    fence: *fence,
+                    ..connection.clone()
+                };
                 match fenced.send_again(request.number, actor, TurnTasks::clone(body)).await {
-                    Ok(turned) => turned.claims.iter().for_each(|claim| connection.unclaim_later(actor, claim)),
+                    Ok(turned) => turned
+                        .claims
+                        .iter()
+                        .for_each(|claim| connection.unclaim_later(actor, claim)),
                     // The turn was refused as a whole, and has claimed nothing.
                     Err(error) if error.disposition() == Disposition::Permanent => {}
                     Err(error) => return Err(error),
                 }
                 Ok(())
             }
-            Self::Release(actor, number) => {
-                done_if_stale(connection.keep_up(actor, ReleaseLock { number: *number, paths: Vec::new() }).await)
-            }
+            Self::Release(actor, number) => done_if_stale(
+                connection
+                    .keep_up(
+                        actor,
+                        ReleaseLock {
+                            number: *number,
+                            paths: Vec::new(),
+                        },
+                    )
+                    .await,
+            ),
             Self::Unclaim(actor, body) => done_if_stale(connection.keep_up(actor, body.clone()).await),
         }
     }
@@ -49,9 +69,15 @@ fn done_if_stale<T>(outcome: Result<T>) -> Result<()> {
 impl UnderWay<'_> {
     /// Sends the cancellation. Without an answer from the engine, it goes back to the queue.
     pub(crate) async fn run(mut self, connection: &Connection) -> Result<()> {
-        let Some(cancellation) = &self.cancellation else { return Ok(()) };
+        let Some(cancellation) = &self.cancellation else {
+            return Ok(());
+        };
         let outcome = cancellation.run(connection).await;
-        if outcome.as_ref().err().is_none_or(|error| error.disposition() == Disposition::Permanent) {
+        if outcome
+            .as_ref()
+            .err()
+            .is_none_or(|error| error.disposition() == Disposition::Permanent)
+        {
             self.cancellation = None;
         }
         outcome

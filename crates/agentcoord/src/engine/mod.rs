@@ -88,7 +88,14 @@ impl Opened {
 
     /// Runs a mutation of AgentCoord itself on this engine, and does not repeat it.
     async fn run_once(&self, client: Id, request: RequestNo, body: impl Verb) -> Result<()> {
-        let op = Op { epoch: self.epoch, client, request, actor: Actor::System, fence: None, body };
+        let op = Op {
+            epoch: self.epoch,
+            client,
+            request,
+            actor: Actor::System,
+            fence: None,
+            body,
+        };
         self.store.run(&op).await.map(drop)
     }
 
@@ -120,7 +127,13 @@ struct Inner {
 impl ActiveEngine {
     pub(crate) fn new(config: Config, style: Style) -> Result<Self> {
         let (host, serial) = (Host::new(config)?, AtomicU64::new(0));
-        let inner = Inner { host, style, serial, switches: watch::Sender::default(), mode_watch: OnceLock::new() };
+        let inner = Inner {
+            host,
+            style,
+            serial,
+            switches: watch::Sender::default(),
+            mode_watch: OnceLock::new(),
+        };
         Ok(Self { inner: Arc::new(inner) })
     }
 
@@ -138,7 +151,9 @@ impl ActiveEngine {
             let changed = self.inner.switches.clone();
             let started = ModeWatch::start(self.host().namespace(), move || changed.send_modify(|n| *n += 1));
             // Without the thread, waiting tasks notice a switch at their next periodic check.
-            started.inspect_err(|error| tracing::debug!(%error, "switches of the engine will be noticed late")).ok()
+            started
+                .inspect_err(|error| tracing::debug!(%error, "switches of the engine will be noticed late"))
+                .ok()
         });
         self.inner.switches.subscribe()
     }
@@ -184,7 +199,10 @@ impl ActiveEngine {
                  redis` moves it there, and `--backend sqlite` stays on SQLite",
                 host.shown_url()
             );
-            return Err(Error::Refused { policy: "engine_is_files", reason });
+            return Err(Error::Refused {
+                policy: "engine_is_files",
+                reason,
+            });
         }
         let engine = FsEngine::new(host.namespace(), row.epoch, host.clock(), config.durability);
         let wakes = notifications.of_files(row.epoch, |sink| FsWakes::new(host.namespace(), sink));
@@ -197,7 +215,10 @@ impl ActiveEngine {
             degraded: asked,
             protected: false,
             reason: row.reason.clone().filter(|_| asked),
-            by_hand: row.reported_by.clone().filter(|who| asked && reporting_process(who).is_none()),
+            by_hand: row
+                .reported_by
+                .clone()
+                .filter(|who| asked && reporting_process(who).is_none()),
             redis: asked.then(|| host.shown_url()),
         };
         Ok(self.opened(engine, wakes, Arc::new(feed), serving, None))
@@ -298,6 +319,14 @@ impl ActiveEngine {
         redis: Option<Arc<RedisEngine>>,
     ) -> Opened {
         let serial = self.inner.serial.fetch_add(1, Ordering::Relaxed);
-        Opened { store: Store::new(engine), epoch: serving.epoch, serving, wakes, feed, redis, serial }
+        Opened {
+            store: Store::new(engine),
+            epoch: serving.epoch,
+            serving,
+            wakes,
+            feed,
+            redis,
+            serial,
+        }
     }
 }

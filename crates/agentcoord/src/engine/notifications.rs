@@ -38,7 +38,10 @@ pub(crate) struct Interest {
 impl Notifications {
     pub(crate) fn sink(&self) -> WakeSink {
         // Only the topics, else the source would keep itself alive.
-        let topics = Self { topics: Arc::clone(&self.topics), files: Arc::default() };
+        let topics = Self {
+            topics: Arc::clone(&self.topics),
+            files: Arc::default(),
+        };
         Arc::new(move |wake| topics.deliver(&wake))
     }
 
@@ -59,7 +62,11 @@ impl Notifications {
         let mut topics = self.topics.lock();
         let waiting = topics.entry(topic.to_owned()).or_default();
         waiting.listeners += 1;
-        Interest { topic: topic.to_owned(), notify: Arc::clone(&waiting.notify), notifications: self.clone() }
+        Interest {
+            topic: topic.to_owned(),
+            notify: Arc::clone(&waiting.notify),
+            notifications: self.clone(),
+        }
     }
 
     fn deliver(&self, wake: &Wake) {
@@ -87,7 +94,11 @@ impl Waiting {
 impl Interest {
     /// Returns whether this is the only interest in its topic in this process.
     pub(crate) fn is_alone(&self) -> bool {
-        self.notifications.topics.lock().get(&self.topic).is_none_or(|waiting| waiting.listeners == 1)
+        self.notifications
+            .topics
+            .lock()
+            .get(&self.topic)
+            .is_none_or(|waiting| waiting.listeners == 1)
     }
 
     pub(crate) async fn changed(&self) {

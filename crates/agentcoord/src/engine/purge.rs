@@ -62,12 +62,25 @@ impl Purge {
         let known = StateDir::open(&config.state_dir)?.namespaces()?;
         let given = config.namespace.as_deref().unwrap_or_default();
         if !known.iter().any(|name| name == given) {
-            let known = if known.is_empty() { "there is none".to_owned() } else { known.join(", ") };
-            return Err(Error::invalid("namespace", given, format!("one of this state directory: {known}")));
+            let known = if known.is_empty() {
+                "there is none".to_owned()
+            } else {
+                known.join(", ")
+            };
+            return Err(Error::invalid(
+                "namespace",
+                given,
+                format!("one of this state directory: {known}"),
+            ));
         }
         // The namespace is deleted whichever engine serves it.
-        let config = Config { backend: BackendChoice::Fallback, ..config };
-        Ok(Self { engine: ActiveEngine::new(config, Style::OneShot)? })
+        let config = Config {
+            backend: BackendChoice::Fallback,
+            ..config
+        };
+        Ok(Self {
+            engine: ActiveEngine::new(config, Style::OneShot)?,
+        })
     }
 
     /// Returns what would be deleted.
@@ -79,7 +92,12 @@ impl Purge {
         let (counts, _) = opened.store.now().await?;
         let engine = opened.serving.engine;
         let redis = (engine == EngineKind::Redis).then(|| self.engine.host().shown_url());
-        Ok(Extent { engine, redis, counts, directory: self.engine.host().namespace().directory().to_owned() })
+        Ok(Extent {
+            engine,
+            redis,
+            counts,
+            directory: self.engine.host().namespace().directory().to_owned(),
+        })
     }
 
     /// Deletes the namespace: its directory and every key in Redis, including a copy left there by a switch to files.
@@ -144,7 +162,10 @@ impl Purge {
             Err(error) => {
                 let reason =
                     format!("this namespace has keys in Redis, which must be reachable to delete them ({error})");
-                return Err(Error::Unavailable { reason, source: Some(error.into()) });
+                return Err(Error::Unavailable {
+                    reason,
+                    source: Some(error.into()),
+                });
             }
         };
         let serves = row.engine == ModeEngine::Redis;
@@ -180,7 +201,9 @@ impl Purge {
                 Closing::Changed => {}
             }
         }
-        Err(Error::unavailable("other processes keep writing to this namespace; try again later"))
+        Err(Error::unavailable(
+            "other processes keep writing to this namespace; try again later",
+        ))
     }
 }
 

@@ -23,14 +23,22 @@ pub(crate) async fn recover(engine: &ActiveEngine, by: &str) -> Result<()> {
     let lock = engine.host().lock_mode().await?;
     if lock.publish()?.is_some() {
         let reason = "the database of this workspace exists; there is nothing to recover".to_owned();
-        return Err(Error::Refused { policy: "nothing_lost", reason });
+        return Err(Error::Refused {
+            policy: "nothing_lost",
+            reason,
+        });
     }
     let row = mode::reach_under(engine.host(), &lock, Goal::Recover).await?;
     // Opening the engine may need the lock itself.
     drop(lock);
     let opened = engine.open(&Notifications::default()).await?;
     let reason = "the database was lost, with all data that was only there";
-    log(&opened, Id::random(), Entry::new(by, "engine_restart", format!("epoch {}", row.epoch), reason)).await
+    log(
+        &opened,
+        Id::random(),
+        Entry::new(by, "engine_restart", format!("epoch {}", row.epoch), reason),
+    )
+    .await
 }
 
 /// Opens the workspace in Redis for other hosts.
@@ -42,7 +50,12 @@ pub(crate) async fn share(engine: &ActiveEngine, by: &str) -> Result<()> {
     let row = mode::reach(engine.host(), Goal::Share).await?;
     let opened = engine.open(&Notifications::default()).await?;
     let reason = "opened for other hosts, without fallback";
-    log(&opened, Id::random(), Entry::new(by, "engine_switch", format!("epoch {}", row.epoch), reason)).await
+    log(
+        &opened,
+        Id::random(),
+        Entry::new(by, "engine_switch", format!("epoch {}", row.epoch), reason),
+    )
+    .await
 }
 
 impl Opened {
@@ -53,7 +66,12 @@ impl Opened {
     pub(super) async fn note_restart(&self, before: &ModeRow, after: &ModeRow) {
         // The store forgets requests after a time, and a host may come back later.
         let is_known = mode::age(after.epoch) < Duration::from_millis(limits::REPLAY_TTL);
-        let Some(instance) = after.instance.as_ref().and_then(|id| id.parse().ok()).filter(|_| is_known) else {
+        let Some(instance) = after
+            .instance
+            .as_ref()
+            .and_then(|id| id.parse().ok())
+            .filter(|_| is_known)
+        else {
             return;
         };
         let reason = if before.instance != after.instance {
@@ -74,5 +92,11 @@ impl Opened {
 
 /// Writes an entry about a new epoch to the audit log. A client can write one in each epoch.
 async fn log(opened: &Opened, client: Id, entry: Entry) -> Result<()> {
-    opened.run_once(client, RequestNo(opened.epoch.0), AppendAudit { entry: entry.encode()? }).await
+    opened
+        .run_once(
+            client,
+            RequestNo(opened.epoch.0),
+            AppendAudit { entry: entry.encode()? },
+        )
+        .await
 }

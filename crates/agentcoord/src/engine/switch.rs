@@ -27,7 +27,12 @@ pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> R
         drop(lock);
         return match row.engine {
             ModeEngine::Files => failback::fail_back(host).await,
-            ModeEngine::Redis => Ok(Switched { from: to, to, epoch: row.epoch, records: 0 }),
+            ModeEngine::Redis => Ok(Switched {
+                from: to,
+                to,
+                epoch: row.epoch,
+                records: 0,
+            }),
         };
     }
     if before.engine == ModeEngine::Redis && !before.is_journaled() {
@@ -36,9 +41,19 @@ pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> R
     }
     let row = mode::reach_under(host, &lock, Goal::UseFiles(by.to_owned())).await?;
     if before.engine == ModeEngine::Files && before.phase != Phase::Preparing {
-        return Ok(Switched { from: to, to, epoch: row.epoch, records: 0 });
+        return Ok(Switched {
+            from: to,
+            to,
+            epoch: row.epoch,
+            records: 0,
+        });
     }
-    Ok(Switched { from: EngineKind::Redis, to, epoch: row.epoch, records: host.namespace().records()? })
+    Ok(Switched {
+        from: EngineKind::Redis,
+        to,
+        epoch: row.epoch,
+        records: host.namespace().records()?,
+    })
 }
 
 /// Refuses a change while sessions live that it would cut off.
@@ -56,7 +71,10 @@ pub(crate) async fn no_session_lives(engine: &ActiveEngine, row: &ModeRow) -> Re
             "this workspace has {} live sessions; end them first (`agentcoord status` lists them)",
             counts.sessions
         );
-        return Err(Error::Refused { policy: "sessions_live", reason });
+        return Err(Error::Refused {
+            policy: "sessions_live",
+            reason,
+        });
     }
     Ok(())
 }

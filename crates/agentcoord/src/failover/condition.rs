@@ -65,14 +65,20 @@ pub enum RedisNow {
 /// `Unavailable` when the state directory cannot be read.
 #[boxed]
 pub(crate) async fn condition(host: &Host) -> Result<Option<Condition>> {
-    let Some(row) = host.namespace().row()? else { return Ok(None) };
+    let Some(row) = host.namespace().row()? else {
+        return Ok(None);
+    };
     let (journal_bytes, journals) = journal::size(host.namespace());
     let asked = host.choice() != BackendChoice::Files;
     let is_redis = row.engine == ModeEngine::Redis;
     let replica = host.namespace().csn()?;
     // This mark can lag behind the replica.
     let known = journal::known(host.namespace(), row.epoch).unwrap_or(replica);
-    let found = if is_redis || asked { Some(host.probe().await?) } else { None };
+    let found = if is_redis || asked {
+        Some(host.probe().await?)
+    } else {
+        None
+    };
     let risks = match &found {
         Some(ProbeResult::There(server)) if is_redis => risks(row.is_journaled(), server.risks.clone()),
         _ => Vec::new(),
@@ -86,7 +92,11 @@ pub(crate) async fn condition(host: &Host) -> Result<Option<Condition>> {
         shared: is_redis && row.owner.is_none(),
         reason: row.reason.clone().filter(|_| asked),
         reported_by: row.reported_by.as_deref().map(shown),
-        by_hand: !is_redis && row.reported_by.as_deref().is_some_and(|by| reporting_process(by).is_none()),
+        by_hand: !is_redis
+            && row
+                .reported_by
+                .as_deref()
+                .is_some_and(|by| reporting_process(by).is_none()),
         redis: match found {
             Some(found) => now(host, &row, found).await,
             None => RedisNow::NotAsked,
@@ -103,7 +113,11 @@ async fn now(host: &Host, row: &ModeRow, found: ProbeResult) -> RedisNow {
         ProbeResult::There(server) => match row.compare(&server.found()) {
             Finding::Same => RedisNow::Serves,
             _ if row.engine == ModeEngine::Files && may_fail_back(host, row, &server) => {
-                let settled = if row.instance.is_none() { clones::settle(host).await } else { Ok(()) };
+                let settled = if row.instance.is_none() {
+                    clones::settle(host).await
+                } else {
+                    Ok(())
+                };
                 settled.map_or_else(|error| RedisNow::Other(error.to_string()), |()| RedisNow::Ready)
             }
             Finding::Lost(Loss::Restarted) => RedisNow::Other("it was restarted".to_owned()),

@@ -44,17 +44,31 @@ pub(crate) struct JournaledEngine {
 impl JournaledEngine {
     /// Creates the engine. The journal must have begun the engine's epoch.
     pub(crate) fn new(redis: Arc<RedisEngine>, host: Host, journal: Journal) -> Self {
-        Self { redis, host, journal, advanced: Notify::new(), advancing: Arc::default() }
+        Self {
+            redis,
+            host,
+            journal,
+            advanced: Notify::new(),
+            advancing: Arc::default(),
+        }
     }
 
     /// Returns an error when Redis no longer serves. Called before a request is sent and after its answer was
     /// journaled.
     fn serving(&self) -> Result<()> {
         let epoch = self.epoch();
-        if self.host.namespace().word().is_some_and(|word| word.serves(epoch, ModeEngine::Redis)) {
+        if self
+            .host
+            .namespace()
+            .word()
+            .is_some_and(|word| word.serves(epoch, ModeEngine::Redis))
+        {
             return Ok(());
         }
-        Err(Error::Fenced { epoch, reason: "this workspace now uses another engine".to_owned() })
+        Err(Error::Fenced {
+            epoch,
+            reason: "this workspace now uses another engine".to_owned(),
+        })
     }
 
     /// Journals an answer and returns it when it is safe to act on.
@@ -62,7 +76,15 @@ impl JournaledEngine {
         let epoch = self.epoch();
         let WithLog { answer, after, events } = reply;
         let last = events.last().map_or(after, |logged| logged.csn);
-        match self.journal.note(epoch, answered, WithLog { answer: (), after, events })? {
+        match self.journal.note(
+            epoch,
+            answered,
+            WithLog {
+                answer: (),
+                after,
+                events,
+            },
+        )? {
             Noted::Kept => self.advanced.notify_waiters(),
             // Answers can overtake each other. Without the events before it, a failover could not apply this one.
             Noted::Early(_) => self.wait_for_journal(last).await?,
@@ -83,7 +105,9 @@ impl JournaledEngine {
         if !self.journal.holds_much() {
             return;
         }
-        let Ok(turn) = Arc::clone(&self.advancing).try_lock_owned() else { return };
+        let Ok(turn) = Arc::clone(&self.advancing).try_lock_owned() else {
+            return;
+        };
         let (host, redis, known) = (self.host.clone(), Arc::clone(&self.redis), self.known());
         tokio::spawn(async move {
             if let Err(error) = replicate::up_to(&host, &redis, known).await {
@@ -115,7 +139,11 @@ impl JournaledEngine {
     /// Reads the log, which must contain the change `last`.
     async fn catch_up_to(&self, last: Csn) -> Result<()> {
         self.catch_up().await?;
-        if self.known() >= last { Ok(()) } else { Err(self.has_lost()) }
+        if self.known() >= last {
+            Ok(())
+        } else {
+            Err(self.has_lost())
+        }
     }
 
     /// Reports that Redis has lost acknowledged changes. Waiting does not bring them back.
@@ -140,7 +168,16 @@ impl JournaledEngine {
 
     fn note_log(&self, after: Csn, events: Vec<Logged>) -> Result<()> {
         without_gap(after, &events)?;
-        if self.journal.note(self.epoch(), None, WithLog { answer: (), after, events })? == Noted::Over {
+        if self.journal.note(
+            self.epoch(),
+            None,
+            WithLog {
+                answer: (),
+                after,
+                events,
+            },
+        )? == Noted::Over
+        {
             return self.serving();
         }
         self.advanced.notify_waiters();
@@ -171,9 +208,15 @@ impl JournaledEngine {
 fn without_gap(after: Csn, events: &[Logged]) -> Result<()> {
     match events.first() {
         Some(first) if first.csn.0 > after.0 + 1 => {
-            let gap = Gap { from: Csn(after.0 + 1), to: Csn(first.csn.0 - 1) };
+            let gap = Gap {
+                from: Csn(after.0 + 1),
+                to: Csn(first.csn.0 - 1),
+            };
             let reason = format!("Redis has dropped changes after {after} that this host has not seen");
-            Err(Error::Unavailable { reason, source: Some(gap.into()) })
+            Err(Error::Unavailable {
+                reason,
+                source: Some(gap.into()),
+            })
         }
         _ => Ok(()),
     }
@@ -192,7 +235,8 @@ impl Engine for JournaledEngine {
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
         self.serving()?;
         // Should Redis run the request and be lost, the files need its texts. The log has only their names.
-        self.journal.intend(call.epoch, &call.client, call.request, &call.blobs)?;
+        self.journal
+            .intend(call.epoch, &call.client, call.request, &call.blobs)?;
         failpoint::reached("request/intended");
         loop {
             let known = self.known();
@@ -201,8 +245,14 @@ impl Engine for JournaledEngine {
                     failpoint::reached("request/answered");
                     // The request was executed; if the journal fails, asking again finds the outcome.
                     let request = call.request;
-                    let unknown = |error: Error| Error::OutcomeUnknown { request, source: Some(error.into()) };
-                    return self.journal_answer(Some((&call.client, request)), reply).await.map_err(unknown);
+                    let unknown = |error: Error| Error::OutcomeUnknown {
+                        request,
+                        source: Some(error.into()),
+                    };
+                    return self
+                        .journal_answer(Some((&call.client, request)), reply)
+                        .await
+                        .map_err(unknown);
                 }
                 // Redis has counted a later change. A log that lacks it has lost it, and would be read again without
                 // end.
@@ -214,22 +264,26 @@ impl Engine for JournaledEngine {
 
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
         self.serving()?;
-        self.journal_read(self.redis.fetch_with_log(table, keys, Some(self.known())).await).await
+        self.journal_read(self.redis.fetch_with_log(table, keys, Some(self.known())).await)
+            .await
     }
 
     async fn blobs(&self, names: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
         self.serving()?;
-        self.journal_read(self.redis.blobs_with_log(names, Some(self.known())).await).await
+        self.journal_read(self.redis.blobs_with_log(names, Some(self.known())).await)
+            .await
     }
 
     async fn scan(&self, range: &Range, limit: usize) -> Result<Vec<Entry>> {
         self.serving()?;
-        self.journal_read(self.redis.scan_with_log(range, limit, Some(self.known())).await).await
+        self.journal_read(self.redis.scan_with_log(range, limit, Some(self.known())).await)
+            .await
     }
 
     async fn state(&self) -> Result<(State, Reading)> {
         self.serving()?;
-        self.journal_read(self.redis.state_with_log(Some(self.known())).await).await
+        self.journal_read(self.redis.state_with_log(Some(self.known())).await)
+            .await
     }
 
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {

@@ -63,7 +63,9 @@ pub(crate) async fn up_to(host: &Host, redis: &RedisEngine, known: Csn) -> Resul
     if host.namespace().csn()? >= known {
         return Ok(());
     }
-    apply_log(host, open(host).await?, redis, redis.epoch(), known).await.map(drop)
+    apply_log(host, open(host).await?, redis, redis.epoch(), known)
+        .await
+        .map(drop)
 }
 
 /// Applies the log up to `last`, or to its end. The row of the files is still of `epoch`.
@@ -99,8 +101,11 @@ async fn apply(mut replica: Replica, redis: &RedisEngine, epoch: Epoch, events: 
     }
     // Events hold only the names of texts. A text that is missing was deleted by a later event.
     let found = redis.blobs(&names).await?;
-    let blobs: HashMap<String, Vec<u8>> =
-        names.into_iter().zip(found).filter_map(|(name, bytes)| Some((name, bytes?))).collect();
+    let blobs: HashMap<String, Vec<u8>> = names
+        .into_iter()
+        .zip(found)
+        .filter_map(|(name, bytes)| Some((name, bytes?)))
+        .collect();
     blocking(move || {
         let csn = replica.apply(epoch, events, blobs)?;
         Ok((replica, csn))

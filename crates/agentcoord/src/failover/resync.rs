@@ -33,9 +33,17 @@ pub(crate) async fn resync(host: &Host) -> Result<()> {
     // Before the epoch is raised: a full disk must not stop the agents, which go on in Redis.
     replica.begin_anew(row.epoch, snapshot)?;
     let replica = replicate::apply_log(host, replica, &host.redis_engine(&row)?, row.epoch, ALL).await?;
-    let next = ModeRow { epoch: next_epoch(row.epoch), ..row.clone() };
-    let copy_rest =
-        async { replicate::apply_log(host, replica, &host.redis_engine(&next)?, row.epoch, ALL).await.map(drop) };
+    let next = ModeRow {
+        epoch: next_epoch(row.epoch),
+        ..row.clone()
+    };
+    let copy_rest = async {
+        replicate::apply_log(host, replica, &host.redis_engine(&next)?, row.epoch, ALL)
+            .await
+            .map(drop)
+    };
     let lock = host.lock_mode().await?;
-    mode::reach_with_copy(host, &lock, Goal::Protect(row.epoch), Box::pin(copy_rest)).await.map(drop)
+    mode::reach_with_copy(host, &lock, Goal::Protect(row.epoch), Box::pin(copy_rest))
+        .await
+        .map(drop)
 }

@@ -18,7 +18,11 @@ use crate::config::BackendChoice;
 pub(crate) async fn settle(host: &Host) -> Result<()> {
     let (is_named, choice) = (host.config().namespace.is_some(), host.choice());
     let Some(commit) = first_commit(host).await else {
-        return if is_named || choice != BackendChoice::Redis { Ok(()) } else { Err(nameless(host)) };
+        return if is_named || choice != BackendChoice::Redis {
+            Ok(())
+        } else {
+            Err(nameless(host))
+        };
     };
     let own = Founder {
         namespace: host.namespace().name().to_owned(),
@@ -29,7 +33,9 @@ pub(crate) async fn settle(host: &Host) -> Result<()> {
     let (url, limits) = (host.url()?, Deadlines::default());
     let found = agentcoord_redis::founder(&url, &commit, Some(&own), limits).await?;
     let Some(founder) = found.filter(|founder| !is_named && founder.namespace != own.namespace) else {
-        return agentcoord_redis::repository_of(&url, &own.namespace, Some(&commit), limits).await.map(drop);
+        return agentcoord_redis::repository_of(&url, &own.namespace, Some(&commit), limits)
+            .await
+            .map(drop);
     };
     let server = agentcoord_redis::server_info(&url, &founder.namespace, limits).await?;
     if server.meta.is_none_or(|meta| meta.owner == SHARED) {
@@ -38,7 +44,10 @@ pub(crate) async fn settle(host: &Host) -> Result<()> {
              `agentcoord store join`",
             founder.host
         );
-        return Err(Error::Refused { policy: "not_joined", reason });
+        return Err(Error::Refused {
+            policy: "not_joined",
+            reason,
+        });
     }
     // Clones on one machine are workspaces of their own, as with files.
     if choice == BackendChoice::Fallback && founder.is_beside(&own) {
@@ -59,7 +68,9 @@ pub(crate) async fn founder(host: &Host) -> Result<Option<Founder>> {
 /// Returns the first commit of another repository that this namespace in Redis belongs to.
 #[boxed]
 pub(crate) async fn other_repository(host: &Host) -> Result<Option<String>> {
-    let Some(own) = first_commit(host).await else { return Ok(None) };
+    let Some(own) = first_commit(host).await else {
+        return Ok(None);
+    };
     let known =
         agentcoord_redis::repository_of(&host.url()?, host.namespace().name(), None, Deadlines::default()).await?;
     Ok(known.filter(|known| *known != own))
@@ -72,7 +83,10 @@ pub(crate) fn owned_elsewhere(host: &Host, owner: &str) -> Error {
          `agentcoord store share`: there, or here when that host is gone",
         host.shown_url()
     );
-    Error::Refused { policy: "second_host", reason }
+    Error::Refused {
+        policy: "second_host",
+        reason,
+    }
 }
 
 fn nameless(host: &Host) -> Error {
@@ -81,12 +95,18 @@ fn nameless(host: &Host) -> Error {
          the same name for all, such as AGENTCOORD_NAMESPACE=shop, or `namespace = \"shop\"` in .agentcoord/config.toml",
         host.shown_url()
     );
-    Error::Refused { policy: "no_namespace", reason }
+    Error::Refused {
+        policy: "no_namespace",
+        reason,
+    }
 }
 
 async fn first_commit(host: &Host) -> Option<String> {
     let root = host.config().root.clone();
-    tokio::task::spawn_blocking(move || read_first_commit(&root)).await.ok().flatten()
+    tokio::task::spawn_blocking(move || read_first_commit(&root))
+        .await
+        .ok()
+        .flatten()
 }
 
 /// Returns the first commit of a repository by first parents; none in a shallow clone, which lacks it.
@@ -98,9 +118,15 @@ fn read_first_commit(root: &Path) -> Option<String> {
             command.env_remove(name);
         }
         // A clone can replace objects for itself alone, and would then find another first commit.
-        command.env("GIT_NO_REPLACE_OBJECTS", "1").arg("-C").arg(root).args(words);
+        command
+            .env("GIT_NO_REPLACE_OBJECTS", "1")
+            .arg("-C")
+            .arg(root)
+            .args(words);
         let output = command.stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
-        let text = String::from_utf8(output.stdout).ok().filter(|_| output.status.success())?;
+        let text = String::from_utf8(output.stdout)
+            .ok()
+            .filter(|_| output.status.success())?;
         Some(text.trim().to_owned()).filter(|text| !text.is_empty())
     };
     git(&["rev-parse", "--is-shallow-repository"]).filter(|answer| answer == "false")?;

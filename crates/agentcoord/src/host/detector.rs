@@ -35,7 +35,15 @@ impl FailureDetector {
         let mut suspicion = self.suspicion.lock();
         match &mut *suspicion {
             Some(suspicion) if suspicion.epoch == epoch => suspicion.since = suspicion.since.min(begun),
-            other => *other = Some(Suspicion { epoch, since: begun, looks: 0, has_lost: false, missing: None }),
+            other => {
+                *other = Some(Suspicion {
+                    epoch,
+                    since: begun,
+                    looks: 0,
+                    has_lost: false,
+                    missing: None,
+                })
+            }
         }
     }
 
@@ -49,14 +57,22 @@ impl FailureDetector {
 
     /// Records changes that Redis has dropped before this host read them.
     pub(crate) fn misses(&self, epoch: Epoch, gap: Gap) {
-        if let Some(suspicion) = self.suspicion.lock().as_mut().filter(|suspicion| suspicion.epoch == epoch) {
+        if let Some(suspicion) = self
+            .suspicion
+            .lock()
+            .as_mut()
+            .filter(|suspicion| suspicion.epoch == epoch)
+        {
             suspicion.missing = Some(gap);
         }
     }
 
     /// Returns the changes in the log of this epoch that this host cannot read any more.
     pub(crate) fn missing(&self, epoch: Epoch) -> Option<Gap> {
-        self.suspicion.lock().filter(|suspicion| suspicion.epoch == epoch)?.missing
+        self.suspicion
+            .lock()
+            .filter(|suspicion| suspicion.epoch == epoch)?
+            .missing
     }
 
     /// Clears the suspicion, unless Redis has lost changes.
@@ -74,7 +90,9 @@ impl FailureDetector {
 
     /// Returns whether Redis has lost changes although it seems to be the same instance.
     pub(crate) fn has_found_loss(&self, epoch: Epoch) -> bool {
-        self.suspicion.lock().is_some_and(|suspicion| suspicion.epoch == epoch && suspicion.has_lost)
+        self.suspicion
+            .lock()
+            .is_some_and(|suspicion| suspicion.epoch == epoch && suspicion.has_lost)
     }
 
     /// Records a failed look. Returns whether the failures have lasted long enough for an outage.
@@ -95,7 +113,9 @@ mod tests {
     #[test]
     fn one_failed_look_after_a_long_pause_is_no_outage() {
         let detector = FailureDetector::default();
-        let long_ago = Instant::now().checked_sub(Duration::from_secs(60)).expect("the machine is up for longer");
+        let long_ago = Instant::now()
+            .checked_sub(Duration::from_secs(60))
+            .expect("the machine is up for longer");
         detector.suspect(Epoch(7), long_ago);
         assert!(!detector.confirm(Epoch(7), Duration::from_secs(1)));
         assert!(detector.confirm(Epoch(7), Duration::from_secs(1)));
@@ -110,6 +130,9 @@ mod tests {
         assert!(!detector.is_suspected(Epoch(7)));
         detector.has_lost(Epoch(8));
         detector.clear(Epoch(8));
-        assert!(detector.has_found_loss(Epoch(8)), "a write does not bring back what is lost");
+        assert!(
+            detector.has_found_loss(Epoch(8)),
+            "a write does not bring back what is lost"
+        );
     }
 }

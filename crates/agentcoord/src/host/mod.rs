@@ -61,7 +61,11 @@ impl Host {
         let state_dir = StateDir::open(&config.state_dir)?;
         if let Some(named) = url.as_ref().and_then(RedisUrl::namespace) {
             if let Some(other) = config.namespace.as_ref().filter(|other| *other != named) {
-                return Err(Error::invalid("namespace", other, format!("`{named}`, which the Redis URL names")));
+                return Err(Error::invalid(
+                    "namespace",
+                    other,
+                    format!("`{named}`, which the Redis URL names"),
+                ));
             }
             // Processes without the URL use the same namespace.
             state_dir.own_namespace(Some(named))?;
@@ -123,7 +127,9 @@ impl Host {
         let mut journal = self.inner.journal.lock();
         match &*journal {
             Some(journal) => Ok(journal.clone()),
-            None => Ok(journal.insert(Journal::open(self.namespace(), self.config().durability)?).clone()),
+            None => Ok(journal
+                .insert(Journal::open(self.namespace(), self.config().durability)?)
+                .clone()),
         }
     }
 
@@ -153,7 +159,11 @@ impl Host {
         }
         match self.namespace().redis_url()? {
             Some(url) => RedisUrl::parse(&url),
-            None => Err(Error::invalid("redis url", "none", "the URL of a server, in AGENTCOORD_REDIS_URL")),
+            None => Err(Error::invalid(
+                "redis url",
+                "none",
+                "the URL of a server, in AGENTCOORD_REDIS_URL",
+            )),
         }
     }
 
@@ -165,7 +175,12 @@ impl Host {
     /// Returns which engines serve this workspace, never [`BackendChoice::Auto`]: the decision of its founder, before
     /// that the settings.
     pub(crate) fn choice(&self) -> BackendChoice {
-        let bound = self.namespace().row().ok().flatten().filter(|row| row.instance.is_some());
+        let bound = self
+            .namespace()
+            .row()
+            .ok()
+            .flatten()
+            .filter(|row| row.instance.is_some());
         match (self.config().backend, bound) {
             (BackendChoice::Files, _) => BackendChoice::Files,
             (_, Some(row)) if row.owner.is_some() => BackendChoice::Fallback,
@@ -181,7 +196,8 @@ impl Host {
 
     /// Returns the Redis URL without its secrets.
     pub(crate) fn shown_url(&self) -> String {
-        self.url().map_or_else(|_| "an unreadable Redis URL".to_owned(), |url| url.to_string())
+        self.url()
+            .map_or_else(|_| "an unreadable Redis URL".to_owned(), |url| url.to_string())
     }
 
     /// Looks at Redis without joining the namespace there.
@@ -204,13 +220,19 @@ impl Host {
             return usual;
         }
         let window = self.config().detection;
-        Deadlines { connect: (window / 4).min(usual.call), call: usual.call.min(window / 2) }
+        Deadlines {
+            connect: (window / 4).min(usual.call),
+            call: usual.call.min(window / 2),
+        }
     }
 
     /// Returns the timeouts for copying a whole state: a page takes longer than a call.
     pub(crate) fn deadlines_of_pages(&self) -> Deadlines {
         let Deadlines { connect, call } = self.deadlines();
-        Deadlines { connect, call: call.max(Deadlines::default().call) }
+        Deadlines {
+            connect,
+            call: call.max(Deadlines::default().call),
+        }
     }
 
     pub(crate) fn redis_engine(&self, row: &ModeRow) -> Result<RedisEngine> {
@@ -221,7 +243,13 @@ impl Host {
             generation: row.generation.to_string(),
             owner: owner_of(row),
         };
-        RedisEngine::new(self.url()?, self.namespace().name(), admission, self.deadlines(), self.clock())
+        RedisEngine::new(
+            self.url()?,
+            self.namespace().name(),
+            admission,
+            self.deadlines(),
+            self.clock(),
+        )
     }
 }
 

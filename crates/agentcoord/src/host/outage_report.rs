@@ -5,14 +5,21 @@ use agentcoord_core::ids::Id;
 use agentcoord_fs::process;
 
 pub(super) fn reporter() -> String {
-    let ProcessIdentity { pid, started, boot_id, pid_namespace } = process::own_identity();
+    let ProcessIdentity {
+        pid,
+        started,
+        boot_id,
+        pid_namespace,
+    } = process::own_identity();
     format!("process {pid} {started} {boot_id} {pid_namespace} {}", Id::random())
 }
 
 /// Returns the process that a reporter names; none for a person.
 pub(crate) fn reporting_process(reporter: &str) -> Option<ProcessIdentity> {
     let words: Vec<&str> = reporter.split(' ').collect();
-    let ["process", pid, started, boot_id, namespace, ..] = words[..] else { return None };
+    let ["process", pid, started, boot_id, namespace, ..] = words[..] else {
+        return None;
+    };
     Some(ProcessIdentity {
         pid: pid.parse().ok()?,
         started: started.parse().ok()?,

@@ -24,10 +24,12 @@ type Job = Box<dyn FnOnce() -> LocalBoxFuture<'static, ()> + Send>;
 #[boxed]
 async fn run_job(job: Job) -> Result<()> {
     let (done, finished) = oneshot::channel();
-    let thread = std::thread::Builder::new().name("agentcoord-select".into()).spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        drop(done.send(runtime.map(|runtime| runtime.block_on(job()))));
-    });
+    let thread = std::thread::Builder::new()
+        .name("agentcoord-select".into())
+        .spawn(move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            drop(done.send(runtime.map(|runtime| runtime.block_on(job()))));
+        });
     drop(thread.map_err(|error| Error::backend("the thread that selects the engine cannot be started", error))?);
 
     let started = finished.await.map_err(|_| interrupted())?;

@@ -45,7 +45,9 @@ pub(crate) fn join(connection: &Connection) -> Option<Candidacy> {
     let link = connection.with_new_client();
     let thread = std::thread::Builder::new().name("agentcoord-leader".into());
     let candidacy = register(file, |count| thread.spawn(move || candidate(&link, &count)).map(drop));
-    candidacy.inspect_err(|error| tracing::warn!(%error, "the leader thread cannot be started")).ok()
+    candidacy
+        .inspect_err(|error| tracing::warn!(%error, "the leader thread cannot be started"))
+        .ok()
 }
 
 /// Adds a candidacy. The first one starts the thread, which gets the number of candidacies.

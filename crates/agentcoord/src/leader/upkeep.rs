@@ -60,7 +60,14 @@ pub(super) async fn run(link: &Connection, mut members: watch::Receiver<usize>) 
     let (ended, mut ends) = mpsc::unbounded_channel();
     let notifications = link.notifications().subscribe(LEADER);
     let now = Instant::now();
-    let mut leader = Leader { link, watched: HashMap::new(), ended, subscribed: None, prune_at: now, sessions_at: now };
+    let mut leader = Leader {
+        link,
+        watched: HashMap::new(),
+        ended,
+        subscribed: None,
+        prune_at: now,
+        sessions_at: now,
+    };
     let mut first = true;
     loop {
         let pause = leader.check(std::mem::take(&mut first)).await.unwrap_or_else(|error| {
@@ -102,7 +109,10 @@ impl Leader<'_> {
                 self.tidy(&sessions);
             }
         }
-        Ok(self.settle().await?.min(self.sessions_at.saturating_duration_since(Instant::now())))
+        Ok(self
+            .settle()
+            .await?
+            .min(self.sessions_at.saturating_duration_since(Instant::now())))
     }
 
     async fn watch_all(&mut self, sessions: &HashMap<Id, SessionRecord>) {
@@ -110,7 +120,9 @@ impl Leader<'_> {
         let own = own_identity();
         for (session, record) in sessions {
             // The next leader notices the end of this process.
-            let Some(process) = record.process.as_ref().filter(|process| **process != own) else { continue };
+            let Some(process) = record.process.as_ref().filter(|process| **process != own) else {
+                continue;
+            };
             if self.watched.contains_key(session) {
                 continue;
             }
@@ -172,7 +184,14 @@ impl Leader<'_> {
                 let next = Duration::from_millis(lease.min(state.next_calendar - state.clock.wall));
                 return Ok(next.min(SAFETY));
             }
-            self.link.run(&Actor::System, Tick { most: limits::WORK_PER_STEP as u64 }).await?;
+            self.link
+                .run(
+                    &Actor::System,
+                    Tick {
+                        most: limits::WORK_PER_STEP as u64,
+                    },
+                )
+                .await?;
         }
         Ok(BREATH)
     }

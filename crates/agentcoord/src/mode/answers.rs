@@ -36,7 +36,9 @@ impl Decision<'_> {
             Question::Close => self.close().await,
             Question::CopyRest => match self.copy_rest.take() {
                 Some(copy_rest) => copy_rest.await,
-                None => Err(Error::unavailable("this backend switch has no copy of the state to complete")),
+                None => Err(Error::unavailable(
+                    "this backend switch has no copy of the state to complete",
+                )),
             },
             Question::Open => self.open().await,
         }
@@ -62,10 +64,21 @@ impl Decision<'_> {
     }
 
     async fn found(&mut self, epoch: Epoch) -> Result<()> {
-        let run = self.server.as_ref().map(|server| server.run_id.clone()).unwrap_or_default();
+        let run = self
+            .server
+            .as_ref()
+            .map(|server| server.run_id.clone())
+            .unwrap_or_default();
         let own = self.known.host.to_string();
-        let owner = if self.known.engines == Engines::Redis { SHARED } else { &own };
-        let wanted = Meta { run, ..Meta::new(epoch, &self.known.new_instance, "1", owner) };
+        let owner = if self.known.engines == Engines::Redis {
+            SHARED
+        } else {
+            &own
+        };
+        let wanted = Meta {
+            run,
+            ..Meta::new(epoch, &self.known.new_instance, "1", owner)
+        };
         let (url, name) = (self.host.url()?, self.host.namespace().name());
         let meta = agentcoord_redis::found(&url, name, &wanted, Deadlines::default()).await?;
         failpoint::reached("mode/founded");
@@ -90,10 +103,19 @@ impl Decision<'_> {
     async fn raise(&mut self, epoch: Epoch, owner: Option<&Id>) -> Result<()> {
         let (url, name, server, meta) = self.found_meta()?;
         let owner = owner.map_or_else(|| SHARED.to_owned(), Id::to_string);
-        let wanted = Meta { epoch, owner, run: server.run_id.clone(), ..meta.clone() };
+        let wanted = Meta {
+            epoch,
+            owner,
+            run: server.run_id.clone(),
+            ..meta.clone()
+        };
         // Others wait while the files are completed.
         let is_urgent = matches!(self.goal, Goal::Protect(_));
-        let limits = if is_urgent { self.host.deadlines() } else { Deadlines::default() };
+        let limits = if is_urgent {
+            self.host.deadlines()
+        } else {
+            Deadlines::default()
+        };
         let meta = agentcoord_redis::raise(&url, name, meta, &wanted, limits).await?;
         self.note_meta(meta);
         Ok(())
@@ -143,7 +165,13 @@ impl Decision<'_> {
         let reason =
             format!("changes {first} to {last} are lost, because neither the journals nor Redis have all of them");
         tracing::warn!(epoch = %row.epoch, reason, "using the local file store without some changes");
-        let note = Entry::new(by, "engine_switch", format!("redis to files, epoch {}", row.epoch), reason).encode()?;
+        let note = Entry::new(
+            by,
+            "engine_switch",
+            format!("redis to files, epoch {}", row.epoch),
+            reason,
+        )
+        .encode()?;
         self.known.row = Some(self.lock.install(found, &self.host.clock().read(), &note)?.row);
         Ok(())
     }
@@ -160,7 +188,11 @@ impl Decision<'_> {
     async fn held_by_redis(&mut self) -> Result<Option<Snapshot>> {
         let (host, row) = (self.host, self.row()?);
         let server = host.primary().await?;
-        let Some(meta) = server.meta.as_ref().filter(|meta| Some(&meta.instance) == row.instance.as_ref()) else {
+        let Some(meta) = server
+            .meta
+            .as_ref()
+            .filter(|meta| Some(&meta.instance) == row.instance.as_ref())
+        else {
             return Ok(None);
         };
         let (url, name, limits) = (host.url()?, host.namespace().name(), host.deadlines_of_pages());
@@ -168,17 +200,28 @@ impl Decision<'_> {
             // An attempt that was interrupted has raised the epoch already.
             meta.clone()
         } else if row.owner.is_some() {
-            let wanted = Meta { epoch: row.epoch, run: server.run_id.clone(), ..meta.clone() };
+            let wanted = Meta {
+                epoch: row.epoch,
+                run: server.run_id.clone(),
+                ..meta.clone()
+            };
             agentcoord_redis::raise(&url, name, meta, &wanted, limits).await?
         } else {
             // Other state directories would go on in a raised epoch, so the namespace is closed.
-            let closing = Meta { epoch: row.epoch, ..meta.clone() };
+            let closing = Meta {
+                epoch: row.epoch,
+                ..meta.clone()
+            };
             agentcoord_redis::close(&url, name, &closing, row.attempt, limits).await?
         };
         let snapshot = agentcoord_redis::read_snapshot(&url, name, &fenced.generation, limits).await?;
         // If another process has raised the epoch further, or has flushed the data, the snapshot cannot be trusted.
-        let is_whole =
-            fenced.epoch == row.epoch && host.primary().await? == ServerInfo { meta: Some(fenced), ..server };
+        let is_whole = fenced.epoch == row.epoch
+            && host.primary().await?
+                == ServerInfo {
+                    meta: Some(fenced),
+                    ..server
+                };
         if !is_whole {
             return Err(errors::changed("Redis"));
         }
@@ -187,17 +230,32 @@ impl Decision<'_> {
 
     /// Returns the last change that this host knows of when it takes over from Redis, else 0.
     fn known_changes(&self) -> Result<Csn> {
-        let Some(epoch) = self.row()?.epoch_taken_over() else { return Ok(Csn(0)) };
+        let Some(epoch) = self.row()?.epoch_taken_over() else {
+            return Ok(Csn(0));
+        };
         let journals = journal::read_all(self.host.namespace(), epoch)?;
         Ok(journals.last().max(self.host.namespace().csn()?))
     }
 
     /// Returns the meta record that Redis must have after a failback.
     fn copied(&self) -> Result<Meta> {
-        let (row, Goal::UseRedis(_, generation)) = (self.row()?, &self.goal) else { return Err(mode_is_gone()) };
-        let (instance, run) = (row.instance.as_ref(), self.server.as_ref().map(|server| server.run_id.clone()));
-        let meta = Meta::new(row.epoch, instance.ok_or_else(mode_is_gone)?, generation.to_string(), owner_of(row));
-        Ok(Meta { run: run.unwrap_or_default(), ..meta })
+        let (row, Goal::UseRedis(_, generation)) = (self.row()?, &self.goal) else {
+            return Err(mode_is_gone());
+        };
+        let (instance, run) = (
+            row.instance.as_ref(),
+            self.server.as_ref().map(|server| server.run_id.clone()),
+        );
+        let meta = Meta::new(
+            row.epoch,
+            instance.ok_or_else(mode_is_gone)?,
+            generation.to_string(),
+            owner_of(row),
+        );
+        Ok(Meta {
+            run: run.unwrap_or_default(),
+            ..meta
+        })
     }
 
     async fn close(&mut self) -> Result<()> {
@@ -216,7 +274,9 @@ impl Decision<'_> {
         let (url, name, wanted) = (self.host.url()?, self.host.namespace().name(), self.copied()?);
         let opened = agentcoord_redis::reopen(&url, name, &wanted, self.row()?.attempt, self.host.deadlines()).await?;
         if opened != wanted {
-            return Err(Error::unavailable("the namespace in Redis was changed or flushed in the meantime"));
+            return Err(Error::unavailable(
+                "the namespace in Redis was changed or flushed in the meantime",
+            ));
         }
         failpoint::reached("failback/opened");
         Ok(())
@@ -227,6 +287,16 @@ impl Decision<'_> {
 fn note(row: &ModeRow) -> Result<String> {
     let context = format!("redis to files, epoch {}", row.epoch);
     let why = row.reason.as_deref().unwrap_or("Redis was not reachable");
-    let who = row.reported_by.as_deref().filter(|who| reporting_process(who).is_none()).unwrap_or("system");
-    Entry::new(who, "engine_switch", context, format!("{why}; {{carried}} changes came from journals")).encode()
+    let who = row
+        .reported_by
+        .as_deref()
+        .filter(|who| reporting_process(who).is_none())
+        .unwrap_or("system");
+    Entry::new(
+        who,
+        "engine_switch",
+        context,
+        format!("{why}; {{carried}} changes came from journals"),
+    )
+    .encode()
 }

@@ -15,7 +15,10 @@ pub(crate) fn not_ours(host: &Host) -> Error {
         host.shown_url(),
         host.namespace().name()
     );
-    Error::Refused { policy: "foreign_namespace", reason }
+    Error::Refused {
+        policy: "foreign_namespace",
+        reason,
+    }
 }
 
 /// Returns the error while it is not known yet whether an outage lasts.
@@ -27,5 +30,8 @@ pub(super) fn unconfirmed(row: &Option<ModeRow>, error: Error) -> Error {
             "this workspace uses Redis, which is not reachable ({why}); agentcoord waits to see whether the outage lasts"
         ),
     };
-    Error::Unavailable { reason, source: Some(error.into()) }
+    Error::Unavailable {
+        reason,
+        source: Some(error.into()),
+    }
 }

@@ -47,12 +47,18 @@ pub(crate) async fn selected(host: &Host) -> Result<ModeRow> {
 #[boxed]
 pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
     let goal = Goal::CheckRedis(row.epoch);
-    let known = Known { row: Some(row.clone()), ..known(host, Some(row))? };
+    let known = Known {
+        row: Some(row.clone()),
+        ..known(host, Some(row))?
+    };
     // Redis may take long to answer. Other processes need not wait for that, so the first probe is made without the
     // lock.
     let (probed, server) = probe(host, &goal, &known).await?;
     let probed_at = Instant::now();
-    let known = Known { redis: Some(probed), ..known };
+    let known = Known {
+        redis: Some(probed),
+        ..known
+    };
     if decide(&goal, &known) == Next::Serve {
         host.detector().clear(row.epoch);
         return Ok(row.clone());
@@ -100,7 +106,12 @@ pub(crate) async fn reach_with_copy(
     goal: Goal,
     copy_rest: BoxFuture<'_, Result<()>>,
 ) -> Result<ModeRow> {
-    Decision { copy_rest: Some(copy_rest), ..Decision::begin(host, lock, goal)? }.run().await
+    Decision {
+        copy_rest: Some(copy_rest),
+        ..Decision::begin(host, lock, goal)?
+    }
+    .run()
+    .await
 }
 
 /// Returns whether the state of the files may replace what Redis has.
@@ -115,7 +126,10 @@ pub(crate) fn age(epoch: Epoch) -> Duration {
 
 /// Returns the seconds since 2025.
 fn seconds() -> u64 {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or(Duration::ZERO).as_secs();
+    let now = SystemTime::now()
+        .duration_since(SystemTime::UNIX_EPOCH)
+        .unwrap_or(Duration::ZERO)
+        .as_secs();
     now.saturating_sub(FIRST_EPOCH)
 }
 
@@ -177,9 +191,21 @@ impl<'a> Decision<'a> {
     fn begin(host: &'a Host, lock: &'a ModeLock, goal: Goal) -> Result<Self> {
         let row = lock.publish()?;
         let has_database = row.is_some() || lock.row()?.is_some();
-        let known = Known { has_database, ..known(host, row.as_ref())? };
+        let known = Known {
+            has_database,
+            ..known(host, row.as_ref())?
+        };
         let known = Known { row, ..known };
-        Ok(Self { host, lock, goal, known, server: None, gap: None, failure: None, copy_rest: None })
+        Ok(Self {
+            host,
+            lock,
+            goal,
+            known,
+            server: None,
+            gap: None,
+            failure: None,
+            copy_rest: None,
+        })
     }
 
     #[boxed]
@@ -255,7 +281,10 @@ async fn probe(host: &Host, goal: &Goal, known: &Known) -> Result<(Probed, Resul
             ProbeResult::Unusable(error) => return Err(error),
             // No failover is under way that could explain it.
             ProbeResult::Replica(error) if known.row.is_none() => {
-                return Err(Error::Refused { policy: "redis_replica", reason: reason_of(&error) });
+                return Err(Error::Refused {
+                    policy: "redis_replica",
+                    reason: reason_of(&error),
+                });
             }
             ProbeResult::Away(error) | ProbeResult::Replica(error) => error,
         };

@@ -13,7 +13,10 @@ pub(super) fn refused(host: &Host, goal: &Goal, refusal: Refusal, cause: Option<
         Refusal::Failed => return cause.unwrap_or_else(mode_is_gone),
         Refusal::Away(reason) if matches!(goal, Goal::CheckRedis(_)) => {
             let reason = format!("{reason}; files do not take over, because other hosts may use this Redis");
-            return Error::Unavailable { reason, source: cause.map(Into::into) };
+            return Error::Unavailable {
+                reason,
+                source: cause.map(Into::into),
+            };
         }
         Refusal::Away(reason) => return cause.unwrap_or_else(|| Error::unavailable(reason)),
         Refusal::OwnedElsewhere => return clones::owned_elsewhere(host, "another state directory"),

@@ -160,18 +160,30 @@ impl SessionBuilder {
         // With a state directory, no home is needed.
         let home = self.state_home.as_deref().or(self.state_dir.as_deref());
         let Workspace { root, state_dir, .. } = Workspace::discover(&self.dir, home)?;
-        Ok(Config { root, state_dir: self.state_dir.clone().unwrap_or(state_dir), ..self.config.clone() })
+        Ok(Config {
+            root,
+            state_dir: self.state_dir.clone().unwrap_or(state_dir),
+            ..self.config.clone()
+        })
     }
 
     async fn open(self) -> Result<CoordinationClient> {
         let cwd = real(&self.dir).map_err(|e| {
-            Error::invalid("dir", self.dir.display().to_string(), format!("a directory that exists ({e})"))
+            Error::invalid(
+                "dir",
+                self.dir.display().to_string(),
+                format!("a directory that exists ({e})"),
+            )
         })?;
         let connection = match self.connection.clone() {
             // Votes would count without the signatures that the caller has asked for.
             Some(connection) if self.config.approvers.is_some() && connection.config().approvers.is_none() => {
                 let allowed = "those of the connection: set them in its `Config`";
-                return Err(Error::invalid("approvers", "set beside a connection without any", allowed));
+                return Err(Error::invalid(
+                    "approvers",
+                    "set beside a connection without any",
+                    allowed,
+                ));
             }
             Some(connection) => connection,
             None => Connection::open(self.config()?, Style::LongRunning).await?,
@@ -204,8 +216,17 @@ impl SessionBuilder {
         let actor = Actor::Session(registered.session.clone());
         let (told, standing) = watch::channel(Standing::Live);
         let heartbeat = HeartbeatThread::start(&connection, &registered.session, told, session_lock)?;
-        let session = Session { actor, registered, standing, heartbeat, cwd: cwd.into() };
-        Ok(CoordinationClient { connection, session: Arc::new(session) })
+        let session = Session {
+            actor,
+            registered,
+            standing,
+            heartbeat,
+            cwd: cwd.into(),
+        };
+        Ok(CoordinationClient {
+            connection,
+            session: Arc::new(session),
+        })
     }
 }
 

@@ -39,7 +39,11 @@ impl HeartbeatThread {
         session_lock: Option<SessionLock>,
     ) -> Result<Self> {
         let (orders, inbox) = mpsc::unbounded_channel();
-        let keeper = Keeper { link: connection.sibling(), actor: Actor::Session(session.clone()), standing };
+        let keeper = Keeper {
+            link: connection.sibling(),
+            actor: Actor::Session(session.clone()),
+            standing,
+        };
         let topic = end_of(session.as_str(), connection.client());
         let candidacy = leader::join(connection);
         std::thread::Builder::new()
@@ -137,7 +141,10 @@ impl Keeper {
             if let Err(error) = self.link.subscribe_to_tickets().await {
                 tracing::debug!(%error, "no notification of the session's end; the next heartbeat detects it");
             }
-            self.link.keep_up(&self.actor, Heartbeat { progress: false }).await.map(drop)
+            self.link
+                .keep_up(&self.actor, Heartbeat { progress: false })
+                .await
+                .map(drop)
         };
         tokio::pin!(answer);
         tokio::select! {
@@ -150,7 +157,8 @@ impl Keeper {
 
     /// Publishes the standing of the session if it has changed.
     fn set_standing(&self, now: Standing) {
-        self.standing.send_if_modified(|known| std::mem::replace(known, now) != now);
+        self.standing
+            .send_if_modified(|known| std::mem::replace(known, now) != now);
     }
 
     /// Ends the session. When that fails, another [`CoordinationClient::close`](super::CoordinationClient::close) tries

@@ -120,7 +120,12 @@ impl CoordinationClient {
     /// # Errors
     /// `Stale` when the session has ended.
     pub async fn working_on(&self, what: impl Into<String> + Send) -> Result<()> {
-        self.run(UpdateAgent { working_on: Some(what.into()), ..UpdateAgent::default() }).await.map(drop)
+        self.run(UpdateAgent {
+            working_on: Some(what.into()),
+            ..UpdateAgent::default()
+        })
+        .await
+        .map(drop)
     }
 
     /// Announces work without progress calls for `duration`: the agent does not count as stuck meanwhile.
@@ -128,7 +133,12 @@ impl CoordinationClient {
     /// # Errors
     /// `Stale` when the session has ended.
     pub async fn busy_for(&self, duration: Duration) -> Result<()> {
-        self.run(UpdateAgent { busy_for: Some(millis(duration)), ..UpdateAgent::default() }).await.map(drop)
+        self.run(UpdateAgent {
+            busy_for: Some(millis(duration)),
+            ..UpdateAgent::default()
+        })
+        .await
+        .map(drop)
     }
 
     /// Logs a decision. Returns its position in the log.
@@ -161,7 +171,12 @@ impl CoordinationClient {
     }
 
     pub(crate) fn lost_session(&self) -> Error {
-        Error::Stale { noun: Noun::Session, id: self.session_id().to_string(), owner: None, current: None }
+        Error::Stale {
+            noun: Noun::Session,
+            id: self.session_id().to_string(),
+            owner: None,
+            current: None,
+        }
     }
 
     pub(crate) fn actor(&self) -> &Actor {
@@ -174,12 +189,18 @@ impl CoordinationClient {
 
     /// Returns a client that writes only until a lock has ended; see [`Connection::under`].
     pub(crate) fn under(&self, lock: Token) -> Self {
-        Self { connection: self.connection.under(lock), session: Arc::clone(&self.session) }
+        Self {
+            connection: self.connection.under(lock),
+            session: Arc::clone(&self.session),
+        }
     }
 
     /// Returns a client that waits for an unreachable engine without limit; see [`Connection::waiting_until`].
     pub(crate) fn patient(&self) -> Self {
-        Self { connection: self.connection.waiting_until(None), session: Arc::clone(&self.session) }
+        Self {
+            connection: self.connection.waiting_until(None),
+            session: Arc::clone(&self.session),
+        }
     }
 
     /// Ends the session, for all clones, and waits for that: its locks are released, and its tasks return to the queue.

@@ -36,7 +36,10 @@ impl CoordinationClient {
     /// # Errors
     /// `Unavailable`.
     pub async fn tasks(&self) -> Result<Vec<Task>> {
-        let filter = TaskFilter { limit: TASKS, ..TaskFilter::default() };
+        let filter = TaskFilter {
+            limit: TASKS,
+            ..TaskFilter::default()
+        };
         Ok(self.store().await?.tasks().list(&filter).await?.items)
     }
 

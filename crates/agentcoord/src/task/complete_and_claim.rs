@@ -57,8 +57,15 @@ impl Task {
     }
 
     fn next(&self, outcome: Result<Outcome>, tags: impl Tags) -> CompleteAndClaimBuilder<'_> {
-        let claim = ClaimTask { wait: Some(0), ..ClaimTask::new(tags.into_list()) };
-        CompleteAndClaimBuilder { task: self, outcome, claim }
+        let claim = ClaimTask {
+            wait: Some(0),
+            ..ClaimTask::new(tags.into_list())
+        };
+        CompleteAndClaimBuilder {
+            task: self,
+            outcome,
+            claim,
+        }
     }
 }
 
@@ -87,10 +94,16 @@ impl<'a> IntoFuture for CompleteAndClaimBuilder<'a> {
             match task.ending(&outcome?)? {
                 None => task.release().await?,
                 Some(end) => {
-                    let next = NextTasks { lease: claim.lease, ..NextTasks::new(claim.tags.clone(), 1) };
+                    let next = NextTasks {
+                        lease: claim.lease,
+                        ..NextTasks::new(claim.tags.clone(), 1)
+                    };
                     let deadline = claim.wait.map(|wait| Instant::now() + Duration::from_millis(wait));
                     let connection = client.connection().waiting_until(deadline);
-                    let turn = TurnTasks { ends: vec![end], claim: Some(next) };
+                    let turn = TurnTasks {
+                        ends: vec![end],
+                        claim: Some(next),
+                    };
                     let (ends, mut claims) = connection.turn(client.actor(), turn).await?;
                     // A turn claims nothing when its only end is refused.
                     ends.into_iter().collect::<Result<Vec<_>, _>>()?;

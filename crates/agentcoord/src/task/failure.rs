@@ -29,7 +29,10 @@ pub struct Failure {
 
 impl Failure {
     fn new(reason: impl Display, policy: RetryPolicy) -> Self {
-        Self { reason: line(&reason.to_string()), policy }
+        Self {
+            reason: line(&reason.to_string()),
+            policy,
+        }
     }
 
     /// Creates a failure that another attempt may fix: the task is tried again while it has attempts left.
@@ -51,7 +54,10 @@ impl Failure {
     }
 
     pub(crate) fn panicked(panic: &(dyn Any + Send)) -> Self {
-        let said = panic.downcast_ref::<&str>().copied().or_else(|| panic.downcast_ref::<String>().map(String::as_str));
+        let said = panic
+            .downcast_ref::<&str>()
+            .copied()
+            .or_else(|| panic.downcast_ref::<String>().map(String::as_str));
         Self::retry(format!("panicked: {}", said.unwrap_or("no message")))
     }
 
@@ -99,7 +105,9 @@ fn line(text: &str) -> String {
     if clean.is_empty() {
         return "no reason was given".to_owned();
     }
-    let end = (0..=clean.len().min(limits::NOTE_BYTES)).rev().find(|at| clean.is_char_boundary(*at));
+    let end = (0..=clean.len().min(limits::NOTE_BYTES))
+        .rev()
+        .find(|at| clean.is_char_boundary(*at));
     clean[..end.unwrap_or(0)].to_owned()
 }
 

@@ -39,7 +39,10 @@ impl CoordinationClient {
     /// used before for another task.
     pub async fn create_task(&self, task: impl Into<NewTask> + Send) -> Result<CreatedTask> {
         let created = self.create_tasks(vec![task.into()]).await?;
-        created.into_iter().next().ok_or_else(|| Error::unavailable("the engine answered no task"))
+        created
+            .into_iter()
+            .next()
+            .ok_or_else(|| Error::unavailable("the engine answered no task"))
     }
 
     /// Creates any number of tasks, in order. As many as possible are created in one step, and each step is atomic. The
@@ -68,7 +71,12 @@ impl CoordinationClient {
     /// # Errors
     /// `NotFound`; `WrongState` when the task has ended.
     pub async fn cancel_task(&self, id: &str, reason: Option<String>) -> Result<()> {
-        self.run(CancelTask { key: id.to_owned(), reason }).await.map(drop)
+        self.run(CancelTask {
+            key: id.to_owned(),
+            reason,
+        })
+        .await
+        .map(drop)
     }
 
     /// Completes a task that no agent has begun, because its work was done elsewhere.
@@ -76,7 +84,12 @@ impl CoordinationClient {
     /// # Errors
     /// `NotFound`; `WrongState` when an agent has begun it, or when it has ended.
     pub async fn settle_task(&self, id: &str, note: Option<String>) -> Result<()> {
-        self.run(SettleTask { key: id.to_owned(), note }).await.map(drop)
+        self.run(SettleTask {
+            key: id.to_owned(),
+            note,
+        })
+        .await
+        .map(drop)
     }
 
     /// Puts a failed, cancelled or dead task back into the queue with a full set of attempts. Returns its new state.
@@ -90,7 +103,10 @@ impl CoordinationClient {
     /// Describes a claim for the best task that carries any of the tags: `"backend"`, `["backend", "docs"]`, or `[]`
     /// for any task. Awaiting it returns at once, unless [`wait`](ClaimBuilder::wait) is set.
     pub fn claim_task(&self, tags: impl Tags) -> ClaimBuilder<'_> {
-        let body = ClaimTask { wait: Some(0), ..ClaimTask::new(tags.into_list()) };
+        let body = ClaimTask {
+            wait: Some(0),
+            ..ClaimTask::new(tags.into_list())
+        };
         ClaimBuilder { client: self, body }
     }
 
@@ -101,7 +117,11 @@ impl CoordinationClient {
     /// `NotFound`; `Held` when another agent has it; `WrongState` when it is not pending; `Refused` when it requires a
     /// capability that the agent lacks.
     pub async fn claim_task_by_id(&self, id: &str) -> Result<Task> {
-        let body = ClaimTask { id: Some(id.to_owned()), wait: Some(0), ..ClaimTask::new(Vec::new()) };
+        let body = ClaimTask {
+            id: Some(id.to_owned()),
+            wait: Some(0),
+            ..ClaimTask::new(Vec::new())
+        };
         let claimed = claim(self, body).await?;
         claimed.ok_or_else(|| Error::unavailable("the engine answered no task"))
     }
@@ -163,7 +183,14 @@ impl Task {
     /// Reads the task of a claim. A task that cannot be read is put back.
     pub(crate) async fn read(client: CoordinationClient, claimed: Claimed) -> Result<Self> {
         let detail = claimed.read().await?;
-        Ok(Self { claim: ClaimRef { claimed_task: None, ..claimed.keep() }, client, detail })
+        Ok(Self {
+            claim: ClaimRef {
+                claimed_task: None,
+                ..claimed.keep()
+            },
+            client,
+            detail,
+        })
     }
 
     /// Returns the short id, which other agents and commands can use too.
@@ -214,7 +241,10 @@ impl Task {
     /// `AGENTCOORD_OWNER`.
     #[must_use]
     pub fn owner(&self) -> Owner {
-        Owner { session: self.client.session_id().clone(), lane: Lane::of_claim(&self.claim.key, self.claim.token) }
+        Owner {
+            session: self.client.session_id().clone(),
+            lane: Lane::of_claim(&self.claim.key, self.claim.token),
+        }
     }
 
     /// Returns the number of this attempt, from 1.
@@ -256,7 +286,9 @@ impl Task {
     fn lease(&self) -> Duration {
         let task = &self.detail.task;
         let bounds = task.claimed_at.zip(task.deadline_at);
-        bounds.map_or(Duration::MAX, |(from, to)| Duration::from_millis(to.saturating_sub(from)))
+        bounds.map_or(Duration::MAX, |(from, to)| {
+            Duration::from_millis(to.saturating_sub(from))
+        })
     }
 
     /// Resolves when the claim is over. `known` is its remaining time, if that need not be asked.
@@ -294,7 +326,9 @@ impl Task {
         if now.token != Some(self.claim.token) {
             return Ok(None);
         }
-        let Some(deadline) = now.deadline else { return Ok(Some(Duration::MAX)) };
+        let Some(deadline) = now.deadline else {
+            return Ok(Some(Duration::MAX));
+        };
         let (_, clock) = store.now().await?;
         let left = deadline.saturating_sub(clock.now);
         // The lease clock counts whole milliseconds.
@@ -319,7 +353,12 @@ impl Task {
     /// # Errors
     /// `Stale` when another agent has the task now; so for all methods below.
     pub async fn start(&self) -> Result<()> {
-        self.change(StartTask { key: self.key(), token: self.token() }).await.map(drop)
+        self.change(StartTask {
+            key: self.key(),
+            token: self.token(),
+        })
+        .await
+        .map(drop)
     }
 
     /// Reports progress, so that the agent does not count as stuck.
@@ -327,7 +366,12 @@ impl Task {
     /// # Errors
     /// `Stale`.
     pub async fn progress(&self, note: impl Into<String> + Send, percent: Option<u8>) -> Result<()> {
-        let body = ProgressTask { key: self.key(), token: self.token(), note: Some(note.into()), percent };
+        let body = ProgressTask {
+            key: self.key(),
+            token: self.token(),
+            note: Some(note.into()),
+            percent,
+        };
         self.change(body).await.map(drop)
     }
 
@@ -336,7 +380,13 @@ impl Task {
     /// # Errors
     /// `Stale`.
     pub async fn extend(&self, lease: Duration) -> Result<()> {
-        self.change(ExtendTask { key: self.key(), token: self.token(), lease: millis(lease) }).await.map(drop)
+        self.change(ExtendTask {
+            key: self.key(),
+            token: self.token(),
+            lease: millis(lease),
+        })
+        .await
+        .map(drop)
     }
 
     /// Completes the task with a result; `()` is none.
@@ -375,7 +425,13 @@ impl Task {
         let task = &self.detail.task;
         let agent = task.name.as_deref().unwrap_or_default();
         let audit = Entry::dead_letter(agent, &task.key, &task.title, failure.reason()).encode()?;
-        Ok(Some(FailTask::new(self.key(), self.token(), failure.reason().to_owned(), retry, audit)))
+        Ok(Some(FailTask::new(
+            self.key(),
+            self.token(),
+            failure.reason().to_owned(),
+            retry,
+            audit,
+        )))
     }
 
     /// Puts the task back to its place in the queue.
@@ -383,6 +439,11 @@ impl Task {
     /// # Errors
     /// `Stale`, and then nothing was written.
     pub async fn release(&self) -> Result<()> {
-        self.change(ReleaseTask { key: self.key(), token: self.token() }).await.map(drop)
+        self.change(ReleaseTask {
+            key: self.key(),
+            token: self.token(),
+        })
+        .await
+        .map(drop)
     }
 }

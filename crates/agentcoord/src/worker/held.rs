@@ -13,7 +13,10 @@ pub(super) struct Held {
 
 impl Held {
     pub(super) fn new(task: Task) -> Self {
-        Self { task: Arc::new(task), is_settled: AtomicBool::new(false) }
+        Self {
+            task: Arc::new(task),
+            is_settled: AtomicBool::new(false),
+        }
     }
 
     pub(super) fn settle(&self) {

@@ -179,9 +179,26 @@ impl Worker {
 
     #[boxed]
     async fn run_slots(self, handler: Handler) -> Result<Worked> {
-        let Self { client, claim, concurrency, most, until_empty, on_failure, until, release } = self;
+        let Self {
+            client,
+            claim,
+            concurrency,
+            most,
+            until_empty,
+            on_failure,
+            until,
+            release,
+        } = self;
         let (phase, phases) = watch::channel(Phase::Claiming);
-        let shared = Arc::new(Shared::new(client.clone(), claim, most, until_empty, on_failure, phases, handler));
+        let shared = Arc::new(Shared::new(
+            client.clone(),
+            claim,
+            most,
+            until_empty,
+            on_failure,
+            phases,
+            handler,
+        ));
         let mut slots = JoinSet::new();
         for _ in 0..concurrency {
             slots.spawn(Arc::clone(&shared).work());

@@ -113,7 +113,13 @@ impl Shared {
     pub(super) fn worked(&self) -> Worked {
         let [completed, retried, failed, released, lost] =
             [0, 1, 2, 3, 4].map(|n: usize| self.endings[n].load(Ordering::Relaxed));
-        Worked { completed, retried, failed, released, lost }
+        Worked {
+            completed,
+            retried,
+            failed,
+            released,
+            lost,
+        }
     }
 
     async fn until(&self, phase: Phase) {
@@ -135,7 +141,11 @@ impl Shared {
         let count = |n| (n < self.most).then_some(n + 1);
         let is_claiming = *self.phases.borrow() == Phase::Claiming;
         // Counted before the claim, because other slots claim at the same time.
-        let is_mine = is_claiming && self.claims.fetch_update(Ordering::Relaxed, Ordering::Relaxed, count).is_ok();
+        let is_mine = is_claiming
+            && self
+                .claims
+                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, count)
+                .is_ok();
         is_mine.then(|| ClaimPermit(Some(&self.claims)))
     }
 
@@ -150,7 +160,11 @@ impl Shared {
         let rested = *self.rested.lock();
         let left = rested.map_or(Duration::ZERO, |at| at.saturating_duration_since(Instant::now()));
         // The engine counts whole milliseconds.
-        Some(if left.is_zero() { 0 } else { (millis(left) + 1).min(limits::DURATION) })
+        Some(if left.is_zero() {
+            0
+        } else {
+            (millis(left) + 1).min(limits::DURATION)
+        })
     }
 
     /// Returns the next task, or none when this slot is done.
@@ -185,7 +199,9 @@ impl Shared {
         if is_lost {
             return Ok((Ending::Lost, next));
         }
-        let Err(failure) = outcome else { return Ok((Ending::Completed, next)) };
+        let Err(failure) = outcome else {
+            return Ok((Ending::Completed, next));
+        };
         let reason = failure.reason();
         if failure.policy() == RetryPolicy::PutBack {
             // A task that is put back keeps no reason in its record.
@@ -198,7 +214,14 @@ impl Shared {
             *rested = (*rested).max(Instant::now().checked_add(pause));
         }
         (self.on_failure)(task, reason, pause);
-        Ok((if pause.is_some() { Ending::Retried } else { Ending::Failed }, next))
+        Ok((
+            if pause.is_some() {
+                Ending::Retried
+            } else {
+                Ending::Failed
+            },
+            next,
+        ))
     }
 
     /// Ends a task. Claims the next one in the same round trip if one is ready and the worker may claim it. Returns
@@ -211,14 +234,20 @@ impl Shared {
         // The engine would refuse a whole turn for one invalid end.
         end.validate()?;
         let permit = self.permit();
-        let part = Part { end, takes_next: permit.is_some(), held: Arc::clone(held) };
+        let part = Part {
+            end,
+            takes_next: permit.is_some(),
+            held: Arc::clone(held),
+        };
         let (ended, claimed) = self.turns.end(part).await?;
         let is_lost = match ended {
             Ok(_) => false,
             Err(Refusal::Stale { .. }) => true,
             Err(refusal) => return Err(refusal.into()),
         };
-        let (Some(permit), Some(claimed)) = (permit, claimed) else { return Ok((is_lost, None)) };
+        let (Some(permit), Some(claimed)) = (permit, claimed) else {
+            return Ok((is_lost, None));
+        };
         match Task::read(self.client.clone(), claimed).await {
             Ok(next) => {
                 permit.used();

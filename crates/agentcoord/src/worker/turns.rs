@@ -55,7 +55,12 @@ struct Queue {
 
 impl Turns {
     pub(super) fn new(client: CoordinationClient, tags: Vec<String>, lease: Option<u64>) -> Self {
-        Self { client, tags, lease, queue: Mutex::default() }
+        Self {
+            client,
+            tags,
+            lease,
+            queue: Mutex::default(),
+        }
     }
 
     /// Ends a task, and claims the next one if the slot takes it.
@@ -87,7 +92,12 @@ impl Turns {
     }
 
     fn turn(self: &Arc<Self>, part: Part, takes_others: bool) -> Turn {
-        Turn { turns: Arc::clone(self), parts: vec![part], others: Vec::new(), takes_others }
+        Turn {
+            turns: Arc::clone(self),
+            parts: vec![part],
+            others: Vec::new(),
+            takes_others,
+        }
     }
 }
 
@@ -106,10 +116,14 @@ impl Turn {
     fn take_others(&mut self) {
         let mut bytes: usize = self.parts.iter().map(|part| part.end.result_bytes()).sum();
         let mut queue = self.turns.queue.lock();
-        let fit = queue.waiting.iter().take(limits::TURN - self.parts.len()).take_while(|(part, _)| {
-            bytes += part.end.result_bytes();
-            bytes <= limits::BLOB_BYTES
-        });
+        let fit = queue
+            .waiting
+            .iter()
+            .take(limits::TURN - self.parts.len())
+            .take_while(|(part, _)| {
+                bytes += part.end.result_bytes();
+                bytes <= limits::BLOB_BYTES
+            });
         let fit = fit.count();
         for (part, slot) in queue.waiting.drain(..fit) {
             self.parts.push(part);
@@ -124,11 +138,19 @@ impl Turn {
             tokio::task::yield_now().await;
             self.take_others();
         }
-        let Turns { client, tags, lease, .. } = &*self.turns;
+        let Turns {
+            client, tags, lease, ..
+        } = &*self.turns;
         let ends = self.parts.iter().map(|part| part.end.clone()).collect();
         let most = self.parts.iter().filter(|part| part.takes_next).count();
-        let claim = (most > 0).then(|| NextTasks { lease: *lease, ..NextTasks::new(tags.clone(), most) });
-        let turned = client.connection().turn(client.actor(), TurnTasks { ends, claim }).await;
+        let claim = (most > 0).then(|| NextTasks {
+            lease: *lease,
+            ..NextTasks::new(tags.clone(), most)
+        });
+        let turned = client
+            .connection()
+            .turn(client.actor(), TurnTasks { ends, claim })
+            .await;
         let (parts, others) = (std::mem::take(&mut self.parts), std::mem::take(&mut self.others));
         let (ends, claims) = match turned {
             Ok(turned) => turned,
@@ -136,7 +158,8 @@ impl Turn {
                 for (part, slot) in parts.into_iter().skip(1).zip(others) {
                     if let Error::OutcomeUnknown { request, .. } = error {
                         // The connection settles the turn in the background.
-                        slot.send(Word::Answer(Err(Error::OutcomeUnknown { request, source: None }))).ok();
+                        slot.send(Word::Answer(Err(Error::OutcomeUnknown { request, source: None })))
+                            .ok();
                     } else {
                         // One end may be the reason, so each of the others goes alone.
                         self.turns.queue.lock().calls += 1;
@@ -153,7 +176,9 @@ impl Turn {
             part.held.settle();
             (ended, if part.takes_next { claims.next() } else { None })
         });
-        let own = answers.next().ok_or_else(|| Error::unavailable("the engine answered no end"));
+        let own = answers
+            .next()
+            .ok_or_else(|| Error::unavailable("the engine answered no end"));
         for (other, answer) in others.into_iter().zip(answers) {
             other.send(Word::Answer(Ok(answer))).ok();
         }
@@ -166,7 +191,11 @@ impl Drop for Turn {
         let (part, slot) = {
             let mut queue = self.turns.queue.lock();
             queue.calls -= 1;
-            let next = if queue.calls < CALLS { queue.waiting.pop_front() } else { None };
+            let next = if queue.calls < CALLS {
+                queue.waiting.pop_front()
+            } else {
+                None
+            };
             let Some(next) = next else { return };
             queue.calls += 1;
             next

@@ -22,7 +22,12 @@ async fn vote(client: &CoordinationClient, id: &str, name: &str, ballot: Ballot)
 
 async fn requester_that_restarts_attaches_again_by_id(place: &Place) {
     let first = place.session("agent").await.unwrap();
-    let id = first.request_approval("deployment", "ship 2.0").await.unwrap().id().to_owned();
+    let id = first
+        .request_approval("deployment", "ship 2.0")
+        .await
+        .unwrap()
+        .id()
+        .to_owned();
     first.close().await.unwrap();
     let second = place.session("agent").await.unwrap();
     let approval = second.approval(&id);
@@ -33,11 +38,21 @@ async fn requester_that_restarts_attaches_again_by_id(place: &Place) {
 
 async fn requester_that_restarts_attaches_again_by_key(place: &Place) {
     let first = place.session("agent").await.unwrap();
-    let id = first.request_approval("deployment", "ship 2.0").key("2.0").await.unwrap().id().to_owned();
+    let id = first
+        .request_approval("deployment", "ship 2.0")
+        .key("2.0")
+        .await
+        .unwrap()
+        .id()
+        .to_owned();
     // The first session has not ended for the engine, so the second one gets another name.
     let second = place.session("agent").await.unwrap();
     assert_ne!(first.name(), second.name());
-    let approval = second.request_approval("deployment", "ship 2.0").key("2.0").await.unwrap();
+    let approval = second
+        .request_approval("deployment", "ship 2.0")
+        .key("2.0")
+        .await
+        .unwrap();
     assert_eq!(approval.id(), id);
     vote(&second, &id, "ada", Ballot::approve()).await;
     assert_eq!(approval.decision().await.unwrap(), Decision::Approved);
@@ -50,7 +65,16 @@ async fn verdict_is_for_the_requester_only(place: &Place) {
     let approval = one.request_approval("deployment", "ship 2.0").await.unwrap();
     vote(&two, approval.id(), "ada", Ballot::approve()).await;
     let stranger = two.approval(approval.id()).decision().await;
-    assert!(matches!(stranger, Err(Error::Refused { policy: "not_requester", .. })), "{stranger:?}");
+    assert!(
+        matches!(
+            stranger,
+            Err(Error::Refused {
+                policy: "not_requester",
+                ..
+            })
+        ),
+        "{stranger:?}"
+    );
     assert_eq!(approval.decision().await.unwrap(), Decision::Approved);
     one.close().await.unwrap();
     two.close().await.unwrap();
@@ -61,7 +85,11 @@ async fn each_end_is_told_apart(place: &Place) {
     let rejected = agent.request_approval("deployment", "one").await.unwrap();
     vote(&agent, rejected.id(), "ada", Ballot::reject("no")).await;
     assert_eq!(rejected.decision().await.unwrap(), Decision::Rejected);
-    let expired = agent.request_approval("deployment", "two").expires_in(Duration::from_millis(50)).await.unwrap();
+    let expired = agent
+        .request_approval("deployment", "two")
+        .expires_in(Duration::from_millis(50))
+        .await
+        .unwrap();
     assert_eq!(expired.decision().await.unwrap(), Decision::Expired);
     let cancelled = agent.request_approval("deployment", "three").await.unwrap();
     let watch = agent.approval(cancelled.id());
@@ -86,7 +114,11 @@ async fn restart_of_the_server_keeps_waiting_approvals() {
     let mut server = RedisServer::start_with("redis-server", &["--appendfsync", "always"]);
     let place = Place::on(&server.url());
     let agent = place.session("agent").patience(Duration::from_secs(20)).await.unwrap();
-    let approval = agent.request_approval("deployment", "ship 2.0").diff("+ a line").await.unwrap();
+    let approval = agent
+        .request_approval("deployment", "ship 2.0")
+        .diff("+ a line")
+        .await
+        .unwrap();
     let before = approval.look().await.unwrap();
     let id = approval.id().to_owned();
     let waiting = tokio::spawn(async move { approval.decision().await });

@@ -34,7 +34,11 @@ async fn mailbox_gives_each_message_once_and_marks_it_read_when_the_next_is_aske
         }
         drop(mailbox);
         let page = bob.inbox(10).await.unwrap();
-        assert_eq!(page.items.len(), 1, "the last one was given, but nothing was asked for after it");
+        assert_eq!(
+            page.items.len(),
+            1,
+            "the last one was given, but nothing was asked for after it"
+        );
         bob.mark_read(&page).await.unwrap();
         assert!(bob.inbox(10).await.unwrap().items.is_empty());
         ada.close().await.unwrap();
@@ -59,7 +63,10 @@ async fn message_wakes_the_mailboxes_of_its_addressee_and_of_the_role() {
                 tokio::task::yield_now().await;
             }
             ada.post_thread("two", "second").to(to).await.unwrap();
-            let heard = tokio::time::timeout(SOON, waiting).await.expect("woken before the slow look").unwrap();
+            let heard = tokio::time::timeout(SOON, waiting)
+                .await
+                .expect("woken before the slow look")
+                .unwrap();
             assert_eq!(heard, ("first".to_owned(), "second".to_owned()));
             bob.mark_read(&bob.inbox(9).await.unwrap()).await.unwrap();
         }
@@ -80,7 +87,10 @@ async fn thread_is_followed_from_any_message_on() {
             (second, feed.next().await.unwrap().content)
         });
         ada.reply(&thread, "three").await.unwrap();
-        let heard = tokio::time::timeout(SOON, waiting).await.expect("woken before the slow look").unwrap();
+        let heard = tokio::time::timeout(SOON, waiting)
+            .await
+            .expect("woken before the slow look")
+            .unwrap();
         assert_eq!(heard, ("two".to_owned(), "three".to_owned()));
         ada.close().await.unwrap();
         bob.close().await.unwrap();
@@ -94,7 +104,12 @@ async fn mailbox_is_a_stream() {
     for text in ["one", "two", "three"] {
         ada.post_thread("count", text).to("@bob").await.unwrap();
     }
-    let texts: Vec<String> = bob.mailbox().take(3).map(|mail| mail.unwrap().message.content).collect().await;
+    let texts: Vec<String> = bob
+        .mailbox()
+        .take(3)
+        .map(|mail| mail.unwrap().message.content)
+        .collect()
+        .await;
     assert_eq!(texts, ["one", "two", "three"]);
     ada.close().await.unwrap();
     bob.close().await.unwrap();

@@ -25,13 +25,24 @@ impl Process {
     /// Starts a process and waits until it has its session.
     pub(crate) fn start(place: &Place, name: &str, ttl: Duration) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["child::locks_and_releases_as_it_is_told", "--exact", "--nocapture", "--test-threads=1"]);
-        command.env(NAME, name).env(STATE, place.dir.path()).env(TTL, ttl.as_millis().to_string());
+        command.args([
+            "child::locks_and_releases_as_it_is_told",
+            "--exact",
+            "--nocapture",
+            "--test-threads=1",
+        ]);
+        command
+            .env(NAME, name)
+            .env(STATE, place.dir.path())
+            .env(TTL, ttl.as_millis().to_string());
         if let Some(url) = &place.redis_url {
             command.env(REDIS, url);
         }
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (orders, answers) = (child.stdin.take().unwrap(), BufReader::new(child.stdout.take().unwrap()));
+        let (orders, answers) = (
+            child.stdin.take().unwrap(),
+            BufReader::new(child.stdout.take().unwrap()),
+        );
         let mut process = Self { child, orders, answers };
         assert_eq!(process.answer(), "ready");
         process
@@ -91,8 +102,11 @@ async fn locks_and_releases_as_it_is_told() {
     };
     let dir = std::path::PathBuf::from(value(STATE).unwrap());
     let ttl = Duration::from_millis(value(TTL).unwrap().parse().unwrap());
-    let mut session =
-        CoordinationClient::session(name).role("Engineer").dir(&dir).state_dir(dir.join("state")).ttl(ttl);
+    let mut session = CoordinationClient::session(name)
+        .role("Engineer")
+        .dir(&dir)
+        .state_dir(dir.join("state"))
+        .ttl(ttl);
     session = match value(REDIS) {
         Some(url) => session.redis_url(url),
         None => session.backend(BackendChoice::Files),

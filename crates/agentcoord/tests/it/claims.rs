@@ -8,7 +8,10 @@ use agentcoord_testkit::PATIENCE;
 
 use crate::place::Place;
 
-on_both_engines!(claimed_task_is_told_as_it_is_stored, waited_for_task_is_told_as_it_is_stored);
+on_both_engines!(
+    claimed_task_is_told_as_it_is_stored,
+    waited_for_task_is_told_as_it_is_stored
+);
 
 fn rich(title: &str) -> NewTask {
     NewTask {
@@ -16,7 +19,11 @@ fn rich(title: &str) -> NewTask {
         description: Some("in many words".to_owned()),
         payload: Some("{\"path\":\"src/main.rs\"}".to_owned()),
         lease: Some(60_000),
-        backoff: Some(Backoff { first: 1, most: 1, jitter: 0 }),
+        backoff: Some(Backoff {
+            first: 1,
+            most: 1,
+            jitter: 0,
+        }),
         ..NewTask::titled(title)
     }
 }
@@ -37,7 +44,10 @@ async fn claimed_task_is_told_as_it_is_stored(place: &Place) {
     let first = session.create_task(rich("first")).await.unwrap().key;
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
     assert_is_stored(&session, &task).await;
-    let dependent = NewTask { depends_on: vec![first], ..rich("second") };
+    let dependent = NewTask {
+        depends_on: vec![first],
+        ..rich("second")
+    };
     session.create_task(dependent).await.unwrap();
     let next = task.complete_and_claim((), ["a"]).await.unwrap().unwrap();
     assert_is_stored(&session, &next).await;
@@ -53,7 +63,10 @@ async fn claimed_task_is_told_as_it_is_stored(place: &Place) {
 }
 
 async fn waited_for_task_is_told_as_it_is_stored(place: &Place) {
-    let (lead, worker) = (place.session("lead").await.unwrap(), place.session("worker").await.unwrap());
+    let (lead, worker) = (
+        place.session("lead").await.unwrap(),
+        place.session("worker").await.unwrap(),
+    );
     let waiting = async { worker.claim_task(["a"]).wait(PATIENCE).await.unwrap().unwrap() };
     let giving = async {
         while lead.store().await.unwrap().now().await.unwrap().0.task_waiters == 0 {

@@ -23,11 +23,25 @@ on_both_engines!(
 );
 
 async fn create(client: &CoordinationClient, title: &str, tag: &str) -> String {
-    client.create_task(NewTask { tags: vec![tag.to_owned()], ..NewTask::titled(title) }).await.unwrap().key
+    client
+        .create_task(NewTask {
+            tags: vec![tag.to_owned()],
+            ..NewTask::titled(title)
+        })
+        .await
+        .unwrap()
+        .key
 }
 
 async fn find(client: &CoordinationClient, key: &str) -> Task {
-    client.store().await.unwrap().tasks().find(&IdPrefix::parse("id", key).unwrap()).await.unwrap()
+    client
+        .store()
+        .await
+        .unwrap()
+        .tasks()
+        .find(&IdPrefix::parse("id", key).unwrap())
+        .await
+        .unwrap()
 }
 
 async fn end_of_a_task_brings_the_next_one(place: &Place) {
@@ -36,18 +50,35 @@ async fn end_of_a_task_brings_the_next_one(place: &Place) {
     create(&session, "other", "b").await;
     let second = create(&session, "second", "a").await;
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
-    let next = task.complete_and_claim(Some("7".to_owned()), ["a"]).await.unwrap().unwrap();
+    let next = task
+        .complete_and_claim(Some("7".to_owned()), ["a"])
+        .await
+        .unwrap()
+        .unwrap();
     assert_eq!((next.id(), next.title()), (second.as_str(), "second"));
     assert_eq!(find(&session, &first).await.status, TaskStatus::Completed);
-    let again = next.fail_and_claim(Failure::put_back("not now"), "a").await.unwrap().expect("it is back in the queue");
+    let again = next
+        .fail_and_claim(Failure::put_back("not now"), "a")
+        .await
+        .unwrap()
+        .expect("it is back in the queue");
     assert_eq!((again.id(), again.attempt()), (next.id(), 1));
-    assert!(again.fail_and_claim(Failure::fatal("no luck"), "a").await.unwrap().is_none());
+    assert!(
+        again
+            .fail_and_claim(Failure::fatal("no luck"), "a")
+            .await
+            .unwrap()
+            .is_none()
+    );
     assert_eq!(find(&session, &second).await.status, TaskStatus::Failed);
     session.close().await.unwrap();
 }
 
 async fn end_of_a_task_waits_for_the_next_one(place: &Place) {
-    let (lead, session) = (place.session("lead").await.unwrap(), place.session("worker").await.unwrap());
+    let (lead, session) = (
+        place.session("lead").await.unwrap(),
+        place.session("worker").await.unwrap(),
+    );
     create(&lead, "first", "a").await;
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
     let waiting = tokio::spawn(async move { task.complete_and_claim((), ["a"]).wait(PATIENCE).await });
@@ -58,10 +89,18 @@ async fn end_of_a_task_waits_for_the_next_one(place: &Place) {
 }
 
 async fn stale_end_claims_nothing(place: &Place) {
-    let (lead, session) = (place.session("lead").await.unwrap(), place.session("worker").await.unwrap());
+    let (lead, session) = (
+        place.session("lead").await.unwrap(),
+        place.session("worker").await.unwrap(),
+    );
     let first = create(&lead, "first", "a").await;
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
-    lead.run(agentcoord::core::task::CancelTask { key: first, reason: None }).await.unwrap();
+    lead.run(agentcoord::core::task::CancelTask {
+        key: first,
+        reason: None,
+    })
+    .await
+    .unwrap();
     let second = create(&lead, "second", "a").await;
     let refused = task.complete_and_claim((), ["a"]).await;
     assert!(matches!(refused, Err(Error::Stale { .. })), "{refused:?}");
@@ -71,7 +110,10 @@ async fn stale_end_claims_nothing(place: &Place) {
 }
 
 async fn dropped_wait_for_the_next_task_has_ended_the_first(place: &Place) {
-    let (lead, session) = (place.session("lead").await.unwrap(), place.session("worker").await.unwrap());
+    let (lead, session) = (
+        place.session("lead").await.unwrap(),
+        place.session("worker").await.unwrap(),
+    );
     let first = create(&lead, "first", "a").await;
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
     let waited = tokio::time::timeout(
@@ -88,7 +130,10 @@ async fn dropped_wait_for_the_next_task_has_ended_the_first(place: &Place) {
 }
 
 async fn end_dropped_at_once_happens_all_the_same_and_claims_nothing(place: &Place) {
-    let (lead, session) = (place.session("lead").await.unwrap(), place.session("worker").await.unwrap());
+    let (lead, session) = (
+        place.session("lead").await.unwrap(),
+        place.session("worker").await.unwrap(),
+    );
     let mut first = create(&lead, "first", "a").await;
     let mut task = session.claim_task(["a"]).await.unwrap().unwrap();
     let second = loop {
@@ -105,7 +150,10 @@ async fn end_dropped_at_once_happens_all_the_same_and_claims_nothing(place: &Pla
     session.close().await.unwrap();
     assert_eq!(find(&lead, &first).await.status, TaskStatus::Completed);
     let second = find(&lead, &second).await;
-    assert_eq!((second.status, second.attempt, second.crashes), (TaskStatus::Pending, 0, 0));
+    assert_eq!(
+        (second.status, second.attempt, second.crashes),
+        (TaskStatus::Pending, 0, 0)
+    );
     lead.close().await.unwrap();
 }
 
@@ -115,7 +163,12 @@ async fn end_under_a_lock_that_has_ended_does_not_happen_when_it_is_repeated() {
     let proxy = FaultProxy::start(server.port());
     let place = Place::on(&server.url());
     let lead = place.session("lead").await.unwrap();
-    let session = place.session("worker").redis_url(proxy.url()).patience(PATIENCE).await.unwrap();
+    let session = place
+        .session("worker")
+        .redis_url(proxy.url())
+        .patience(PATIENCE)
+        .await
+        .unwrap();
     let first = create(&lead, "first", "a").await;
     let lock = session.lock_file("a").await.unwrap();
     let task = session.claim_task(["a"]).await.unwrap().unwrap().under(&lock);
@@ -125,8 +178,15 @@ async fn end_under_a_lock_that_has_ended_does_not_happen_when_it_is_repeated() {
         () = async { while proxy.held() == 0 { tokio::task::yield_now().await } } => {}
     }
     let path = lock.paths()[0].clone();
-    let revoke = RevokeLock { path, reason: "urgent".to_owned(), audit: "{}".to_owned() };
-    lead.connection().run(&Actor::Human("grace".to_owned()), revoke).await.unwrap();
+    let revoke = RevokeLock {
+        path,
+        reason: "urgent".to_owned(),
+        audit: "{}".to_owned(),
+    };
+    lead.connection()
+        .run(&Actor::Human("grace".to_owned()), revoke)
+        .await
+        .unwrap();
     proxy.release_requests();
     session.close().await.unwrap();
     assert_eq!(find(&lead, &first).await.status, TaskStatus::Pending);

@@ -41,7 +41,11 @@ async fn new_workspace_without_redis_uses_files_and_stays_there_when_redis_comes
     assert!(one.connection().opened().await.unwrap().serving.degraded);
     server.restart();
     let two = place.session("two").await.unwrap();
-    assert_eq!(engine(&two).await, EngineKind::Files, "everybody is where the workspace is");
+    assert_eq!(
+        engine(&two).await,
+        EngineKind::Files,
+        "everybody is where the workspace is"
+    );
     let held = one.lock_file("a").await.unwrap();
     let refused = two.lock_file("a").await;
     assert!(matches!(refused, Err(Error::Held { .. })));
@@ -58,7 +62,10 @@ async fn redis_alone_is_not_replaced_behind_its_back() {
     let one = place.session("one").patience(Duration::from_millis(200)).await.unwrap();
     server.kill9();
     let refused = one.lock_file("a").await;
-    assert!(matches!(refused, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. })), "{refused:?}");
+    assert!(
+        matches!(refused, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. })),
+        "{refused:?}"
+    );
     let refused = place.session("two").patience(Duration::from_millis(200)).await;
     assert!(
         matches!(&refused, Err(Error::Unavailable { reason, .. }) if reason.contains("files do not take over")),
@@ -97,9 +104,16 @@ async fn tokens_do_not_go_back_when_redis_alone_loses_everything() {
     let two = place.session("two").await.unwrap();
     let after = two.lock_file("a").await.unwrap();
     assert!(after.token() > before);
-    assert!(first_audit_entry(&two).await.contains("without the data of this workspace"));
+    assert!(
+        first_audit_entry(&two)
+            .await
+            .contains("without the data of this workspace")
+    );
     let refused = one.lock_file("c").await;
-    assert!(matches!(refused, Err(Error::Stale { .. })), "the session went with the data: {refused:?}");
+    assert!(
+        matches!(refused, Err(Error::Stale { .. })),
+        "the session went with the data: {refused:?}"
+    );
     after.release().await.unwrap();
     two.close().await.unwrap();
 }
@@ -110,7 +124,16 @@ async fn second_state_directory_is_refused() {
     let (one, two) = (Place::on(&server.url()), Place::on(&server.url()));
     let owner = one.session("one").namespace("shop").await.unwrap();
     let refused = two.session("two").namespace("shop").await;
-    assert!(matches!(refused, Err(Error::Refused { policy: "second_host", .. })), "{refused:?}");
+    assert!(
+        matches!(
+            refused,
+            Err(Error::Refused {
+                policy: "second_host",
+                ..
+            })
+        ),
+        "{refused:?}"
+    );
     owner.close().await.unwrap();
 }
 
@@ -143,7 +166,10 @@ async fn switch_carries_everything_there_and_back() {
     let connection = one.connection().clone();
     one.close().await.unwrap();
 
-    for (from, to, entries) in [(EngineKind::Redis, EngineKind::Files, 2), (EngineKind::Files, EngineKind::Redis, 3)] {
+    for (from, to, entries) in [
+        (EngineKind::Redis, EngineKind::Files, 2),
+        (EngineKind::Files, EngineKind::Redis, 3),
+    ] {
         let switched = connection.switch(to, "human:eve").await.unwrap();
         assert_eq!((switched.from, switched.to), (from, to));
         let two = place.session("two").await.unwrap();
@@ -151,12 +177,17 @@ async fn switch_carries_everything_there_and_back() {
         let store = two.store().await.unwrap();
         let detail = store.show(&IdPrefix::parse("id", &key).unwrap()).await.unwrap();
         assert_eq!(detail.description.as_deref(), Some("long text"));
-        let found = Board::find(&store, &IdPrefix::parse("id", &thread).unwrap()).await.unwrap();
+        let found = Board::find(&store, &IdPrefix::parse("id", &thread).unwrap())
+            .await
+            .unwrap();
         assert_eq!(store.messages(&found, 0, 10).await.unwrap()[0].content, "first");
         let log = AuditLog::read(&store, 0, 10).await.unwrap().items;
         assert_eq!(log.len(), entries, "each switch is an entry");
         let last = &log[entries - 1].entry;
-        assert!(last.contains("\"engine_switch\"") && last.contains("\"human:eve\""), "{last}");
+        assert!(
+            last.contains("\"engine_switch\"") && last.contains("\"human:eve\""),
+            "{last}"
+        );
         let lock = two.lock_file("a").await.unwrap();
         assert!(lock.token() > token, "tokens do not go back");
         lock.release().await.unwrap();

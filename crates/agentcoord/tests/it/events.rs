@@ -15,7 +15,10 @@ use crate::place::Place;
 const SOON: Duration = Duration::from_secs(4);
 
 async fn next(stream: &mut EventStream) -> Live {
-    tokio::time::timeout(SOON, stream.next()).await.expect("told before the slow look").unwrap()
+    tokio::time::timeout(SOON, stream.next())
+        .await
+        .expect("told before the slow look")
+        .unwrap()
 }
 
 /// Returns the number of the next item, which must be an event.
@@ -42,7 +45,10 @@ async fn stream_gives_every_event_once_while_many_write() {
             let client = place.session(name).await.unwrap();
             writing.push(tokio::spawn(async move {
                 for number in 0..50 {
-                    client.log_decision("test", format!("{number}"), "because").await.unwrap();
+                    client
+                        .log_decision("test", format!("{number}"), "because")
+                        .await
+                        .unwrap();
                 }
                 client.close().await.unwrap();
             }));
@@ -139,9 +145,20 @@ async fn cursor_older_than_the_log_gets_a_gap() {
     let mut redis = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
     let keys: Vec<String> = redis::cmd("KEYS").arg("*:events").query(&mut redis).unwrap();
     let minimum = format!("{}-0", end - 2);
-    redis::cmd("XTRIM").arg(&keys[0]).arg("MINID").arg(minimum).exec(&mut redis).unwrap();
+    redis::cmd("XTRIM")
+        .arg(&keys[0])
+        .arg("MINID")
+        .arg(minimum)
+        .exec(&mut redis)
+        .unwrap();
     let mut stream = ada.connection().events(Some(Csn(2)));
-    assert_eq!(next(&mut stream).await, Live::Gap { from: Csn(3), to: Csn(end - 3) });
+    assert_eq!(
+        next(&mut stream).await,
+        Live::Gap {
+            from: Csn(3),
+            to: Csn(end - 3)
+        }
+    );
     for expected in end - 2..=end {
         assert_eq!(number(&mut stream).await, expected);
     }
@@ -154,7 +171,13 @@ async fn cursor_beyond_the_log_is_told_so() {
     let ada = place.session("ada").await.unwrap();
     let end = last(&ada.store().await.unwrap()).await.0;
     let mut stream = ada.connection().events(Some(Csn(end + 5)));
-    assert_eq!(next(&mut stream).await, Live::Ahead { since: Csn(end + 5), last: Csn(end) });
+    assert_eq!(
+        next(&mut stream).await,
+        Live::Ahead {
+            since: Csn(end + 5),
+            last: Csn(end)
+        }
+    );
     ada.log_decision("test", "x", "y").await.unwrap();
     assert_eq!(number(&mut stream).await, end + 1);
     ada.close().await.unwrap();
@@ -174,9 +197,21 @@ async fn step_through_another_connection_is_heard_on_files() {
         let body = AppendAudit { entry: "{}".to_owned() };
         let (client, request) = (stranger.clone(), RequestNo(number));
         let epoch = store.engine().epoch();
-        store.run(&Op { epoch, client, request, actor: Actor::System, fence: None, body }).await.unwrap();
+        store
+            .run(&Op {
+                epoch,
+                client,
+                request,
+                actor: Actor::System,
+                fence: None,
+                body,
+            })
+            .await
+            .unwrap();
         let event = loop {
-            let Live::Event(event) = next(&mut stream).await else { panic!("no event") };
+            let Live::Event(event) = next(&mut stream).await else {
+                panic!("no event")
+            };
             // The leader of the session writes events of its own, such as seals.
             if event.client == stranger {
                 break event;
@@ -193,7 +228,9 @@ async fn stream_of_a_client_begins_with_its_call() {
     let client = place.session("ada").await.unwrap();
     let mut events = client.events(None).await.unwrap();
     client.log_decision("test", "the first", "because").await.unwrap();
-    let Live::Event(event) = events.next().await.unwrap() else { panic!("no event") };
+    let Live::Event(event) = events.next().await.unwrap() else {
+        panic!("no event")
+    };
     assert_eq!(event.verb, "audit/append");
     client.close().await.unwrap();
 }

@@ -104,8 +104,14 @@ fn shell_agent(name: &str, process: Option<agentcoord::core::agent::ProcessIdent
 }
 
 async fn acquire(connection: &Connection, as_who: &Registered, path: &str, wait: Option<u64>) -> Acquire {
-    let body = AcquireLock { wait, ..AcquireLock::new(vec![LockPath::parse(path).unwrap()]) };
-    connection.acquire(&Actor::Session(as_who.session.clone()), body).await.unwrap()
+    let body = AcquireLock {
+        wait,
+        ..AcquireLock::new(vec![LockPath::parse(path).unwrap()])
+    };
+    connection
+        .acquire(&Actor::Session(as_who.session.clone()), body)
+        .await
+        .unwrap()
 }
 
 async fn command_ends_the_dead_that_are_in_its_way(place: &Place) {
@@ -114,10 +120,19 @@ async fn command_ends_the_dead_that_are_in_its_way(place: &Place) {
     assert_eq!(two.ask("lock b"), "held");
     let connection = command(place).await;
     let ann = connection.run(&Actor::System, shell_agent("ann", None)).await.unwrap();
-    assert!(matches!(acquire(&connection, &ann, "a", Some(0)).await, Acquire::Contended { .. }));
+    assert!(matches!(
+        acquire(&connection, &ann, "a", Some(0)).await,
+        Acquire::Contended { .. }
+    ));
     drop((one, two));
-    assert!(matches!(acquire(&connection, &ann, "a", Some(0)).await, Acquire::Granted(_)));
-    assert!(matches!(acquire(&connection, &ann, "b", Some(5_000)).await, Acquire::Granted(_)));
+    assert!(matches!(
+        acquire(&connection, &ann, "a", Some(0)).await,
+        Acquire::Granted(_)
+    ));
+    assert!(matches!(
+        acquire(&connection, &ann, "b", Some(5_000)).await,
+        Acquire::Granted(_)
+    ));
 }
 
 async fn stopped_holder_loses_its_lock_at_its_time_and_writes_nothing_later(place: &Place) {
@@ -142,8 +157,14 @@ async fn process_with_another_start_time_is_another_process(place: &Place) {
         [("dead", reused), ("alive", process::own_identity())].map(|(name, it)| shell_agent(name, Some(it)));
     let dead = connection.run(&Actor::System, dead).await.unwrap();
     let alive = connection.run(&Actor::System, alive).await.unwrap();
-    assert!(matches!(acquire(&connection, &dead, "a", Some(0)).await, Acquire::Granted(_)));
-    assert!(matches!(acquire(&connection, &alive, "b", Some(0)).await, Acquire::Granted(_)));
+    assert!(matches!(
+        acquire(&connection, &dead, "a", Some(0)).await,
+        Acquire::Granted(_)
+    ));
+    assert!(matches!(
+        acquire(&connection, &alive, "b", Some(0)).await,
+        Acquire::Granted(_)
+    ));
     let waiter = place.session("waiter").await.unwrap();
     taken(&waiter, "a").await.release().await.unwrap();
     let refused = waiter.lock_file("b").await;
@@ -156,10 +177,16 @@ async fn shell_agent_ends_with_the_process_it_is_bound_to(place: &Place) {
     let waiter = place.session("waiter").await.unwrap();
     let connection = command(place).await;
     // First registered, then bound to a process.
-    let shell = connection.run(&Actor::System, shell_agent("shell", None)).await.unwrap();
+    let shell = connection
+        .run(&Actor::System, shell_agent("shell", None))
+        .await
+        .unwrap();
     let bound = shell_agent("shell", process::of(host.id()));
     assert!(connection.run(&Actor::System, bound).await.unwrap().resumed);
-    assert!(matches!(acquire(&connection, &shell, "a", Some(0)).await, Acquire::Granted(_)));
+    assert!(matches!(
+        acquire(&connection, &shell, "a", Some(0)).await,
+        Acquire::Granted(_)
+    ));
     let refused = waiter.lock_file("a").await;
     assert!(matches!(refused, Err(Error::Held { .. })), "{refused:?}");
     let waiting = waiter.lock_file("a").wait(PATIENCE).into_future();
@@ -183,7 +210,10 @@ async fn process_that_cannot_be_seen_is_known_by_its_lock(place: &Place) {
     locked.lock().unwrap();
     for (body, path) in [(ended, "a"), (alive, "b"), (unknown, "c")] {
         let registered = connection.run(&Actor::System, body).await.unwrap();
-        assert!(matches!(acquire(&connection, &registered, path, Some(0)).await, Acquire::Granted(_)));
+        assert!(matches!(
+            acquire(&connection, &registered, path, Some(0)).await,
+            Acquire::Granted(_)
+        ));
     }
     let waiter = place.session("waiter").await.unwrap();
     taken(&waiter, "a").await.release().await.unwrap();
@@ -198,8 +228,10 @@ async fn process_that_cannot_be_seen_is_known_by_its_lock(place: &Place) {
 
 async fn agent_that_hangs_is_stuck_and_one_with_a_long_job_is_not(place: &Place) {
     let ttl = Duration::from_secs(4);
-    let (hangs, works) =
-        (place.session("hangs").ttl(ttl).await.unwrap(), place.session("works").ttl(ttl).await.unwrap());
+    let (hangs, works) = (
+        place.session("hangs").ttl(ttl).await.unwrap(),
+        place.session("works").ttl(ttl).await.unwrap(),
+    );
     works.busy_for(LONG).await.unwrap();
     let held = hangs.lock_file("a").await.unwrap();
     // Neither session sends a request for longer than its time to live. Their background threads keep them alive.
@@ -209,7 +241,10 @@ async fn agent_that_hangs_is_stuck_and_one_with_a_long_job_is_not(place: &Place)
     let suspects = store.hung(threshold).await.unwrap();
     let told: Vec<_> = suspects.iter().map(|s| (s.agent.name.as_str(), s.verdict)).collect();
     assert_eq!(told, [("hangs", Suspicion::Stuck)], "{suspects:?}");
-    assert_eq!(AgentRegistry::find(&store, "works").await.unwrap().state, AgentState::Busy);
+    assert_eq!(
+        AgentRegistry::find(&store, "works").await.unwrap().state,
+        AgentState::Busy
+    );
     held.release().await.unwrap();
     hangs.close().await.unwrap();
     works.close().await.unwrap();
@@ -221,25 +256,43 @@ async fn leader_deletes_records_beyond_the_limit(place: &Place) {
     let registered = shell.run(&Actor::System, shell_agent("agent", None)).await.unwrap();
     let agent = Actor::Session(registered.session);
     for number in 0..100 {
-        shell.run(&agent, CreateTasks::new(vec![NewTask::titled(format!("task {number}"))])).await.unwrap();
-        let claim = ClaimTask { wait: Some(0), ..ClaimTask::new(Vec::new()) };
+        shell
+            .run(
+                &agent,
+                CreateTasks::new(vec![NewTask::titled(format!("task {number}"))]),
+            )
+            .await
+            .unwrap();
+        let claim = ClaimTask {
+            wait: Some(0),
+            ..ClaimTask::new(Vec::new())
+        };
         let task = shell.claim_and_read(&agent, claim).await.unwrap().unwrap().task;
         let (id, token) = (task.id.clone(), task.token.unwrap());
-        shell.run(&agent, CompleteTask::new(task.key, id, token, None)).await.unwrap();
+        shell
+            .run(&agent, CompleteTask::new(task.key, id, token, None))
+            .await
+            .unwrap();
     }
     let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
     config.redis_url.clone_from(&place.redis_url);
     config.backend = place.backend;
     config.retention.keep = 3;
     let connection = Connection::open(config, Style::LongRunning).await.unwrap();
-    let session =
-        CoordinationClient::session("next").role("Engineer").dir(place.dir.path()).on(connection).await.unwrap();
+    let session = CoordinationClient::session("next")
+        .role("Engineer")
+        .dir(place.dir.path())
+        .on(connection)
+        .await
+        .unwrap();
     let store = session.store().await.unwrap();
     let forgotten = async {
         while store.now().await.unwrap().0.completed > 3 {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, forgotten).await.expect("the leader deletes more than one portion");
+    tokio::time::timeout(PATIENCE, forgotten)
+        .await
+        .expect("the leader deletes more than one portion");
     session.close().await.unwrap();
 }

@@ -14,8 +14,13 @@ pub(crate) struct Log {
 impl Log {
     pub(crate) fn open() -> Self {
         let (sender, lines) = unbounded_channel();
-        let subscriber = tracing_subscriber::fmt().with_writer(move || Lines(sender.clone())).finish();
-        Self { lines, _logging: tracing::subscriber::set_default(subscriber) }
+        let subscriber = tracing_subscriber::fmt()
+            .with_writer(move || Lines(sender.clone()))
+            .finish();
+        Self {
+            lines,
+            _logging: tracing::subscriber::set_default(subscriber),
+        }
     }
 
     /// Waits for the next line that contains a text.

@@ -29,7 +29,10 @@ async fn count(number: &AtomicU32) {
 }
 
 async fn two_tasks_of_one_client_exclude_each_other(place: &Place) {
-    let (client, number) = (Arc::new(place.session("agent").await.unwrap()), Arc::new(AtomicU32::new(0)));
+    let (client, number) = (
+        Arc::new(place.session("agent").await.unwrap()),
+        Arc::new(AtomicU32::new(0)),
+    );
     let mut tasks = tokio::task::JoinSet::new();
     for _ in 0..8 {
         let (client, number) = (Arc::clone(&client), Arc::clone(&number));
@@ -52,7 +55,10 @@ async fn lock_that_is_taken_through_another_one_passes_it(place: &Place) {
     assert_eq!(inner.token(), outer.token(), "a resource sees one holder");
     outer.release().await.unwrap();
     let refused = client.lock_file("src/a.rs").await;
-    assert!(matches!(refused, Err(Error::Held { .. })), "the inner lock is one of its own: {refused:?}");
+    assert!(
+        matches!(refused, Err(Error::Held { .. })),
+        "the inner lock is one of its own: {refused:?}"
+    );
     inner.release().await.unwrap();
     client.close().await.unwrap();
 }
@@ -84,7 +90,9 @@ async fn locks_of_a_task_end_with_it(place: &Place) {
     let below = place.session(client.name()).parent(task.owner()).await.unwrap();
     let kept = below.lock_file("b").await.unwrap();
     task.complete(()).await.unwrap();
-    tokio::time::timeout(PATIENCE, lock.lost()).await.expect("the lock ends with the claim");
+    tokio::time::timeout(PATIENCE, lock.lost())
+        .await
+        .expect("the lock ends with the claim");
     client.lock_file("a").await.unwrap().release().await.unwrap();
     assert!(matches!(task.lock_file("a").await, Err(Error::Stale { .. })));
     kept.release().await.unwrap();

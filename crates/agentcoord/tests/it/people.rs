@@ -13,7 +13,9 @@ pub(crate) struct People {
 
 impl People {
     pub(crate) fn new() -> Self {
-        Self { dir: tempfile::tempdir().unwrap() }
+        Self {
+            dir: tempfile::tempdir().unwrap(),
+        }
     }
 
     pub(crate) fn key(&self, name: &str) -> PathBuf {
@@ -23,7 +25,10 @@ impl People {
     /// Creates a key pair of a kind, such as `["-t", "ed25519"]`.
     pub(crate) fn make(&self, name: &str, kind: &[&str]) {
         let mut command = Command::new("ssh-keygen");
-        command.args(["-q", "-N", "", "-C", name, "-f"]).arg(self.key(name)).args(kind);
+        command
+            .args(["-q", "-N", "", "-C", name, "-f"])
+            .arg(self.key(name))
+            .args(kind);
         assert!(command.status().unwrap().success(), "ssh-keygen makes {kind:?}");
     }
 
@@ -40,7 +45,10 @@ impl People {
 
     /// Writes the allowed signers, each line from `names and options` and the name of a key, and the revoked keys.
     pub(crate) fn approvers(&self, lines: &[(&str, &str)], revoked: &[&str]) -> Approvers {
-        let lines: String = lines.iter().map(|(who, key)| format!("{who} {}\n", self.public(key))).collect();
+        let lines: String = lines
+            .iter()
+            .map(|(who, key)| format!("{who} {}\n", self.public(key)))
+            .collect();
         let revoked: String = revoked.iter().map(|key| format!("{}\n", self.public(key))).collect();
         Approvers {
             allowed_signers: self.file("allowed_signers", &lines).into(),
@@ -55,7 +63,9 @@ impl People {
 
     pub(crate) fn sign_for(&self, namespace: &str, key: &str, text: &str) -> String {
         let mut command = Command::new("ssh-keygen");
-        command.args(["-q", "-Y", "sign", "-n", namespace, "-f"]).arg(self.key(key));
+        command
+            .args(["-q", "-Y", "sign", "-n", namespace, "-f"])
+            .arg(self.key(key));
         let (made, signature) = speak(&mut command, text);
         assert!(made, "ssh-keygen signs with {key}");
         signature
@@ -68,7 +78,12 @@ impl People {
             .args(["-q", "-Y", "verify", "-n", SIGNATURE_NAMESPACE, "-I", name, "-f"])
             .arg(approvers.allowed_signers.path());
         command.arg("-s").arg(self.file("signature", signature));
-        if let Some(revoked) = approvers.revoked_keys.as_ref().map(KeyList::path).filter(|path| !is_empty(path)) {
+        if let Some(revoked) = approvers
+            .revoked_keys
+            .as_ref()
+            .map(KeyList::path)
+            .filter(|path| !is_empty(path))
+        {
             command.arg("-r").arg(revoked);
         }
         speak(&mut command, text).0
@@ -80,7 +95,10 @@ fn is_empty(path: &Path) -> bool {
 }
 
 fn speak(command: &mut Command, text: &str) -> (bool, String) {
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null());
     let mut child = command.spawn().unwrap();
     child.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();

@@ -16,19 +16,30 @@ pub(crate) struct Place {
 
 impl Place {
     pub(crate) fn files() -> Self {
-        Self { dir: tempfile::tempdir().unwrap(), redis_url: None, backend: BackendChoice::Files, _server: None }
+        Self {
+            dir: tempfile::tempdir().unwrap(),
+            redis_url: None,
+            backend: BackendChoice::Files,
+            _server: None,
+        }
     }
 
     /// Creates a workspace with its own Redis.
     pub(crate) fn redis() -> Self {
         let server = RedisServer::start();
         let url = server.url();
-        Self { _server: Some(server), ..Self::on(&url) }
+        Self {
+            _server: Some(server),
+            ..Self::on(&url)
+        }
     }
 
     /// Creates a workspace on a Redis that several hosts may share.
     pub(crate) fn shared() -> Self {
-        Self { backend: BackendChoice::Redis, ..Self::redis() }
+        Self {
+            backend: BackendChoice::Redis,
+            ..Self::redis()
+        }
     }
 
     pub(crate) fn on(url: &str) -> Self {
@@ -54,7 +65,11 @@ impl Place {
             .dir(self.dir.path())
             .state_dir(self.dir.path().join("state"))
             .backend(self.backend);
-        let builder = if self.backend == BackendChoice::Redis { builder.namespace(SHARED) } else { builder };
+        let builder = if self.backend == BackendChoice::Redis {
+            builder.namespace(SHARED)
+        } else {
+            builder
+        };
         match &self.redis_url {
             Some(url) => builder.redis_url(url),
             None => builder,

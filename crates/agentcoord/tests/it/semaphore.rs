@@ -54,7 +54,14 @@ async fn a_holder_can_wait_for_a_second_permit(place: &Place) {
     let ann = place.session("ann").await.unwrap();
     let semaphore = ann.semaphore("gpu", 2);
     let own = semaphore.acquire().prefer(2).await.unwrap();
-    let others = place.session("ben").await.unwrap().semaphore("gpu", 2).acquire().await.unwrap();
+    let others = place
+        .session("ben")
+        .await
+        .unwrap()
+        .semaphore("gpu", 2)
+        .acquire()
+        .await
+        .unwrap();
 
     for wait in [Duration::ZERO, Duration::from_millis(20)] {
         assert!(matches!(semaphore.acquire().wait(wait).await, Err(Error::Held { .. })));
@@ -94,7 +101,18 @@ async fn a_permit_is_freed_when_its_session_ends(place: &Place) {
     ann.close().await.unwrap();
 
     permit.lost().await;
-    assert_eq!(place.session("ben").await.unwrap().semaphore("gpu", 1).acquire().await.unwrap().slot(), 1);
+    assert_eq!(
+        place
+            .session("ben")
+            .await
+            .unwrap()
+            .semaphore("gpu", 1)
+            .acquire()
+            .await
+            .unwrap()
+            .slot(),
+        1
+    );
 }
 
 #[tokio::test]
@@ -104,6 +122,9 @@ async fn bad_names_and_counts_are_refused() {
 
     for (name, permits) in [("gpu", 0), ("gpu", 65), ("", 1), ("gpu/", 1)] {
         let refused = client.semaphore(name, permits).acquire().await;
-        assert!(matches!(refused, Err(Error::Invalid { .. })), "{name:?} with {permits}: {refused:?}");
+        assert!(
+            matches!(refused, Err(Error::Invalid { .. })),
+            "{name:?} with {permits}: {refused:?}"
+        );
     }
 }

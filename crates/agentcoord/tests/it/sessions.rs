@@ -44,8 +44,11 @@ async fn lock_passes_from_one_session_to_the_next(place: &Place) {
 async fn dropped_wait_leaves_the_queue(place: &Place) {
     let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
     let held = one.lock_file("a").await.unwrap();
-    let waited =
-        tokio::time::timeout(Duration::from_millis(100), two.lock_file("a").wait(PATIENCE).into_future()).await;
+    let waited = tokio::time::timeout(
+        Duration::from_millis(100),
+        two.lock_file("a").wait(PATIENCE).into_future(),
+    )
+    .await;
     assert!(waited.is_err(), "the lock is held");
     two.close().await.unwrap();
     let path = held.paths()[0].clone();
@@ -86,12 +89,17 @@ async fn closing_a_session_passes_its_lock_on(place: &Place) {
 }
 
 async fn waiting_claim_gets_the_task_that_is_created(place: &Place) {
-    let (lead, worker) = (place.session("lead").await.unwrap(), place.session("worker").await.unwrap());
+    let (lead, worker) = (
+        place.session("lead").await.unwrap(),
+        place.session("worker").await.unwrap(),
+    );
     let mut task = NewTask::titled("build it");
     task.tags = vec!["backend".into()];
     task.description = Some("with care".into());
-    let (claimed, created) =
-        tokio::join!(worker.claim_task(["backend"]).wait(PATIENCE).into_future(), lead.create_task(task));
+    let (claimed, created) = tokio::join!(
+        worker.claim_task(["backend"]).wait(PATIENCE).into_future(),
+        lead.create_task(task)
+    );
     let claimed = claimed.unwrap().unwrap();
     assert_eq!(claimed.id(), created.unwrap().key);
     assert_eq!(claimed.detail().description.as_deref(), Some("with care"));
@@ -104,7 +112,10 @@ async fn waiting_claim_gets_the_task_that_is_created(place: &Place) {
 async fn approval_blocks_until_a_person_votes(place: &Place) {
     let agent = place.session("agent").await.unwrap();
     let approval = agent.request_approval("deployment", "ship 2.0").await.unwrap();
-    assert_eq!(approval.decision_within(Duration::ZERO).await.unwrap(), Decision::Pending);
+    assert_eq!(
+        approval.decision_within(Duration::ZERO).await.unwrap(),
+        Decision::Pending
+    );
     let asked = approval.look().await.unwrap();
     let vote = agent.connection().vote("ada", &asked, Ballot::approve());
     let (decision, voted) = tokio::join!(approval.decision(), vote);
@@ -132,7 +143,13 @@ async fn session_lasts_as_long_as_a_guard_of_it(place: &Place) {
     drop(one);
     assert!(matches!(two.lock_file("a").await, Err(Error::Held { .. })));
     drop(held);
-    two.lock_file("a").wait(PATIENCE).await.unwrap().release().await.unwrap();
+    two.lock_file("a")
+        .wait(PATIENCE)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     two.close().await.unwrap();
 }
 
@@ -151,11 +168,19 @@ async fn short_reads_show_the_workspace(place: &Place) {
 async fn revoked_lock_is_lost_and_passes_on(place: &Place) {
     let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
     let held = one.lock_file("a").await.unwrap();
-    let audit = agentcoord::audit::Entry::new("human:ada", "revocation", "lock on a", "it hangs").encode().unwrap();
-    let revoke = RevokeLock { path: held.paths()[0].clone(), reason: "it hangs".to_owned(), audit };
+    let audit = agentcoord::audit::Entry::new("human:ada", "revocation", "lock on a", "it hangs")
+        .encode()
+        .unwrap();
+    let revoke = RevokeLock {
+        path: held.paths()[0].clone(),
+        reason: "it hangs".to_owned(),
+        audit,
+    };
     let human = Actor::Human("ada".into());
-    let (taken, revoked) =
-        tokio::join!(two.lock_file("a").wait(PATIENCE).into_future(), one.connection().run(&human, revoke));
+    let (taken, revoked) = tokio::join!(
+        two.lock_file("a").wait(PATIENCE).into_future(),
+        one.connection().run(&human, revoke)
+    );
     assert_eq!(revoked.unwrap().grants[0].token, held.token());
     held.lost().await;
     assert!(matches!(held.release().await, Err(Error::Stale { .. })));
@@ -167,7 +192,10 @@ async fn revoked_lock_is_lost_and_passes_on(place: &Place) {
 #[test]
 fn blocked_executor_does_not_lose_the_session() {
     let place = Place::files();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap();
     let ttl = Duration::from_secs(4);
     let agent = runtime.block_on(place.session("agent").ttl(ttl).into_future()).unwrap();
     let held = runtime.block_on(agent.lock_file("a").into_future()).unwrap();

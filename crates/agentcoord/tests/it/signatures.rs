@@ -71,14 +71,21 @@ impl Stage {
             signature: ballot.signature,
             audit: "{}".to_owned(),
         };
-        self.agent.connection().run(&Actor::Human(name.to_owned()), body).await.unwrap();
+        self.agent
+            .connection()
+            .run(&Actor::Human(name.to_owned()), body)
+            .await
+            .unwrap();
     }
 
     /// Returns how many refused votes the audit log has for a reason.
     async fn refusals(&self, policy: &str) -> usize {
         let entries = self.agent.store().await.unwrap().read(0, 1_000).await.unwrap().items;
         let told = format!("\"policy\":\"{policy}\"");
-        entries.iter().filter(|e| e.entry.contains("\"vote_refused\"") && e.entry.contains(&told)).count()
+        entries
+            .iter()
+            .filter(|e| e.entry.contains("\"vote_refused\"") && e.entry.contains(&told))
+            .count()
     }
 }
 
@@ -91,7 +98,13 @@ fn refused_as(result: Result<impl std::fmt::Debug, Error>, expected: &str) -> St
 
 async fn signed_votes_of_approvers_decide(place: &Place) {
     let stage = Stage::new(place).await;
-    let approval = stage.agent.request_approval("deployment", "ship 2.0").diff("+ a line").quorum(2).await.unwrap();
+    let approval = stage
+        .agent
+        .request_approval("deployment", "ship 2.0")
+        .diff("+ a line")
+        .quorum(2)
+        .await
+        .unwrap();
     let asked = approval.look().await.unwrap();
     assert_eq!(asked.signed, Some(true), "a client with approvers asks for signatures");
     let connection = stage.agent.connection();
@@ -108,7 +121,10 @@ async fn signed_votes_of_approvers_decide(place: &Place) {
     let approval = stage.agent.request_approval("deployment", "ship 3.0").await.unwrap();
     let asked = approval.look().await.unwrap();
     let no = stage.people.sign("ada", &stage.text(&asked, Verdict::Reject));
-    connection.vote("ada", &asked, Ballot::reject("not today").signed(no)).await.unwrap();
+    connection
+        .vote("ada", &asked, Ballot::reject("not today").signed(no))
+        .await
+        .unwrap();
     assert_eq!(approval.decision().await.unwrap(), Decision::Rejected);
     stage.agent.close().await.unwrap();
 }
@@ -134,7 +150,11 @@ fn table(stage: &Stage, asked: &Approval, other: &Approval) -> Vec<(&'static str
         ("other_purpose", "ada", Some(stage.people.sign_for("git", "ada", &text))),
         ("forged", "ada", sign("ada", &stage.text(other, Verdict::Approve))),
         ("forged", "ada", sign("ada", &stage.text(asked, Verdict::Reject))),
-        ("forged", "ada", sign("ada", &statement("another", asked, Verdict::Approve))),
+        (
+            "forged",
+            "ada",
+            sign("ada", &statement("another", asked, Verdict::Approve)),
+        ),
         ("forged", "ada", with(&|a| a.record.id = other.id.clone())),
         ("forged", "ada", with(&|a| a.record.digest = "0".repeat(64))),
         ("forged", "ada", with(&|a| a.record.expires_at += 1)),
@@ -156,7 +176,10 @@ async fn votes_that_do_not_count_are_refused_where_they_are_cast_and_where_they_
         let asked = approval.look().await.unwrap();
         let (policy, name, signature) = table(&stage, &asked, &other).swap_remove(row);
         let before = stage.refusals(policy).await;
-        let ballot = Ballot { signature, ..Ballot::approve() };
+        let ballot = Ballot {
+            signature,
+            ..Ballot::approve()
+        };
 
         refused_as(connection.vote(name, &asked, ballot.clone()).await, policy);
         assert_eq!(approval.look().await.unwrap(), asked, "row {row}: nothing was cast");
@@ -175,21 +198,46 @@ async fn votes_that_do_not_count_are_refused_where_they_are_cast_and_where_they_
             continue;
         }
         stage.smuggle(name, &asked, ballot).await;
-        assert_eq!(approval.look().await.unwrap().status, ApprovalStatus::Approved, "the store cannot tell");
+        assert_eq!(
+            approval.look().await.unwrap().status,
+            ApprovalStatus::Approved,
+            "the store cannot tell"
+        );
         let reason = refused_as(approval.decision().await, "votes_not_verified");
-        assert!(reason.contains("0 of 1") && reason.contains(&format!("human:{name}")), "row {row}: {reason}");
-        assert_eq!(stage.refusals(policy).await, before + 2, "row {row}: it is audited again");
+        assert!(
+            reason.contains("0 of 1") && reason.contains(&format!("human:{name}")),
+            "row {row}: {reason}"
+        );
+        assert_eq!(
+            stage.refusals(policy).await,
+            before + 2,
+            "row {row}: it is audited again"
+        );
     }
     stage.agent.close().await.unwrap();
 }
 
 async fn one_key_is_one_vote_whatever_the_names(place: &Place) {
     let stage = Stage::new(place).await;
-    let approval = stage.agent.request_approval("deployment", "ship 2.0").quorum(2).await.unwrap();
+    let approval = stage
+        .agent
+        .request_approval("deployment", "ship 2.0")
+        .quorum(2)
+        .await
+        .unwrap();
     let asked = approval.look().await.unwrap();
-    stage.agent.connection().vote("bob", &asked, stage.yes("bob", &asked)).await.unwrap();
+    stage
+        .agent
+        .connection()
+        .vote("bob", &asked, stage.yes("bob", &asked))
+        .await
+        .unwrap();
     let asked = approval.look().await.unwrap();
-    let again = stage.agent.connection().vote("bobby", &asked, stage.yes("bob", &asked)).await;
+    let again = stage
+        .agent
+        .connection()
+        .vote("bobby", &asked, stage.yes("bob", &asked))
+        .await;
     refused_as(again, "already_voted");
     stage.smuggle("bobby", &asked, stage.yes("bob", &asked)).await;
     let reason = refused_as(approval.decision().await, "votes_not_verified");
@@ -204,7 +252,10 @@ async fn requester_does_not_vote_under_another_name(place: &Place) {
     let body = agentcoord::core::approval::RequestApproval::new("deployment", "ship 2.0");
     let request = connection.request_approval(&bob, body).await.unwrap();
     let asked = stage.agent.approval(request.id()).look().await.unwrap();
-    refused_as(connection.vote("bobby", &asked, stage.yes("bob", &asked)).await, "own_request");
+    refused_as(
+        connection.vote("bobby", &asked, stage.yes("bob", &asked)).await,
+        "own_request",
+    );
     stage.smuggle("bobby", &asked, stage.yes("bob", &asked)).await;
     refused_as(connection.verdict(&bob, &request, None).await, "votes_not_verified");
     stage.agent.close().await.unwrap();
@@ -224,16 +275,37 @@ async fn forged_rejection_is_no_rejection(place: &Place) {
 /// Checks that a request with other terms under the same key is refused, and that votes count by the requested terms.
 async fn votes_count_by_what_was_asked_for_and_not_by_what_the_store_says(place: &Place) {
     let stage = Stage::new(place).await;
-    let strict = || stage.agent.request_approval("deployment", "ship 2.0").quorum(2).key("2.0");
+    let strict = || {
+        stage
+            .agent
+            .request_approval("deployment", "ship 2.0")
+            .quorum(2)
+            .key("2.0")
+    };
     let approval = strict().await.unwrap();
     let asked = approval.look().await.unwrap();
-    let lax = stage.agent.request_approval("deployment", "ship 2.0").quorum(1).key("2.0").await;
+    let lax = stage
+        .agent
+        .request_approval("deployment", "ship 2.0")
+        .quorum(1)
+        .key("2.0")
+        .await;
     refused_as(lax, "key_reused");
-    stage.agent.connection().vote("ada", &asked, stage.yes("ada", &asked)).await.unwrap();
+    stage
+        .agent
+        .connection()
+        .vote("ada", &asked, stage.yes("ada", &asked))
+        .await
+        .unwrap();
     // Attaching again, by key or by id, keeps the terms.
     let by_key = strict().await.unwrap();
     assert_eq!(by_key.id(), approval.id());
-    stage.agent.connection().vote("bob", &approval.look().await.unwrap(), stage.yes("bob", &asked)).await.unwrap();
+    stage
+        .agent
+        .connection()
+        .vote("bob", &approval.look().await.unwrap(), stage.yes("bob", &asked))
+        .await
+        .unwrap();
     assert_eq!(by_key.decision().await.unwrap(), Decision::Approved);
     let by_id = stage.agent.approval(approval.id());
     assert_eq!(by_id.decision().await.unwrap(), Decision::ConsumedBefore);
@@ -250,16 +322,28 @@ async fn rewrite(place: &Place, stage: &Stage, key: &str, change: impl FnOnce(&m
             let name = format!("ac:{{{namespace}}}:1:approval:{key}");
             let mut changed = record(::redis::cmd("GET").arg(&name).query(&mut redis).unwrap());
             change(&mut changed);
-            ::redis::cmd("SET").arg(&name).arg(changed.stored().unwrap()).exec(&mut redis).unwrap();
+            ::redis::cmd("SET")
+                .arg(&name)
+                .arg(changed.stored().unwrap())
+                .exec(&mut redis)
+                .unwrap();
         }
         None => {
-            let database = place.dir.path().join(format!("state/namespaces/{namespace}/agentcoord.db"));
+            let database = place
+                .dir
+                .path()
+                .join(format!("state/namespaces/{namespace}/agentcoord.db"));
             let files = rusqlite::Connection::open(database).unwrap();
             let stored = files.query_row("SELECT record FROM approval WHERE key = ?1", [key], |row| row.get(0));
             let mut changed = record(stored.unwrap());
             change(&mut changed);
             let bytes = changed.stored().unwrap();
-            files.execute("UPDATE approval SET record = ?2 WHERE key = ?1", rusqlite::params![key, bytes]).unwrap();
+            files
+                .execute(
+                    "UPDATE approval SET record = ?2 WHERE key = ?1",
+                    rusqlite::params![key, bytes],
+                )
+                .unwrap();
         }
     }
 }
@@ -276,12 +360,24 @@ async fn rewritten_record_in_the_store_is_refused(place: &Place) {
             a.votes.push(bob);
         }),
         ("0 of 2", |a| a.expires_at += 1),
-        ("0 of 2", |a| a.votes.iter_mut().for_each(|vote| vote.by = "human:bob".to_owned())),
+        ("0 of 2", |a| {
+            a.votes.iter_mut().for_each(|vote| vote.by = "human:bob".to_owned())
+        }),
     ];
     for (counted, change) in changes {
-        let approval = stage.agent.request_approval("deployment", "ship 2.0").quorum(2).await.unwrap();
+        let approval = stage
+            .agent
+            .request_approval("deployment", "ship 2.0")
+            .quorum(2)
+            .await
+            .unwrap();
         let asked = approval.look().await.unwrap();
-        stage.agent.connection().vote("ada", &asked, stage.yes("ada", &asked)).await.unwrap();
+        stage
+            .agent
+            .connection()
+            .vote("ada", &asked, stage.yes("ada", &asked))
+            .await
+            .unwrap();
         rewrite(place, &stage, approval.id(), |record| {
             change(record);
             record.status = ApprovalStatus::Approved;
@@ -293,7 +389,12 @@ async fn rewritten_record_in_the_store_is_refused(place: &Place) {
     // A requester that no longer knows its terms still detects a record that does not match its digest.
     let changes: [Change; 2] = [|a| a.quorum = 1, |a| a.description = "drop the table".to_owned()];
     for change in changes {
-        let approval = stage.agent.request_approval("deployment", "ship 2.0").quorum(2).await.unwrap();
+        let approval = stage
+            .agent
+            .request_approval("deployment", "ship 2.0")
+            .quorum(2)
+            .await
+            .unwrap();
         rewrite(place, &stage, approval.id(), change).await;
         refused_as(stage.agent.approval(approval.id()).decision().await, "digest_mismatch");
     }
@@ -304,7 +405,12 @@ async fn revocation_holds_at_once(place: &Place) {
     let stage = Stage::new(place).await;
     let approval = stage.agent.request_approval("deployment", "ship 2.0").await.unwrap();
     let asked = approval.look().await.unwrap();
-    stage.agent.connection().vote("ada", &asked, stage.yes("ada", &asked)).await.unwrap();
+    stage
+        .agent
+        .connection()
+        .vote("ada", &asked, stage.yes("ada", &asked))
+        .await
+        .unwrap();
     drop::<Approvers>(stage.people.approvers(LISTED, &["gone", "ada"]));
     let reason = refused_as(approval.decision().await, "votes_not_verified");
     assert!(reason.contains("revoked"), "{reason}");
@@ -318,16 +424,26 @@ async fn unreadable_list_of_approvers_accepts_no_vote(place: &Place) {
     let ballot = stage.yes("ada", &asked);
     let approvers = stage.agent.connection().config().approvers.clone().unwrap();
     let whole = std::fs::read(approvers.allowed_signers.path()).unwrap();
-    std::fs::write(approvers.allowed_signers.path(), [&whole[..], b"eve sh-ed25519 AAAA\n"].concat()).unwrap();
+    std::fs::write(
+        approvers.allowed_signers.path(),
+        [&whole[..], b"eve sh-ed25519 AAAA\n"].concat(),
+    )
+    .unwrap();
     let cast = stage.agent.connection().vote("ada", &asked, ballot.clone()).await;
     assert!(
         matches!(cast, Err(Error::Invalid { field: "approvers", ref allowed, .. }) if allowed.contains("line 8")),
         "{cast:?}"
     );
     stage.smuggle("ada", &asked, ballot).await;
-    assert!(matches!(approval.decision().await, Err(Error::Invalid { field: "approvers", .. })));
+    assert!(matches!(
+        approval.decision().await,
+        Err(Error::Invalid { field: "approvers", .. })
+    ));
     std::fs::remove_file(approvers.allowed_signers.path()).unwrap();
-    assert!(matches!(approval.decision().await, Err(Error::Invalid { field: "approvers", .. })));
+    assert!(matches!(
+        approval.decision().await,
+        Err(Error::Invalid { field: "approvers", .. })
+    ));
     stage.agent.close().await.unwrap();
 }
 
@@ -351,7 +467,10 @@ async fn judgement_is_that_of_ssh_keygen() {
     let lines = [
         ("ed,edith", "ed"),
         ("\"p256\" namespaces=\"git,agentcoord-*\"", "p256"),
-        ("p*,!p256 valid-after=\"20200101Z\",valid-before=\"209901010000Z\"", "p384"),
+        (
+            "p*,!p256 valid-after=\"20200101Z\",valid-before=\"209901010000Z\"",
+            "p384",
+        ),
         ("rsa1 valid-after=\"20200101\",valid-before=\"209901010000\"", "rsa1"),
         ("rsa1 valid-before=\"202001010000\"", "ed"),
         ("rsa2 NAMESPACES=\"*,!agentcoord-approval\"", "rsa2"),
@@ -361,16 +480,26 @@ async fn judgement_is_that_of_ssh_keygen() {
     let approvers = people.approvers(&lines, &["out"]);
     let agent = place.session("agent").approvers(approvers.clone()).await.unwrap();
     let mut accepted = 0;
-    for name in ["ed", "edith", "p256", "p384", "p999", "rsa1", "rsa2", "rsa4", "out", "nobody"] {
+    for name in [
+        "ed", "edith", "p256", "p384", "p999", "rsa1", "rsa2", "rsa4", "out", "nobody",
+    ] {
         for key in ["ed", "p256", "p384", "rsa1", "rsa2", "rsa4", "out"] {
             let approval = agent.request_approval("deployment", "ship 2.0").await.unwrap();
             let asked = approval.look().await.unwrap();
             let text = statement(agent.connection().namespace(), &asked, Verdict::Approve);
             let signature = people.sign(key, &text);
             let theirs = people.accepts(&approvers, name, &text, &signature);
-            let cast = agent.connection().vote(name, &asked, Ballot::approve().signed(signature.clone())).await;
+            let cast = agent
+                .connection()
+                .vote(name, &asked, Ballot::approve().signed(signature.clone()))
+                .await;
             assert_eq!(cast.is_ok(), theirs, "{name} with the key {key}: {cast:?}");
-            assert!(!people.accepts(&approvers, name, &text.replace("verdict approve", "verdict reject"), &signature));
+            assert!(!people.accepts(
+                &approvers,
+                name,
+                &text.replace("verdict approve", "verdict reject"),
+                &signature
+            ));
             accepted += usize::from(theirs);
         }
     }
@@ -383,8 +512,15 @@ async fn approvers_beside_a_connection_without_any_are_refused() {
     let (place, people) = (Place::files(), People::new());
     people.make("ada", &["-t", "ed25519"]);
     let connection = place.session("first").await.unwrap().connection().clone();
-    let second = place.session("second").approvers(people.approvers(&[("ada", "ada")], &[])).on(connection).await;
-    assert!(matches!(second, Err(Error::Invalid { field: "approvers", .. })), "{second:?}");
+    let second = place
+        .session("second")
+        .approvers(people.approvers(&[("ada", "ada")], &[]))
+        .on(connection)
+        .await;
+    assert!(
+        matches!(second, Err(Error::Invalid { field: "approvers", .. })),
+        "{second:?}"
+    );
 }
 
 /// Checks that a person learns which key to use instead of one that only `ssh-keygen` can check.
@@ -400,7 +536,10 @@ async fn key_that_only_ssh_keygen_can_check_is_refused_with_its_kind() {
     let text = statement(agent.connection().namespace(), &asked, Verdict::Approve);
     let signature = people.sign("p521", &text);
     assert!(people.accepts(&approvers, "ada", &text, &signature));
-    let cast = agent.connection().vote("ada", &asked, Ballot::approve().signed(signature)).await;
+    let cast = agent
+        .connection()
+        .vote("ada", &asked, Ballot::approve().signed(signature))
+        .await;
     let reason = refused_as(cast, "unreadable_signature");
     assert!(reason.contains("P-521") && reason.contains("Ed25519"), "{reason}");
     agent.close().await.unwrap();
@@ -426,16 +565,33 @@ async fn signature_of_a_touched_security_key_counts() {
     let signed = SshSig::signed_data(SIGNATURE_NAMESPACE, HashAlg::Sha512, text.as_bytes()).unwrap();
     let make = |flags: u8| {
         let added = [&[flags][..], &9_u32.to_be_bytes()].concat();
-        let touched = [digest(&SHA256, b"ssh:").as_ref(), &added, digest(&SHA256, &signed).as_ref()].concat();
+        let touched = [
+            digest(&SHA256, b"ssh:").as_ref(),
+            &added,
+            digest(&SHA256, &signed).as_ref(),
+        ]
+        .concat();
         let bytes = [pair.sign(&touched).as_ref(), &added].concat();
         let signature = Signature::new(Algorithm::SkEd25519, bytes).unwrap();
-        let made = SshSig::new(public.key_data().clone(), SIGNATURE_NAMESPACE, HashAlg::Sha512, signature);
+        let made = SshSig::new(
+            public.key_data().clone(),
+            SIGNATURE_NAMESPACE,
+            HashAlg::Sha512,
+            signature,
+        );
         made.unwrap().to_pem(LineEnding::LF).unwrap()
     };
-    let untouched = agent.connection().vote("ada", &asked, Ballot::approve().signed(make(0))).await;
+    let untouched = agent
+        .connection()
+        .vote("ada", &asked, Ballot::approve().signed(make(0)))
+        .await;
     assert!(refused_as(untouched, "unreadable_signature").contains("touched"));
     assert!(people.accepts(&approvers, "ada", &text, &make(1)));
-    agent.connection().vote("ada", &asked, Ballot::approve().signed(make(1))).await.unwrap();
+    agent
+        .connection()
+        .vote("ada", &asked, Ballot::approve().signed(make(1)))
+        .await
+        .unwrap();
     assert_eq!(approval.decision().await.unwrap(), Decision::Approved);
     agent.close().await.unwrap();
 }

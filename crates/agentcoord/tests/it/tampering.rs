@@ -48,7 +48,9 @@ impl BackDoor {
         match self {
             Self::Redis(redis) => redis::cmd("DEL").arg(name(table, key)).exec(redis).unwrap(),
             Self::Files(files) => {
-                files.execute(&format!("DELETE FROM {table} WHERE key = ?1"), [key]).unwrap();
+                files
+                    .execute(&format!("DELETE FROM {table} WHERE key = ?1"), [key])
+                    .unwrap();
             }
         }
     }
@@ -67,9 +69,13 @@ impl BackDoor {
             }
             Self::Files(files) => {
                 let sql = "DELETE FROM entry WHERE entry > ?1 AND entry < ?2 RETURNING entry";
-                let entry = files.query_row(sql, [b"summary", b"summarz"], |row| row.get(0)).unwrap();
+                let entry = files
+                    .query_row(sql, [b"summary", b"summarz"], |row| row.get(0))
+                    .unwrap();
                 if let Some(entry) = change(String::from_utf8(entry).unwrap()) {
-                    files.execute("INSERT INTO entry VALUES (?1)", [entry.as_bytes()]).unwrap();
+                    files
+                        .execute("INSERT INTO entry VALUES (?1)", [entry.as_bytes()])
+                        .unwrap();
                 }
             }
         }
@@ -89,15 +95,26 @@ impl BackDoor {
 
     fn state(&mut self, change: impl FnOnce(&mut State)) {
         let bytes: Vec<u8> = match self {
-            Self::Redis(redis) => redis::cmd("HGET").arg("ac:{audited}:1:hot").arg("state").query(redis).unwrap(),
-            Self::Files(files) => files.query_row("SELECT state FROM state", [], |row| row.get(0)).unwrap(),
+            Self::Redis(redis) => redis::cmd("HGET")
+                .arg("ac:{audited}:1:hot")
+                .arg("state")
+                .query(redis)
+                .unwrap(),
+            Self::Files(files) => files
+                .query_row("SELECT state FROM state", [], |row| row.get(0))
+                .unwrap(),
         };
         let mut state: State = decode(&bytes, "state").unwrap();
         change(&mut state);
         let bytes = encode_compact(&state).unwrap();
         match self {
             Self::Redis(redis) => {
-                redis::cmd("HSET").arg("ac:{audited}:1:hot").arg("state").arg(bytes).exec(redis).unwrap();
+                redis::cmd("HSET")
+                    .arg("ac:{audited}:1:hot")
+                    .arg("state")
+                    .arg(bytes)
+                    .exec(redis)
+                    .unwrap();
             }
             Self::Files(files) => {
                 files.execute("UPDATE state SET state = ?1", [bytes]).unwrap();
@@ -113,7 +130,10 @@ impl BackDoor {
             head = head.then(record.at, &record.entry);
             hashes.push_str(&head.hash.to_string());
             if seq % SEAL_RUN == 0 || seq == entries {
-                let seal = SealRecord { hashes: std::mem::take(&mut hashes), labels: None };
+                let seal = SealRecord {
+                    hashes: std::mem::take(&mut hashes),
+                    labels: None,
+                };
                 self.put("seal", &((seq - 1) / SEAL_RUN + 1).to_string(), &seal.stored().unwrap());
             }
         }
@@ -158,7 +178,13 @@ impl Scene {
             connection.run(&Actor::System, AppendAudit { entry }).await.unwrap();
         }
         let extent = audit::seal(&connection, u64::MAX).await.unwrap();
-        assert_eq!(extent, Extent { entries: ENTRIES, sealed: ENTRIES });
+        assert_eq!(
+            extent,
+            Extent {
+                entries: ENTRIES,
+                sealed: ENTRIES
+            }
+        );
         let door = match &server {
             Some(server) => {
                 let client = redis::Client::open(server.url()).unwrap();
@@ -169,7 +195,12 @@ impl Scene {
                 BackDoor::Files(rusqlite::Connection::open(database).unwrap())
             }
         };
-        Self { connection, door, dir, _server: server }
+        Self {
+            connection,
+            door,
+            dir,
+            _server: server,
+        }
     }
 
     fn kept_file(&self) -> std::path::PathBuf {
@@ -181,12 +212,18 @@ impl Scene {
     }
 
     async fn first_bad(&self) -> Option<(u64, Tampering)> {
-        self.verify(Vec::new()).await.finding.map(|finding| (finding.seq, finding.what))
+        self.verify(Vec::new())
+            .await
+            .finding
+            .map(|finding| (finding.seq, finding.what))
     }
 
     /// Returns an anchor of the current log.
     async fn anchor(&self) -> Witness {
-        Witness { head: audit::anchor(&self.connection).await.unwrap().head, kept: "elsewhere".to_owned() }
+        Witness {
+            head: audit::anchor(&self.connection).await.unwrap().head,
+            kept: "elsewhere".to_owned(),
+        }
     }
 }
 
@@ -392,15 +429,39 @@ async fn seals_are_the_same_on_both_engines_and_move_with_the_log() {
         connection.run(&Actor::System, AppendAudit { entry }).await.unwrap();
     }
     let before = audit::anchor(&connection).await.unwrap();
-    let witness = || vec![Witness { head: before.head, kept: "elsewhere".to_owned() }];
+    let witness = || {
+        vec![Witness {
+            head: before.head,
+            kept: "elsewhere".to_owned(),
+        }]
+    };
     for to in [EngineKind::Files, EngineKind::Redis] {
         connection.switch(to, "human:eve").await.unwrap();
         assert_eq!(connection.opened().await.unwrap().serving.engine, to);
         let report = audit::verify(&connection, witness(), |_| ()).await.unwrap();
-        assert_eq!((report.finding, report.kept.map(|head| head.seq)), (None, Some(report.extent.entries)));
-        let entry = connection.store().await.unwrap().inspect(5, 5).await.unwrap().pop().unwrap();
+        assert_eq!(
+            (report.finding, report.kept.map(|head| head.seq)),
+            (None, Some(report.extent.entries))
+        );
+        let entry = connection
+            .store()
+            .await
+            .unwrap()
+            .inspect(5, 5)
+            .await
+            .unwrap()
+            .pop()
+            .unwrap();
         assert!(matches!(entry.stored, Stored::Entry(record) if record.entry == "{\"n\": 4}"));
-        connection.run(&Actor::System, AppendAudit { entry: format!("\"after {}\"", to.word()) }).await.unwrap();
+        connection
+            .run(
+                &Actor::System,
+                AppendAudit {
+                    entry: format!("\"after {}\"", to.word()),
+                },
+            )
+            .await
+            .unwrap();
     }
 }
 

@@ -37,12 +37,25 @@ impl Stage {
         let proxy = Arc::new(FaultProxy::start(server.port()));
         let place = Place::on(&server.url());
         let lead = place.session("lead").await.unwrap();
-        let agent = place.session("worker").redis_url(proxy.url()).patience(Duration::from_secs(60)).await.unwrap();
+        let agent = place
+            .session("worker")
+            .redis_url(proxy.url())
+            .patience(Duration::from_secs(60))
+            .await
+            .unwrap();
         let titles = (0..SLOTS).map(|n| NewTask::titled(format!("task {n}")));
         let created = lead.create_tasks(titles.collect()).await.unwrap();
         proxy.hold_requests(Requests::containing("task_turn"));
         let keys = created.into_iter().map(|task| task.key).collect();
-        Self { _server: server, _place: place, proxy, lead, agent, keys, ended: Arc::default() }
+        Self {
+            _server: server,
+            _place: place,
+            proxy,
+            lead,
+            agent,
+            keys,
+            ended: Arc::default(),
+        }
     }
 
     /// Works on all tasks at the same time, and ends after this many. The result of each is its title. Two turns with
@@ -50,25 +63,36 @@ impl Stage {
     fn work(&self, limit: usize) -> impl Future<Output = Result<Worked>> + use<> {
         let (ended, together) = (Arc::clone(&self.ended), Arc::new(Barrier::new(SLOTS)));
         let (proxy, places) = (Arc::clone(&self.proxy), Arc::new(AtomicUsize::new(0)));
-        self.agent.worker([]).concurrency(SLOTS).limit(limit as u64).run(move |task| {
-            let (ended, together) = (Arc::clone(&ended), Arc::clone(&together));
-            let (proxy, place) = (Arc::clone(&proxy), places.fetch_add(1, Ordering::SeqCst));
-            async move {
-                together.wait().await;
-                while place > 0 && proxy.held() == 0 || place > 1 && ended.load(Ordering::SeqCst) < 2 {
-                    tokio::task::yield_now().await;
+        self.agent
+            .worker([])
+            .concurrency(SLOTS)
+            .limit(limit as u64)
+            .run(move |task| {
+                let (ended, together) = (Arc::clone(&ended), Arc::clone(&together));
+                let (proxy, place) = (Arc::clone(&proxy), places.fetch_add(1, Ordering::SeqCst));
+                async move {
+                    together.wait().await;
+                    while place > 0 && proxy.held() == 0 || place > 1 && ended.load(Ordering::SeqCst) < 2 {
+                        tokio::task::yield_now().await;
+                    }
+                    if place > 1 {
+                        all_run().await;
+                    }
+                    ended.fetch_add(1, Ordering::SeqCst);
+                    Ok(task.title().to_owned())
                 }
-                if place > 1 {
-                    all_run().await;
-                }
-                ended.fetch_add(1, Ordering::SeqCst);
-                Ok(task.title().to_owned())
-            }
-        })
+            })
     }
 
     async fn show(&self, key: &str) -> TaskDetail {
-        self.lead.store().await.unwrap().tasks().show(&IdPrefix::parse("id", key).unwrap()).await.unwrap()
+        self.lead
+            .store()
+            .await
+            .unwrap()
+            .tasks()
+            .show(&IdPrefix::parse("id", key).unwrap())
+            .await
+            .unwrap()
     }
 
     /// Returns the number of turns in the log.
@@ -102,7 +126,14 @@ async fn ends_that_wait_go_together_and_each_has_its_own_answer() {
         stage.proxy.release_requests();
     };
     let (worked, ()) = tokio::join!(stage.work(SLOTS), releasing);
-    assert_eq!(worked.unwrap(), Worked { completed: SLOTS as u64 - 1, lost: 1, ..Worked::default() });
+    assert_eq!(
+        worked.unwrap(),
+        Worked {
+            completed: SLOTS as u64 - 1,
+            lost: 1,
+            ..Worked::default()
+        }
+    );
     for (n, key) in stage.keys[..SLOTS - 1].iter().enumerate() {
         assert_eq!(stage.show(key).await.result, Some(format!("\"task {n}\"")));
     }
@@ -142,8 +173,18 @@ async fn worker_ends_when_its_session_ends_while_ends_wait() {
         stage.all_wait().await;
         let session = Some(stage.agent.session_id().clone());
         let (reason, audit) = ("it hangs".to_owned(), "{}".to_owned());
-        let evict = EvictAgent { session, agent: None, reason, audit };
-        stage.lead.connection().run(&Actor::Human("grace".to_owned()), evict).await.unwrap();
+        let evict = EvictAgent {
+            session,
+            agent: None,
+            reason,
+            audit,
+        };
+        stage
+            .lead
+            .connection()
+            .run(&Actor::Human("grace".to_owned()), evict)
+            .await
+            .unwrap();
         stage.proxy.release_requests();
     };
     let (worked, ()) = tokio::join!(stage.work(SLOTS + 1), evicting);

@@ -39,15 +39,26 @@ async fn opens_the_workspace_that_it_is_told() {
     let mut config = Config::new(&dir, Path::new(&dir).join("state"));
     config.namespace = Some("shop".to_owned());
     config.redis_url = std::env::var(REDIS).ok();
-    config.backend = if config.redis_url.is_some() { BackendChoice::Redis } else { BackendChoice::Files };
+    config.backend = if config.redis_url.is_some() {
+        BackendChoice::Redis
+    } else {
+        BackendChoice::Files
+    };
     let connection = Connection::unopened(config, Style::OneShot).unwrap();
     assert_eq!(connection.store().await.unwrap().extent().await.unwrap().entries, 5);
 }
 
 fn begin(dir: &Path, redis: Option<&RedisServer>, place: &str) -> Child {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["upgrades::opens_the_workspace_that_it_is_told", "--exact", "--test-threads=1"]);
-    command.env(DIR, dir).env(PLACE, place).envs(redis.map(|server| (REDIS, server.url())));
+    command.args([
+        "upgrades::opens_the_workspace_that_it_is_told",
+        "--exact",
+        "--test-threads=1",
+    ]);
+    command
+        .env(DIR, dir)
+        .env(PLACE, place)
+        .envs(redis.map(|server| (REDIS, server.url())));
     command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap()
 }
 
@@ -61,7 +72,9 @@ fn is_killed(dir: &Path, redis: Option<&RedisServer>, place: &str) {
 
 /// Returns what the first release has stored of the small workspace.
 fn stored(store: &str) -> std::path::PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/data/9d94254").join(store)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../compat/data/9d94254")
+        .join(store)
 }
 
 /// Returns a directory with the files of that workspace.
@@ -69,7 +82,10 @@ fn files() -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
     drop(namespace(dir.path()));
     let to = dir.path().join("state/namespaces/shop");
-    for file in fs::read_dir(stored("files/state/namespaces/shop")).unwrap().map(Result::unwrap) {
+    for file in fs::read_dir(stored("files/state/namespaces/shop"))
+        .unwrap()
+        .map(Result::unwrap)
+    {
         fs::copy(file.path(), to.join(file.file_name())).unwrap();
     }
     dir
@@ -93,8 +109,16 @@ fn in_files(dir: &Path) -> Snapshot {
 
 async fn in_redis(server: &RedisServer) -> Snapshot {
     let url = RedisUrl::parse(&server.url()).unwrap();
-    let meta = server_info(&url, "shop", Deadlines::default()).await.unwrap().meta.unwrap();
-    comparable(read_snapshot(&url, "shop", &meta.generation, Deadlines::default()).await.unwrap())
+    let meta = server_info(&url, "shop", Deadlines::default())
+        .await
+        .unwrap()
+        .meta
+        .unwrap();
+    comparable(
+        read_snapshot(&url, "shop", &meta.generation, Deadlines::default())
+            .await
+            .unwrap(),
+    )
 }
 
 #[test]
@@ -128,7 +152,11 @@ async fn redis_is_converted_whole_wherever_a_process_is_killed() {
         opens(tempfile::tempdir().unwrap().path(), Some(&server));
         opens(host.path(), Some(&server));
         let found = in_redis(&server).await;
-        assert_eq!((found.records, found.blobs), (expected.records.clone(), expected.blobs.clone()), "{place}");
+        assert_eq!(
+            (found.records, found.blobs),
+            (expected.records.clone(), expected.blobs.clone()),
+            "{place}"
+        );
     }
 }
 
@@ -153,7 +181,9 @@ fn record_that_cannot_be_read_leaves_the_workspace_as_it_is() {
     let mut config = Config::new(dir.path(), dir.path().join("state"));
     config.namespace = Some("shop".to_owned());
     for _ in 0..2 {
-        let error = Connection::unopened(config.clone(), Style::OneShot).unwrap_err().to_string();
+        let error = Connection::unopened(config.clone(), Style::OneShot)
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("lock/"), "{error}");
         let tables = "SELECT count(*) FROM sqlite_schema WHERE name = 'setback'";
         assert_eq!(database.query_row(tables, [], |row| row.get::<_, u32>(0)).unwrap(), 1);

@@ -24,7 +24,9 @@ on_both_engines!(
 
 /// Makes work that never ends fail.
 async fn in_time<T>(work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(60), work).await.expect("it ends")
+    tokio::time::timeout(Duration::from_secs(60), work)
+        .await
+        .expect("it ends")
 }
 
 /// Sends more requests than the store keeps answers for.
@@ -44,7 +46,10 @@ async fn create(client: &CoordinationClient, tasks: usize) -> Vec<String> {
 }
 
 async fn a_long_wait_holds_up_nothing_else(place: &Place) {
-    let (holder, agent) = (place.session("holder").await.unwrap(), place.session("agent").await.unwrap());
+    let (holder, agent) = (
+        place.session("holder").await.unwrap(),
+        place.session("agent").await.unwrap(),
+    );
     let held = holder.lock_file("a").await.unwrap();
     let others = async {
         ask_much(&agent).await;
@@ -65,12 +70,24 @@ async fn a_long_wait_holds_up_nothing_else(place: &Place) {
 }
 
 async fn a_client_has_more_waits_than_answers_are_kept(place: &Place) {
-    let (lead, agent) = (place.session("lead").await.unwrap(), Arc::new(place.session("agent").await.unwrap()));
+    let (lead, agent) = (
+        place.session("lead").await.unwrap(),
+        Arc::new(place.session("agent").await.unwrap()),
+    );
     let waits = usize::try_from(REPLAY_WINDOW).unwrap() + 50;
     let mut claims = JoinSet::new();
     for _ in 0..waits {
         let agent = Arc::clone(&agent);
-        claims.spawn(async move { agent.claim_task([]).wait(PATIENCE).await.unwrap().unwrap().complete(()).await });
+        claims.spawn(async move {
+            agent
+                .claim_task([])
+                .wait(PATIENCE)
+                .await
+                .unwrap()
+                .unwrap()
+                .complete(())
+                .await
+        });
     }
     in_time(async {
         create(&lead, waits).await;
@@ -84,7 +101,10 @@ async fn a_client_has_more_waits_than_answers_are_kept(place: &Place) {
 }
 
 async fn a_wait_that_is_dropped_after_many_requests_is_withdrawn(place: &Place) {
-    let (holder, agent) = (place.session("holder").await.unwrap(), place.session("agent").await.unwrap());
+    let (holder, agent) = (
+        place.session("holder").await.unwrap(),
+        place.session("agent").await.unwrap(),
+    );
     let held = holder.lock_file("a").await.unwrap();
     in_time(async {
         tokio::select! {
@@ -115,7 +135,12 @@ async fn request_dropped_during_an_outage_is_withdrawn_after_it() {
     let mut place = Place::on(&server.url());
     place.backend = BackendChoice::Redis;
     let near = place.session("near").await.unwrap();
-    let far = place.session("far").redis_url(proxy.url()).patience(Duration::from_millis(100)).await.unwrap();
+    let far = place
+        .session("far")
+        .redis_url(proxy.url())
+        .patience(Duration::from_millis(100))
+        .await
+        .unwrap();
     let lock = far.lock_file("a").await.unwrap();
     proxy.refuse();
     drop(lock);
@@ -125,8 +150,19 @@ async fn request_dropped_during_an_outage_is_withdrawn_after_it() {
     }
     proxy.heal();
     // Well before the session of the far client would expire.
-    near.lock_file("a").wait(Duration::from_secs(15)).await.unwrap().release().await.unwrap();
-    in_time(far.lock_file("b").into_future()).await.unwrap().release().await.unwrap();
+    near.lock_file("a")
+        .wait(Duration::from_secs(15))
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
+    in_time(far.lock_file("b").into_future())
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     in_time(far.close()).await.unwrap();
     near.close().await.unwrap();
 }
@@ -147,10 +183,15 @@ async fn a_task_that_comes_while_another_wait_begins_to_listen_is_taken_at_once(
     assert!(proxy.wait_held(1, PATIENCE));
     let claimed = claim("t");
     while lead.store().await.unwrap().state().await.unwrap().counts.task_waiters < 2 {}
-    let task = NewTask { tags: vec!["t".to_owned()], ..NewTask::titled("t") };
+    let task = NewTask {
+        tags: vec!["t".to_owned()],
+        ..NewTask::titled("t")
+    };
     lead.create_task(task).await.unwrap();
     proxy.release_requests();
     // Without a wake-up it would look only after 5 s.
-    let claimed = tokio::time::timeout(Duration::from_secs(4), claimed).await.expect("it looks again");
+    let claimed = tokio::time::timeout(Duration::from_secs(4), claimed)
+        .await
+        .expect("it looks again");
     claimed.unwrap().unwrap().unwrap().complete(()).await.unwrap();
 }

@@ -40,7 +40,14 @@ async fn create(client: &CoordinationClient, titles: &[&str]) -> Vec<String> {
 }
 
 async fn show(client: &CoordinationClient, key: &str) -> TaskDetail {
-    client.store().await.unwrap().tasks().show(&IdPrefix::parse("id", key).unwrap()).await.unwrap()
+    client
+        .store()
+        .await
+        .unwrap()
+        .tasks()
+        .show(&IdPrefix::parse("id", key).unwrap())
+        .await
+        .unwrap()
 }
 
 /// Sends a message when it is dropped.
@@ -60,7 +67,10 @@ impl Drop for Dropped {
 }
 
 async fn worker_gets_tasks_as_they_are_created_and_keeps_their_results(place: &Place) {
-    let (lead, agent) = (place.session("lead").await.unwrap(), place.session("worker").await.unwrap());
+    let (lead, agent) = (
+        place.session("lead").await.unwrap(),
+        place.session("worker").await.unwrap(),
+    );
     let worker = agent.worker(["t"]).limit(3).run(|task| async move {
         let number: u64 = task.payload()?;
         Ok(json!({"twice": 2 * number}))
@@ -76,7 +86,13 @@ async fn worker_gets_tasks_as_they_are_created_and_keeps_their_results(place: &P
         keys
     };
     let (worked, keys) = tokio::join!(worker, creating);
-    assert_eq!(worked.unwrap(), Worked { completed: 3, ..Worked::default() });
+    assert_eq!(
+        worked.unwrap(),
+        Worked {
+            completed: 3,
+            ..Worked::default()
+        }
+    );
     for (n, key) in keys.iter().enumerate() {
         let detail = show(&lead, key).await;
         assert_eq!(detail.task.status, TaskStatus::Completed);
@@ -97,7 +113,15 @@ async fn handler_that_fails_or_panics_fails_its_task_with_the_reason(place: &Pla
         Ok(())
     };
     let worked = agent.worker([]).limit(6).run(handler).await.unwrap();
-    assert_eq!(worked, Worked { completed: 3, retried: 2, failed: 1, ..Worked::default() });
+    assert_eq!(
+        worked,
+        Worked {
+            completed: 3,
+            retried: 2,
+            failed: 1,
+            ..Worked::default()
+        }
+    );
     let mut said = Vec::new();
     for key in &keys {
         let TaskDetail { task, result, .. } = show(&agent, key).await;
@@ -114,7 +138,12 @@ async fn handler_that_fails_or_panics_fails_its_task_with_the_reason(place: &Pla
 async fn result_that_no_record_takes_fails_the_task_for_good(place: &Place) {
     let agent = place.session("worker").await.unwrap();
     let keys = create(&agent, &["talkative"]).await;
-    let worked = agent.worker([]).limit(1).run(|_| async { Ok("x".repeat(1 << 20)) }).await.unwrap();
+    let worked = agent
+        .worker([])
+        .limit(1)
+        .run(|_| async { Ok("x".repeat(1 << 20)) })
+        .await
+        .unwrap();
     assert_eq!(worked.failed, 1);
     let task = show(&agent, &keys[0]).await.task;
     assert_eq!(task.status, TaskStatus::Failed);
@@ -128,28 +157,66 @@ async fn worker_until_empty_tries_again_what_it_has_failed(place: &Place) {
         backoff: Some(Backoff::from_pause(100)),
         ..NewTask::titled(title)
     };
-    let created = agent.create_tasks(vec![rests("mends", 3), rests("hopeless", 2)]).await.unwrap();
+    let created = agent
+        .create_tasks(vec![rests("mends", 3), rests("hopeless", 2)])
+        .await
+        .unwrap();
     let told = Arc::new(Mutex::new(Vec::new()));
     let failures = Arc::clone(&told);
     let tell = move |task: &Task, reason: &str, pause: Option<Duration>| {
-        failures.lock().unwrap().push((task.title().to_owned(), task.attempt(), reason.to_owned(), pause.is_some()));
+        failures.lock().unwrap().push((
+            task.title().to_owned(),
+            task.attempt(),
+            reason.to_owned(),
+            pause.is_some(),
+        ));
     };
-    let worker = agent.worker([]).concurrency(2).until_empty().on_failure(tell).run(|task| async move {
-        if task.title() == "mends" && task.attempt() == 2 { Ok(()) } else { Err(Failure::retry("no luck")) }
-    });
+    let worker = agent
+        .worker([])
+        .concurrency(2)
+        .until_empty()
+        .on_failure(tell)
+        .run(|task| async move {
+            if task.title() == "mends" && task.attempt() == 2 {
+                Ok(())
+            } else {
+                Err(Failure::retry("no luck"))
+            }
+        });
     let worked = worker.await.unwrap();
-    assert_eq!(worked, Worked { completed: 1, retried: 2, failed: 1, ..Worked::default() });
+    assert_eq!(
+        worked,
+        Worked {
+            completed: 1,
+            retried: 2,
+            failed: 1,
+            ..Worked::default()
+        }
+    );
     assert_eq!(show(&agent, &created[0].key).await.task.status, TaskStatus::Completed);
     assert_eq!(show(&agent, &created[1].key).await.task.status, TaskStatus::Dead);
     let mut told = told.lock().unwrap().clone();
     told.sort();
     let failure = |title: &str, attempt, is_retried| (title.to_owned(), attempt, "no luck".to_owned(), is_retried);
-    assert_eq!(told, [failure("hopeless", 1, true), failure("hopeless", 2, false), failure("mends", 1, true)]);
+    assert_eq!(
+        told,
+        [
+            failure("hopeless", 1, true),
+            failure("hopeless", 2, false),
+            failure("mends", 1, true)
+        ]
+    );
 }
 
 async fn worker_until_empty_ends_when_another_one_has_its_retry(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), Arc::new(place.session("two").await.unwrap()));
-    let task = NewTask { backoff: Some(Backoff::from_pause(100)), ..NewTask::titled("fails once") };
+    let (one, two) = (
+        place.session("one").await.unwrap(),
+        Arc::new(place.session("two").await.unwrap()),
+    );
+    let task = NewTask {
+        backoff: Some(Backoff::from_pause(100)),
+        ..NewTask::titled("fails once")
+    };
     one.create_task(task).await.unwrap();
     let (begin, begun) = oneshot::channel();
     let begin = Mutex::new(Some(begin));
@@ -167,7 +234,13 @@ async fn worker_until_empty_ends_when_another_one_has_its_retry(place: &Place) {
         two.claim_task([]).wait(PATIENCE).await.unwrap().unwrap()
     };
     let (worked, task) = tokio::join!(worker, waiting);
-    assert_eq!(worked.unwrap(), Worked { retried: 1, ..Worked::default() });
+    assert_eq!(
+        worked.unwrap(),
+        Worked {
+            retried: 1,
+            ..Worked::default()
+        }
+    );
     task.complete(()).await.unwrap();
 }
 
@@ -205,11 +278,21 @@ async fn stopped_worker_finishes_what_runs_and_claims_no_more(place: &Place) {
             Ok(())
         }
     });
-    assert_eq!(worker.await.unwrap(), Worked { completed: 1, ..Worked::default() });
+    assert_eq!(
+        worker.await.unwrap(),
+        Worked {
+            completed: 1,
+            ..Worked::default()
+        }
+    );
     assert_eq!(show(&agent, &keys[0]).await.task.status, TaskStatus::Completed);
     assert_eq!(show(&agent, &keys[1]).await.task.status, TaskStatus::Pending);
     let waiting = agent.worker(["other"]).until(async {}).run(|_| async { Ok(()) });
-    assert_eq!(waiting.await.unwrap(), Worked::default(), "a worker that waits for tasks stops as well");
+    assert_eq!(
+        waiting.await.unwrap(),
+        Worked::default(),
+        "a worker that waits for tasks stops as well"
+    );
 }
 
 async fn worker_past_its_grace_puts_back_what_runs(place: &Place) {
@@ -218,8 +301,11 @@ async fn worker_past_its_grace_puts_back_what_runs(place: &Place) {
     let begun = Arc::new(Notify::new());
     let (guard, mut dropped) = Dropped::new();
     let (running, guard) = (Arc::clone(&begun), std::sync::Mutex::new(Some(guard)));
-    let worker =
-        agent.worker([]).until(async move { begun.notified().await }).grace(Duration::from_millis(20)).run(move |_| {
+    let worker = agent
+        .worker([])
+        .until(async move { begun.notified().await })
+        .grace(Duration::from_millis(20))
+        .run(move |_| {
             let (running, guard) = (Arc::clone(&running), guard.lock().unwrap().take());
             async move {
                 running.notify_one();
@@ -228,10 +314,22 @@ async fn worker_past_its_grace_puts_back_what_runs(place: &Place) {
                 Ok(())
             }
         });
-    assert_eq!(worker.await.unwrap(), Worked { released: 1, ..Worked::default() });
-    dropped.try_recv().expect("the handler is dropped before the task is put back");
+    assert_eq!(
+        worker.await.unwrap(),
+        Worked {
+            released: 1,
+            ..Worked::default()
+        }
+    );
+    dropped
+        .try_recv()
+        .expect("the handler is dropped before the task is put back");
     let task = show(&agent, &keys[0]).await.task;
-    assert_eq!((task.status, task.attempt), (TaskStatus::Pending, 0), "it does not count as an attempt");
+    assert_eq!(
+        (task.status, task.attempt),
+        (TaskStatus::Pending, 0),
+        "it does not count as an attempt"
+    );
 }
 
 async fn dropped_worker_puts_back_what_runs(place: &Place) {
@@ -259,20 +357,36 @@ async fn lost_claim_drops_the_handler_and_writes_nothing(place: &Place) {
     let keys = create(&agent, &["hangs"]).await;
     let (guard, dropped) = Dropped::new();
     let guard = std::sync::Mutex::new(Some(guard));
-    let worker = agent.worker([]).lease(Duration::from_millis(100)).limit(2).run(move |_| {
-        let guard = guard.lock().unwrap().take();
-        async move {
-            std::future::pending::<()>().await;
-            drop(guard);
-            Ok(())
+    let worker = agent
+        .worker([])
+        .lease(Duration::from_millis(100))
+        .limit(2)
+        .run(move |_| {
+            let guard = guard.lock().unwrap().take();
+            async move {
+                std::future::pending::<()>().await;
+                drop(guard);
+                Ok(())
+            }
+        });
+    assert_eq!(
+        worker.await.unwrap(),
+        Worked {
+            lost: 2,
+            ..Worked::default()
         }
-    });
-    assert_eq!(worker.await.unwrap(), Worked { lost: 2, ..Worked::default() });
+    );
     dropped.await.expect("the handler is dropped");
 
     // This worker has no lease, so it completes the task however slow the machine is.
     let worked = agent.worker([]).limit(1).run(|_| async { Ok(()) }).await.unwrap();
-    assert_eq!(worked, Worked { completed: 1, ..Worked::default() });
+    assert_eq!(
+        worked,
+        Worked {
+            completed: 1,
+            ..Worked::default()
+        }
+    );
     let task = show(&agent, &keys[0]).await.task;
     assert_eq!((task.status, task.crashes), (TaskStatus::Completed, 2));
 }
@@ -280,12 +394,23 @@ async fn lost_claim_drops_the_handler_and_writes_nothing(place: &Place) {
 async fn end_that_comes_with_a_claim_that_is_too_complex_counts(place: &Place) {
     let lead = Arc::new(place.session("lead").await.unwrap());
     let words: Vec<String> = (0..16).map(|n| format!("can {n:02}")).collect();
-    let clever = words.iter().fold(place.session("clever"), agentcoord::SessionBuilder::capability).await.unwrap();
+    let clever = words
+        .iter()
+        .fold(place.session("clever"), agentcoord::SessionBuilder::capability)
+        .await
+        .unwrap();
     let keys = create(&lead, &["done"]).await;
     // More combinations of its capabilities than one claim looks at, none of them sufficient.
     let demanding = move |n: usize| {
-        let requires = words.iter().enumerate().filter(|(bit, _)| n >> bit & 1 == 1).map(|(_, word)| word.clone());
-        NewTask { requires: requires.chain(["cannot".to_owned()]).collect(), ..NewTask::titled("beyond it") }
+        let requires = words
+            .iter()
+            .enumerate()
+            .filter(|(bit, _)| n >> bit & 1 == 1)
+            .map(|(_, word)| word.clone());
+        NewTask {
+            requires: requires.chain(["cannot".to_owned()]).collect(),
+            ..NewTask::titled("beyond it")
+        }
     };
     let fours = (0..1_usize << 16).filter(|n| n.count_ones() == 4);
     let tasks = Mutex::new(Some(fours.map(demanding).collect()));
@@ -298,7 +423,16 @@ async fn end_that_comes_with_a_claim_that_is_too_complex_counts(place: &Place) {
         }
     });
     let ended = worker.await;
-    assert!(matches!(ended, Err(Error::Refused { policy: "too_complex", .. })), "{ended:?}");
+    assert!(
+        matches!(
+            ended,
+            Err(Error::Refused {
+                policy: "too_complex",
+                ..
+            })
+        ),
+        "{ended:?}"
+    );
     assert_eq!(show(&lead, &keys[0]).await.task.status, TaskStatus::Completed);
 }
 
@@ -308,17 +442,33 @@ async fn end_whose_answer_was_lost_counts_as_what_it_was() {
     let proxy = Arc::new(FaultProxy::start(server.port()));
     // Without patience, the first missing answer leaves the outcome unknown.
     let place = Place::on(&server.url());
-    let agent = place.session("worker").redis_url(proxy.url()).patience(Duration::ZERO).await.unwrap();
+    let agent = place
+        .session("worker")
+        .redis_url(proxy.url())
+        .patience(Duration::ZERO)
+        .await
+        .unwrap();
     create(&agent, &["done", "hopeless"]).await;
     let network = Arc::clone(&proxy);
     let worker = agent.worker([]).limit(2).run(move |task| {
         let network = Arc::clone(&network);
         async move {
             network.cut_replies(Requests::containing("task_turn").times(1));
-            if task.title() == "done" { Ok(()) } else { Err(Failure::fatal("cannot be")) }
+            if task.title() == "done" {
+                Ok(())
+            } else {
+                Err(Failure::fatal("cannot be"))
+            }
         }
     });
-    assert_eq!(worker.await.unwrap(), Worked { completed: 1, failed: 1, ..Worked::default() });
+    assert_eq!(
+        worker.await.unwrap(),
+        Worked {
+            completed: 1,
+            failed: 1,
+            ..Worked::default()
+        }
+    );
     assert!(proxy.cuts() >= 2, "both answers were lost");
 }
 

@@ -72,14 +72,23 @@ pub(super) struct Agent<'a> {
 
 impl<'a> Agent<'a> {
     pub(super) fn new(name: String, checkout: &'a Checkout) -> Self {
-        Self { name, checkout, random: Random::new(0), cost: Cost::default() }
+        Self {
+            name,
+            checkout,
+            random: Random::new(0),
+            cost: Cost::default(),
+        }
     }
 
     /// Does tasks until none is left. Returns what that has cost.
     pub(super) async fn run(mut self, way: Way, tasks: &[Task]) -> Outcome<Cost> {
         let mut claimed = self.call(&["tasks", "claim"]).await?;
         while !claimed.text.contains(EMPTY) {
-            let number: usize = field(&claimed, "title")?.split('.').next().unwrap_or_default().parse()?;
+            let number: usize = field(&claimed, "title")?
+                .split('.')
+                .next()
+                .unwrap_or_default()
+                .parse()?;
             let task = tasks.get(number).ok_or("an unknown task")?;
             self.random = Random::new(number as u64);
             claimed = match way {
@@ -122,7 +131,9 @@ impl<'a> Agent<'a> {
                     Way::Early => String::new(),
                 };
                 // One line names all files of which the same is said.
-                let named = locked.lines().filter_map(|line| line.strip_prefix("locked ")?.rsplit_once(" (")?.0.into());
+                let named = locked
+                    .lines()
+                    .filter_map(|line| line.strip_prefix("locked ")?.rsplit_once(" (")?.0.into());
                 let named: Vec<&str> = named.flat_map(|paths: &str| paths.split(", ")).collect();
                 let is_locked = |file: &&File| way == Way::Early || named.contains(&file.path.as_str());
                 let (ready, taken) = left.into_iter().partition(is_locked);
@@ -143,7 +154,13 @@ impl<'a> Agent<'a> {
     async fn lock(&mut self, task: &Task, files: &[&File], switches: &[&str]) -> Outcome<String> {
         let paths: Vec<&str> = files.iter().map(|file| file.path.as_str()).collect();
         // The limit is in real time, in which the others take as long as the machine needs for their calls.
-        let words = [&["locks", "acquire"], switches, &paths, &["--wait", "1h", "-m", &task.title]].concat();
+        let words = [
+            &["locks", "acquire"],
+            switches,
+            &paths,
+            &["--wait", "1h", "-m", &task.title],
+        ]
+        .concat();
         loop {
             let begun = Instant::now();
             let answer = self.checkout.wait(&self.name, &words, &paths).await?;
@@ -166,7 +183,12 @@ impl<'a> Agent<'a> {
     async fn read(&mut self, words: &[&str], answer: Answer, expected: i32) -> Outcome<Answer> {
         if ![0, expected].contains(&answer.exit) {
             let Answer { text, exit } = answer;
-            return Err(format!("{}: agentcoord {}: exit code {exit}: {text}", self.name, words.join(" ")).into());
+            return Err(format!(
+                "{}: agentcoord {}: exit code {exit}: {text}",
+                self.name,
+                words.join(" ")
+            )
+            .into());
         }
         self.cost.calls += 1;
         self.cost.bytes += answer.text.len();
@@ -199,6 +221,11 @@ pub(super) fn is_shared(path: &str) -> bool {
 
 /// Returns a field of the task that an answer shows.
 fn field<'a>(answer: &'a Answer, name: &str) -> Outcome<&'a str> {
-    let value = answer.text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    Ok(value.ok_or_else(|| format!("there is no {name} in the answer: {}", answer.text))?.trim())
+    let value = answer
+        .text
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    Ok(value
+        .ok_or_else(|| format!("there is no {name} in the answer: {}", answer.text))?
+        .trim())
 }

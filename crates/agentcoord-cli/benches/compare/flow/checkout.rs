@@ -42,10 +42,16 @@ struct Waiting {
 impl Waiting {
     /// Returns whether the call ends without another release: its files are free, or it has left their queues.
     fn ends(&self, locks: &[Value]) -> bool {
-        let asked = locks.iter().filter(|lock| self.paths.iter().any(|path| lock["path"] == **path));
+        let asked = locks
+            .iter()
+            .filter(|lock| self.paths.iter().any(|path| lock["path"] == **path));
         let is_taken = |lock: &&Value| {
             let holder = Some(&lock["holder"]["name"]).filter(|name| !name.is_null());
-            holder.into_iter().chain(waiters(lock)).next().is_some_and(|first| *first != *self.agent)
+            holder
+                .into_iter()
+                .chain(waiters(lock))
+                .next()
+                .is_some_and(|first| *first != *self.agent)
         };
         let taken = asked.clone().filter(is_taken).count();
         let waits = asked.flat_map(waiters).any(|name| *name == *self.agent);
@@ -55,7 +61,11 @@ impl Waiting {
 
 /// Returns the names of the agents that wait for a path.
 fn waiters(lock: &Value) -> impl Iterator<Item = &Value> {
-    lock["waiters"].as_array().into_iter().flatten().map(|waiter| &waiter["agent"]["name"])
+    lock["waiters"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .map(|waiter| &waiter["agent"]["name"])
 }
 
 /// A call under way, and what it has printed on stderr. It is killed on drop.
@@ -69,10 +79,17 @@ impl Call {
     /// Waits until the call has ended. An agent reads both streams.
     fn end(mut self) -> Outcome<Answer> {
         // Only stdout can be longer than the buffer of a pipe.
-        self.process.stdout.take().ok_or("no stdout")?.read_to_string(&mut self.text)?;
+        self.process
+            .stdout
+            .take()
+            .ok_or("no stdout")?
+            .read_to_string(&mut self.text)?;
         self.stderr.read_to_string(&mut self.text)?;
         let exit = self.process.wait()?.code().ok_or("a signal has ended a call")?;
-        Ok(Answer { text: std::mem::take(&mut self.text), exit })
+        Ok(Answer {
+            text: std::mem::take(&mut self.text),
+            exit,
+        })
     }
 }
 
@@ -91,12 +108,22 @@ impl Checkout {
         let before = format!("{}^", tasks.first().ok_or("there is no task")?.commit);
         let copy = dir.to_string_lossy();
         let mut words = vec!["clone", "--quiet", "--shared", "--no-checkout", REPOSITORY, &copy];
-        for setting in ["user.name=Bench", "user.email=bench@localhost", "commit.gpgsign=false", "gc.auto=0"] {
+        for setting in [
+            "user.name=Bench",
+            "user.email=bench@localhost",
+            "commit.gpgsign=false",
+            "gc.auto=0",
+        ] {
             words.extend(["-c", setting]);
         }
         git(root, &words)?;
         git(&dir, &["checkout", "--quiet", "-B", "main", &before])?;
-        let checkout = Self { dir, state, program: program.to_owned(), waiting: RefCell::default() };
+        let checkout = Self {
+            dir,
+            state,
+            program: program.to_owned(),
+            waiting: RefCell::default(),
+        };
         // An older program does not know what a task touches.
         let help = Command::new(program).args(["tasks", "import", "--help"]).output()?;
         let knows_touches = String::from_utf8_lossy(&help.stdout).contains("touches");
@@ -118,11 +145,22 @@ impl Checkout {
 
     fn start(&self, agent: &str, words: &[&str]) -> Outcome<Call> {
         let mut command = Command::new(&self.program);
-        command.args(words).current_dir(&self.dir).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        command.env("AGENTCOORD_BACKEND", "files").env("AGENTCOORD_STATE_DIR", &self.state);
+        command
+            .args(words)
+            .current_dir(&self.dir)
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        command
+            .env("AGENTCOORD_BACKEND", "files")
+            .env("AGENTCOORD_STATE_DIR", &self.state);
         let mut process = command.env("AGENTCOORD_AGENT", agent).spawn()?;
         let stderr = BufReader::new(process.stderr.take().ok_or("no stderr")?);
-        Ok(Call { process, stderr, text: String::new() })
+        Ok(Call {
+            process,
+            stderr,
+            text: String::new(),
+        })
     }
 
     /// Runs a command that does not wait. Calls that wait for files that it has released end too.
@@ -143,7 +181,13 @@ impl Checkout {
         let (ended, end) = oneshot::channel();
         let (agent, any) = (agent.to_owned(), words.contains(&"--any"));
         let paths = paths.iter().map(|path| (*path).to_owned()).collect();
-        self.waiting.borrow_mut().push(Waiting { agent, any, paths, call, ended });
+        self.waiting.borrow_mut().push(Waiting {
+            agent,
+            any,
+            paths,
+            call,
+            ended,
+        });
         end.await?
     }
 
@@ -152,7 +196,9 @@ impl Checkout {
         if self.waiting.borrow().is_empty() {
             return Ok(());
         }
-        let list = self.start("lead", &["locks", "list", "--json", "--limit", "10000"])?.end()?;
+        let list = self
+            .start("lead", &["locks", "list", "--json", "--limit", "10000"])?
+            .end()?;
         let locks: Value = serde_json::from_str(&list.text)?;
         let locks = locks["data"]["items"].as_array().ok_or("no list of locks")?;
         for Waiting { call, ended, .. } in self.waiting.borrow_mut().extract_if(.., |waiting| waiting.ends(locks)) {

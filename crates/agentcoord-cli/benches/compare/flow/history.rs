@@ -65,7 +65,17 @@ impl File {
 /// When this copy of the repository does not have them.
 pub(super) fn tasks() -> Outcome<Vec<Task>> {
     // A merged branch is one change.
-    let words = ["log", "--reverse", "--first-parent", "-m", "-p", "-U0", "--no-renames", "--no-prefix", "--no-color"];
+    let words = [
+        "log",
+        "--reverse",
+        "--first-parent",
+        "-m",
+        "-p",
+        "-U0",
+        "--no-renames",
+        "--no-prefix",
+        "--no-color",
+    ];
     let words = [&words[..], &["--no-ext-diff", "--format=%x00%H %s", NEWEST, "--"]].concat();
     let log = git(Path::new(REPOSITORY), &["rev-parse", "--is-shallow-repository"]).and_then(|shallow| {
         let is_shallow = shallow.trim() == "true";
@@ -90,7 +100,10 @@ fn parse(change: &str) -> Option<Task> {
     while let Some(line) = lines.next() {
         if let Some(names) = line.strip_prefix("diff --git ") {
             // The same name twice, with a blank between them.
-            files.push(File { path: names[..names.len() / 2].to_owned(), hunks: Vec::new() });
+            files.push(File {
+                path: names[..names.len() / 2].to_owned(),
+                hunks: Vec::new(),
+            });
         } else if let Some(places) = line.strip_prefix("@@ -") {
             let mut places = places.split([' ', '+']).filter(|place| !place.is_empty()).map(range);
             let ((line, removed), (_, added)) = (places.next()??, places.next()??);
@@ -98,13 +111,21 @@ fn parse(change: &str) -> Option<Task> {
             let at = if removed > 0 { line - 1 } else { line };
             // Git also says there when a file ends without a newline.
             let changed = lines.by_ref().filter(|line| !line.starts_with('\\'));
-            let added = changed.skip(removed).take(added).map(|line| line[1..].to_owned()).collect();
+            let added = changed
+                .skip(removed)
+                .take(added)
+                .map(|line| line[1..].to_owned())
+                .collect();
             files.last_mut()?.hunks.push(Hunk { at, removed, added });
         }
     }
     // Binary files have no lines to edit.
     files.retain(|file| !file.hunks.is_empty());
-    Some(Task { commit: commit.to_owned(), title: title.to_owned(), files })
+    Some(Task {
+        commit: commit.to_owned(),
+        title: title.to_owned(),
+        files,
+    })
 }
 
 /// Parses `LINE,COUNT` or `LINE`, which means one line.

@@ -65,14 +65,31 @@ pub(crate) fn in_worktrees(place: &Place, against: Option<&Path>) -> Outcome<[Ro
 fn measure(root: &Path, way: Way<'_>, tasks: &[Task]) -> Outcome<Figures> {
     let (main, checks) = (root.join("main.git"), root.join("checks"));
     let before = format!("{}^", tasks.first().ok_or("there is no task")?.commit);
-    git(root, &["clone", "--quiet", "--shared", "--bare", REPOSITORY, &main.to_string_lossy()])?;
+    git(
+        root,
+        &[
+            "clone",
+            "--quiet",
+            "--shared",
+            "--bare",
+            REPOSITORY,
+            &main.to_string_lossy(),
+        ],
+    )?;
     git(&main, &["update-ref", "refs/heads/main", &before])?;
-    for (name, value) in [("user.name", "Bench"), ("user.email", "bench@localhost"), ("gc.auto", "0")] {
+    for (name, value) in [
+        ("user.name", "Bench"),
+        ("user.email", "bench@localhost"),
+        ("gc.auto", "0"),
+    ] {
         git(&main, &["config", name, value])?;
     }
     let dirs: Vec<PathBuf> = (0..AGENTS).map(|agent| root.join(format!("agent-{agent}"))).collect();
     for dir in &dirs {
-        git(&main, &["worktree", "add", "--quiet", "--detach", &dir.to_string_lossy(), "main"])?;
+        git(
+            &main,
+            &["worktree", "add", "--quiet", "--detach", &dir.to_string_lossy(), "main"],
+        )?;
     }
     let mut times = thread::scope(|scope| {
         let work = |(agent, dir): (usize, &PathBuf)| {
@@ -89,7 +106,11 @@ fn measure(root: &Path, way: Way<'_>, tasks: &[Task]) -> Outcome<Figures> {
     })?;
     times.sort_by(f64::total_cmp);
     let count = std::fs::read_to_string(checks)?.lines().count();
-    Ok([count as f64 / times.len() as f64, times[times.len() / 2], times[times.len() * 95 / 100]])
+    Ok([
+        count as f64 / times.len() as f64,
+        times[times.len() / 2],
+        times[times.len() * 95 / 100],
+    ])
 }
 
 /// Works on one branch after another, and returns how many seconds each needed to reach main.
@@ -99,17 +120,35 @@ fn land_all(agent: usize, dir: &Path, checks: &Path, way: Way<'_>, tasks: &[&Tas
     let mut times = Vec::new();
     for (number, task) in tasks.iter().enumerate() {
         thread::sleep(CHECK * 3 + CHECK * u32::try_from(random.below(6))?);
-        git(dir, &["switch", "--quiet", "--create", &format!("b{agent}-{number}"), "main"])?;
+        git(
+            dir,
+            &["switch", "--quiet", "--create", &format!("b{agent}-{number}"), "main"],
+        )?;
         task.files.iter().try_for_each(|file| file.edit(dir))?;
         git(dir, &["add", "."])?;
-        git(dir, &["commit", "--quiet", "--no-verify", "--allow-empty", "--message", &task.title])?;
+        git(
+            dir,
+            &[
+                "commit",
+                "--quiet",
+                "--no-verify",
+                "--allow-empty",
+                "--message",
+                &task.title,
+            ],
+        )?;
         let ready = Instant::now();
         match way {
             Way::Land(program) => while !land(program, agent, dir, &check)? {},
             Way::Lock => {
                 let script = format!("{REBASE}; {check}; git update-ref refs/heads/main HEAD");
                 let program = env!("CARGO_BIN_EXE_agentcoord");
-                run(agent, dir, &check, &[program, "locks", "run", "@main", "--", "sh", "-c", &script])?;
+                run(
+                    agent,
+                    dir,
+                    &check,
+                    &[program, "locks", "run", "@main", "--", "sh", "-c", &script],
+                )?;
             }
         }
         times.push(ready.elapsed().as_secs_f64());
@@ -132,8 +171,15 @@ fn land(program: &str, agent: usize, dir: &Path, check: &str) -> Outcome<bool> {
 
 fn run(agent: usize, dir: &Path, check: &str, words: &[&str]) -> Outcome<i32> {
     let mut command = Command::new(words[0]);
-    command.args(&words[1..]).current_dir(dir).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    command.env("AGENTCOORD_BACKEND", "files").env("AGENTCOORD_CHECK", check);
+    command
+        .args(&words[1..])
+        .current_dir(dir)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    command
+        .env("AGENTCOORD_BACKEND", "files")
+        .env("AGENTCOORD_CHECK", check);
     // Rounds run side by side. As one machine, they would take turns with their checks, and the other side would not.
     command.env("XDG_STATE_HOME", dir.with_file_name("machine"));
     let status = command.env("AGENTCOORD_AGENT", format!("agent-{agent}")).status()?;

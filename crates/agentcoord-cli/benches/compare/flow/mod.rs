@@ -61,7 +61,12 @@ pub(crate) fn in_one_checkout(place: &Place, agents: usize, against: Option<&Pat
         };
         begun.into_iter().map(end).collect::<Outcome<Vec<_>>>()
     })?;
-    Ok(std::array::from_fn(|figure| rounds.iter().map(|sides| sides.map(|figures| figures[figure])).collect()))
+    Ok(std::array::from_fn(|figure| {
+        rounds
+            .iter()
+            .map(|sides| sides.map(|figures| figures[figure]))
+            .collect()
+    }))
 }
 
 /// Returns how a program advises agents to work.
@@ -70,16 +75,25 @@ fn way_of(program: &Path) -> Outcome<Way> {
     let help = help.map_err(|error| format!("{}: {error}", program.display()))?;
     let help = String::from_utf8_lossy(&help.stdout);
     let ways = [("--any", Way::Free), ("--done --next", Way::Late)];
-    Ok(ways.into_iter().find(|(words, _)| help.contains(words)).map_or(Way::Early, |(_, way)| way))
+    Ok(ways
+        .into_iter()
+        .find(|(words, _)| help.contains(words))
+        .map_or(Way::Early, |(_, way)| way))
 }
 
 /// Lets agents do all tasks in a new checkout.
 fn replay(root: PathBuf, program: &Path, way: Way, agents: usize, tasks: &[Task]) -> Outcome<Figures> {
     let checkout = Checkout::new(&root, program, tasks)?;
     let agents = (1..=agents).map(|number| Agent::new(format!("agent-{number}"), &checkout).run(way, tasks));
-    let clock = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
+    let clock = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()?;
     let mut all = Cost::default();
-    clock.block_on(try_join_all(agents))?.into_iter().for_each(|cost| all += cost);
+    clock
+        .block_on(try_join_all(agents))?
+        .into_iter()
+        .for_each(|cost| all += cost);
     let for_a_task = |number: usize| number as f64 / tasks.len() as f64;
     let share = all.waited.as_secs_f64() / (all.waited + all.worked).as_secs_f64();
     Ok([share, for_a_task(all.calls), for_a_task(all.bytes)])

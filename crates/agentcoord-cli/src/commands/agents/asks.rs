@@ -56,9 +56,14 @@ impl Asks {
 
 /// Returns whether the command of a permission prompt runs, because no event tells that the person has said yes.
 fn is_running(agent: &Agent, command: &str) -> bool {
-    let Some(program) = agent.process.as_ref().filter(|process| process::is_alive(process) == Liveness::Alive) else {
+    let Some(program) = agent
+        .process
+        .as_ref()
+        .filter(|process| process::is_alive(process) == Liveness::Alive)
+    else {
         return false;
     };
     let all = process::all();
-    all.iter().any(|one| one.command.join(" ").contains(command) && is_below(one, program.pid, &all))
+    all.iter()
+        .any(|one| one.command.join(" ").contains(command) && is_below(one, program.pid, &all))
 }

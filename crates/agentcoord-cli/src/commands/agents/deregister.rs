@@ -21,6 +21,10 @@ pub(crate) struct Args {
 /// `NOT_FOUND` for an unknown agent, `STALE` when its session has ended already.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let caller = caller(context, Unknown::NotFound).await?;
-    context.connection().await?.run(&caller.actor, Deregister { reason: args.reason }).await?;
+    context
+        .connection()
+        .await?
+        .run(&caller.actor, Deregister { reason: args.reason })
+        .await?;
     show::of(context, &caller.agent).await
 }

@@ -15,7 +15,10 @@ const PATIENCE: Duration = Duration::from_secs(5);
 
 /// Returns whether the process of an agent runs on this machine.
 pub(super) fn runs(agent: &Agent) -> bool {
-    agent.process.as_ref().is_some_and(|process| process::is_alive(process) == Liveness::Alive)
+    agent
+        .process
+        .as_ref()
+        .is_some_and(|process| process::is_alive(process) == Liveness::Alive)
 }
 
 /// Ends the process of an agent, or says that it goes on. `agents` are those that lived before. A process that has other
@@ -43,14 +46,19 @@ pub(super) async fn process(context: &Context, agent: &Agent, agents: &[Agent], 
         .collect();
     let (pid, name) = (process.pid, &agent.name);
     if !others.is_empty() {
-        context.note(&format!("its process {pid} goes on, because it also runs {}", others.join(", ")));
+        context.note(&format!(
+            "its process {pid} goes on, because it also runs {}",
+            others.join(", ")
+        ));
     } else if kill {
         let process = process.clone();
         let ended = tokio::task::spawn_blocking(move || end(&process)).await;
         ended.map_err(|cause| CliError::internal("the process was not ended", cause))?;
     } else {
         let name = text::shell(name);
-        context.note(&format!("its process {pid} still runs; to end it: agentcoord agents evict {name} --kill -m WHY"));
+        context.note(&format!(
+            "its process {pid} still runs; to end it: agentcoord agents evict {name} --kill -m WHY"
+        ));
     }
     Ok(())
 }
@@ -76,7 +84,12 @@ fn extend(family: &mut Vec<ProcessIdentity>, before: impl Fn(&ProcessIdentity)) 
         before(parent);
         let children = process::all().into_iter().filter(|one| one.parent == parent.pid);
         let children: Vec<_> = children.filter_map(|one| process::of(one.pid)).collect();
-        family.extend(children.into_iter().filter(|child| !family.contains(child)).collect::<Vec<_>>());
+        family.extend(
+            children
+                .into_iter()
+                .filter(|child| !family.contains(child))
+                .collect::<Vec<_>>(),
+        );
         at += 1;
     }
 }

@@ -45,7 +45,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let about = format!("agent {} ({})", agent.name, agent.key);
     // The entry is a part of the request, so that no eviction goes without one.
     let audit = Entry::new(format!("human:{by}"), "eviction", about, &args.reason).encode()?;
-    let body = EvictAgent { session: None, agent: Some(agent.key.clone()), reason: args.reason, audit };
+    let body = EvictAgent {
+        session: None,
+        agent: Some(agent.key.clone()),
+        reason: args.reason,
+        audit,
+    };
     context.connection().await?.run(&Actor::Human(by), body).await?;
     end::process(context, &agent, &agents, args.kill).await?;
     show::of(context, &agent.key).await

@@ -19,9 +19,24 @@ pub(crate) struct Args;
 pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let caller = caller(context, Unknown::NotFound).await?;
     // A heartbeat sent by a command counts as progress, unlike one of a background thread.
-    let beat = context.connection().await?.run(&caller.actor, Heartbeat { progress: true }).await?;
+    let beat = context
+        .connection()
+        .await?
+        .run(&caller.actor, Heartbeat { progress: true })
+        .await?;
     let (name, ttl_s) = (caller.name, beat.ttl / 1_000);
-    let line = format!("the session of {name} stays open for {} without another call", duration::short(ttl_s * 1_000));
+    let line = format!(
+        "the session of {name} stays open for {} without another call",
+        duration::short(ttl_s * 1_000)
+    );
     let agent = caller.agent;
-    Ok(Fact::new(line, &agent, [("agent", agent.as_str().into()), ("name", name.into()), ("ttl_s", ttl_s.into())]))
+    Ok(Fact::new(
+        line,
+        &agent,
+        [
+            ("agent", agent.as_str().into()),
+            ("name", name.into()),
+            ("ttl_s", ttl_s.into()),
+        ],
+    ))
 }

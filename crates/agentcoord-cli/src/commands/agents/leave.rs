@@ -31,7 +31,14 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     fence::people_only(context.settings(), "agents leave")?;
     let agent = context.store().await?.agents().find(&args.agent).await?.key;
-    let body = LeaveAgent { agent: agent.clone(), time: duration::millis(args.time) };
-    context.connection().await?.run(&Actor::Human(human(None)), body).await?;
+    let body = LeaveAgent {
+        agent: agent.clone(),
+        time: duration::millis(args.time),
+    };
+    context
+        .connection()
+        .await?
+        .run(&Actor::Human(human(None)), body)
+        .await?;
     show::of(context, &agent).await
 }

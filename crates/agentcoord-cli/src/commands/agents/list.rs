@@ -41,8 +41,13 @@ impl Render for View {
 /// When the engine cannot be reached.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let agents = of(context, args.all).await?;
-    let items = agents.into_iter().map(|agent| AgentView::of(agent, context.settings().span(STUCK_AFTER)));
-    Ok(View { items: items.collect(), cursor: None })
+    let items = agents
+        .into_iter()
+        .map(|agent| AgentView::of(agent, context.settings().span(STUCK_AFTER)));
+    Ok(View {
+        items: items.collect(),
+        cursor: None,
+    })
 }
 
 /// Returns the live agents, or all. Ends the sessions of dead processes before.

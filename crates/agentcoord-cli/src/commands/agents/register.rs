@@ -38,7 +38,10 @@ pub(crate) struct Args {
 /// # Errors
 /// `INVALID` for invalid names; `REFUSED` when the agent is live with another role or other capabilities.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let named = args.name.clone().or_else(|| context.settings().value("agent").map(ToOwned::to_owned));
+    let named = args
+        .name
+        .clone()
+        .or_else(|| context.settings().value("agent").map(ToOwned::to_owned));
     let name = named.unwrap_or_else(|| Conversation::current().unwrap_or_else(Conversation::unknown).name);
     let here = by_name(context, &context.store().await?, &name, Unknown::Register).await?;
     let here = here.filter(|here| here.is_live);
@@ -67,14 +70,21 @@ impl Args {
 
 /// Returns the error for a changed role or changed capabilities: both are fixed until the session ends.
 fn unchangeable(here: &Identity) -> CliError {
-    let can = if here.capabilities.is_empty() { "none".to_owned() } else { here.capabilities.join(", ") };
+    let can = if here.capabilities.is_empty() {
+        "none".to_owned()
+    } else {
+        here.capabilities.join(", ")
+    };
     let Identity { key, name, role, .. } = here;
     let message = format!(
         "{name} is already registered with role {role}, capabilities {can}; to change them, end its session first"
     );
     CliError::new(Exit::Refused, "REFUSED", message)
         .details(json!({"agent": key, "role": role, "capabilities": here.capabilities}))
-        .next("end it, with its locks and claims", format!("agentcoord --as {key} agents deregister"))
+        .next(
+            "end it, with its locks and claims",
+            format!("agentcoord --as {key} agents deregister"),
+        )
 }
 
 /// Returns the identity of a running process. An ended one is refused: it would end the session at once.

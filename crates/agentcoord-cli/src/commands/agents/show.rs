@@ -45,5 +45,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 /// As [`run`].
 pub(super) async fn of(context: &Context, agent: &str) -> Result<View, CliError> {
     let agent = context.store().await?.agents().find(agent).await?;
-    Ok(View { agent: AgentView::of(agent, context.settings().span(STUCK_AFTER)) })
+    Ok(View {
+        agent: AgentView::of(agent, context.settings().span(STUCK_AFTER)),
+    })
 }

@@ -24,9 +24,17 @@ pub(crate) struct Args {
 /// `NOT_FOUND` for an unknown agent.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let text = input::text("message", args.message)?;
-    let line = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default().trim();
+    let line = text
+        .lines()
+        .find(|line| !line.trim().is_empty())
+        .unwrap_or_default()
+        .trim();
     // The limit is in bytes, and a cut inside a character would panic.
-    let end = line.char_indices().map(|(at, c)| at + c.len_utf8()).take_while(|end| *end <= limits::TITLE_BYTES).last();
+    let end = line
+        .char_indices()
+        .map(|(at, c)| at + c.len_utf8())
+        .take_while(|end| *end <= limits::TITLE_BYTES)
+        .last();
     let title = line[..end.unwrap_or(0)].to_owned();
     let mut body = OpenThread::new(title, Some(text));
     let name = args.agent.strip_prefix('@').unwrap_or(&args.agent);

@@ -62,7 +62,11 @@ impl AgentView {
             name: agent.name,
             role: agent.role,
             status: agent.status,
-            state: if asks.is_some() { AgentState::Waiting } else { agent.state },
+            state: if asks.is_some() {
+                AgentState::Waiting
+            } else {
+                agent.state
+            },
             working_on: agent.working_on,
             doing: agent.doing,
             session: agent.session.to_string(),
@@ -135,12 +139,18 @@ pub(crate) fn totals(agents: &[AgentView]) -> String {
         *numbers.entry((place, word)).or_insert(0) += 1;
     }
     let states: Vec<String> = numbers.iter().map(|((_, word), n)| format!("{n} {word}")).collect();
-    if states.is_empty() { "none".to_owned() } else { format!("{}: {}", agents.len(), states.join(", ")) }
+    if states.is_empty() {
+        "none".to_owned()
+    } else {
+        format!("{}: {}", agents.len(), states.join(", "))
+    }
 }
 
 pub(crate) fn grid(agents: &[AgentView]) -> Grid {
     let header = ["NAME", "ROLE", "STATE", "DOING", "WAITS FOR", "FILES", "WHERE", "SEEN"];
-    let mut grid = Grid::new(header).prose(["DOING", "WAITS FOR", "FILES", "WHERE"]).path("FILES");
+    let mut grid = Grid::new(header)
+        .prose(["DOING", "WAITS FOR", "FILES", "WHERE"])
+        .path("FILES");
     // In one checkout, the place tells nothing.
     let mut directories = agents.iter().filter_map(|agent| agent.directory.as_ref());
     let first = directories.next();
@@ -149,7 +159,11 @@ pub(crate) fn grid(agents: &[AgentView]) -> Grid {
         let (_, state, tone) = look(agent.state);
         let cells = [
             agent.name.clone(),
-            if agent.role == DEFAULT_ROLE { String::new() } else { agent.role.clone() },
+            if agent.role == DEFAULT_ROLE {
+                String::new()
+            } else {
+                agent.role.clone()
+            },
             state.to_owned(),
             agent.does(),
             agent.waiting_for.clone().unwrap_or_default(),
@@ -174,9 +188,17 @@ pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
         ("status", agent.status.clone()),
         ("doing", agent.doing.clone()),
         // Both are often the same, because `doing` falls back on it.
-        ("working on", agent.working_on.clone().filter(|_| agent.working_on != agent.doing)),
+        (
+            "working on",
+            agent.working_on.clone().filter(|_| agent.working_on != agent.doing),
+        ),
         // The seconds were rounded down, and a job in its last second still runs.
-        ("busy for", agent.busy_for_s.map(|seconds| duration::short(seconds.saturating_add(1) * 1_000))),
+        (
+            "busy for",
+            agent
+                .busy_for_s
+                .map(|seconds| duration::short(seconds.saturating_add(1) * 1_000)),
+        ),
         ("waits for", agent.waiting_for.clone()),
         ("can", capabilities),
         ("locks", (!agent.locks.is_empty()).then(|| agent.locks.join(", "))),
@@ -192,7 +214,9 @@ pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
         ("session", Some(agent.session.clone())),
         (
             "ended",
-            agent.ended_at.map(|at| format!("{}: {}", ago(at), agent.ended_because.as_deref().unwrap_or_default())),
+            agent
+                .ended_at
+                .map(|at| format!("{}: {}", ago(at), agent.ended_because.as_deref().unwrap_or_default())),
         ),
     ]);
 }

@@ -23,6 +23,10 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     let key = show::of(context, &args.id).await?.approval.key;
     let actor = principal::speaker(context, Unknown::Register).await?.actor;
-    context.connection().await?.run(&actor, CancelApproval { approval: key.clone() }).await?;
+    context
+        .connection()
+        .await?
+        .run(&actor, CancelApproval { approval: key.clone() })
+        .await?;
     show::look(context, &key).await
 }

@@ -28,10 +28,13 @@ pub(crate) struct Args {
 }
 
 fn status(word: &str) -> Result<ApprovalStatus, String> {
-    ApprovalStatus::ALL.into_iter().find(|status| status.word() == word).ok_or_else(|| {
-        let known: Vec<&str> = ApprovalStatus::ALL.iter().map(|status| status.word()).collect();
-        format!("use one of {}", known.join(", "))
-    })
+    ApprovalStatus::ALL
+        .into_iter()
+        .find(|status| status.word() == word)
+        .ok_or_else(|| {
+            let known: Vec<&str> = ApprovalStatus::ALL.iter().map(|status| status.word()).collect();
+            format!("use one of {}", known.join(", "))
+        })
 }
 
 /// Approvals: the pending ones, oldest first, then the others, newest first.
@@ -46,8 +49,17 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let none = if self.waiting { "no pending approvals" } else { "no approvals" };
-        page.list(grid(&self.items).or_line(none), self.total, "agentcoord approvals", None);
+        let none = if self.waiting {
+            "no pending approvals"
+        } else {
+            "no approvals"
+        };
+        page.list(
+            grid(&self.items).or_line(none),
+            self.total,
+            "agentcoord approvals",
+            None,
+        );
     }
 
     items!(|approval| approval.id.clone());
@@ -80,6 +92,13 @@ pub(crate) async fn of(
         _ => (1, u64::MAX - approval.requested_at),
     });
     let (connection, total) = (context.connection().await?, Total::exactly(approvals.len()));
-    let items = approvals.into_iter().take(limit).map(|approval| ApprovalView::of(connection, approval));
-    Ok(View { items: items.collect::<Result<_, _>>()?, total, waiting: status == Some(ApprovalStatus::Pending) })
+    let items = approvals
+        .into_iter()
+        .take(limit)
+        .map(|approval| ApprovalView::of(connection, approval));
+    Ok(View {
+        items: items.collect::<Result<_, _>>()?,
+        total,
+        waiting: status == Some(ApprovalStatus::Pending),
+    })
 }

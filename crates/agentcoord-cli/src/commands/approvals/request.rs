@@ -56,8 +56,14 @@ pub(crate) struct Args {
 /// `INVALID` for bad input; `REFUSED` when the key belongs to another request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     let mut body = RequestApproval::new(args.action_type, args.description);
-    body.payload = args.payload.map(|typed| input::json(context, "payload", typed)).transpose()?;
-    body.diff = args.diff.map(|typed| input::text_or_file(context, "diff", typed)).transpose()?;
+    body.payload = args
+        .payload
+        .map(|typed| input::json(context, "payload", typed))
+        .transpose()?;
+    body.diff = args
+        .diff
+        .map(|typed| input::text_or_file(context, "diff", typed))
+        .transpose()?;
     body.quorum = args.quorum;
     body.rejections = args.rejections;
     body.eligible = args.eligible;

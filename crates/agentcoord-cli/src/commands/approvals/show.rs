@@ -37,5 +37,10 @@ pub(super) async fn look(context: &Context, id: &str) -> Result<OneApproval, Cli
 /// # Errors
 /// As [`run`].
 pub(super) async fn of(context: &Context, id: &str) -> Result<ApprovalDetail, CliError> {
-    Ok(context.store().await?.approvals().show(&IdPrefix::parse("id", id)?).await?)
+    Ok(context
+        .store()
+        .await?
+        .approvals()
+        .show(&IdPrefix::parse("id", id)?)
+        .await?)
 }

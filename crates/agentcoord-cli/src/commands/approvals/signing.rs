@@ -51,7 +51,9 @@ impl Key {
         if let Some(path) = named {
             let key = Self::file(path)?;
             // An explicit name stays, even if the key is listed under another one: the vote is refused then.
-            let name = listed(&key).filter(|_| !is_explicit).unwrap_or_else(|| wanted.to_owned());
+            let name = listed(&key)
+                .filter(|_| !is_explicit)
+                .unwrap_or_else(|| wanted.to_owned());
             return Ok((key, name));
         }
 
@@ -59,14 +61,21 @@ impl Key {
         // The requester demands signatures, and this machine has no list that could choose a key. It takes the first
         // one.
         if roll.is_none() {
-            return keys.next().map(|key| (key, wanted.to_owned())).ok_or_else(|| no_key("you have no SSH key"));
+            return keys
+                .next()
+                .map(|key| (key, wanted.to_owned()))
+                .ok_or_else(|| no_key("you have no SSH key"));
         }
         for key in keys {
             if let Some(name) = listed(&key).filter(|name| !is_explicit || name == wanted) {
                 return Ok((key, name));
             }
         }
-        let whose = if is_explicit { format!("the approver {wanted}") } else { "an approver".to_owned() };
+        let whose = if is_explicit {
+            format!("the approver {wanted}")
+        } else {
+            "an approver".to_owned()
+        };
         Err(no_key(&format!("none of your SSH keys belongs to {whose}")))
     }
 
@@ -88,7 +97,11 @@ impl Key {
             .stdout(Stdio::piped())
             .stderr(if watched { Stdio::inherit() } else { Stdio::piped() })
             .spawn()
-            .map_err(|e| failed(format!("ssh-keygen cannot be started ({e}); it comes with the OpenSSH client")))?;
+            .map_err(|e| {
+                failed(format!(
+                    "ssh-keygen cannot be started ({e}); it comes with the OpenSSH client"
+                ))
+            })?;
         if let Some(mut stdin) = child.stdin.take() {
             // `ssh-keygen` may end before it has read everything; its own message says why.
             drop(stdin.write_all(text.as_bytes()));
@@ -99,7 +112,11 @@ impl Key {
             return Ok(signature);
         }
         let said = String::from_utf8_lossy(&output.stderr).trim().replace('\n', "; ");
-        Err(failed(if said.is_empty() { output.status.to_string() } else { said }))
+        Err(failed(if said.is_empty() {
+            output.status.to_string()
+        } else {
+            said
+        }))
     }
 
     /// Returns the key of a file, private or public. For a public one, `ssh-keygen` finds the private key in the SSH agent
@@ -109,13 +126,21 @@ impl Key {
             return Err(CliError::invalid(format!("there is no key file {}", key.display())));
         }
         // This function refuses a pipe or a device, from which a read would never return.
-        let line = agentcoord::read_named("signing_key", &public_of(&key)).ok().and_then(|b| String::from_utf8(b).ok());
-        Ok(Self { path: key, line, _public: None })
+        let line = agentcoord::read_named("signing_key", &public_of(&key))
+            .ok()
+            .and_then(|b| String::from_utf8(b).ok());
+        Ok(Self {
+            path: key,
+            line,
+            _public: None,
+        })
     }
 
     fn usual() -> impl Iterator<Item = Self> {
         let home = variable(HOME).map(PathBuf::from);
-        let paths = home.into_iter().flat_map(|home| USUAL.iter().map(move |name| home.join(".ssh").join(name)));
+        let paths = home
+            .into_iter()
+            .flat_map(|home| USUAL.iter().map(move |name| home.join(".ssh").join(name)));
         paths.filter_map(|key| Self::file(key).ok())
     }
 
@@ -125,15 +150,24 @@ impl Key {
             return Vec::new();
         }
         let listed = Command::new("ssh-add").arg("-L").stderr(Stdio::null()).output();
-        let Some(output) = listed.ok().filter(|output| output.status.success()) else { return Vec::new() };
-        String::from_utf8_lossy(&output.stdout).lines().filter_map(Self::in_agent).collect()
+        let Some(output) = listed.ok().filter(|output| output.status.success()) else {
+            return Vec::new();
+        };
+        String::from_utf8_lossy(&output.stdout)
+            .lines()
+            .filter_map(Self::in_agent)
+            .collect()
     }
 
     fn in_agent(line: &str) -> Option<Self> {
         // `ssh-keygen` signs with a key of the SSH agent when it gets the public key as a file.
         let mut file = NamedTempFile::with_suffix(".pub").ok()?;
         writeln!(file, "{line}").ok()?;
-        Some(Self { path: file.path().to_owned(), line: Some(line.to_owned()), _public: Some(file) })
+        Some(Self {
+            path: file.path().to_owned(),
+            line: Some(line.to_owned()),
+            _public: Some(file),
+        })
     }
 }
 
@@ -149,6 +183,9 @@ fn public_of(key: &Path) -> PathBuf {
 fn no_key(message: &str) -> CliError {
     CliError::new(Exit::Refused, "NO_KEY", message)
         .next("use a key file", "agentcoord approve ID --key FILE")
-        .next("or set it once", format!("export AGENTCOORD_SIGNING_KEY={}", shell("~/.ssh/id_ed25519")))
+        .next(
+            "or set it once",
+            format!("export AGENTCOORD_SIGNING_KEY={}", shell("~/.ssh/id_ed25519")),
+        )
         .next("show the list of approvers", "agentcoord config show")
 }

@@ -38,5 +38,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let approval = show::of(context, &args.id).await?.approval;
     let statement = approver::statement(context.connection().await?.namespace(), &approval, args.verdict);
     let lines = statement.lines().map(str::to_owned).collect();
-    Ok(Fact::of_lines(lines, [("statement", statement.into()), ("namespace", SIGNATURE_NAMESPACE.into())]))
+    Ok(Fact::of_lines(
+        lines,
+        [
+            ("statement", statement.into()),
+            ("namespace", SIGNATURE_NAMESPACE.into()),
+        ],
+    ))
 }

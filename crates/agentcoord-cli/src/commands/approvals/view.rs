@@ -59,7 +59,14 @@ impl VoteView {
         // A signature that was found wrong must not look like a good one.
         let signed = vote.signature.is_some() && doubt.is_none();
         let refused = doubt.map(|doubt| doubt.to_string());
-        Self { by: vote.by, verdict: vote.verdict, note: vote.note, at: Stamp(vote.at), signed, refused }
+        Self {
+            by: vote.by,
+            verdict: vote.verdict,
+            note: vote.note,
+            at: Stamp(vote.at),
+            signed,
+            refused,
+        }
     }
 }
 
@@ -85,7 +92,11 @@ impl ApprovalView {
             quorum: approval.quorum,
             rejections: approval.rejections,
             eligible: approval.eligible,
-            votes: approval.votes.into_iter().map(|vote| VoteView::of(vote, doubts.next().flatten())).collect(),
+            votes: approval
+                .votes
+                .into_iter()
+                .map(|vote| VoteView::of(vote, doubts.next().flatten()))
+                .collect(),
             decided_by: deciding.as_ref().map(|vote| vote.by.clone()),
             decided_at: approval.decided_at.map(Stamp),
             note: deciding.and_then(|vote| vote.note),
@@ -100,13 +111,24 @@ impl ApprovalView {
     /// As [`ApprovalView::of`].
     pub(super) fn whole(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
         let changed = detail.digest() != detail.approval.digest;
-        let long = Long { payload: detail.payload.map(input::value), diff: detail.diff, changed };
-        Ok(Self { long: Some(long), ..Self::of(connection, detail.approval)? })
+        let long = Long {
+            payload: detail.payload.map(input::value),
+            diff: detail.diff,
+            changed,
+        };
+        Ok(Self {
+            long: Some(long),
+            ..Self::of(connection, detail.approval)?
+        })
     }
 
     /// Returns the number of valid approving votes and the quorum, as in `1 of 2`.
     fn tally(&self) -> String {
-        let yes = self.votes.iter().filter(|vote| vote.verdict == Verdict::Approve && vote.refused.is_none()).count();
+        let yes = self
+            .votes
+            .iter()
+            .filter(|vote| vote.verdict == Verdict::Approve && vote.refused.is_none())
+            .count();
         format!("{yes} of {}", self.quorum)
     }
 
@@ -123,12 +145,18 @@ impl ApprovalView {
             ("id", Some(self.id.clone())),
             ("action", Some(self.action_type.clone())),
             ("what", Some(self.description.clone())),
-            ("asked by", Some(format!("{}, {}", self.requested_by, ago(self.requested_at)))),
+            (
+                "asked by",
+                Some(format!("{}, {}", self.requested_by, ago(self.requested_at))),
+            ),
             ("digest", Some(self.digest.clone())),
         ]);
         let Some(long) = &self.long else { return };
         if long.changed {
-            page.toned(Tone::Bad, "changed: the stored action does not match its digest; do not approve it");
+            page.toned(
+                Tone::Bad,
+                "changed: the stored action does not match its digest; do not approve it",
+            );
         }
         if let Some(payload) = &long.payload {
             show_payload(page, payload);
@@ -206,13 +234,17 @@ pub(super) fn grid(items: &[ApprovalView]) -> Grid {
             if pending { String::new() } else { one.standing() },
             one.action_type.clone(),
             one.description.clone(),
-            one.requested_by.strip_prefix("agent:").unwrap_or(&one.requested_by).to_owned(),
+            one.requested_by
+                .strip_prefix("agent:")
+                .unwrap_or(&one.requested_by)
+                .to_owned(),
             ago(one.requested_at),
             if one.quorum > 1 { one.tally() } else { String::new() },
             if pending { one.expires_at.ahead() } else { String::new() },
         ];
         let tone = if pending { Tone::Warn } else { Tone::Plain };
-        grid.row(tone, cells).about("approvals show", &one.id, one.status.word());
+        grid.row(tone, cells)
+            .about("approvals show", &one.id, one.status.word());
     }
     grid
 }
@@ -239,7 +271,10 @@ impl OneApproval {
     /// # Errors
     /// As [`ApprovalView::of`].
     pub(super) fn look(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
-        Ok(Self { approval: ApprovalView::whole(connection, detail)?, purpose: Purpose::Look })
+        Ok(Self {
+            approval: ApprovalView::whole(connection, detail)?,
+            purpose: Purpose::Look,
+        })
     }
 
     /// Returns the outcome of a wait. `taken_up` says that this call consumed the approval.
@@ -250,7 +285,10 @@ impl OneApproval {
         // Only an approval can be used up. Each call may learn of a rejection.
         let first = taken_up || detail.approval.status != ApprovalStatus::Approved;
         let approval = ApprovalView::whole(connection, detail)?;
-        Ok(Self { approval, purpose: Purpose::Verdict(first) })
+        Ok(Self {
+            approval,
+            purpose: Purpose::Verdict(first),
+        })
     }
 }
 
@@ -263,15 +301,26 @@ impl Render for OneApproval {
             approval.state(page);
             return;
         }
-        let by = approval.decided_by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
-        let note = approval.note.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
+        let by = approval
+            .decided_by
+            .as_ref()
+            .map(|by| format!(" by {by}"))
+            .unwrap_or_default();
+        let note = approval
+            .note
+            .as_ref()
+            .map(|note| format!(": {note}"))
+            .unwrap_or_default();
         page.line(format!("{}  {}{by}{note}", approval.id, approval.status.word()));
         if self.purpose == Purpose::Verdict(false) {
             page.line("this approval was used before; each approval is for one action");
         }
         if approval.status == ApprovalStatus::Pending {
             page.line(format!("a person decides   agentcoord approve {}", approval.id));
-            page.line(format!("wait for it        agentcoord approvals wait {} --wait 5m", approval.id));
+            page.line(format!(
+                "wait for it        agentcoord approvals wait {} --wait 5m",
+                approval.id
+            ));
         }
     }
 

@@ -100,9 +100,18 @@ pub(crate) async fn cast(
     // was read here, and is refused if the id belongs to another action by then.
     let seen = look_up(context, &voting).await?;
     // The option names a file, and other values do so only after an `@`.
-    let file = voting.signature.as_ref().map(|file| if file == "-" { file.clone() } else { format!("@{file}") });
-    let made = file.map(|file| input::text_or_file(context, "signature", file)).transpose()?;
-    let (key, name) = if made.is_some() { (None, name) } else { signer(context, &voting, name, &seen).await? };
+    let file = voting
+        .signature
+        .as_ref()
+        .map(|file| if file == "-" { file.clone() } else { format!("@{file}") });
+    let made = file
+        .map(|file| input::text_or_file(context, "signature", file))
+        .transpose()?;
+    let (key, name) = if made.is_some() {
+        (None, name)
+    } else {
+        signer(context, &voting, name, &seen).await?
+    };
     let connection = context.connection().await?;
     let mut items: Vec<ApprovalView> = Vec::new();
     for detail in seen {
@@ -110,7 +119,11 @@ pub(crate) async fn cast(
         let statement = agentcoord::approver::statement(connection.namespace(), approval, verdict);
         let vote = async {
             let signed = key.as_ref().map(|key| key.sign(&statement)).transpose()?;
-            let ballot = Ballot { verdict, note: note.clone(), signature: signed.or_else(|| made.clone()) };
+            let ballot = Ballot {
+                verdict,
+                note: note.clone(),
+                signature: signed.or_else(|| made.clone()),
+            };
             Ok::<_, CliError>(connection.vote(&name, approval, ballot).await?)
         };
         if let Err(error) = vote.await {
@@ -119,10 +132,17 @@ pub(crate) async fn cast(
             if done.is_empty() {
                 return Err(error);
             }
-            let message = format!("{} (your votes on these were counted: {})", error.message, done.join(", "));
+            let message = format!(
+                "{} (your votes on these were counted: {})",
+                error.message,
+                done.join(", ")
+            );
             return Err(CliError { message, ..error });
         }
-        items.push(ApprovalView::whole(connection, show::of(context, &approval.key).await?)?);
+        items.push(ApprovalView::whole(
+            connection,
+            show::of(context, &approval.key).await?,
+        )?);
     }
     Ok(View { items })
 }
@@ -136,21 +156,36 @@ async fn look_up(context: &Context, voting: &Voting) -> Result<Vec<ApprovalDetai
         if approval.status != ApprovalStatus::Pending {
             let (id, actual) = (approval.key.clone(), approval.status.word().to_owned());
             let expected = ApprovalStatus::Pending.word().to_owned();
-            return Err(Error::WrongState { noun: Noun::Approval, id, actual, expected }.into());
+            return Err(Error::WrongState {
+                noun: Noun::Approval,
+                id,
+                actual,
+                expected,
+            }
+            .into());
         }
         let expected = voting.digest.as_deref().unwrap_or_default();
         // The second condition finds a stored action that was changed after the request: the person would vote on
         // another text.
         if !approval.digest.starts_with(expected) || detail.digest() != approval.digest {
-            let reason = format!("the action of approval {} does not match the digest; read it again", approval.key);
-            return Err(Error::Refused { policy: "digest_mismatch", reason }.into());
+            let reason = format!(
+                "the action of approval {} does not match the digest; read it again",
+                approval.key
+            );
+            return Err(Error::Refused {
+                policy: "digest_mismatch",
+                reason,
+            }
+            .into());
         }
         if seen.iter().all(|other| other.approval.key != approval.key) {
             seen.push(detail);
         }
     }
     if seen.len() > 1 && (voting.signature.is_some() || voting.digest.is_some()) {
-        return Err(CliError::invalid("--signature and --digest apply to one approval; vote on one at a time"));
+        return Err(CliError::invalid(
+            "--signature and --digest apply to one approval; vote on one at a time",
+        ));
     }
     Ok(seen)
 }
@@ -169,6 +204,12 @@ async fn signer(
         return Ok((None, name));
     }
     let roll = approvers.map(agentcoord::Approvers::read).transpose()?;
-    let (key, name) = Key::find(context.settings(), voting.key.as_deref(), roll.as_ref(), &name, voting.by.is_some())?;
+    let (key, name) = Key::find(
+        context.settings(),
+        voting.key.as_deref(),
+        roll.as_ref(),
+        &name,
+        voting.by.is_some(),
+    )?;
     Ok((Some(key), name))
 }

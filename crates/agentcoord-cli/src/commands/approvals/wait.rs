@@ -60,6 +60,8 @@ pub(super) async fn verdict(
 ) -> Result<OneApproval, CliError> {
     let connection = context.connection().await?;
     let deadline = wait.map(|wait| Instant::now() + wait);
-    let answer = context.interruptible("a person's decision", wait, connection.verdict(actor, asked, deadline)).await?;
+    let answer = context
+        .interruptible("a person's decision", wait, connection.verdict(actor, asked, deadline))
+        .await?;
     OneApproval::verdict(connection, show::of(context, &answer.key).await?, answer.consumed)
 }

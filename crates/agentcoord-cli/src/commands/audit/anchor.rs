@@ -42,5 +42,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     ];
     let answer = Fact::new(&line, &line, data);
     let push = format!("to store it on the remote too   git push origin {NOTES}");
-    Ok(if args.git { answer.with_last(Tone::Faint, push) } else { answer })
+    Ok(if args.git {
+        answer.with_last(Tone::Faint, push)
+    } else {
+        answer
+    })
 }

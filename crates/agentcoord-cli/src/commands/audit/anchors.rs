@@ -21,11 +21,15 @@ pub(super) fn append(file: &Path, line: &str) -> Result<String, CliError> {
     // An anchor counts only at the beginning of a line. A pipe or a device is not read: that could block.
     let is_open =
         file.is_file() && std::fs::read(file).is_ok_and(|text| text.last().is_some_and(|last| *last != b'\n'));
-    let written = OpenOptions::new().append(true).create(true).open(file).and_then(|mut out| {
-        out.write_all(format!("{}{line}\n", if is_open { "\n" } else { "" }).as_bytes())?;
-        // An anchor shows what a power cut has taken from the log, so it must outlast the power cut itself.
-        out.sync_all()
-    });
+    let written = OpenOptions::new()
+        .append(true)
+        .create(true)
+        .open(file)
+        .and_then(|mut out| {
+            out.write_all(format!("{}{line}\n", if is_open { "\n" } else { "" }).as_bytes())?;
+            // An anchor shows what a power cut has taken from the log, so it must outlast the power cut itself.
+            out.sync_all()
+        });
     written.map_err(|e| CliError::invalid(format!("{} cannot be written: {e}", file.display())))?;
     Ok(file.display().to_string())
 }
@@ -40,7 +44,9 @@ pub(super) fn note(root: &Path, line: &str) -> Result<String, CliError> {
     let notes = format!("--ref={NOTES}");
     // A note is a commit, and needs an author even if git has none configured.
     let author = ["user.name=agentcoord", "user.email=agentcoord@localhost"];
-    git.with_config(&author).command(["notes", &notes, "append", "-m", line, "HEAD"]).run()?;
+    git.with_config(&author)
+        .command(["notes", &notes, "append", "-m", line, "HEAD"])
+        .run()?;
     Ok(format!("{NOTES} on {commit}"))
 }
 
@@ -54,7 +60,9 @@ pub(super) fn of_file(file: &Path, namespace: &str) -> Result<Vec<Witness>, CliE
         .map_err(|e| CliError::invalid(format!("the anchors in {name} cannot be read: {e}")))?;
     let found = of_text(&text, namespace, &name.to_string())?;
     if found.is_empty() {
-        return Err(CliError::invalid(format!("{name} contains no anchor of namespace {namespace}")));
+        return Err(CliError::invalid(format!(
+            "{name} contains no anchor of namespace {namespace}"
+        )));
     }
     Ok(found)
 }
@@ -66,7 +74,11 @@ pub(super) fn of_file(file: &Path, namespace: &str) -> Result<Vec<Witness>, CliE
 pub(super) fn of_notes(root: &Path, namespace: &str) -> Result<Vec<Witness>, CliError> {
     // git fails without the ref, a matching line, a repository or git itself: there are no anchors then.
     let found = Git::at(root).command(["grep", "-h", &format!("^{MARK} "), NOTES]).run();
-    of_text(&String::from_utf8_lossy(&found.unwrap_or_default()), namespace, "the git notes")
+    of_text(
+        &String::from_utf8_lossy(&found.unwrap_or_default()),
+        namespace,
+        "the git notes",
+    )
 }
 
 fn of_text(text: &str, namespace: &str, kept: &str) -> Result<Vec<Witness>, CliError> {
@@ -75,7 +87,10 @@ fn of_text(text: &str, namespace: &str, kept: &str) -> Result<Vec<Witness>, CliE
         // A broken anchor is an error. If it were skipped, a damaged line would hide a changed log.
         let anchor: Anchor = line.parse()?;
         if anchor.namespace == namespace {
-            found.push(Witness { head: anchor.head, kept: format!("{kept} ({})", anchor.time) });
+            found.push(Witness {
+                head: anchor.head,
+                kept: format!("{kept} ({})", anchor.time),
+            });
         }
     }
     Ok(found)

@@ -22,5 +22,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliEr
     fence::people_only(context.settings(), "audit explain")?;
     let person = principal::person(None)?;
     let entry = audit::explain(context.staying().await?, &person, &args.reason).await?;
-    Ok(OneEntry { entry: EntryView::read(&entry)? })
+    Ok(OneEntry {
+        entry: EntryView::read(&entry)?,
+    })
 }

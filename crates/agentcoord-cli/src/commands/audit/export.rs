@@ -45,7 +45,12 @@ impl<'a> Line<'a> {
             return Err(error.next("to find the cause", "agentcoord audit verify"));
         };
         let hash = place.seal.map(|hash| hash.to_string());
-        Ok(Self { seq: place.seq, time: record.at, hash, entry: &record.entry })
+        Ok(Self {
+            seq: place.seq,
+            time: record.at,
+            hash,
+            entry: &record.entry,
+        })
     }
 
     fn write(&self, out: &mut impl Write) -> io::Result<()> {
@@ -66,8 +71,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     let to_stdout = args.file.as_os_str() == "-";
     let path = context.settings().cwd.join(&args.file);
     let cannot = |e: io::Error| CliError::invalid(format!("{} cannot be written: {e}", args.file.display()));
-    let sink: Box<dyn Write> =
-        if to_stdout { Box::new(output::stdout()) } else { Box::new(File::create(&path).map_err(cannot)?) };
+    let sink: Box<dyn Write> = if to_stdout {
+        Box::new(output::stdout())
+    } else {
+        Box::new(File::create(&path).map_err(cannot)?)
+    };
     let mut out = BufWriter::new(sink);
     let progress = Progress::new(context, "export", entries);
     let store = connection.store().await?;
@@ -91,5 +99,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     }
     let file = args.file.display().to_string();
     let line = format!("{}   {file}", count(entries, "entry"));
-    Ok(Fact::new(line, &file, [("entries", entries.into()), ("file", file.as_str().into())]).into_answer())
+    Ok(Fact::new(
+        line,
+        &file,
+        [("entries", entries.into()), ("file", file.as_str().into())],
+    )
+    .into_answer())
 }

@@ -43,7 +43,10 @@ impl Args {
     }
 
     fn fits(&self, entry: &EntryView) -> bool {
-        let name = entry.agent.split_once(':').map_or(entry.agent.as_str(), |(_, name)| name);
+        let name = entry
+            .agent
+            .split_once(':')
+            .map_or(entry.agent.as_str(), |(_, name)| name);
         let agent = self.agent.as_ref().is_none_or(|a| *a == entry.agent || a == name);
         let kind = self.decision_type.as_ref().is_none_or(|t| *t == entry.decision_type);
         // Writers' clocks differ: each entry is compared by its own time, and none ends the search.
@@ -77,7 +80,10 @@ impl Render for View {
         }
         page.grid(grid, usize::MAX, "");
         if self.sealed < self.entries {
-            page.toned(Tone::Warn, format!("sealed up to entry {} of {}", self.sealed, self.entries));
+            page.toned(
+                Tone::Warn,
+                format!("sealed up to entry {} of {}", self.sealed, self.entries),
+            );
         }
         if let Some(cursor) = &self.cursor {
             page.toned(Tone::Faint, format!("older   --cursor {cursor}"));
@@ -131,7 +137,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     let cursor = (end > 0).then(|| (end + 1).to_string());
     newest_first.reverse();
-    Ok(View { items: newest_first, cursor, entries: extent.entries, sealed: extent.sealed })
+    Ok(View {
+        items: newest_first,
+        cursor,
+        entries: extent.entries,
+        sealed: extent.sealed,
+    })
 }
 
 #[cfg(test)]
@@ -144,25 +155,47 @@ mod tests {
     fn no_entry_that_fits_is_left_out_by_its_label() {
         let kinds = ["design", "amber", ""];
         let mut entries = Vec::new();
-        for time in ["2026-01-31T12:00:59.9Z", "2026-01-31T14:00:59+02:00", "2026-01-31T12:01:00Z", "noon"] {
+        for time in [
+            "2026-01-31T12:00:59.9Z",
+            "2026-01-31T14:00:59+02:00",
+            "2026-01-31T12:01:00Z",
+            "noon",
+        ] {
             for agent in ["agent:amber", "human:a:amber", "amber", "system", ""] {
                 entries.extend(kinds.map(|kind| {
                     let (id, text) = ("0".repeat(32), "so");
                     let entry = json!({
                         "id": id, "time": time, "agent": agent, "decision_type": kind, "context": text, "reason": text,
                     });
-                    let stored = AuditEntry { seq: 1, at: 0, entry: entry.to_string() };
+                    let stored = AuditEntry {
+                        seq: 1,
+                        at: 0,
+                        entry: entry.to_string(),
+                    };
                     (label::of(&stored.entry), EntryView::read(&stored).expect("an entry"))
                 }));
             }
         }
         let mut found = 0;
         for since in [None, Some("2026-01-31T12:00:59.5Z"), Some("2026-01-31T12:01:00Z")] {
-            for agent in [None, Some("amber"), Some("agent:amber"), Some("a:amber"), Some("system"), Some("")] {
+            for agent in [
+                None,
+                Some("amber"),
+                Some("agent:amber"),
+                Some("a:amber"),
+                Some("system"),
+                Some(""),
+            ] {
                 for kind in kinds.map(Some).into_iter().chain([None]) {
                     let since = since.map(|since| moment::exact(since).expect("a time"));
                     let [agent, decision_type] = [agent, kind].map(|name| name.map(str::to_owned));
-                    let args = Args { since, agent, decision_type, limit: 1, cursor: None };
+                    let args = Args {
+                        since,
+                        agent,
+                        decision_type,
+                        limit: 1,
+                        cursor: None,
+                    };
                     for (label, entry) in entries.iter().filter(|(_, entry)| args.fits(entry)) {
                         assert!(args.sought().may_be(label), "{args:?} {entry:?}");
                         found += 1;

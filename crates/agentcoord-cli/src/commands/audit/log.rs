@@ -29,7 +29,10 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliError> {
     let speaker = principal::speaker(context, Unknown::Register).await?;
     let entry = Entry::new(speaker.name, args.decision_type, args.context, args.reason).encode()?;
-    let append = context.connection().await?.run(&speaker.actor, AppendAudit { entry: entry.clone() });
+    let append = context
+        .connection()
+        .await?
+        .run(&speaker.actor, AppendAudit { entry: entry.clone() });
     // Both travel together, so that sealing costs no further round trip.
     let (appended, extent) = tokio::join!(biased; append, view::share(context));
     let appended = appended?;
@@ -37,5 +40,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliEr
         // The log was read for its seals before the entry was there.
         view::share(context).await?;
     }
-    Ok(OneEntry { entry: EntryView::read(&AuditEntry { seq: appended.seq, at: Stamp::now().0, entry })? })
+    Ok(OneEntry {
+        entry: EntryView::read(&AuditEntry {
+            seq: appended.seq,
+            at: Stamp::now().0,
+            entry,
+        })?,
+    })
 }

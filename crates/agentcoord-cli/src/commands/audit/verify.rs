@@ -43,7 +43,11 @@ struct Bad {
 
 impl From<Report> for View {
     fn from(report: Report) -> Self {
-        let bad = |Finding { seq, what, why }| Bad { seq, what: what.word(), why };
+        let bad = |Finding { seq, what, why }| Bad {
+            seq,
+            what: what.word(),
+            why,
+        };
         Self {
             entries: report.extent.entries,
             sealed: report.extent.sealed,
@@ -84,7 +88,11 @@ impl Render for View {
     }
 
     fn exit(&self) -> Exit {
-        if self.first_bad.is_some() { Exit::CheckFailed } else { Exit::Done }
+        if self.first_bad.is_some() {
+            Exit::CheckFailed
+        } else {
+            Exit::Done
+        }
     }
 }
 

@@ -33,11 +33,30 @@ impl EntryView {
     pub(super) fn read(stored: &AuditEntry) -> Result<Self, CliError> {
         let unreadable = |error: Error| {
             let error = CliError::from(error);
-            CliError { message: format!("audit entry {}: {}", stored.seq, error.message), ..error }
+            CliError {
+                message: format!("audit entry {}: {}", stored.seq, error.message),
+                ..error
+            }
         };
-        let Entry { id, time, agent, decision_type, context, reason, details } =
-            Entry::decode(&stored.entry).map_err(unreadable)?;
-        Ok(Self { seq: stored.seq, id: id.to_string(), time, agent, decision_type, context, reason, details })
+        let Entry {
+            id,
+            time,
+            agent,
+            decision_type,
+            context,
+            reason,
+            details,
+        } = Entry::decode(&stored.entry).map_err(unreadable)?;
+        Ok(Self {
+            seq: stored.seq,
+            id: id.to_string(),
+            time,
+            agent,
+            decision_type,
+            context,
+            reason,
+            details,
+        })
     }
 
     /// Returns the kind for people; that of a vote is its verdict.
@@ -83,7 +102,13 @@ pub(crate) struct OneEntry {
 
 impl Render for OneEntry {
     fn table(&self, page: &mut Page) {
-        let EntryView { seq, decision_type, context, agent, .. } = &self.entry;
+        let EntryView {
+            seq,
+            decision_type,
+            context,
+            agent,
+            ..
+        } = &self.entry;
         page.line(format!("{seq}  {decision_type}: {context}   by {agent}"));
     }
 

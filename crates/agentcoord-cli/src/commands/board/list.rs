@@ -51,7 +51,12 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        page.list(grid(&self.items).or_line("no threads"), self.total, "agentcoord board", self.cursor.as_deref());
+        page.list(
+            grid(&self.items).or_line("no threads"),
+            self.total,
+            "agentcoord board",
+            self.cursor.as_deref(),
+        );
     }
 
     items!(|thread| thread.id.clone());
@@ -66,7 +71,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         statuses: args.statuses,
         tag: args.tag,
         link: args.link,
-        posted_by: args.by.map(|by| if by.contains(':') { by } else { format!("agent:{by}") }),
+        posted_by: args
+            .by
+            .map(|by| if by.contains(':') { by } else { format!("agent:{by}") }),
         limit: args.limit.into(),
         cursor: args.cursor,
     };
@@ -76,11 +83,27 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         (None, None) => Total::exactly(items.len()),
         // A cursor does not say how many threads came before it, so they are counted from the first one.
         _ => {
-            let (found, rest) = read(&store, ThreadFilter { cursor: None, limit: COUNTED, ..filter }).await?;
-            if rest.is_none() { Total::exactly(found.len()) } else { Total::at_least(found.len()) }
+            let (found, rest) = read(
+                &store,
+                ThreadFilter {
+                    cursor: None,
+                    limit: COUNTED,
+                    ..filter
+                },
+            )
+            .await?;
+            if rest.is_none() {
+                Total::exactly(found.len())
+            } else {
+                Total::at_least(found.len())
+            }
         }
     };
-    Ok(View { items: items.into_iter().map(ThreadView::from).collect(), cursor, total })
+    Ok(View {
+        items: items.into_iter().map(ThreadView::from).collect(),
+        cursor,
+        total,
+    })
 }
 
 /// Returns matching threads, and the cursor to continue from.

@@ -34,19 +34,36 @@ pub(crate) async fn send(context: &Context, body: impl Verb<Reply = Posted>) -> 
         Err(error) => return Err(addressee::explained(context, error).await),
     };
     let thread = show::of(context, &posted.thread).await?.into();
-    let Posted { messages: number, duplicate, away, .. } = posted;
-    Ok(PostedView { thread, author: author.name, number, duplicate, away })
+    let Posted {
+        messages: number,
+        duplicate,
+        away,
+        ..
+    } = posted;
+    Ok(PostedView {
+        thread,
+        author: author.name,
+        number,
+        duplicate,
+        away,
+    })
 }
 
 impl Render for PostedView {
     fn table(&self, page: &mut Page) {
-        page.line(format!("{}  {}   by {}", self.thread.id, self.thread.title, self.author));
+        page.line(format!(
+            "{}  {}   by {}",
+            self.thread.id, self.thread.title, self.author
+        ));
         if self.duplicate {
             page.toned(Tone::Faint, "already posted with this key");
         }
         if !self.away.is_empty() {
             let who = self.away.join(", ");
-            page.toned(Tone::Warn, format!("no live session: {who} (the message waits for the next one)"));
+            page.toned(
+                Tone::Warn,
+                format!("no live session: {who} (the message waits for the next one)"),
+            );
         }
     }
 

@@ -39,7 +39,11 @@ struct MailView {
 
 impl From<Mail> for MailView {
     fn from(mail: Mail) -> Self {
-        Self { thread: mail.thread.key, title: mail.thread.record.title, message: mail.message.into() }
+        Self {
+            thread: mail.thread.key,
+            title: mail.thread.record.title,
+            message: mail.message.into(),
+        }
     }
 }
 
@@ -62,7 +66,10 @@ impl Render for View {
             page.gap();
             let message = &mail.message;
             page.line(format!("{}  {}", mail.thread, mail.title));
-            page.toned(Tone::Faint, format!("#{} {}, {}", message.number, message.author, ago(message.posted_at)));
+            page.toned(
+                Tone::Faint,
+                format!("#{} {}, {}", message.number, message.author, ago(message.posted_at)),
+            );
             page.block(&message.content, 2);
         }
         if self.more {
@@ -74,7 +81,11 @@ impl Render for View {
     items!(|mail| mail.thread.clone());
 
     fn exit(&self) -> Exit {
-        if self.waited && self.items.is_empty() { Exit::Nothing } else { Exit::Done }
+        if self.waited && self.items.is_empty() {
+            Exit::Nothing
+        } else {
+            Exit::Done
+        }
     }
 
     fn receipt(&self) -> Option<&Receipt> {
@@ -91,10 +102,23 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let Speaker { actor, name: reader } = principal::speaker(context, Unknown::Register).await?;
     let connection = context.connection().await?;
     let deadline = Some(Instant::now() + args.wait.unwrap_or_default());
-    let inbox =
-        context.interruptible("a message", args.wait, connection.inbox(&reader, args.limit.into(), deadline)).await?;
+    let inbox = context
+        .interruptible(
+            "a message",
+            args.wait,
+            connection.inbox(&reader, args.limit.into(), deadline),
+        )
+        .await?;
     // The request goes out only after the answer was written. What a closed pipe has swallowed stays unread.
-    let receipt = (!args.peek && !inbox.items.is_empty()).then_some(Receipt { actor, up_to: inbox.up_to });
+    let receipt = (!args.peek && !inbox.items.is_empty()).then_some(Receipt {
+        actor,
+        up_to: inbox.up_to,
+    });
     let items = inbox.items.into_iter().map(MailView::from).collect();
-    Ok(View { items, more: inbox.more, receipt, waited: args.wait.is_some() })
+    Ok(View {
+        items,
+        more: inbox.more,
+        receipt,
+        waited: args.wait.is_some(),
+    })
 }

@@ -37,6 +37,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     let thread = show::of(context, &args.id).await?;
     addressee::tell_of_unknown(context, &text).await?;
     let status = args.resolve.then_some(ThreadStatus::Resolved);
-    let body = PostMessage { to: args.to, key: args.key, status, ..PostMessage::new(thread.key, text) };
+    let body = PostMessage {
+        to: args.to,
+        key: args.key,
+        status,
+        ..PostMessage::new(thread.key, text)
+    };
     posted::send(context, body.seal()).await
 }

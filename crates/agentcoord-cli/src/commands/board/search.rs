@@ -45,11 +45,27 @@ impl From<Hit> for HitView {
         let title = hit.thread.title.clone();
         let thread = ThreadView::from(hit.thread);
         match hit.place {
-            Place::Title => Self { thread, found_in: "title", number: None, author: None, text: title },
-            Place::Tag(tag) => Self { thread, found_in: "tag", number: None, author: None, text: tag },
-            Place::Message { number, author, line } => {
-                Self { thread, found_in: "message", number: Some(number), author: Some(author), text: line }
-            }
+            Place::Title => Self {
+                thread,
+                found_in: "title",
+                number: None,
+                author: None,
+                text: title,
+            },
+            Place::Tag(tag) => Self {
+                thread,
+                found_in: "tag",
+                number: None,
+                author: None,
+                text: tag,
+            },
+            Place::Message { number, author, line } => Self {
+                thread,
+                found_in: "message",
+                number: Some(number),
+                author: Some(author),
+                text: line,
+            },
         }
     }
 }
@@ -62,15 +78,28 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let none = if self.cursor.is_some() { "nothing found yet" } else { "nothing found" };
-        let mut grid = Grid::new(["ID", "TITLE", "WHERE", "TEXT"]).prose(["TEXT"]).or_line(none);
+        let none = if self.cursor.is_some() {
+            "nothing found yet"
+        } else {
+            "nothing found"
+        };
+        let mut grid = Grid::new(["ID", "TITLE", "WHERE", "TEXT"])
+            .prose(["TEXT"])
+            .or_line(none);
         for hit in &self.items {
             let place = match (&hit.number, &hit.author) {
                 (Some(number), Some(author)) => format!("#{number} {author}"),
                 _ => hit.found_in.to_owned(),
             };
-            let text = if hit.found_in == "title" { String::new() } else { hit.text.clone() };
-            grid.row(Tone::Plain, [hit.thread.id.clone(), hit.thread.title.clone(), place, text]);
+            let text = if hit.found_in == "title" {
+                String::new()
+            } else {
+                hit.text.clone()
+            };
+            grid.row(
+                Tone::Plain,
+                [hit.thread.id.clone(), hit.thread.title.clone(), place, text],
+            );
         }
         page.grid(grid, page.rows(), "agentcoord board search ... | less");
         if let Some(cursor) = &self.cursor {
@@ -87,7 +116,11 @@ impl Render for View {
 /// `INVALID` for an empty text and for an invalid cursor.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let store = context.store().await?;
-    let mut search = Search { text: args.text, limit: args.limit.into(), cursor: args.cursor };
+    let mut search = Search {
+        text: args.text,
+        limit: args.limit.into(),
+        cursor: args.cursor,
+    };
     let mut items = Vec::new();
     // The store reads a limited number of messages for each page, and a rare text may be far down.
     for _ in 0..PAGES {
@@ -99,5 +132,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             break;
         }
     }
-    Ok(View { items, cursor: search.cursor })
+    Ok(View {
+        items,
+        cursor: search.cursor,
+    })
 }

@@ -25,7 +25,12 @@ pub(crate) struct Args {
 pub(super) async fn run(context: &Context, args: Args, status: ThreadStatus) -> Result<PostedView, CliError> {
     let text = args.message.map(|typed| input::text("message", typed)).transpose()?;
     let thread = show::of(context, &args.id).await?;
-    let Some(text) = text else { return posted::send(context, UpdateThread::to(thread.key, status)).await };
-    let body = PostMessage { status: Some(status), ..PostMessage::new(thread.key, text) };
+    let Some(text) = text else {
+        return posted::send(context, UpdateThread::to(thread.key, status)).await;
+    };
+    let body = PostMessage {
+        status: Some(status),
+        ..PostMessage::new(thread.key, text)
+    };
     posted::send(context, body.seal()).await
 }

@@ -32,6 +32,11 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let thread = show::of(context, &args.id).await?;
     let tags = (!args.tags.is_empty()).then_some(args.tags);
-    let body = UpdateThread { thread: thread.key, status: args.status, priority: args.priority, tags };
+    let body = UpdateThread {
+        thread: thread.key,
+        status: args.status,
+        priority: args.priority,
+        tags,
+    };
     posted::send(context, body).await
 }

@@ -64,7 +64,9 @@ impl From<Message> for MessageView {
 }
 
 pub(super) fn grid(items: &[ThreadView]) -> Grid {
-    let mut grid = Grid::new(["ID", "PRIO", "TITLE", "BY", "AGE", "MESSAGES", "STATUS", "TAGS", "ABOUT"]);
+    let mut grid = Grid::new([
+        "ID", "PRIO", "TITLE", "BY", "AGE", "MESSAGES", "STATUS", "TAGS", "ABOUT",
+    ]);
     for thread in items {
         let tone = match (thread.status, thread.priority) {
             (ThreadStatus::Resolved, _) => Tone::Faint,
@@ -76,16 +78,25 @@ pub(super) fn grid(items: &[ThreadView]) -> Grid {
         let cells = [
             thread.id.clone(),
             // Columns without any text are not shown, so the usual priority and state take no room.
-            if normal { String::new() } else { thread.priority.word().to_owned() },
+            if normal {
+                String::new()
+            } else {
+                thread.priority.word().to_owned()
+            },
             thread.title.clone(),
             thread.posted_by.clone(),
             ago(thread.posted_at),
             thread.count.to_string(),
-            if active { String::new() } else { thread.status.word().to_owned() },
+            if active {
+                String::new()
+            } else {
+                thread.status.word().to_owned()
+            },
             thread.tags.join(", "),
             thread.link.clone().unwrap_or_default(),
         ];
-        grid.row(tone, cells).about("board show", &thread.id, thread.status.word());
+        grid.row(tone, cells)
+            .about("board show", &thread.id, thread.status.word());
     }
     grid
 }
@@ -98,7 +109,12 @@ pub(crate) struct OneThread {
 impl OneThread {
     pub(super) fn full(thread: Thread, messages: Vec<Message>) -> Self {
         let messages = messages.into_iter().map(MessageView::from).collect();
-        Self { thread: ThreadView { messages: Some(messages), ..thread.into() } }
+        Self {
+            thread: ThreadView {
+                messages: Some(messages),
+                ..thread.into()
+            },
+        }
     }
 }
 
@@ -113,12 +129,18 @@ impl Render for OneThread {
             ("priority", Some(thread.priority.word().to_owned())),
             ("tags", (!thread.tags.is_empty()).then(|| thread.tags.join(", "))),
             ("about", thread.link.clone()),
-            ("posted", Some(format!("{} by {}", ago(thread.posted_at), thread.posted_by))),
+            (
+                "posted",
+                Some(format!("{} by {}", ago(thread.posted_at), thread.posted_by)),
+            ),
             ("resolved", thread.resolved_at.map(ago)),
         ]);
         for message in thread.messages.iter().flatten() {
             page.gap();
-            page.toned(Tone::Faint, format!("#{} {}, {}", message.number, message.author, ago(message.posted_at)));
+            page.toned(
+                Tone::Faint,
+                format!("#{} {}, {}", message.number, message.author, ago(message.posted_at)),
+            );
             page.block(&message.content, 2);
         }
     }

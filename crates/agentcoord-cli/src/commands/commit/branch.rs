@@ -13,8 +13,9 @@ pub(super) fn commit_branch(checkout: &Checkout) -> Result<String, CliError> {
     let refuse = |why: &str| CliError::new(Exit::Refused, "REFUSED", format!("{why}; nothing was committed"));
 
     if let Some(operation) = checkout.operation_in_progress() {
-        let error =
-            refuse(&format!("a {operation} is under way in this checkout, and your commit would become part of it"));
+        let error = refuse(&format!(
+            "a {operation} is under way in this checkout, and your commit would become part of it"
+        ));
         return Err(error
             .next("to see it", "git status")
             .next("to continue, if it's yours", operation.finish_command()));

@@ -97,19 +97,39 @@ async fn run_check(
     let time_limit = settings.span(LAND_TIMEOUT);
     // HEAD is detached there, so that a check that runs `git commit` or `git reset` can't move the branch.
     let head = checkout.git.resolve(&commit_branch(checkout)?)?;
-    let contents = Contents { head: head.as_str(), tree: &tree, setup: recipe.setup.as_deref() };
+    let contents = Contents {
+        head: head.as_str(),
+        tree: &tree,
+        setup: recipe.setup.as_deref(),
+    };
     let interrupt = Interrupt::after(time_limit);
-    let mut worktree =
-        PreparedWorktree::new(checkout, &Purpose::Try, contents, &scratch_settings(settings), &interrupt)?;
+    let mut worktree = PreparedWorktree::new(
+        checkout,
+        &Purpose::Try,
+        contents,
+        &scratch_settings(settings),
+        &interrupt,
+    )?;
 
     let log = checkout.private_dir("")?.join("check.log");
     let is_shown = output::is_watched();
-    let output = if is_shown { CheckOutput::Terminal } else { CheckOutput::Log(&log) };
+    let output = if is_shown {
+        CheckOutput::Terminal
+    } else {
+        CheckOutput::Log(&log)
+    };
     let variables = held.variables().into_iter().chain([slot.variable()]).collect();
-    let runner = CheckRunner { shell: &shell(), time_limit, output, variables };
+    let runner = CheckRunner {
+        shell: &shell(),
+        time_limit,
+        output,
+        variables,
+    };
 
     let mut interruption = Exit::Failed;
-    let verdict = runner.run(&mut worktree, recipe, async { interruption = held.interrupted().await }).await?;
+    let verdict = runner
+        .run(&mut worktree, recipe, async { interruption = held.interrupted().await })
+        .await?;
     let Verdict::Failed(step, failure) = verdict else {
         if verdict == Verdict::Stopped {
             // The worktree isn't released, because the check's processes may still be writing there.
@@ -124,10 +144,16 @@ async fn run_check(
     };
 
     if !is_shown {
-        output::complain(&format!("{}\nall output: {}\n", last_lines(&log).join("\n"), log.display()));
+        output::complain(&format!(
+            "{}\nall output: {}\n",
+            last_lines(&log).join("\n"),
+            log.display()
+        ));
     }
     if step == Step::Setup {
-        context.note(&format!("the setup command failed ({failure}), so the check didn't run"));
+        context.note(&format!(
+            "the setup command failed ({failure}), so the check didn't run"
+        ));
     }
     for note in worktree.notes().iter().chain(&worktree.describe_skipped()) {
         context.note(note);

@@ -43,19 +43,47 @@ pub(super) async fn refuse_held(
     let conflicts: Vec<(&String, &String)> = files
         .iter()
         // A lock on a directory holds the files in it.
-        .filter_map(|file| Some((file, LockPath::parse(file).ok()?.covering().iter().find_map(|path| held.get(path))?)))
+        .filter_map(|file| {
+            Some((
+                file,
+                LockPath::parse(file)
+                    .ok()?
+                    .covering()
+                    .iter()
+                    .find_map(|path| held.get(path))?,
+            ))
+        })
         .collect();
     if conflicts.is_empty() {
         return Ok(());
     }
-    let shown: Vec<String> = conflicts.iter().take(5).map(|(file, name)| format!("{file} ({name})")).collect();
-    let more = if conflicts.len() > 5 { format!(" and {} more", conflicts.len() - 5) } else { String::new() };
-    let message =
-        format!("other agents are editing files of this commit: {}{more}; nothing was committed", shown.join(", "));
-    let details = conflicts.iter().map(|(file, name)| json!({"path": file, "holder": name})).collect::<Vec<_>>();
-    let error = CliError::new(Exit::Held, "LOCK_HELD", message).details(json!({"conflicts": details})).retryable();
+    let shown: Vec<String> = conflicts
+        .iter()
+        .take(5)
+        .map(|(file, name)| format!("{file} ({name})"))
+        .collect();
+    let more = if conflicts.len() > 5 {
+        format!(" and {} more", conflicts.len() - 5)
+    } else {
+        String::new()
+    };
+    let message = format!(
+        "other agents are editing files of this commit: {}{more}; nothing was committed",
+        shown.join(", ")
+    );
+    let details = conflicts
+        .iter()
+        .map(|(file, name)| json!({"path": file, "holder": name}))
+        .collect::<Vec<_>>();
+    let error = CliError::new(Exit::Held, "LOCK_HELD", message)
+        .details(json!({"conflicts": details}))
+        .retryable();
     let error = error.next("commit only your files", "agentcoord commit -m MESSAGE");
     // Agents are not told how to get around it.
     let is_agent = owner.is_some() || is_agents_shell();
-    Err(if is_agent { error } else { error.next("commit all the same", "git commit --no-verify") })
+    Err(if is_agent {
+        error
+    } else {
+        error.next("commit all the same", "git commit --no-verify")
+    })
 }

@@ -66,17 +66,30 @@ pub(super) async fn commit(
     let earlier_entries = worktree.git().reflog("HEAD")?.len();
     let mut command = worktree.command(programs::startable("git", &search_path()));
     // We find the commit in HEAD's reflog, which the user may have turned off.
-    command.args(["-c", "core.logAllRefUpdates=true", "-c", "gc.auto=0"]).env_remove("GIT_REFLOG_ACTION");
+    command
+        .args(["-c", "core.logAllRefUpdates=true", "-c", "gc.auto=0"])
+        .env_remove("GIT_REFLOG_ACTION");
     if !checkout.hooks_dir.starts_with(&checkout.common_dir) {
         // Git would look in the scratch worktree, which doesn't have hooks that aren't committed.
-        command.arg("-c").arg(format!("core.hooksPath={}", checkout.hooks_dir.display()));
+        command
+            .arg("-c")
+            .arg(format!("core.hooksPath={}", checkout.hooks_dir.display()));
     }
     let excludes = write_excludes(checkout, &worktree.provided_paths())?;
-    command.arg("-c").arg(format!("core.excludesFile={}", excludes.display()));
-    command.args(GIT_COMMIT).arg(message).envs(workspace(context, held.namespace()));
+    command
+        .arg("-c")
+        .arg(format!("core.excludesFile={}", excludes.display()));
+    command
+        .args(GIT_COMMIT)
+        .arg(message)
+        .envs(workspace(context, held.namespace()));
     let exit = held.supervise(command.into()).await;
 
-    let made = if exit == Exit::Code(0) { commits_since(worktree.git(), earlier_entries)? } else { Vec::new() };
+    let made = if exit == Exit::Code(0) {
+        commits_since(worktree.git(), earlier_entries)?
+    } else {
+        Vec::new()
+    };
     let outcome = match (made.first(), made.last()) {
         (Some(first), Some(last)) => verify(context, git, &before, branch, first, last),
         _ if exit == Exit::Code(FATAL) && git.resolve(branch)? != before.commit => Err(lost_race()),
@@ -85,9 +98,16 @@ pub(super) async fn commit(
 
     // After a signal, the hooks' processes may still be writing there.
     let has_exited = matches!(exit, Exit::Code(_));
-    let committed = if let Ok(Outcome::Committed { files, .. }) = &outcome { files.as_slice() } else { &[] };
-    let after =
-        if has_exited { snapshot(worktree.git(), &[files, committed].concat()) } else { Ok(before.tree.clone()) };
+    let committed = if let Ok(Outcome::Committed { files, .. }) = &outcome {
+        files.as_slice()
+    } else {
+        &[]
+    };
+    let after = if has_exited {
+        snapshot(worktree.git(), &[files, committed].concat())
+    } else {
+        Ok(before.tree.clone())
+    };
     match after.and_then(|after| before.apply_hook_changes(git, &after, branch, committed)) {
         Ok(skipped) if skipped.is_empty() => {}
         Ok(skipped) => {
@@ -97,7 +117,9 @@ pub(super) async fn commit(
             ));
         }
         Err(error) => {
-            context.note(&format!("this checkout may be missing changes from git's hooks: {error}"));
+            context.note(&format!(
+                "this checkout may be missing changes from git's hooks: {error}"
+            ));
         }
     }
 
@@ -123,9 +145,17 @@ fn prepare(
 
     for _ in 0..MAX_ATTEMPTS {
         let commit = git.resolve(branch)?;
-        let before =
-            Before { commit, index: git.write_tree()?, tree: checkout.tree_with(files)?, files: files.to_owned() };
-        let contents = Contents { head: branch, tree: &before.tree, setup: None };
+        let before = Before {
+            commit,
+            index: git.write_tree()?,
+            tree: checkout.tree_with(files)?,
+            files: files.to_owned(),
+        };
+        let contents = Contents {
+            head: branch,
+            tree: &before.tree,
+            setup: None,
+        };
         let worktree = PreparedWorktree::new(checkout, &Purpose::Hooks, contents, &settings, &interrupt)?;
 
         if git.resolve(branch)? == before.commit {
@@ -140,7 +170,10 @@ fn prepare(
 /// Lists the commits that were made in a worktree, oldest first. A post-commit hook may have added to ours or amended it.
 fn commits_since(git: &Git, earlier_entries: usize) -> Result<Vec<CommitId>, CliError> {
     let new_entries = git.reflog("HEAD")?.into_iter().rev().skip(earlier_entries);
-    Ok(new_entries.filter(|(_, reason)| reason.starts_with("commit")).map(|(commit, _)| commit).collect())
+    Ok(new_entries
+        .filter(|(_, reason)| reason.starts_with("commit"))
+        .map(|(commit, _)| commit)
+        .collect())
 }
 
 /// Makes sure that our commit didn't undo someone else's, and adds it to the checkout's reflog.
@@ -165,11 +198,16 @@ fn verify(
         // This fails if someone has committed since, and then the reflog has their commit.
         drop(git.compare_and_swap("HEAD", last, last, &reason));
     } else {
-        context.note(&format!("this checkout has left {branch} while git's hooks ran; your commit is there"));
+        context.note(&format!(
+            "this checkout has left {branch} while git's hooks ran; your commit is there"
+        ));
     }
 
     let id = if git.is_ancestor(first, last)? { first } else { last };
-    Ok(Outcome::Committed { id: id.clone(), files: git.changed_paths(&parent, last)? })
+    Ok(Outcome::Committed {
+        id: id.clone(),
+        files: git.changed_paths(&parent, last)?,
+    })
 }
 
 fn lost_race() -> CliError {
@@ -181,7 +219,10 @@ fn lost_race() -> CliError {
 /// that hide them in the checkout may not be committed, and a hook that runs `git add --all` must not pick up a secret.
 fn write_excludes(checkout: &Checkout, provided: &[RepoPath]) -> Result<PathBuf, CliError> {
     let default = || Some(config_home()?.join("git/ignore"));
-    let configured = checkout.git.command(["config", "--type=path", "core.excludesFile"]).run_optional()?;
+    let configured = checkout
+        .git
+        .command(["config", "--type=path", "core.excludesFile"])
+        .run_optional()?;
     let own = configured.map(|path| path_of(path.trim_ascii_end())).or_else(default);
 
     // Like git, we don't mind if that file doesn't exist.
@@ -231,7 +272,11 @@ impl Before {
     ) -> agentcoord_git::Result<Vec<RepoPath>> {
         let added = committed.iter().filter(|file| !self.files.contains(file));
         let files: Vec<RepoPath> = self.files.iter().chain(added).cloned().collect();
-        let differing = |diff: GitCommand| diff.args(["--name-only", "--no-renames", "-z"]).paths(&files).list_paths();
+        let differing = |diff: GitCommand| {
+            diff.args(["--name-only", "--no-renames", "-z"])
+                .paths(&files)
+                .list_paths()
+        };
 
         let staged = differing(git.command(["diff-index", "--cached", self.tree.as_str()]))?;
         // If hooks reset a file to the last commit, it keeps the agent's edits.
@@ -245,13 +290,21 @@ impl Before {
         let apply = |file: &RepoPath| {
             let diff = git.command(["diff-tree", "-p", "--binary", "--full-index", "--no-renames"]);
             let patch = diff.args([&self.tree, after]).paths([file]).run()?;
-            git.command(["apply", "--index", "--whitespace=nowarn", "--no-ignore-whitespace"]).stdin(patch).run()
+            git.command(["apply", "--index", "--whitespace=nowarn", "--no-ignore-whitespace"])
+                .stdin(patch)
+                .run()
         };
         changed.retain(|file| staged.contains(file) || apply(file).is_err());
 
         // What others have staged stays.
-        let own = files.iter().filter(|file| self.files.contains(file) || !staged.contains(file));
-        let source = if git.resolve(branch)? == self.commit { self.index.as_str() } else { "HEAD" };
+        let own = files
+            .iter()
+            .filter(|file| self.files.contains(file) || !staged.contains(file));
+        let source = if git.resolve(branch)? == self.commit {
+            self.index.as_str()
+        } else {
+            "HEAD"
+        };
         git.command(["reset", "--quiet", source]).paths(own).run()?;
         Ok(changed)
     }

@@ -40,7 +40,10 @@ mod tests {
                 "Parse times\n\nWhy: it failed, as\nall saw\n\nCloses #42",
             ),
             ("Parse times\n\ncloses #42", "Parse times\n\ncloses #42"),
-            ("Parse\n\nCo-authored-by: Ann <a@b>", "Parse\n\nCloses #42\n\nCo-authored-by: Ann <a@b>"),
+            (
+                "Parse\n\nCo-authored-by: Ann <a@b>",
+                "Parse\n\nCloses #42\n\nCo-authored-by: Ann <a@b>",
+            ),
         ] {
             assert_eq!(closing(message, 42), expected);
         }

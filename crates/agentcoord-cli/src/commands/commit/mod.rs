@@ -50,7 +50,13 @@ const INDEX: &str = "@git/index";
 )]
 pub(crate) struct Args {
     /// The message
-    #[arg(short, long, value_name = "TEXT", required_unless_present = "check", allow_hyphen_values = true)]
+    #[arg(
+        short,
+        long,
+        value_name = "TEXT",
+        required_unless_present = "check",
+        allow_hyphen_values = true
+    )]
     message: Option<String>,
     /// Files and directories [default: the files that you have locked]
     #[arg(value_name = "PATH")]
@@ -96,10 +102,16 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let (Some(commit), Some(branch)) = (&self.commit, &self.branch) else { return };
+        let (Some(commit), Some(branch)) = (&self.commit, &self.branch) else {
+            return;
+        };
         page.line(format!("committed {commit} on {branch}: {}", self.files.join(", ")));
-        let others: Vec<&str> =
-            self.released.iter().filter(|path| !self.files.contains(path)).map(String::as_str).collect();
+        let others: Vec<&str> = self
+            .released
+            .iter()
+            .filter(|path| !self.files.contains(path))
+            .map(String::as_str)
+            .collect();
         if !others.is_empty() {
             page.line(format!("released without a change: {}", others.join(", ")));
         }
@@ -142,13 +154,29 @@ impl Own {
         let checkout = Checkout::discover(&context.settings().cwd)?;
         let place = Place::of(&context.settings().root, &checkout.root);
         let wanted = if paths.is_empty() {
-            held(context, owner).await?.iter().filter_map(|path| place.file(path)).collect()
+            held(context, owner)
+                .await?
+                .iter()
+                .filter_map(|path| place.file(path))
+                .collect()
         } else {
-            context.lock_paths(paths)?.iter().map(|path| place.named(path)).collect::<Result<Vec<_>, _>>()?
+            context
+                .lock_paths(paths)?
+                .iter()
+                .map(|path| place.named(path))
+                .collect::<Result<Vec<_>, _>>()?
         };
-        let files = if wanted.is_empty() { Vec::new() } else { changed(&checkout.git, &wanted)? };
+        let files = if wanted.is_empty() {
+            Vec::new()
+        } else {
+            changed(&checkout.git, &wanted)?
+        };
         if files.is_empty() {
-            let hidden = checkout.hidden_paths(&wanted)?.iter().map(ToString::to_string).collect::<Vec<_>>();
+            let hidden = checkout
+                .hidden_paths(&wanted)?
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>();
             let what = match (hidden.as_slice(), paths.is_empty()) {
                 ([], true) => "no file that you have locked has changed".to_owned(),
                 ([], false) => "these files have not changed".to_owned(),
@@ -174,16 +202,24 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let settings = context.settings();
     let Some(mut message) = args.message else {
         let git = Git::inside_hook(&settings.cwd);
-        let place = Place::of(&settings.root, Path::new(&git.command(["rev-parse", "--show-toplevel"]).text()?));
-        let staged =
-            git.command(["diff", "--cached", "--name-only", "--no-renames", "--no-relative", "-z"]).list_paths()?;
+        let place = Place::of(
+            &settings.root,
+            Path::new(&git.command(["rev-parse", "--show-toplevel"]).text()?),
+        );
+        let staged = git
+            .command(["diff", "--cached", "--name-only", "--no-renames", "--no-relative", "-z"])
+            .list_paths()?;
         refuse_held(context, owner.as_ref(), &place.paths(&staged)).await?;
         return Ok(View::default());
     };
     let Own { checkout, place, files } = Own::find(context, owner.as_ref(), &args.paths).await?;
     refuse_held(context, owner.as_ref(), &place.paths(&files)).await?;
     // Before the commit: without a task to complete, nothing is committed.
-    let task = if args.done { Some(Claim::only(context).await?) } else { None };
+    let task = if args.done {
+        Some(Claim::only(context).await?)
+    } else {
+        None
+    };
     if let Some(issue) = task.as_ref().and_then(|task| task.issue).filter(|_| args.closes) {
         message = message::closing(&message, issue);
     }
@@ -192,12 +228,18 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
 
     // This doesn't hold the lock on git's index, because the check can take long and others commit in the meantime.
-    let checked =
-        if args.tries { Some(check_tree(context, &checkout, || checkout.tree_with(&files)).await?) } else { None };
+    let checked = if args.tries {
+        Some(check_tree(context, &checkout, || checkout.tree_with(&files)).await?)
+    } else {
+        None
+    };
     let passed = match checked {
         Some(Checked::Failed(exit)) => {
             context.note("the check didn't pass, so nothing was committed");
-            return Ok(View { exit: Some(exit), ..View::default() });
+            return Ok(View {
+                exit: Some(exit),
+                ..View::default()
+            });
         }
         Some(Checked::Passed(tree)) => Some(tree),
         None => None,
@@ -222,12 +264,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     });
     let (branch, id, files) = match committing.await? {
         (branch, Outcome::Committed { id, files }) => (branch, id, files),
-        (_, Outcome::Failed(exit)) => return Ok(View { exit: Some(exit), ..View::default() }),
+        (_, Outcome::Failed(exit)) => {
+            return Ok(View {
+                exit: Some(exit),
+                ..View::default()
+            });
+        }
     };
     if let Some(tree) = &passed
         && let Some(exit) = recheck(context, &checkout, &branch, &id, tree).await?
     {
-        return Ok(View { exit: Some(exit), ..View::default() });
+        return Ok(View {
+            exit: Some(exit),
+            ..View::default()
+        });
     }
 
     let committed = View {
@@ -237,17 +287,39 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         ..View::default()
     };
     let Some(owner) = owner else { return Ok(committed) };
-    let released = if args.keep { Vec::new() } else { release(context, &owner, &committed.files, args.done).await? };
+    let released = if args.keep {
+        Vec::new()
+    } else {
+        release(context, &owner, &committed.files, args.done).await?
+    };
     // Locks of hooks end by themselves.
-    let taken = locks_here(context, &owner).await?.into_iter().filter(|lock| lock.checkout.is_none());
-    let unchanged: BTreeSet<String> = taken.flat_map(|lock| lock.record.paths).map(|path| path.to_string()).collect();
-    let unchanged = if args.paths.is_empty() { unchanged.into_iter().collect() } else { Vec::new() };
-    let view = View { released, unchanged, ..committed };
+    let taken = locks_here(context, &owner)
+        .await?
+        .into_iter()
+        .filter(|lock| lock.checkout.is_none());
+    let unchanged: BTreeSet<String> = taken
+        .flat_map(|lock| lock.record.paths)
+        .map(|path| path.to_string())
+        .collect();
+    let unchanged = if args.paths.is_empty() {
+        unchanged.into_iter().collect()
+    } else {
+        Vec::new()
+    };
+    let view = View {
+        released,
+        unchanged,
+        ..committed
+    };
     let Some(task) = task else { return Ok(view) };
     let (caller, result) = (task.caller.clone(), json!({"commit": view.commit}).to_string());
     let body = CompleteTask::new(task.key.clone(), task.id.clone(), task.token, Some(result));
     let done = Some(task.change(context, body).await?);
-    let next = if args.next { Some(next::after(context, &caller).await?) } else { None };
+    let next = if args.next {
+        Some(next::after(context, &caller).await?)
+    } else {
+        None
+    };
     Ok(View { done, next, ..view })
 }
 
@@ -265,7 +337,9 @@ async fn recheck(
     if tree == *passed {
         return Ok(None);
     }
-    let Checked::Failed(exit) = check_tree(context, checkout, || Ok(tree.clone())).await? else { return Ok(None) };
+    let Checked::Failed(exit) = check_tree(context, checkout, || Ok(tree.clone())).await? else {
+        return Ok(None);
+    };
 
     let parent = git.resolve(&format!("{commit}^"))?;
     if git.compare_and_swap(branch, commit, &parent, "commit: undone").is_err() {
@@ -276,7 +350,9 @@ async fn recheck(
         return Err(CliError::new(Exit::CheckFailed, "FAILED", message));
     }
 
-    git.command(["reset", "--quiet", "HEAD"]).paths(&git.changed_paths(&parent, commit)?).run()?;
+    git.command(["reset", "--quiet", "HEAD"])
+        .paths(&git.changed_paths(&parent, commit)?)
+        .run()?;
     context.note(
         "git's hooks changed the commit, and it then failed the check, so it was undone; your files have their changes",
     );
@@ -300,11 +376,17 @@ async fn plain(
 
     // Files that are named are committed alone, whatever others have staged.
     let mut command = git.program(programs::startable("git", &search::search_path()));
-    command.args(GIT_COMMIT).args([message, "--"]).args(files.iter().map(RepoPath::pathspec));
+    command
+        .args(GIT_COMMIT)
+        .args([message, "--"])
+        .args(files.iter().map(RepoPath::pathspec));
     Ok(match held.supervise(command.into()).await {
         Exit::Code(0) => {
             let id = git.resolve("HEAD")?;
-            Outcome::Committed { files: git.paths_touched_by([&id])?, id }
+            Outcome::Committed {
+                files: git.paths_touched_by([&id])?,
+                id,
+            }
         }
         exit => Outcome::Failed(exit),
     })
@@ -316,7 +398,9 @@ pub(crate) async fn release_files(
     checkout: &Checkout,
     find_files: impl FnOnce() -> Result<Vec<RepoPath>, CliError>,
 ) -> Result<(), CliError> {
-    let Some(owner) = owner::maybe(context, Unknown::Register).await? else { return Ok(()) };
+    let Some(owner) = owner::maybe(context, Unknown::Register).await? else {
+        return Ok(());
+    };
     if held(context, Some(&owner)).await?.is_empty() {
         return Ok(());
     }
@@ -328,7 +412,10 @@ pub(crate) async fn release_files(
 /// Returns the files and directories that an agent has locked itself.
 async fn held(context: &Context, owner: Option<&LockOwner>) -> Result<Vec<LockPath>, CliError> {
     let Some(owner) = owner else { return Ok(Vec::new()) };
-    let paths = locks_here(context, owner).await?.into_iter().flat_map(|lock| lock.record.paths);
+    let paths = locks_here(context, owner)
+        .await?
+        .into_iter()
+        .flat_map(|lock| lock.record.paths);
     let paths: BTreeSet<LockPath> = paths.filter(|path| !path.as_str().starts_with('@')).collect();
     Ok(paths.into_iter().collect())
 }
@@ -344,7 +431,11 @@ async fn locks_here(context: &Context, owner: &LockOwner) -> Result<Vec<Lock>, C
 
 /// Returns the changed and new files below some paths.
 fn changed(git: &Git, paths: &[RepoPath]) -> Result<Vec<RepoPath>, CliError> {
-    Ok(git.status(&["--untracked-files=all"], paths)?.into_iter().map(|entry| entry.path).collect())
+    Ok(git
+        .status(&["--untracked-files=all"], paths)?
+        .into_iter()
+        .map(|entry| entry.path)
+        .collect())
 }
 
 /// Releases the locks of an agent on exactly these files, or on all.
@@ -354,12 +445,25 @@ async fn release(context: &Context, owner: &LockOwner, files: &[String], all: bo
     // Two locks of an agent can be on one file.
     let mut released = BTreeSet::new();
     for lock in locks_here(context, owner).await? {
-        let paths: Vec<LockPath> =
-            lock.paths.iter().filter(|path| all || committed.contains(path.as_str())).cloned().collect();
+        let paths: Vec<LockPath> = lock
+            .paths
+            .iter()
+            .filter(|path| all || committed.contains(path.as_str()))
+            .cloned()
+            .collect();
         if paths.is_empty() {
             continue;
         }
-        match connection.run(&owner.actor(), ReleaseLock { number: lock.number, paths }).await {
+        match connection
+            .run(
+                &owner.actor(),
+                ReleaseLock {
+                    number: lock.number,
+                    paths,
+                },
+            )
+            .await
+        {
             Ok(outcome) => released.extend(outcome.paths.iter().map(ToString::to_string)),
             // It has ended in the meantime.
             Err(Error::Stale { noun: Noun::Lock, .. }) => {}

@@ -16,15 +16,26 @@ pub(super) struct Place {
 
 impl Place {
     pub(super) fn of(workspace: &Path, checkout: &Path) -> Self {
-        let below = checkout.strip_prefix(workspace).map(|below| below.to_string_lossy().into_owned());
-        Self { below: below.ok().filter(|below| !below.is_empty()).map_or_else(String::new, |below| below + "/") }
+        let below = checkout
+            .strip_prefix(workspace)
+            .map(|below| below.to_string_lossy().into_owned());
+        Self {
+            below: below
+                .ok()
+                .filter(|below| !below.is_empty())
+                .map_or_else(String::new, |below| below + "/"),
+        }
     }
 
     /// Returns a locked path as git names it; none outside of the checkout.
     pub(super) fn file(&self, path: &LockPath) -> Option<RepoPath> {
         let path = path.as_str();
         let is_around = path.ends_with('/') && self.below.starts_with(path);
-        if is_around { Some(RepoPath::default()) } else { path.strip_prefix(&self.below).map(RepoPath::new) }
+        if is_around {
+            Some(RepoPath::default())
+        } else {
+            path.strip_prefix(&self.below).map(RepoPath::new)
+        }
     }
 
     pub(super) fn paths(&self, files: &[RepoPath]) -> Vec<String> {

@@ -38,7 +38,12 @@ impl Render for View {
         let mut grid = Grid::new(["KEY", "VALUE", "FROM"]).path("FROM");
         for item in &self.items {
             let value = item.value.as_deref().unwrap_or("-");
-            let value = if item.key == keys::BACKEND { backend::display_name(value) } else { value }.to_owned();
+            let value = if item.key == keys::BACKEND {
+                backend::display_name(value)
+            } else {
+                value
+            }
+            .to_owned();
             let (tone, value) = match &item.warning {
                 Some(warning) => (Tone::Warn, format!("({warning})")),
                 None if item.counts => (Tone::Plain, value),
@@ -60,7 +65,11 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     let default = |name: &str| keys::find(name).and_then(|key| key.kind.default());
     let items = context.settings().all.iter().map(|setting| Item {
         key: setting.key.to_owned(),
-        value: setting.value.clone().or_else(|| default(setting.key)).map(|v| without_secret(&v)),
+        value: setting
+            .value
+            .clone()
+            .or_else(|| default(setting.key))
+            .map(|v| without_secret(&v)),
         origin: setting.origin.to_string(),
         counts: setting.counts,
         warning: None,
@@ -72,13 +81,19 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         value: None,
         counts: false,
     });
-    Ok(View { items: items.chain(unknown).collect() })
+    Ok(View {
+        items: items.chain(unknown).collect(),
+    })
 }
 
 /// Removes the password from a URL.
 fn without_secret(value: &str) -> String {
-    let Some((scheme, rest)) = value.split_once("://") else { return value.to_owned() };
-    let Some((user, place)) = rest.rsplit_once('@') else { return value.to_owned() };
+    let Some((scheme, rest)) = value.split_once("://") else {
+        return value.to_owned();
+    };
+    let Some((user, place)) = rest.rsplit_once('@') else {
+        return value.to_owned();
+    };
     let user = user.split(':').next().unwrap_or_default();
     format!("{scheme}://{user}:***@{place}")
 }

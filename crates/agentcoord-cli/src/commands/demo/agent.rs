@@ -43,7 +43,11 @@ pub(crate) async fn run(_: &Context, args: Args) -> Result<Exit, CliError> {
 /// Adds a line to a file under its lock.
 async fn edit(task: Arc<Task>, Args { dir, name, crash }: Args) -> Result<(), Failure> {
     let edit: Edit = task.payload()?;
-    let lock = task.lock_file(&edit.file).intent(task.title()).wait(Duration::MAX).await?;
+    let lock = task
+        .lock_file(&edit.file)
+        .intent(task.title())
+        .wait(Duration::MAX)
+        .await?;
     let (path, new) = (dir.join(&edit.file), dir.join(format!("{}.new", edit.file)));
     let text = std::fs::read_to_string(&path)?;
     // Without the lock, a line that another agent writes from here on would be lost.

@@ -21,7 +21,10 @@ pub(super) struct Edit {
 
 impl Edit {
     pub(super) fn new(number: usize) -> Self {
-        Self { number, file: format!("file-{}.txt", (number - 1) % FILES + 1) }
+        Self {
+            number,
+            file: format!("file-{}.txt", (number - 1) % FILES + 1),
+        }
     }
 
     pub(super) fn task(&self) -> agentcoord::Result<NewTask> {
@@ -52,6 +55,9 @@ pub(super) fn parse_edits(text: &str) -> Option<Vec<(usize, String)>> {
 
 /// Opens a session in the demo's directory, on SQLite. The user's settings do not apply.
 pub(super) async fn session(dir: &Path, name: &str) -> Result<CoordinationClient, CliError> {
-    let session = CoordinationClient::session(name).role("Editor").dir(dir).state_dir(dir.join(STATE));
+    let session = CoordinationClient::session(name)
+        .role("Editor")
+        .dir(dir)
+        .state_dir(dir.join(STATE));
     Ok(session.backend(BackendChoice::Files).await?)
 }

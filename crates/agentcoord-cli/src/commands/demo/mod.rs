@@ -57,7 +57,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         );
     }
 
-    let scratch = tempfile::Builder::new().prefix("agentcoord-demo-").tempdir().map_err(failed)?;
+    let scratch = tempfile::Builder::new()
+        .prefix("agentcoord-demo-")
+        .tempdir()
+        .map_err(failed)?;
     let directory = real(scratch.path()).map_err(failed)?;
     let tasks = usize::from(args.tasks);
 
@@ -81,10 +84,15 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             what: "every task is completed, and no lock is left",
             ok: usize::try_from(counts.completed) == Ok(tasks) && counts.locks == 0,
         },
-        Check { what: "the audit log verifies", ok: is_audit_valid },
+        Check {
+            what: "the audit log verifies",
+            ok: is_audit_valid,
+        },
     ];
-    let count_edits =
-        |name: &String| Agent { edits: edits.iter().filter(|(_, by)| by == name).count(), name: name.clone() };
+    let count_edits = |name: &String| Agent {
+        edits: edits.iter().filter(|(_, by)| by == name).count(),
+        name: name.clone(),
+    };
 
     Ok(View {
         agents: team.names.iter().map(count_edits).collect(),
@@ -114,5 +122,8 @@ fn list_commands_to_explore(context: &Context, directory: &Path) -> Result<Vec<S
 
     let commands = ["audit", "board", "tasks --status completed", "log"];
     let commands = commands.map(|command| format!("{program} --state-dir {STATE}{backend} {command}"));
-    Ok([format!("cd {}", shell(&directory.display().to_string()))].into_iter().chain(commands).collect())
+    Ok([format!("cd {}", shell(&directory.display().to_string()))]
+        .into_iter()
+        .chain(commands)
+        .collect())
 }

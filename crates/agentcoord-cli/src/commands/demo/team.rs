@@ -46,7 +46,9 @@ impl<'a> Team<'a> {
         for Edit { file, .. } in team.files() {
             std::fs::write(directory.join(file), "").map_err(failed)?;
         }
-        team.planner.create_tasks(team.edits.iter().map(Edit::task).collect::<agentcoord::Result<_>>()?).await?;
+        team.planner
+            .create_tasks(team.edits.iter().map(Edit::task).collect::<agentcoord::Result<_>>()?)
+            .await?;
 
         let tasks = count(tasks as u64, "task");
         let files = count(team.files().len() as u64, "file");
@@ -71,7 +73,12 @@ impl<'a> Team<'a> {
 
         // It starts alone, so it gets the first task. It writes a line once it's in the middle of the edit.
         let mut command = self.agent_command(&first)?;
-        let mut victim = command.arg("--crash").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(failed)?;
+        let mut victim = command
+            .arg("--crash")
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .map_err(failed)?;
         if let Some(stdout) = &mut victim.stdout {
             stdout.read_u8().await.map_err(failed)?;
         }
@@ -79,11 +86,16 @@ impl<'a> Team<'a> {
 
         let rival = session(self.directory, &second).await?;
         let holder = match rival.lock_file(&file).await {
-            Err(Error::Held { holder: Some(holder), .. }) => holder,
+            Err(Error::Held {
+                holder: Some(holder), ..
+            }) => holder,
             Err(error) => return Err(error.into()),
             Ok(_) => return Err(failed("two agents got the same lock")),
         };
-        self.tell("refuse", format!("{second} tries to edit {file} and is refused: {holder} holds the lock"));
+        self.tell(
+            "refuse",
+            format!("{second} tries to edit {file} and is refused: {holder} holds the lock"),
+        );
 
         // Waiting closes its stdin, which is its cue to die.
         let status = victim.wait().await.map_err(failed)?;
@@ -122,7 +134,12 @@ impl<'a> Team<'a> {
         let seconds = started.elapsed().as_secs_f64();
 
         let read = |edit: &Edit| std::fs::read_to_string(self.directory.join(&edit.file));
-        let text: String = self.files().iter().map(read).collect::<Result<_, _>>().map_err(failed)?;
+        let text: String = self
+            .files()
+            .iter()
+            .map(read)
+            .collect::<Result<_, _>>()
+            .map_err(failed)?;
         let edits = parse_edits(&text).unwrap_or_default();
 
         if let Some((1, rescuer)) = edits.first() {
@@ -142,30 +159,50 @@ impl<'a> Team<'a> {
     pub(super) async fn report_and_ask(&mut self) -> Result<(), CliError> {
         let name = self.names[1].clone();
         let reporter = session(self.directory, &name).await?;
-        reporter.post_thread("Ready to release", "The queue is empty.").to(&format!("@{PLANNER}")).await?;
+        reporter
+            .post_thread("Ready to release", "The queue is empty.")
+            .to(&format!("@{PLANNER}"))
+            .await?;
         reporter.close().await?;
 
         let inbox = self.planner.inbox(1).await?;
         let mail = inbox.items.first().ok_or_else(|| failed("the message didn't arrive"))?;
         self.planner.mark_read(&inbox).await?;
-        self.tell("message", format!("{name} posts \"{}\", and the {PLANNER} reads it", mail.thread.title));
+        self.tell(
+            "message",
+            format!("{name} posts \"{}\", and the {PLANNER} reads it", mail.thread.title),
+        );
 
-        let approval = self.planner.request_approval("release", "Release the edited files").await?;
-        self.planner.connection().vote(REVIEWER, &approval.look().await?, Ballot::approve()).await?;
+        let approval = self
+            .planner
+            .request_approval("release", "Release the edited files")
+            .await?;
+        self.planner
+            .connection()
+            .vote(REVIEWER, &approval.look().await?, Ballot::approve())
+            .await?;
         if approval.decision().await? != Decision::Approved {
             return Err(failed("the approval wasn't granted"));
         }
-        self.tell("approve", format!("the {PLANNER} asks for approval to release; the demo grants it on your behalf"));
+        self.tell(
+            "approve",
+            format!("the {PLANNER} asks for approval to release; the demo grants it on your behalf"),
+        );
         Ok(())
     }
 
     /// Records the planner's decision, and returns whether the log's hash chain is intact.
     pub(super) async fn verify_audit_log(&mut self) -> Result<bool, CliError> {
-        self.planner.log_decision("release", "The edited files", format!("Approved by {REVIEWER}")).await?;
+        self.planner
+            .log_decision("release", "The edited files", format!("Approved by {REVIEWER}"))
+            .await?;
         let report = audit::verify(self.planner.connection(), Vec::new(), |_| {}).await?;
 
         let entries = report.extent.entries;
-        self.tell("audit", format!("the {PLANNER} logs its decision; the audit log now has {entries} entries"));
+        self.tell(
+            "audit",
+            format!("the {PLANNER} logs its decision; the audit log now has {entries} entries"),
+        );
         Ok(report.finding.is_none())
     }
 

@@ -67,6 +67,10 @@ impl Render for View {
     }
 
     fn exit(&self) -> Exit {
-        if self.checks.iter().all(|check| check.ok) { Exit::Done } else { Exit::CheckFailed }
+        if self.checks.iter().all(|check| check.ok) {
+            Exit::Done
+        } else {
+            Exit::CheckFailed
+        }
     }
 }

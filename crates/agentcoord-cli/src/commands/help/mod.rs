@@ -42,13 +42,19 @@ impl Render for View {
 /// `INVALID` when there is no such command.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     if args.topic == ["agents"] {
-        return Ok(View { text: AGENTS.to_owned() });
+        return Ok(View {
+            text: AGENTS.to_owned(),
+        });
     }
     if args.topic == ["settings"] {
-        return Ok(View { text: settings::markdown() });
+        return Ok(View {
+            text: settings::markdown(),
+        });
     }
     if args.topic == ["reference"] {
-        return Ok(View { text: reference::markdown((context.command_line)()) });
+        return Ok(View {
+            text: reference::markdown((context.command_line)()),
+        });
     }
     let mut command = texts((context.command_line)());
     for word in &args.topic {
@@ -62,13 +68,18 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         };
         command = found;
     }
-    Ok(View { text: command.render_long_help().to_string() })
+    Ok(View {
+        text: command.render_long_help().to_string(),
+    })
 }
 
 /// Prepares the command line for help texts: only `agentcoord --help` lists the global options.
 pub(crate) fn texts(root: Command) -> Command {
-    let hidden: Vec<Arg> =
-        root.get_arguments().filter(|arg| arg.is_global_set()).map(|arg| arg.clone().hide(true)).collect();
+    let hidden: Vec<Arg> = root
+        .get_arguments()
+        .filter(|arg| arg.is_global_set())
+        .map(|arg| arg.clone().hide(true))
+        .collect();
     let mut root = overview::apply(root, GLOBAL)
         // `build` would give each command a visible copy of the global options. It skips those that are there already.
         .mut_subcommands(|command| command.args(&hidden));

@@ -7,8 +7,16 @@ use clap::{Arg, Command};
 /// Every visible command is in exactly one group.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Get started", &["demo", "init", "doctor"]),
-    ("Supervise agents", &["status", "inbox", "approve", "reject", "hung", "top", "serve", "notify", "log", "watch"]),
-    ("Coordinate work", &["locks", "tasks", "board", "approvals", "audit", "agents", "me", "run"]),
+    (
+        "Supervise agents",
+        &[
+            "status", "inbox", "approve", "reject", "hung", "top", "serve", "notify", "log", "watch",
+        ],
+    ),
+    (
+        "Coordinate work",
+        &["locks", "tasks", "board", "approvals", "audit", "agents", "me", "run"],
+    ),
     ("Test, commit and merge", &["try", "commit", "land"]),
     ("Manage the workspace", &["config", "trust", "store", "export"]),
     ("Other commands", &["mcp", "hook", "completions", "help", "version"]),
@@ -37,11 +45,18 @@ pub(super) fn apply(root: Command, pointer: &str) -> Command {
 
     root.help_template("{about}\n\n{usage-heading} {usage}{after-help}")
         .after_help(format!("{START}\n\n{commands}{pointer}\n\n{EXAMPLES}"))
-        .after_long_help(format!("{START}\n\n{commands}Global options:\n{options}\n{EXIT_CODES}\n\n{EXAMPLES}"))
+        .after_long_help(format!(
+            "{START}\n\n{commands}Global options:\n{options}\n{EXIT_CODES}\n\n{EXAMPLES}"
+        ))
 }
 
 fn list_commands(root: &Command) -> String {
-    let width = GROUPS.iter().flat_map(|(_, names)| *names).map(|name| name.len()).max().unwrap_or_default();
+    let width = GROUPS
+        .iter()
+        .flat_map(|(_, names)| *names)
+        .map(|name| name.len())
+        .max()
+        .unwrap_or_default();
 
     let mut text = String::new();
     for (title, names) in GROUPS {
@@ -59,10 +74,17 @@ fn list_commands(root: &Command) -> String {
 /// Uses clap's compact layout, because the long one would push the commands off the screen.
 fn list_global_options(root: &Command) -> String {
     let options = root.get_arguments().filter(|arg| arg.is_global_set()).cloned();
-    let options =
-        options.map(|arg: Arg| if arg.get_action().takes_values() { arg.hide_possible_values(true) } else { arg });
+    let options = options.map(|arg: Arg| {
+        if arg.get_action().takes_values() {
+            arg.hide_possible_values(true)
+        } else {
+            arg
+        }
+    });
 
-    let mut list = Command::new("agentcoord").version(env!("CARGO_PKG_VERSION")).args(options);
+    let mut list = Command::new("agentcoord")
+        .version(env!("CARGO_PKG_VERSION"))
+        .args(options);
     list = list.max_term_width(100).help_template("{options}");
     list.render_help().to_string()
 }

@@ -21,7 +21,11 @@ pub(super) fn markdown(mut root: Command) -> String {
     }
     out.push_str("\n## Exit codes\n\n");
     // The documentation of `exit.rs` has the table, beside the codes themselves.
-    for row in EXIT.lines().filter_map(|line| line.strip_prefix("//! ")).filter(|line| line.starts_with('|')) {
+    for row in EXIT
+        .lines()
+        .filter_map(|line| line.strip_prefix("//! "))
+        .filter(|line| line.starts_with('|'))
+    {
         out.push_str(row);
         out.push('\n');
     }
@@ -40,8 +44,16 @@ fn describe(out: &mut String, command: &Command, parent: &str, level: usize) {
     out.push_str(&format!("\n{heading} {name}\n\n{about}.\n\n```text\n{usage}\n```\n"));
     let is_shown = |arg: &Arg| arg.is_positional() || !arg.is_hide_set();
     let is_own = |arg: &&Arg| !arg.is_global_set() && is_shown(arg) && arg.get_id() != "help";
-    let of_list: Vec<&Arg> = command.find_subcommand("list").into_iter().flat_map(Command::get_arguments).collect();
-    let own: Vec<&Arg> = command.get_arguments().filter(is_own).filter(|arg| !of_list.contains(arg)).collect();
+    let of_list: Vec<&Arg> = command
+        .find_subcommand("list")
+        .into_iter()
+        .flat_map(Command::get_arguments)
+        .collect();
+    let own: Vec<&Arg> = command
+        .get_arguments()
+        .filter(is_own)
+        .filter(|arg| !of_list.contains(arg))
+        .collect();
     if !own.is_empty() {
         out.push('\n');
     }
@@ -58,8 +70,16 @@ fn describe(out: &mut String, command: &Command, parent: &str, level: usize) {
 
 fn argument(out: &mut String, arg: &Arg) {
     let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
-    let defaults: Vec<String> = arg.get_default_values().iter().map(|v| v.to_string_lossy().into_owned()).collect();
+    let defaults: Vec<String> = arg
+        .get_default_values()
+        .iter()
+        .map(|v| v.to_string_lossy().into_owned())
+        .collect();
     let shown = !defaults.is_empty() && arg.get_action().takes_values();
-    let default = if shown { format!(" [default: {}]", defaults.join(" ")) } else { String::new() };
+    let default = if shown {
+        format!(" [default: {}]", defaults.join(" "))
+    } else {
+        String::new()
+    };
     out.push_str(&format!("- `{arg}`: {help}{default}\n"));
 }

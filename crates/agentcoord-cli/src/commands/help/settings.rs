@@ -64,12 +64,20 @@ the folder of your own file. A key that a version does not know has no effect, a
 /// Returns the page.
 pub(super) fn markdown() -> String {
     let rows = KEYS.iter().map(row);
-    [BEFORE.to_owned()].into_iter().chain(rows).chain([AFTER.to_owned()]).collect()
+    [BEFORE.to_owned()]
+        .into_iter()
+        .chain(rows)
+        .chain([AFTER.to_owned()])
+        .collect()
 }
 
 fn row(key: &Key) -> String {
     let values = match key.kind {
-        Kind::Word(words) => words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", "),
+        Kind::Word(words) => words
+            .iter()
+            .map(|word| format!("`{word}`"))
+            .collect::<Vec<_>>()
+            .join(", "),
         kind => kind.allowed().split(", such as").next().unwrap_or_default().to_owned(),
     };
     let default = key.kind.default().map(|value| format!("`{value}`")).unwrap_or_default();
@@ -79,5 +87,8 @@ fn row(key: &Key) -> String {
         Right::Own => "no",
         Right::Never => "no file may set it",
     };
-    format!("| `{}` | {} | {values} | {default} | {right} |\n", key.name, key.purpose)
+    format!(
+        "| `{}` | {} | {values} | {default} | {right} |\n",
+        key.name, key.purpose
+    )
 }

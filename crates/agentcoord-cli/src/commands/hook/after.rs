@@ -66,7 +66,15 @@ impl Scene<'_> {
             let change = async {
                 // Without paths, the request would release the whole lock.
                 if !directories.is_empty() {
-                    connection.run(&actor, ReleaseLock { number, paths: directories }).await?;
+                    connection
+                        .run(
+                            &actor,
+                            ReleaseLock {
+                                number,
+                                paths: directories,
+                            },
+                        )
+                        .await?;
                 }
                 if is_old {
                     connection.run(&actor, RenewLock { number, ttl: Some(TTL) }).await?;
@@ -81,9 +89,20 @@ impl Scene<'_> {
         }
         if let Change::Shell(_) = self.event.change {
             // Programs run several tools at a time. The agent is busy until the last command has ended.
-            let runs_more = self.memory.change(|known| known.calls.keys().any(|key| *key != self.event.call_key()));
+            let runs_more = self
+                .memory
+                .change(|known| known.calls.keys().any(|key| *key != self.event.call_key()));
             let (busy_for, status) = (!runs_more).then(|| (0, "working".to_owned())).unzip();
-            connection.run(&actor, UpdateAgent { busy_for, status, ..UpdateAgent::default() }).await?;
+            connection
+                .run(
+                    &actor,
+                    UpdateAgent {
+                        busy_for,
+                        status,
+                        ..UpdateAgent::default()
+                    },
+                )
+                .await?;
         } else if !is_renewed {
             connection.run(&actor, Heartbeat { progress: true }).await?;
         }
@@ -118,7 +137,9 @@ impl Scene<'_> {
                 let checkout = lock.checkout.as_ref().unwrap_or(&here);
                 let Some(root) = checkouts.get(checkout) else { continue };
                 let place = place(checkout, &path);
-                let Some((at, what)) = self.change_of(root, &path, &place, since) else { continue };
+                let Some((at, what)) = self.change_of(root, &path, &place, since) else {
+                    continue;
+                };
                 if lock.owner == own {
                     self.memory.change(|known| {
                         // Its own command did it. Without this, `changed_by_others` would blame something else.
@@ -141,14 +162,20 @@ impl Scene<'_> {
         // Other changes in the directory say nothing about a file that was not there, or was removed before.
         let was_there = self.memory.touches(place).iter().any(|touch| touch.seen > 0);
         // Later changes in the directory move this time on, and would be told as more removals.
-        let is_new = || self.memory.change(|known| known.told.insert(format!("removed {place}")));
+        let is_new = || {
+            self.memory
+                .change(|known| known.told.insert(format!("removed {place}")))
+        };
         (was_there && is_new()).then_some((at, "been removed"))
     }
 
     /// Returns whether the last change of a file is an edit of its holder, which may edit while this agent's command
     /// runs.
     fn is_by(&self, holder: &Lock, place: &str, at: u64) -> bool {
-        self.memory.touches(place).iter().any(|touch| touch.by == holder.name && touch.edited >= at)
+        self.memory
+            .touches(place)
+            .iter()
+            .any(|touch| touch.by == holder.name && touch.edited >= at)
     }
 
     async fn tell_of_change(

@@ -33,14 +33,20 @@ impl Agent {
     #[boxed]
     pub(super) async fn of(context: &Context, event: &Event, memory: &Memory) -> Result<Self, CliError> {
         let mut main = match owner::known(context, Unknown::Register).await {
-            Ok(known) => Self { owner: known.owner, name: known.name },
+            Ok(known) => Self {
+                owner: known.owner,
+                name: known.name,
+            },
             // A variable of the shell names an agent of another conversation, or a session that has ended.
             Err(error) if matches!(error.code, "NAME_TAKEN" | "STALE") => Self::of_conversation(context).await?,
             Err(error) => return Err(error),
         };
         if is_below_a_command() {
             // The command may run several programs, which exclude each other too.
-            let conversation = Subagent { id: event.session.clone(), kind: event.sender.to_owned() };
+            let conversation = Subagent {
+                id: event.session.clone(),
+                kind: event.sender.to_owned(),
+            };
             main = main.subagent(context, &conversation, memory).await?;
         }
         match &event.subagent {
@@ -54,7 +60,9 @@ impl Agent {
     /// # Errors
     /// Those of the registration.
     pub(super) async fn rebind(context: &Context) -> Result<(), CliError> {
-        let Some(conversation) = Conversation::current() else { return Ok(()) };
+        let Some(conversation) = Conversation::current() else {
+            return Ok(());
+        };
         let name = context.settings().value("agent").unwrap_or(&conversation.name);
         if let Some(agent) = recall::live(context, name, &identity::host_key()).await? {
             identity::register(context.connection().await?, identity::shell_agent(name, &agent.role)).await?;
@@ -68,11 +76,16 @@ impl Agent {
     /// # Errors
     /// When the engine cannot be reached.
     pub(super) async fn end_former(context: &Context) -> Result<(), CliError> {
-        let Some(process) = conversation::process_of_one_conversation() else { return Ok(()) };
+        let Some(process) = conversation::process_of_one_conversation() else {
+            return Ok(());
+        };
         let (store, key) = (context.store().await?, identity::host_key());
         let agents = store.agents().list(false).await?;
         for agent in agents.iter().filter(|agent| agent.process.as_ref() == Some(&process)) {
-            let is_subagent = store.session(&agent.session).await?.is_none_or(|session| session.parent.is_some());
+            let is_subagent = store
+                .session(&agent.session)
+                .await?
+                .is_none_or(|session| session.parent.is_some());
             // The conversation that begins may be known already: one that a person resumes has the same key.
             if !is_subagent && store.agent(&agent.name).await?.host_key != key {
                 deregister(context, &agent.session).await?;
@@ -83,13 +96,21 @@ impl Agent {
 
     /// Returns the agent of the conversation under its generated name, whatever the variables of the shell say.
     async fn of_conversation(context: &Context) -> Result<Self, CliError> {
-        let Some(conversation) = Conversation::current() else { return Err(identity::no_agent()) };
+        let Some(conversation) = Conversation::current() else {
+            return Err(identity::no_agent());
+        };
         if let Some(agent) = recall::live(context, &conversation.name, &identity::host_key()).await? {
-            return Ok(Self { owner: agent.session.into(), name: agent.name });
+            return Ok(Self {
+                owner: agent.session.into(),
+                name: agent.name,
+            });
         }
         let body = identity::shell_agent(&conversation.name, "agent");
         let caller = identity::register(context.connection().await?, body).await?;
-        Ok(Self { owner: caller.session.into(), name: caller.name })
+        Ok(Self {
+            owner: caller.session.into(),
+            name: caller.name,
+        })
     }
 
     /// Returns a subagent as a session below this one, so that subagents exclude each other. The name is the same in each
@@ -97,15 +118,29 @@ impl Agent {
     #[boxed]
     async fn subagent(self, context: &Context, subagent: &Subagent, memory: &Memory) -> Result<Self, CliError> {
         // The program chooses this text, and it becomes a part of a name that people type.
-        let kind: String = subagent.kind.chars().map(|c| if c.is_alphanumeric() { c } else { '-' }).take(40).collect();
+        let kind: String = subagent
+            .kind
+            .chars()
+            .map(|c| if c.is_alphanumeric() { c } else { '-' })
+            .take(40)
+            .collect();
         let name = format!("{kind}-{}", &sha256(subagent.id.as_bytes())[..4]);
         if let Some(agent) = recall::live(context, &name, &identity::host_key()).await? {
-            return Ok(Self { owner: agent.session.into(), name: agent.name });
+            return Ok(Self {
+                owner: agent.session.into(),
+                name: agent.name,
+            });
         }
-        let body = Register { parent: Some(self.owner), ..identity::shell_agent(&name, "subagent") };
+        let body = Register {
+            parent: Some(self.owner),
+            ..identity::shell_agent(&name, "subagent")
+        };
         let caller = identity::register(context.connection().await?, body).await?;
         memory.change(|known| known.subagents.insert(caller.session.clone()));
-        Ok(Self { owner: caller.session.into(), name: caller.name })
+        Ok(Self {
+            owner: caller.session.into(),
+            name: caller.name,
+        })
     }
 
     pub(super) fn actor(&self) -> Actor {
@@ -121,7 +156,9 @@ impl Agent {
     pub(super) async fn path(&self, store: &Store) -> Result<String, CliError> {
         let Owner { session, lane } = &self.owner;
         let record = store.session(session).await?;
-        Ok(record.map(|record| record.owner(session.as_str()) + lane.as_str()).unwrap_or_default())
+        Ok(record
+            .map(|record| record.owner(session.as_str()) + lane.as_str())
+            .unwrap_or_default())
     }
 
     /// Returns its own locks, without those of other lanes of its session.
@@ -167,7 +204,12 @@ fn is_below_a_command() -> bool {
 }
 
 async fn deregister(context: &Context, session: &Id) -> Result<(), CliError> {
-    match context.connection().await?.run(&Actor::Session(session.clone()), Deregister { reason: None }).await {
+    match context
+        .connection()
+        .await?
+        .run(&Actor::Session(session.clone()), Deregister { reason: None })
+        .await
+    {
         Ok(_) | Err(Error::Stale { .. }) => Ok(()),
         Err(error) => Err(error.into()),
     }

@@ -56,7 +56,8 @@ impl Scene<'_> {
             }
             Change::Shell(_) => {
                 // The event after the command looks at all files that have changed since then.
-                self.memory.change(|known| known.calls.insert(self.event.call_key(), now()));
+                self.memory
+                    .change(|known| known.calls.insert(self.event.call_key(), now()));
             }
             _ => {}
         }
@@ -81,7 +82,9 @@ impl Scene<'_> {
                         texts.extend(told);
                     }
                     Locking::Refused(reason, _) if self.only_warns() => {
-                        texts.push(format!("{reason} Your change goes on all the same: agree on it with the holder."));
+                        texts.push(format!(
+                            "{reason} Your change goes on all the same: agree on it with the holder."
+                        ));
                     }
                     Locking::Refused(reason, held) => {
                         self.give_back(grants).await?;
@@ -94,10 +97,16 @@ impl Scene<'_> {
         if let Change::Shell(_) = self.event.change {
             // A command that runs is work, however long it takes.
             let status = Some(format!("{RUNS}{}", permission::what(self.context, self.event)));
-            let body = UpdateAgent { status, busy_for: Some(COMMAND), ..UpdateAgent::default() };
+            let body = UpdateAgent {
+                status,
+                busy_for: Some(COMMAND),
+                ..UpdateAgent::default()
+            };
             connection.run(&self.agent.actor(), body).await?;
         } else if grants.is_empty() {
-            connection.run(&self.agent.actor(), Heartbeat { progress: true }).await?;
+            connection
+                .run(&self.agent.actor(), Heartbeat { progress: true })
+                .await?;
         }
         Ok(telling(&texts))
     }
@@ -114,7 +123,10 @@ impl Scene<'_> {
         let (outcome, holders) = match connection.run(&actor, body.clone()).await {
             // The second request ends sessions of dead processes first.
             Ok(Acquire::Contended { conflicts }) => (connection.acquire(&actor, body).await?, conflicts),
-            Err(Error::Refused { policy: "lock_upgrade", reason }) => {
+            Err(Error::Refused {
+                policy: "lock_upgrade",
+                reason,
+            }) => {
                 let reason = format!("You share the lock on this file with others: {reason}");
                 return Ok(Locking::Refused(reason, paths.to_vec()));
             }
@@ -136,7 +148,10 @@ impl Scene<'_> {
                 held.dedup();
                 Ok(Locking::Refused(self.describe(&conflicts).await?, held))
             }
-            outcome => Err(CliError::internal("a lock of a hook", format!("it cannot wait: {outcome:?}"))),
+            outcome => Err(CliError::internal(
+                "a lock of a hook",
+                format!("it cannot wait: {outcome:?}"),
+            )),
         }
     }
 
@@ -144,7 +159,10 @@ impl Scene<'_> {
     async fn give_back(&self, grants: Vec<Grant>) -> Result<(), CliError> {
         // Files that the agent held before the event stay locked.
         for Grant { number, .. } in grants.into_iter().filter(|grant| !grant.reacquired) {
-            let body = ReleaseLock { number, paths: Vec::new() };
+            let body = ReleaseLock {
+                number,
+                paths: Vec::new(),
+            };
             match self.context.connection().await?.run(&self.agent.actor(), body).await {
                 Ok(_) | Err(Error::Stale { noun: Noun::Lock, .. }) => {}
                 Err(error) => return Err(error.into()),
@@ -160,7 +178,15 @@ impl Scene<'_> {
         let touch = |path: &'a LockPath| {
             let seen = changed_at(root, path).unwrap_or_default();
             let edited = if is_edit { at } else { 0 };
-            (path, Touch { by: self.agent.name.clone(), at, edited, seen })
+            (
+                path,
+                Touch {
+                    by: self.agent.name.clone(),
+                    at,
+                    edited,
+                    seen,
+                },
+            )
         };
         let touches: Vec<_> = paths.iter().map(touch).collect();
         self.memory.change(|known| {
@@ -178,7 +204,8 @@ impl Scene<'_> {
 
     /// Refuses a change, and remembers the files until they are free.
     fn refuse(&self, here: &Id, held: &[LockPath], reason: &str) -> Reply {
-        self.memory.change(|known| known.wanted.extend(held.iter().map(|path| place(here, path))));
+        self.memory
+            .change(|known| known.wanted.extend(held.iter().map(|path| place(here, path))));
         let words: Vec<String> = held.iter().map(|path| quoted(path.as_str())).collect();
         Reply::Refuse(format!(
             "{reason} Nothing was changed. Work on something else, and you'll be notified when it's free. To wait for it: \
@@ -191,15 +218,23 @@ impl Scene<'_> {
     async fn describe(&self, conflicts: &[Conflict]) -> Result<String, CliError> {
         let agents = self.context.store().await?.agents().list(false).await?;
         let sentence = |conflict: &Conflict| {
-            let work =
-                agents.iter().find(|agent| agent.key == conflict.agent).and_then(|agent| agent.working_on.clone());
-            let why = conflict.intent.clone().or(work).map(|why| format!(" ({})", foreign(&why))).unwrap_or_default();
+            let work = agents
+                .iter()
+                .find(|agent| agent.key == conflict.agent)
+                .and_then(|agent| agent.working_on.clone());
+            let why = conflict
+                .intent
+                .clone()
+                .or(work)
+                .map(|why| format!(" ({})", foreign(&why)))
+                .unwrap_or_default();
             let Conflict { path, name, .. } = conflict;
             if conflict.waiting {
                 return format!("{name}{why} waits for {path} and comes first.");
             }
-            let until =
-                conflict.deadline_at.map(|at| format!("; the lock expires {} unless renewed", Stamp(at).ahead()));
+            let until = conflict
+                .deadline_at
+                .map(|at| format!("; the lock expires {} unless renewed", Stamp(at).ahead()));
             format!("{path} is locked by {name}{why}{}.", until.unwrap_or_default())
         };
         Ok(conflicts.iter().map(sentence).collect::<Vec<_>>().join(" "))
@@ -209,7 +244,13 @@ impl Scene<'_> {
     async fn taken_over(&self, holders: &[Conflict]) -> Result<Vec<String>, CliError> {
         let mut texts = Vec::new();
         for Conflict { path, name, .. } in holders.iter().filter(|holder| !holder.waiting) {
-            let is_live = self.context.store().await?.agent(name).await.is_ok_and(|agent| agent.is_live);
+            let is_live = self
+                .context
+                .store()
+                .await?
+                .agent(name)
+                .await
+                .is_ok_and(|agent| agent.is_live);
             if !is_live {
                 texts.push(format!(
                     "{path} is yours now: its former holder {name} has ended without finishing. Its unfinished changes may \
@@ -239,7 +280,8 @@ impl Scene<'_> {
                 };
                 texts.push(meet(&lock.name));
                 let key = format!("merge {} {} {path}", self.agent.owner.session, lock.session);
-                self.tell(&lock.name, meet(&self.agent.name), &key, ThreadPriority::Normal).await?;
+                self.tell(&lock.name, meet(&self.agent.name), &key, ThreadPriority::Normal)
+                    .await?;
             }
         }
         Ok(texts)
@@ -251,13 +293,19 @@ impl Scene<'_> {
     /// it.
     async fn sweeps(&self) -> Result<Option<String>, CliError> {
         for (root, changes) in &self.area.checkouts {
-            let Some(command) = changes.sweeps.first() else { continue };
+            let Some(command) = changes.sweeps.first() else {
+                continue;
+            };
             let (there, store) = (self.checkout(root)?, self.context.store().await?);
             let held = held_by_others(&store, &self.agent.path(&store).await?, &there).await?;
             if held.is_empty() {
                 continue;
             }
-            let more = if held.len() > SHOWN { format!(" and {} more", held.len() - SHOWN) } else { String::new() };
+            let more = if held.len() > SHOWN {
+                format!(" and {} more", held.len() - SHOWN)
+            } else {
+                String::new()
+            };
             let shown = held.iter().take(SHOWN).cloned().collect::<Vec<_>>().join(", ");
             let advice = if self.only_warns() {
                 ""

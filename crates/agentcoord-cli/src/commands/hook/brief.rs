@@ -45,12 +45,21 @@ pub(super) async fn of(context: &Context, agent: &Agent) -> Result<String, CliEr
     }
     let often = often::changed(&context.settings().root);
     if !often.is_empty() {
-        push(&mut text, &format!("All agents change these files, so edit them last: {}", often.join(", ")), MOST);
+        push(
+            &mut text,
+            &format!("All agents change these files, so edit them last: {}", often.join(", ")),
+            MOST,
+        );
     }
     others(&store, agent, &mut text).await?;
     let held = agent.locks(&store).await?;
     if !held.is_empty() {
-        let paths = held.iter().flat_map(|lock| &lock.paths).map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let paths = held
+            .iter()
+            .flat_map(|lock| &lock.paths)
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(", ");
         push(&mut text, &format!("You hold: {paths}"), MOST);
     }
     let claimed = tasks::list::held_by(context, &agent.name).await?.ids();
@@ -59,7 +68,11 @@ pub(super) async fn of(context: &Context, agent: &Agent) -> Result<String, CliEr
     }
     let unread = store.board().unread(&agent.address(), COUNTED).await?;
     if unread > 0 {
-        push(&mut text, &format!("Unread messages: {unread}. `agentcoord board read` shows them."), MOST);
+        push(
+            &mut text,
+            &format!("Unread messages: {unread}. `agentcoord board read` shows them."),
+            MOST,
+        );
     }
     let ready = store.state().await?.counts.pending;
     if ready > 0 {
@@ -94,16 +107,25 @@ async fn others(store: &Store, agent: &Agent, text: &mut String) -> Result<(), C
 }
 
 fn line(other: &Other, files: Option<&Vec<String>>) -> String {
-    let work = other.working_on.as_ref().map(|work| format!(": {work}")).unwrap_or_default();
-    let files = files.map(|files| format!("; holds {}", files.join(", "))).unwrap_or_default();
+    let work = other
+        .working_on
+        .as_ref()
+        .map(|work| format!(": {work}"))
+        .unwrap_or_default();
+    let files = files
+        .map(|files| format!("; holds {}", files.join(", ")))
+        .unwrap_or_default();
     format!("- {}{work}{files}", other.name)
 }
 
 /// Adds a line, cut to its maximum length. Returns false when the text would become longer than `most`.
 fn push(text: &mut String, line: &str, most: usize) -> bool {
     let line = crate::output::text::line(line);
-    let cut: String =
-        if line.chars().count() > LINE { line.chars().take(LINE - 1).chain(['…']).collect() } else { line };
+    let cut: String = if line.chars().count() > LINE {
+        line.chars().take(LINE - 1).chain(['…']).collect()
+    } else {
+        line
+    };
     let fits = text.len() + cut.len() < most;
     if fits {
         text.push_str(&cut);

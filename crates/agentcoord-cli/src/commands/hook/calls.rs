@@ -46,7 +46,9 @@ impl Calls {
         Self::change(state_dir, program, |calls| {
             calls.last = now();
             // `doctor` shows a problem for a day, also when the calls after it have worked.
-            calls.problem = problem.map(|what| Problem { at: calls.last, what }).or(calls.problem.take());
+            calls.problem = problem
+                .map(|what| Problem { at: calls.last, what })
+                .or(calls.problem.take());
         });
     }
 }

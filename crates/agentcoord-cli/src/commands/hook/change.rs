@@ -29,8 +29,15 @@ const PATCHES: [&str; 5] = ["input", "patch", "patchText", "command", "diff"];
 /// Arguments with a shell command, or a list of commands.
 const COMMANDS: [&str; 6] = ["command", "commands", "command_line", "CommandLine", "cmd", "script"];
 /// Arguments with the directory in which a shell command runs.
-const DIRECTORIES: [&str; 7] =
-    ["workdir", "dir_path", "directory", "cwd", "Cwd", "working_directory", "workingDirectory"];
+const DIRECTORIES: [&str; 7] = [
+    "workdir",
+    "dir_path",
+    "directory",
+    "cwd",
+    "Cwd",
+    "working_directory",
+    "workingDirectory",
+];
 
 /// What a tool changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,16 +76,37 @@ impl Change {
                 }
                 files.sort();
                 files.dedup();
-                if files.is_empty() { Self::Unreadable } else { Self::Files(files) }
+                if files.is_empty() {
+                    Self::Unreadable
+                } else {
+                    Self::Files(files)
+                }
             }
             Tool::Shell | Tool::Sh | Tool::PowerShell => {
                 let is_powershell = tool == Tool::PowerShell || tool == Tool::Shell && USES_POWERSHELL;
-                let language = if is_powershell { Language::PowerShell } else { Language::Sh };
+                let language = if is_powershell {
+                    Language::PowerShell
+                } else {
+                    Language::Sh
+                };
                 // Some programs send the command alone, without an object around it.
-                let command = COMMANDS.iter().find_map(|field| command(input.get(field)?)).or_else(|| command(input));
-                let directory = DIRECTORIES.iter().find_map(|field| input.get(field)?.as_str()).map(str::to_owned);
+                let command = COMMANDS
+                    .iter()
+                    .find_map(|field| command(input.get(field)?))
+                    .or_else(|| command(input));
+                let directory = DIRECTORIES
+                    .iter()
+                    .find_map(|field| input.get(field)?.as_str())
+                    .map(str::to_owned);
                 let stays = input.get("run_in_background").or_else(|| input.get("isBackground")) == Some(&true.into());
-                command.map_or(Self::Nothing, |command| Self::Shell(Shell { command, language, directory, stays }))
+                command.map_or(Self::Nothing, |command| {
+                    Self::Shell(Shell {
+                        command,
+                        language,
+                        directory,
+                        stays,
+                    })
+                })
             }
         }
     }
@@ -90,7 +118,10 @@ impl Change {
 
 /// Returns the files of a patch, which is an argument or all of them.
 fn patches(input: &Value) -> Vec<String> {
-    let texts = PATCHES.iter().filter_map(|field| input.get(field)?.as_str()).chain(input.as_str());
+    let texts = PATCHES
+        .iter()
+        .filter_map(|field| input.get(field)?.as_str())
+        .chain(input.as_str());
     texts.flat_map(patch::files).collect()
 }
 
@@ -111,7 +142,10 @@ fn named(input: &Value, found: &mut Vec<String>) {
                 }
             }
         }
-        Value::Array(parts) => parts.iter().filter(|part| part.is_object()).for_each(|part| named(part, found)),
+        Value::Array(parts) => parts
+            .iter()
+            .filter(|part| part.is_object())
+            .for_each(|part| named(part, found)),
         _ => {}
     }
 }
@@ -145,7 +179,10 @@ mod tests {
     #[test]
     fn files_of_an_edit_are_found_in_every_form() {
         for (input, files) in [
-            (json!({"file_path": "/w/a.rs", "old_string": "a", "new_string": "b"}), &["/w/a.rs"][..]),
+            (
+                json!({"file_path": "/w/a.rs", "old_string": "a", "new_string": "b"}),
+                &["/w/a.rs"][..],
+            ),
             (json!({"path": "a.rs", "content": format!("docs: {PATCH}")}), &["a.rs"]),
             (json!({"notebook_path": "a.ipynb"}), &["a.ipynb"]),
             (json!({"files": ["a.rs", "b.rs"]}), &["a.rs", "b.rs"]),
@@ -153,10 +190,16 @@ mod tests {
                 json!({"replacements": [{"filePath": "b.rs"}, {"filePath": "a.rs"}, {"filePath": "b.rs"}]}),
                 &["a.rs", "b.rs"],
             ),
-            (json!({"edits": [{"path": "a.rs", "changes": [{"file": "b.rs"}]}]}), &["a.rs", "b.rs"]),
+            (
+                json!({"edits": [{"path": "a.rs", "changes": [{"file": "b.rs"}]}]}),
+                &["a.rs", "b.rs"],
+            ),
             (json!(PATCH), &["b.rs", "src/a.rs"]),
             (json!({"input": PATCH}), &["b.rs", "src/a.rs"]),
-            (json!({"command": PATCH, "path": "/ignored/root"}), &["b.rs", "src/a.rs"]),
+            (
+                json!({"command": PATCH, "path": "/ignored/root"}),
+                &["b.rs", "src/a.rs"],
+            ),
             (json!({"patchText": PATCH.replace('\n', "\r\n")}), &["b.rs", "src/a.rs"]),
             (json!({"diff": "--- a/c.rs\n+++ b/c.rs\n@@ -1 +1 @@\n"}), &["c.rs"]),
         ] {
@@ -166,9 +209,14 @@ mod tests {
                 "{input}"
             );
         }
-        for input in
-            [json!({}), json!(null), json!("text"), json!({"file_path": 7}), json!({"file_path": ""}), json!([[]])]
-        {
+        for input in [
+            json!({}),
+            json!(null),
+            json!("text"),
+            json!({"file_path": 7}),
+            json!({"file_path": ""}),
+            json!([[]]),
+        ] {
             assert_eq!(Change::of(Tool::Edit, &input), Change::Unreadable, "{input}");
         }
     }
@@ -184,8 +232,14 @@ mod tests {
             (json!({"command_line": "make", "cwd": "src"}), "make", Some("src")),
             (json!("make"), "make", None),
         ] {
-            let Change::Shell(shell) = Change::of(Tool::Shell, &input) else { panic!("{input}") };
-            assert_eq!((shell.command.as_str(), shell.directory.as_deref()), (command, directory), "{input}");
+            let Change::Shell(shell) = Change::of(Tool::Shell, &input) else {
+                panic!("{input}")
+            };
+            assert_eq!(
+                (shell.command.as_str(), shell.directory.as_deref()),
+                (command, directory),
+                "{input}"
+            );
         }
         assert_eq!(Change::of(Tool::Shell, &json!({"pid": 7})), Change::Nothing);
     }

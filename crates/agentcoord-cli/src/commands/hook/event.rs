@@ -52,8 +52,14 @@ pub(super) struct Request {
 }
 
 /// Ids of a tool's run.
-const CALLS: [&str; 6] =
-    ["/tool_use_id", "/tool_call_id", "/toolCallId", "/tool_call/id", "/tool_result/id", "/execution_id"];
+const CALLS: [&str; 6] = [
+    "/tool_use_id",
+    "/tool_call_id",
+    "/toolCallId",
+    "/tool_call/id",
+    "/tool_result/id",
+    "/execution_id",
+];
 /// Ids of the agent that has started a subagent. The events of the subagent have a session of their own.
 const PARENTS: [&str; 2] = ["/parent_agent_id", "/parent_conversation_id"];
 /// Ids of a subagent.
@@ -72,29 +78,50 @@ impl Event {
             let texts = pointers.iter().filter_map(|pointer| event.pointer(pointer)?.as_str());
             texts.into_iter().find(|text| !text.is_empty()).map(str::to_owned)
         };
-        let Fields { event: name, session, cwd, tool, input } = &program.fields;
+        let Fields {
+            event: name,
+            session,
+            cwd,
+            tool,
+            input,
+        } = &program.fields;
         let Some(name) = word(name) else {
             // Copilot CLI and Cursor run Claude Code's hooks, and send some events to them in their own form.
             let is_known = PROGRAMS.iter().any(|program| word(program.fields.event).is_some());
-            return if is_known { Ok(None) } else { Err("an event had an unknown form") };
+            return if is_known {
+                Ok(None)
+            } else {
+                Err("an event had an unknown form")
+            };
         };
-        let Some((moment, sender)) = program.moment(&name).zip(program.sender(event)) else { return Ok(None) };
+        let Some((moment, sender)) = program.moment(&name).zip(program.sender(event)) else {
+            return Ok(None);
+        };
         // An empty id is a mistake of the program. Without the field, all events of a process are one conversation.
         let is_named = session.iter().any(|pointer| event.pointer(pointer).is_some());
-        let own = if is_named { word(session) } else { conversation::session_of_process() };
+        let own = if is_named {
+            word(session)
+        } else {
+            conversation::session_of_process()
+        };
         let own = own.ok_or("an event named no session")?;
         // Copilot CLI gives a subagent a session of its own and names the parent. Cursor names the conversation itself
         // there.
         let (parent, id) = (word(&PARENTS).filter(|parent| *parent != own), word(&SUBAGENTS));
         // Cline gives its main agent an id too, with null as its parent.
         let is_main = event.get("parent_agent_id").is_some_and(Value::is_null);
-        let id = parent.as_ref().map(|_| id.clone().unwrap_or_else(|| own.clone())).or(id.filter(|_| !is_main));
+        let id = parent
+            .as_ref()
+            .map(|_| id.clone().unwrap_or_else(|| own.clone()))
+            .or(id.filter(|_| !is_main));
         let call = word(tool).zip(input.iter().find_map(|pointer| event.pointer(pointer)));
         let is_request = |(tool, _): &(String, &Value)| {
             // How other programs read the answer is not known.
             moment == Moment::Permission && sender == program.word && !program.asks(tool)
         };
-        let change = call.as_ref().and_then(|(tool, input)| Some(Change::of(program.tool(sender, tool)?, input)));
+        let change = call
+            .as_ref()
+            .and_then(|(tool, input)| Some(Change::of(program.tool(sender, tool)?, input)));
         Ok(Some(Self {
             program,
             name,
@@ -102,12 +129,18 @@ impl Event {
             sender,
             session: parent.unwrap_or_else(|| own.clone()),
             own_session: own,
-            subagent: id.map(|id| Subagent { id, kind: word(&KINDS).unwrap_or_else(|| "agent".into()) }),
+            subagent: id.map(|id| Subagent {
+                id,
+                kind: word(&KINDS).unwrap_or_else(|| "agent".into()),
+            }),
             cwd: word(cwd).map_or_else(|| PathBuf::from("."), PathBuf::from),
             prompt: word(&["/prompt"]),
             change: change.unwrap_or(Change::Nothing),
             call: word(&CALLS).unwrap_or_default(),
-            request: call.filter(is_request).map(|(tool, input)| Request { tool, input: input.clone() }),
+            request: call.filter(is_request).map(|(tool, input)| Request {
+                tool,
+                input: input.clone(),
+            }),
             again: event["stop_hook_active"] == true,
         }))
     }
@@ -119,12 +152,19 @@ impl Event {
 
     /// Returns the key of the tool's run, which the events before and after it share.
     pub(super) fn call_key(&self) -> String {
-        if self.call.is_empty() { format!("{:?}", self.change) } else { self.call.clone() }
+        if self.call.is_empty() {
+            format!("{:?}", self.change)
+        } else {
+            self.call.clone()
+        }
     }
 
     pub(super) fn directory(&self) -> PathBuf {
         match &self.change {
-            Change::Shell(Shell { directory: Some(directory), .. }) => self.cwd.join(directory),
+            Change::Shell(Shell {
+                directory: Some(directory),
+                ..
+            }) => self.cwd.join(directory),
             _ => self.cwd.clone(),
         }
     }

@@ -16,5 +16,8 @@ pub(super) fn changed_at(root: &Path, path: &LockPath) -> Option<u64> {
 pub(super) fn removed_at(root: &Path, path: &LockPath) -> Option<u64> {
     let path = root.join(path.as_str());
     let mut directories = path.ancestors().skip(1);
-    directories.find_map(|directory| directory.metadata().ok()).as_ref().map(changed)
+    directories
+        .find_map(|directory| directory.metadata().ok())
+        .as_ref()
+        .map(changed)
 }

@@ -58,11 +58,15 @@ impl Scene<'_> {
         });
         let unstashed = area.unstashes.iter().find_map(|(directory, command, number)| {
             let entries = stash(directory);
-            let mut taken = entries.iter().enumerate().filter(|(at, _)| number.is_none_or(|number| number == *at));
+            let mut taken = entries
+                .iter()
+                .enumerate()
+                .filter(|(at, _)| number.is_none_or(|number| number == *at));
             let maker = taken.find_map(|(_, (commit, _))| known.stashes.get(commit).filter(|maker| !maker.is(&own)))?;
             // Entries move down when others stash, so the agent may not know the number of its own.
-            let mine =
-                entries.iter().position(|(commit, _)| known.stashes.get(commit).is_some_and(|maker| maker.is(&own)));
+            let mine = entries
+                .iter()
+                .position(|(commit, _)| known.stashes.get(commit).is_some_and(|maker| maker.is(&own)));
             let mine = mine.map(|at| format!(" Yours is stash@{{{at}}}.")).unwrap_or_default();
             Some(format!(
                 "`{command}` takes changes that {} has stashed: all worktrees share one stash.{mine} It was not run.",
@@ -89,9 +93,17 @@ impl Scene<'_> {
             return;
         }
         let (own, operation) = (self.maker(), operation(directory));
-        let entries = if command.contains("stash") { stash(directory) } else { Vec::new() };
+        let entries = if command.contains("stash") {
+            stash(directory)
+        } else {
+            Vec::new()
+        };
         let words = ["log", MOST, "--format=%H %ct", "HEAD", "--"];
-        let made = if command.contains("commit") { commits(directory, &words) } else { Vec::new() };
+        let made = if command.contains("commit") {
+            commits(directory, &words)
+        } else {
+            Vec::new()
+        };
         self.git_state(|known| {
             // Git counts in seconds.
             for (commit, _) in made.into_iter().filter(|(_, made)| *made >= since / 1_000) {
@@ -103,7 +115,9 @@ impl Scene<'_> {
             known.commits.drain(..old);
             // An empty list can also mean that the stash was not read.
             if !entries.is_empty() {
-                known.stashes.retain(|commit, _| entries.iter().any(|(entry, _)| entry == commit));
+                known
+                    .stashes
+                    .retain(|commit, _| entries.iter().any(|(entry, _)| entry == commit));
             }
             for (commit, _) in entries.into_iter().filter(|(_, made)| *made >= since / 1_000) {
                 // The command of another agent can run at the same time. The first one that has seen the entry keeps
@@ -118,8 +132,13 @@ impl Scene<'_> {
     }
 
     fn maker(&self) -> Maker {
-        let conversation = Conversation::current().map(|conversation| conversation.key).unwrap_or_default();
-        Maker { name: self.agent.name.clone(), conversation }
+        let conversation = Conversation::current()
+            .map(|conversation| conversation.key)
+            .unwrap_or_default();
+        Maker {
+            name: self.agent.name.clone(),
+            conversation,
+        }
     }
 
     /// Reads and changes the note.
@@ -142,13 +161,21 @@ fn stash(directory: &Path) -> Vec<(String, u64)> {
 
 /// Returns the commits that a command of git lists, with the seconds at which they were made.
 fn commits(directory: &Path, words: &[&str]) -> Vec<(String, u64)> {
-    let list = Git::at(directory).command(words.iter().copied()).run().unwrap_or_default();
-    let entry = |line: &str| line.split_once(' ').and_then(|(commit, at)| Some((commit.to_owned(), at.parse().ok()?)));
+    let list = Git::at(directory)
+        .command(words.iter().copied())
+        .run()
+        .unwrap_or_default();
+    let entry = |line: &str| {
+        line.split_once(' ')
+            .and_then(|(commit, at)| Some((commit.to_owned(), at.parse().ok()?)))
+    };
     String::from_utf8_lossy(&list).lines().filter_map(entry).collect()
 }
 
 /// Returns the root of a checkout and the operation that is under way in it; none when there is none.
 fn operation(directory: &Path) -> Option<(PathBuf, Operation)> {
     let checkout = Checkout::discover(directory).ok()?;
-    checkout.operation_in_progress().map(|operation| (checkout.root, operation))
+    checkout
+        .operation_in_progress()
+        .map(|operation| (checkout.root, operation))
 }

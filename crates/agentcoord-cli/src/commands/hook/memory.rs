@@ -118,7 +118,10 @@ impl Memory {
 
     /// Returns the last changes of a file by all conversations of this host.
     pub(super) fn touches(&self, file: &str) -> Vec<Touch> {
-        notes::all(&self.dir).iter().filter_map(|path| memo::read::<Known>(path).files.swap_remove(file)).collect()
+        notes::all(&self.dir)
+            .iter()
+            .filter_map(|path| memo::read::<Known>(path).files.swap_remove(file))
+            .collect()
     }
 
     /// Forgets the conversation.
@@ -147,7 +150,10 @@ pub(super) fn with_agent(event: Event, state_dir: &Path) -> Event {
     match &event.subagent {
         Some(subagent) if event.moment == Moment::SubagentBegin => {
             // The event can come under the session of the agent, which stays the agent.
-            for session in [&event.own_session, &subagent.id].into_iter().filter(|id| **id != event.session) {
+            for session in [&event.own_session, &subagent.id]
+                .into_iter()
+                .filter(|id| **id != event.session)
+            {
                 notes(session).change(|known| known.above = Some((event.session.clone(), subagent.clone())));
             }
             event
@@ -155,7 +161,11 @@ pub(super) fn with_agent(event: Event, state_dir: &Path) -> Event {
         // To read a note creates it, and most sessions have none.
         None if notes(&event.own_session).path.exists() => {
             match notes(&event.own_session).change(|known| known.above.clone()) {
-                Some((session, subagent)) => Event { session, subagent: Some(subagent), ..event },
+                Some((session, subagent)) => Event {
+                    session,
+                    subagent: Some(subagent),
+                    ..event
+                },
                 None => event,
             }
         }

@@ -53,11 +53,19 @@ impl Scene<'_> {
     /// When the checkouts cannot be read.
     pub(super) fn meets(&self, root: &Path, path: &LockPath, lock: &Lock) -> Result<bool, CliError> {
         let checkouts = self.checkouts()?;
-        let Some(other) = lock.checkout.as_ref().and_then(|checkout| checkouts.get(checkout)) else { return Ok(false) };
+        let Some(other) = lock.checkout.as_ref().and_then(|checkout| checkouts.get(checkout)) else {
+            return Ok(false);
+        };
         let mut roots = [root.to_owned(), other.clone()];
         // Both agents must find the same note.
         roots.sort();
-        let name = sha256(roots.each_ref().map(|root| root.as_os_str().as_encoded_bytes()).join(&0).as_slice());
+        let name = sha256(
+            roots
+                .each_ref()
+                .map(|root| root.as_os_str().as_encoded_bytes())
+                .join(&0)
+                .as_slice(),
+        );
         memo::change(&self.pairs().join(&name[..32]), |pair: &mut Pair| {
             pair.roots = roots;
             pair.files.insert(path.to_string());
@@ -80,9 +88,18 @@ impl Scene<'_> {
             if let Some(program) = std::env::current_exe().ok().filter(|_| is_due) {
                 let mut trial = Command::new(program);
                 // Codex kills the process group of a hook.
-                in_background(apart(&mut trial)).args(["hook", TRIAL]).arg(note).current_dir("/");
+                in_background(apart(&mut trial))
+                    .args(["hook", TRIAL])
+                    .arg(note)
+                    .current_dir("/");
                 // The next change starts another one.
-                drop(trial.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn());
+                drop(
+                    trial
+                        .stdin(Stdio::null())
+                        .stdout(Stdio::null())
+                        .stderr(Stdio::null())
+                        .spawn(),
+                );
             }
         }
     }
@@ -105,16 +122,24 @@ pub(super) fn attempt(note: &Path) -> Result<(), CliError> {
         return Ok(());
     }
     let Pair { roots, files, .. } = read();
-    let settings = Settings::resolve(&Global { directory: Some(roots[0].clone()), ..Global::default() })?;
-    let ids =
-        [agentcoord::checkout(&roots[0], &settings.state_dir)?, agentcoord::checkout(&roots[1], &settings.state_dir)?];
+    let settings = Settings::resolve(&Global {
+        directory: Some(roots[0].clone()),
+        ..Global::default()
+    })?;
+    let ids = [
+        agentcoord::checkout(&roots[0], &settings.state_dir)?,
+        agentcoord::checkout(&roots[1], &settings.state_dir)?,
+    ];
     let context = Context::collecting(settings);
     let (held, agents) = runtime()?.block_on(async {
         let store = context.store().await?;
         Ok::<_, CliError>((store.locks().list().await?, store.agents().list(false).await?))
     })?;
-    let met: Vec<_> =
-        held.iter().filter(|(path, _)| files.contains(path.as_str())).flat_map(|held| met(held, &ids)).collect();
+    let met: Vec<_> = held
+        .iter()
+        .filter(|(path, _)| files.contains(path.as_str()))
+        .flat_map(|held| met(held, &ids))
+        .collect();
     // The locks can have ended since the pair was noted.
     let mut files: Vec<RepoPath> = met.iter().map(|(path, _)| RepoPath::new(path.as_str())).collect();
     files.dedup();
@@ -122,11 +147,20 @@ pub(super) fn attempt(note: &Path) -> Result<(), CliError> {
         return Ok(());
     }
     for conflict in trial_merge::find_conflicts([&roots[0], &roots[1]], &files)? {
-        for (path, locks) in met.iter().filter(|(path, _)| path.as_str().as_bytes() == conflict.path.as_bytes()) {
+        for (path, locks) in met
+            .iter()
+            .filter(|(path, _)| path.as_str().as_bytes() == conflict.path.as_bytes())
+        {
             for (side, other) in [(0, locks[1]), (1, locks[0])] {
                 let text = sentence(path, &conflict.lines[side], other, &agents);
                 let key = format!("conflict {path} {}", other.name);
-                memory::leave(&context.settings().state_dir, &locks[side].name, &place(&ids[side], path), &key, &text);
+                memory::leave(
+                    &context.settings().state_dir,
+                    &locks[side].name,
+                    &place(&ids[side], path),
+                    &key,
+                    &text,
+                );
             }
         }
     }
@@ -139,15 +173,32 @@ fn met<'a>((path, state): &'a (LockPath, PathState), checkouts: &[Id; 2]) -> Vec
         let is_there = |lock: &&Lock| lock.checkout.as_ref() == Some(id);
         state.holders.iter().filter(is_there).collect::<Vec<_>>()
     });
-    let pairs = ours.iter().flat_map(|one| theirs.iter().map(move |other| [*one, *other]));
-    pairs.filter(|[one, other]| !is_related(other, &one.owner)).map(|locks| (path, locks)).collect()
+    let pairs = ours
+        .iter()
+        .flat_map(|one| theirs.iter().map(move |other| [*one, *other]));
+    pairs
+        .filter(|[one, other]| !is_related(other, &one.owner))
+        .map(|locks| (path, locks))
+        .collect()
 }
 
 /// Returns what an agent reads about a conflict with the holder of another lock.
 fn sentence(path: &LockPath, lines: &[String], other: &Lock, agents: &[Agent]) -> String {
-    let work = agents.iter().find(|agent| agent.name == other.name).and_then(|agent| agent.working_on.clone());
-    let why = other.intent.clone().or(work).map(|why| format!(" ({})", foreign(&why))).unwrap_or_default();
-    let lines = if lines.is_empty() { String::new() } else { format!(":{}", lines.join(",")) };
+    let work = agents
+        .iter()
+        .find(|agent| agent.name == other.name)
+        .and_then(|agent| agent.working_on.clone());
+    let why = other
+        .intent
+        .clone()
+        .or(work)
+        .map(|why| format!(" ({})", foreign(&why)))
+        .unwrap_or_default();
+    let lines = if lines.is_empty() {
+        String::new()
+    } else {
+        format!(":{}", lines.join(","))
+    };
     let name = &other.name;
     format!(
         "{path}{lines} conflicts with the change of {name}{why} in another checkout. Agree with {name} before the merge."

@@ -86,11 +86,16 @@ pub(crate) async fn run(_: &Context, args: Args) -> Result<Exit, CliError> {
 
 /// Returns the call, if this process is a hook. No word in it is an error.
 pub(crate) fn called() -> Option<Args> {
-    let mut words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+    let mut words = std::env::args_os()
+        .skip(1)
+        .map(|word| word.to_string_lossy().into_owned());
     let is_hook = words.next().is_some_and(|word| word == "hook");
     let program = is_hook.then(|| words.next().unwrap_or_default());
     let program = program.filter(|word| !matches!(word.as_str(), "--help" | "-h"))?;
-    Some(Args { program, rest: words.collect() })
+    Some(Args {
+        program,
+        rest: words.collect(),
+    })
 }
 
 /// Answers the event on stdin.
@@ -111,7 +116,9 @@ pub(crate) fn answer(Args { program, rest }: &Args) -> Exit {
     let (until, noted) = (Instant::now() + LIMIT, noted(program, is_check));
     let (tell, moment) = mpsc::channel();
     let answer = start(move || {
-        let Some(event) = read(program, std::io::stdin().lock())? else { return Ok(None) };
+        let Some(event) = read(program, std::io::stdin().lock())? else {
+            return Ok(None);
+        };
         tell.send(event.moment).unwrap_or_default();
         Ok(respond(event, is_check, may_wait))
     });
@@ -120,7 +127,10 @@ pub(crate) fn answer(Args { program, rest }: &Args) -> Exit {
         Ok(Moment::Before) if may_wait => LONGEST + LIMIT,
         _ => Duration::ZERO,
     };
-    let outcome = answer.and_then(|it| it.recv_timeout(until.saturating_duration_since(Instant::now()) + waits).ok());
+    let outcome = answer.and_then(|it| {
+        it.recv_timeout(until.saturating_duration_since(Instant::now()) + waits)
+            .ok()
+    });
     match outcome {
         // A program that does not read the answer goes on without it.
         Some(Ok(Some(Answer::Print(text)))) => drop(output::print(&format!("{text}\n"))),
@@ -130,7 +140,10 @@ pub(crate) fn answer(Args { program, rest }: &Args) -> Exit {
         }
         Some(Ok(None)) => {}
         Some(Err(problem)) => missed(noted, problem),
-        None => missed(noted, &format!("a hook had no answer within {} s, or has failed", LIMIT.as_secs())),
+        None => missed(
+            noted,
+            &format!("a hook had no answer within {} s, or has failed", LIMIT.as_secs()),
+        ),
     }
     Exit::Done
 }
@@ -156,7 +169,10 @@ fn within<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T + Send + 
 fn start<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<mpsc::Receiver<T>> {
     let (sender, answer) = mpsc::channel();
     let work = move || sender.send(work()).unwrap_or_default();
-    let thread = std::thread::Builder::new().name("agentcoord-hook".to_owned()).stack_size(8 << 20).spawn(work);
+    let thread = std::thread::Builder::new()
+        .name("agentcoord-hook".to_owned())
+        .stack_size(8 << 20)
+        .spawn(work);
     thread.ok().map(|_| answer)
 }
 
@@ -183,21 +199,34 @@ fn respond(mut event: Event, is_check: bool, may_wait: bool) -> Option<Answer> {
     // All code below asks for the current conversation. The shell's variables can name another one.
     let conversation = Conversation::adopt(event.sender, &event.session).key;
     // Each repository locks its own files. If one refuses, the locks in the others stay until they expire.
-    let replies = places::of(&event, home).into_iter().filter_map(|area| reply(&event, area, &conversation, is_check));
+    let replies = places::of(&event, home)
+        .into_iter()
+        .filter_map(|area| reply(&event, area, &conversation, is_check));
     let reply = replies.reduce(both)?;
     // The turn comes last: a refused command must take no slot.
     let may_run = may_wait && !is_check && event.moment == Moment::Before && !matches!(reply, Reply::Refuse(_));
-    let turn = if may_run { take_turn(&event, &conversation) } else { None };
+    let turn = if may_run {
+        take_turn(&event, &conversation)
+    } else {
+        None
+    };
     event.program.answer(&event.name, turn.into_iter().fold(reply, both))
 }
 
 /// Waits for the turn of a heavy command. When that fails, the command runs at once.
 fn take_turn(event: &Event, conversation: &str) -> Option<Reply> {
-    let settings = Settings::resolve(&Global { directory: Some(event.cwd.clone()), ..Global::default() }).ok()?;
+    let settings = Settings::resolve(&Global {
+        directory: Some(event.cwd.clone()),
+        ..Global::default()
+    })
+    .ok()?;
     let words = turn::wanted(&settings, event).filter(|_| settings.value(HOOKS_MODE) != Some("off"))?;
     let memory = Memory::new(&settings.state_dir, conversation);
     let context = Context::collecting(settings);
-    runtime().ok()?.block_on(turn::wait(&context, event, &memory, words)).ok()
+    runtime()
+        .ok()?
+        .block_on(turn::wait(&context, event, &memory, words))
+        .ok()
 }
 
 /// Joins the answers for two repositories: a refusal wins, then what the model reads.
@@ -211,7 +240,10 @@ fn both(one: Reply, other: Reply) -> Reply {
 
 /// Answers what an event changes in one repository.
 fn reply(event: &Event, area: Area, conversation: &str, is_check: bool) -> Option<Reply> {
-    let settings = Settings::resolve(&Global { directory: Some(area.directory.clone()), ..Global::default() });
+    let settings = Settings::resolve(&Global {
+        directory: Some(area.directory.clone()),
+        ..Global::default()
+    });
     let settings = match settings {
         Ok(settings) => settings,
         Err(error) => return unusable(event, &area, conversation, is_check, &error),
@@ -220,8 +252,16 @@ fn reply(event: &Event, area: Area, conversation: &str, is_check: bool) -> Optio
     if settings.value(HOOKS_MODE) == Some("off") {
         return None;
     }
-    let (memory, state_dir) = (Memory::new(&settings.state_dir, conversation), settings.state_dir.clone());
-    let case = Arc::new(Case { context: Context::collecting(settings), event: event.clone(), area, memory });
+    let (memory, state_dir) = (
+        Memory::new(&settings.state_dir, conversation),
+        settings.state_dir.clone(),
+    );
+    let case = Arc::new(Case {
+        context: Context::collecting(settings),
+        event: event.clone(),
+        area,
+        memory,
+    });
     let patience = match event.moment {
         Moment::End => LAST_PATIENCE,
         Moment::Permission => PATIENCE + asks_people.unwrap_or_default(),
@@ -233,17 +273,35 @@ fn reply(event: &Event, area: Area, conversation: &str, is_check: bool) -> Optio
         Ok(runtime) => runtime.block_on(work(&shared, is_check)),
         Err(error) => (Err(error), None),
     });
-    let late = || (Err(CliError::internal("the store", format!("no answer within {} s", patience.as_secs()))), None);
+    let late = || {
+        (
+            Err(CliError::internal(
+                "the store",
+                format!("no answer within {} s", patience.as_secs()),
+            )),
+            None,
+        )
+    };
     let (outcome, held) = outcome.unwrap_or_else(late);
-    Calls::add(&state_dir, noted(event.program, is_check), outcome.as_ref().err().map(|error| error.message.clone()));
+    Calls::add(
+        &state_dir,
+        noted(event.program, is_check),
+        outcome.as_ref().err().map(|error| error.message.clone()),
+    );
     if is_check {
         return None;
     }
     match outcome {
         Ok(reply) => deliver(&case, reply),
         Err(error) => {
-            let refusal = if event.moment == Moment::Before { offline::refusal(&case, held, &error) } else { None };
-            refusal.map(Reply::Refuse).or_else(|| unprotected(event, &case.memory, &error))
+            let refusal = if event.moment == Moment::Before {
+                offline::refusal(&case, held, &error)
+            } else {
+                None
+            };
+            refusal
+                .map(Reply::Refuse)
+                .or_else(|| unprotected(event, &case.memory, &error))
         }
     }
 }
@@ -257,7 +315,14 @@ async fn work(case: &Case, is_check: bool) -> (Result<Reply, CliError>, Option<S
     let outcome = moments::act(case).await;
     // On a full disk, nothing can be locked, but the locks of others can be read.
     let is_open = outcome.is_err() && case.event.moment == Moment::Before;
-    (outcome, if is_open { offline::held_in_store(case).await } else { None })
+    (
+        outcome,
+        if is_open {
+            offline::held_in_store(case).await
+        } else {
+            None
+        },
+    )
 }
 
 /// Answers where the settings or the repository cannot be used.
@@ -267,7 +332,11 @@ fn unusable(event: &Event, area: &Area, conversation: &str, is_check: bool, erro
         let is_begin = event.moment == Moment::Begin && event.is_heard() && !is_check;
         return is_begin.then(|| off(error));
     };
-    Calls::add(&workspace.state_dir, noted(event.program, is_check), Some(error.message.clone()));
+    Calls::add(
+        &workspace.state_dir,
+        noted(event.program, is_check),
+        Some(error.message.clone()),
+    );
     // `doctor` reads the note, and not the answer.
     if is_check {
         return None;
@@ -276,7 +345,12 @@ fn unusable(event: &Event, area: &Area, conversation: &str, is_check: bool, erro
 }
 
 /// Adds what the model has not been told yet to the answer, or keeps it for later.
-fn deliver(Case { context, event, memory, .. }: &Case, reply: Reply) -> Option<Reply> {
+fn deliver(
+    Case {
+        context, event, memory, ..
+    }: &Case,
+    reply: Reply,
+) -> Option<Reply> {
     let notes = context.notes();
     let text = match reply {
         Reply::Refuse(_) | Reply::Continue(_) | Reply::Allow | Reply::Deny(_) => {
@@ -296,7 +370,11 @@ fn deliver(Case { context, event, memory, .. }: &Case, reply: Reply) -> Option<R
     }
     let texts = memory.change(|known| {
         known.pending.extend(notes.into_iter().chain(text));
-        if event.is_heard() { std::mem::take(&mut known.pending) } else { Vec::new() }
+        if event.is_heard() {
+            std::mem::take(&mut known.pending)
+        } else {
+            Vec::new()
+        }
     });
     Some(telling(&texts))
 }
@@ -309,7 +387,9 @@ fn unprotected(event: &Event, memory: &Memory, error: &CliError) -> Option<Reply
 
 fn off(error: &CliError) -> Reply {
     let message = foreign(error.message.trim_end_matches('.'));
-    Reply::Tell(format!("AgentCoord does not protect your edits at the moment: {message}. Tell the user."))
+    Reply::Tell(format!(
+        "AgentCoord does not protect your edits at the moment: {message}. Tell the user."
+    ))
 }
 
 #[cfg(test)]
@@ -329,7 +409,17 @@ mod tests {
     #[test]
     fn unreadable_events_have_no_answer() {
         let deep = "[".repeat(100_000);
-        for text in ["", "{", "null", "[]", "{}", "\0", "\u{feff}{}", r#"{"hook_event_name":7}"#, &deep] {
+        for text in [
+            "",
+            "{",
+            "null",
+            "[]",
+            "{}",
+            "\0",
+            "\u{feff}{}",
+            r#"{"hook_event_name":7}"#,
+            &deep,
+        ] {
             for program in &PROGRAMS {
                 assert!(read(program, text.as_bytes()).is_err(), "{text:.20}");
             }

@@ -28,7 +28,14 @@ const MESSAGES: usize = 10;
 /// # Errors
 /// When the workspace cannot be used.
 #[boxed(?Send)]
-pub(super) async fn act(Case { context, event, area, memory }: &Case) -> Result<Reply, CliError> {
+pub(super) async fn act(
+    Case {
+        context,
+        event,
+        area,
+        memory,
+    }: &Case,
+) -> Result<Reply, CliError> {
     permission::withdraw(context, event, memory).await;
     if matches!(event.moment, Moment::End | Moment::SubagentEnd) {
         agents::end(context, event, memory).await?;
@@ -42,7 +49,13 @@ pub(super) async fn act(Case { context, event, area, memory }: &Case) -> Result<
         Agent::rebind(context).await?;
         Agent::end_former(context).await?;
     }
-    let scene = Scene { context, event, area, memory, agent: Agent::of(context, event, memory).await? };
+    let scene = Scene {
+        context,
+        event,
+        area,
+        memory,
+        agent: Agent::of(context, event, memory).await?,
+    };
     match event.moment {
         Moment::Begin => {
             if let Some(unseen) = context.connection().await?.unseen() {
@@ -55,7 +68,9 @@ pub(super) async fn act(Case { context, event, area, memory }: &Case) -> Result<
                      user.\n"
                 )
             });
-            Ok(Reply::Tell(twice.unwrap_or_default() + &brief::of(context, &scene.agent).await?))
+            Ok(Reply::Tell(
+                twice.unwrap_or_default() + &brief::of(context, &scene.agent).await?,
+            ))
         }
         Moment::SubagentBegin => Ok(Reply::Tell(format!(
             "You are {0} in AgentCoord. Your files are locked for you, also against other subagents. Add `--as {0}` to \
@@ -89,8 +104,17 @@ impl Scene<'_> {
     pub(super) async fn messages(&self, urgent: bool) -> Result<Vec<String>, CliError> {
         let (connection, address) = (self.context.connection().await?, self.agent.address());
         // Between two prompts nothing counts as read, so that the next prompt has the other messages.
-        let heard = if urgent { mail::last(self.context, &self.agent.name).await } else { None };
-        let inbox = connection.store().await?.board().inbox(&address, heard, MESSAGES).await?;
+        let heard = if urgent {
+            mail::last(self.context, &self.agent.name).await
+        } else {
+            None
+        };
+        let inbox = connection
+            .store()
+            .await?
+            .board()
+            .inbox(&address, heard, MESSAGES)
+            .await?;
         if !inbox.items.is_empty() {
             mail::heard(self.context, &self.agent.name, inbox.up_to).await;
         }
@@ -112,9 +136,12 @@ impl Scene<'_> {
             ));
         }
         if !urgent && !inbox.items.is_empty() {
-            connection.run(&self.agent.actor(), ReadInbox { up_to: inbox.up_to }).await?;
+            connection
+                .run(&self.agent.actor(), ReadInbox { up_to: inbox.up_to })
+                .await?;
             // What was read is not in the inbox, so its keys have done their work.
-            self.memory.change(|known| known.told.retain(|key| !key.starts_with("message ")));
+            self.memory
+                .change(|known| known.told.retain(|key| !key.starts_with("message ")));
             if inbox.more {
                 texts.push("More messages: agentcoord board read".to_owned());
             }
@@ -142,7 +169,9 @@ impl Scene<'_> {
         let store = self.context.store().await?;
         let (own, mut free) = (self.agent.path(&store).await?, Vec::new());
         for place in &wanted {
-            let Some((checkout, path)) = place.split_once('/') else { continue };
+            let Some((checkout, path)) = place.split_once('/') else {
+                continue;
+            };
             let around = store.locks().around(&LockPath::parse(path)?).await?;
             let mut holders = around.into_iter().flat_map(|(_, state)| state.holders);
             let checkout = checkout.parse()?;
@@ -153,7 +182,11 @@ impl Scene<'_> {
         if free.is_empty() {
             return Ok(None);
         }
-        self.memory.change(|known| known.wanted.retain(|place| !free.iter().any(|(free, _)| *free == place)));
+        self.memory.change(|known| {
+            known
+                .wanted
+                .retain(|place| !free.iter().any(|(free, _)| *free == place))
+        });
         // A file can be free in several checkouts.
         let paths: BTreeSet<&str> = free.iter().map(|(_, path)| *path).collect();
         let paths = paths.into_iter().collect::<Vec<_>>().join(", ");
@@ -163,7 +196,8 @@ impl Scene<'_> {
     /// Shows in the status that the program asks its user, because the user may look at another terminal.
     async fn asks(&self) -> Result<Reply, CliError> {
         self.memory.change(|known| known.asks = true);
-        self.status(&Asks::status(&permission::what(self.context, self.event))).await?;
+        self.status(&Asks::status(&permission::what(self.context, self.event)))
+            .await?;
         Ok(Reply::Silence)
     }
 
@@ -185,7 +219,10 @@ impl Scene<'_> {
 
     async fn reminder(&self) -> Result<Option<String>, CliError> {
         let locks = self.agent.locks(&self.context.store().await?).await?;
-        let own = locks.iter().filter(|lock| lock.checkout.is_none()).flat_map(|lock| &lock.paths);
+        let own = locks
+            .iter()
+            .filter(|lock| lock.checkout.is_none())
+            .flat_map(|lock| &lock.paths);
         let mut held: Vec<String> = own.map(ToString::to_string).collect();
         let claimed = tasks::list::held_by(self.context, &self.agent.name).await?.ids();
         held.extend(claimed.iter().map(|task| format!("task {task}")));

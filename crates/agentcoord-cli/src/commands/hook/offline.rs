@@ -11,7 +11,14 @@ use crate::config::{HOOKS_MODE, HOOKS_ON_ERROR};
 use crate::error::CliError;
 
 /// Returns the holder of a file of an edit, from a store that can be read and not written, such as one on a full disk.
-pub(super) async fn held_in_store(Case { context, event, area, memory }: &Case) -> Option<String> {
+pub(super) async fn held_in_store(
+    Case {
+        context,
+        event,
+        area,
+        memory,
+    }: &Case,
+) -> Option<String> {
     let store = context.store().await.ok()?;
     let own = match Agent::of(context, event, memory).await {
         Ok(agent) => agent.path(&store).await.ok()?,
@@ -27,7 +34,10 @@ pub(super) async fn held_in_store(Case { context, event, area, memory }: &Case) 
         for path in &changes.paths {
             let around = store.locks().around(path).await.ok()?;
             if let Some(lock) = around.into_iter().flat_map(|(_, state)| state.holders).find(is_other) {
-                return Some(format!("{path} is locked by {}, and AgentCoord's store can record nothing", lock.name));
+                return Some(format!(
+                    "{path} is locked by {}, and AgentCoord's store can record nothing",
+                    lock.name
+                ));
             }
         }
     }
@@ -44,7 +54,10 @@ pub(super) fn refusal(case: &Case, held: Option<String>, error: &CliError) -> Op
         return None;
     }
     if let Some(held) = held.or_else(|| held_in_notes(case)) {
-        return Some(format!("{held} ({}). Nothing was changed. Work on something else for now.", error.message));
+        return Some(format!(
+            "{held} ({}). Nothing was changed. Work on something else for now.",
+            error.message
+        ));
     }
     (settings.value(HOOKS_ON_ERROR) == Some("closed")).then(|| {
         format!(
@@ -55,14 +68,21 @@ pub(super) fn refusal(case: &Case, held: Option<String>, error: &CliError) -> Op
 }
 
 /// Returns which agent of this host has changed a file lately, by the notes of its hooks.
-fn held_in_notes(Case { context, area, memory, .. }: &Case) -> Option<String> {
+fn held_in_notes(
+    Case {
+        context, area, memory, ..
+    }: &Case,
+) -> Option<String> {
     let recent = now().saturating_sub(TTL);
     let held = |checkout: &_, path: &LockPath| {
         let file = place(checkout, path);
         let own = memory.change(|known| known.files.get(&file).cloned());
         let mut touches = memory.touches(&file).into_iter();
         let other = touches.find(|touch| touch.at > recent && own.as_ref().is_none_or(|own| own.by != touch.by))?;
-        Some(format!("{path} was locked by {} when AgentCoord's store was last available", other.by))
+        Some(format!(
+            "{path} was locked by {} when AgentCoord's store was last available",
+            other.by
+        ))
     };
     area.checkouts.iter().find_map(|(root, changes)| {
         let checkout = agentcoord::checkout(root, &context.settings().state_dir).ok()?;

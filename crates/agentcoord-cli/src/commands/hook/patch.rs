@@ -4,7 +4,12 @@
 pub(super) const BEGIN: &str = "*** Begin Patch";
 
 /// Lines that name a file which such a patch changes.
-const HEADS: [&str; 4] = ["*** Update File: ", "*** Add File: ", "*** Delete File: ", "*** Move to: "];
+const HEADS: [&str; 4] = [
+    "*** Update File: ",
+    "*** Add File: ",
+    "*** Delete File: ",
+    "*** Move to: ",
+];
 
 /// Lines that name a file in a diff, and the prefix that git gives its name.
 const SIDES: [(&str, &str); 2] = [("--- ", "a/"), ("+++ ", "b/")];
@@ -12,7 +17,12 @@ const SIDES: [(&str, &str); 2] = [("--- ", "a/"), ("+++ ", "b/")];
 /// Returns the files that a patch changes; none when the text is no patch.
 pub(super) fn files(patch: &str) -> Vec<String> {
     if patch.contains(BEGIN) {
-        let named = |line: &str| HEADS.iter().find_map(|head| line.trim().strip_prefix(head)).map(str::to_owned);
+        let named = |line: &str| {
+            HEADS
+                .iter()
+                .find_map(|head| line.trim().strip_prefix(head))
+                .map(str::to_owned)
+        };
         return patch.lines().filter_map(named).collect();
     }
     let lines: Vec<&str> = patch.lines().collect();
@@ -25,9 +35,14 @@ pub(super) fn files(patch: &str) -> Vec<String> {
         let name = line.strip_prefix(head)?.split('\t').next()?.trim_end();
         (name != "/dev/null").then(|| name.strip_prefix(prefix).unwrap_or(name).to_owned())
     };
-    let mut files: Vec<String> = heads.flat_map(|lines| lines.iter().zip(SIDES).filter_map(named)).collect();
-    let moved =
-        |line: &&str| ["rename from ", "rename to "].iter().find_map(|head| Some(line.strip_prefix(head)?.to_owned()));
+    let mut files: Vec<String> = heads
+        .flat_map(|lines| lines.iter().zip(SIDES).filter_map(named))
+        .collect();
+    let moved = |line: &&str| {
+        ["rename from ", "rename to "]
+            .iter()
+            .find_map(|head| Some(line.strip_prefix(head)?.to_owned()))
+    };
     files.extend(lines.iter().filter_map(moved));
     files.dedup();
     files

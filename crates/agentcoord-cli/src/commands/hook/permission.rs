@@ -46,7 +46,11 @@ pub(super) async fn ask(context: &Context, event: &Event, memory: &Memory, agent
     let asked = connection.request_approval(&actor, body).await?;
     let id = asked.id().to_owned();
     let subagent = event.subagent.as_ref().map(|subagent| subagent.id.clone());
-    let prompt = Prompt { session: agent.owner.session.clone(), subagent, change: event.change.clone() };
+    let prompt = Prompt {
+        session: agent.owner.session.clone(),
+        subagent,
+        change: event.change.clone(),
+    };
     memory.change(|known| known.prompts.insert(id.clone(), prompt));
     let reply = tokio::select! {
         verdict = connection.verdict(&actor, &asked, Some(Instant::now() + wait)) => verdict.map(|verdict| answer(&verdict)),
@@ -98,7 +102,9 @@ async fn cancel(context: &Context, actor: &Actor, approval: String) {
 }
 
 pub(super) fn what(context: &Context, event: &Event) -> String {
-    let what = changes(context, event).map(|what| line(&what)).unwrap_or_else(|| "a question".to_owned());
+    let what = changes(context, event)
+        .map(|what| line(&what))
+        .unwrap_or_else(|| "a question".to_owned());
     what.chars().take(SHORT).collect()
 }
 
@@ -141,12 +147,19 @@ fn take_diff(fields: &mut Map<String, Value>) -> Option<String> {
         fields.remove("command");
         return Some(diff);
     }
-    let (old, new): (Vec<_>, Vec<_>) =
-        (text("old_string")?.split('\n').collect(), text("new_string")?.split('\n').collect());
+    let (old, new): (Vec<_>, Vec<_>) = (
+        text("old_string")?.split('\n').collect(),
+        text("new_string")?.split('\n').collect(),
+    );
     let file = text("file_path")?;
     // `old_string` has lines around the change that make its place unique. They are context.
     let same = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
-    let rest = old[same..].iter().rev().zip(new[same..].iter().rev()).take_while(|(old, new)| old == new).count();
+    let rest = old[same..]
+        .iter()
+        .rev()
+        .zip(new[same..].iter().rev())
+        .take_while(|(old, new)| old == new)
+        .count();
     let mark = |sign: char, lines: &[&str]| lines.iter().map(|line| format!("{sign}{line}\n")).collect::<String>();
     let diff = [
         format!("--- {file}\n+++ {file}\n@@ @@\n"),

@@ -49,16 +49,36 @@ pub(super) fn of(event: &Event, home: Option<Workspace>) -> Vec<Area> {
     // Most edits are in this directory, and each search looks at a dozen files. State on another disk than the repository
     // counts only for the conversation.
     let is_beside = |home: &Workspace| home.git_dir.as_ref().is_some_and(|git| home.state_dir.starts_with(git));
-    let known = home.clone().filter(is_beside).map(|home| (event.cwd.clone(), Some(home)));
-    let mut places = Places { home, known: known.into_iter().collect(), ..Places::default() };
+    let known = home
+        .clone()
+        .filter(is_beside)
+        .map(|home| (event.cwd.clone(), Some(home)));
+    let mut places = Places {
+        home,
+        known: known.into_iter().collect(),
+        ..Places::default()
+    };
     let is_prompt = event.moment == Moment::Permission;
     match &event.change {
         Change::Files(files) if !is_prompt => {
-            files.iter().for_each(|file| places.add(&event.cwd.join(file), "this edit"));
+            files
+                .iter()
+                .for_each(|file| places.add(&event.cwd.join(file), "this edit"));
         }
-        Change::Shell(Shell { command, language, stays: is_background, .. }) if !is_prompt => {
-            let Writes { files, sweeps, unstashes, commits, rewrites, stays } =
-                shell::writes(command, *language, &event.directory());
+        Change::Shell(Shell {
+            command,
+            language,
+            stays: is_background,
+            ..
+        }) if !is_prompt => {
+            let Writes {
+                files,
+                sweeps,
+                unstashes,
+                commits,
+                rewrites,
+                stays,
+            } = shell::writes(command, *language, &event.directory());
             // What the agent itself does concerns the directory of the conversation first.
             places.area(&event.cwd).stays = stays || *is_background;
             let shown = foreign(command);
@@ -105,16 +125,24 @@ impl Places {
             let is_home = |home: &&Workspace| {
                 home.git_dir.is_none() && real(directory).is_ok_and(|found| found.starts_with(&home.root))
             };
-            Workspace::discover(directory, None).ok().or_else(|| home.as_ref().filter(is_home).cloned())
+            Workspace::discover(directory, None)
+                .ok()
+                .or_else(|| home.as_ref().filter(is_home).cloned())
         });
         found.clone()
     }
 
     fn area(&mut self, directory: &Path) -> &mut Area {
         // Worktrees of a repository share its state, and are one area.
-        let state = self.workspace(directory).map(|workspace| workspace.state_dir).unwrap_or_default();
+        let state = self
+            .workspace(directory)
+            .map(|workspace| workspace.state_dir)
+            .unwrap_or_default();
         let at = self.states.iter().position(|known| *known == state).unwrap_or_else(|| {
-            self.areas.push(Area { directory: directory.to_owned(), ..Area::default() });
+            self.areas.push(Area {
+                directory: directory.to_owned(),
+                ..Area::default()
+            });
             self.states.push(state);
             self.areas.len() - 1
         });
@@ -122,7 +150,10 @@ impl Places {
     }
 
     fn changes(&mut self, workspace: &Workspace) -> &mut Changes {
-        self.area(&workspace.root).checkouts.entry(workspace.root.clone()).or_default()
+        self.area(&workspace.root)
+            .checkouts
+            .entry(workspace.root.clone())
+            .or_default()
     }
 
     /// Adds a file or directory that changes. `command` is the text of what changes it.
@@ -135,13 +166,18 @@ impl Places {
         let found = real(path).ok();
         for path in found.iter().map(PathBuf::as_path).chain([path]) {
             let mut directories = path.ancestors().filter(|directory| directory.is_dir());
-            let Some(workspace) = directories.next().and_then(|directory| self.workspace(directory)) else { continue };
+            let Some(workspace) = directories.next().and_then(|directory| self.workspace(directory)) else {
+                continue;
+            };
             if real(path).is_ok_and(|found| found == workspace.root) {
                 self.changes(&workspace).sweeps.push(command.to_owned());
                 return;
             }
             let root = &workspace.root;
-            if let Some(path) = path.to_str().and_then(|path| agentcoord::lock_path(root, root, path).ok()) {
+            if let Some(path) = path
+                .to_str()
+                .and_then(|path| agentcoord::lock_path(root, root, path).ok())
+            {
                 self.changes(&workspace).paths.insert(path);
                 return;
             }

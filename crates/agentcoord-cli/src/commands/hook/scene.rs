@@ -54,9 +54,14 @@ impl Scene<'_> {
     /// As [`Scene::checkout`].
     pub(super) fn checkouts(&self) -> Result<BTreeMap<Id, PathBuf>, CliError> {
         let settings = self.context.settings();
-        let git_dir = Workspace::discover(&settings.root, None).ok().and_then(|workspace| workspace.git_dir);
+        let git_dir = Workspace::discover(&settings.root, None)
+            .ok()
+            .and_then(|workspace| workspace.git_dir);
         let all = git_dir.map(|git_dir| checkout_roots(&git_dir)).unwrap_or_default();
-        let all = all.into_iter().chain([settings.root.clone()]).chain(self.area.checkouts.keys().cloned());
+        let all = all
+            .into_iter()
+            .chain([settings.root.clone()])
+            .chain(self.area.checkouts.keys().cloned());
         all.map(|root| Ok((self.checkout(&root)?, root))).collect()
     }
 
@@ -91,7 +96,13 @@ impl Scene<'_> {
             priority,
             ..OpenThread::new(text.chars().take(200).collect::<String>(), Some(text))
         };
-        match self.context.connection().await?.run(&self.agent.actor(), body.seal()).await {
+        match self
+            .context
+            .connection()
+            .await?
+            .run(&self.agent.actor(), body.seal())
+            .await
+        {
             // It has left since.
             Ok(_) | Err(Error::NotFound { noun: Noun::Agent, .. }) => Ok(()),
             Err(error) => Err(error.into()),
@@ -109,11 +120,20 @@ impl Scene<'_> {
         let working_on = prompt.map(|prompt| {
             let words = prompt.split(|letter: char| letter.is_whitespace() || letter.is_control());
             let words = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
-            if words.chars().count() > SHOWN { words.chars().take(SHOWN).chain(['…']).collect() } else { words }
+            if words.chars().count() > SHOWN {
+                words.chars().take(SHOWN).chain(['…']).collect()
+            } else {
+                words
+            }
         });
         // No command runs at such a moment, whatever was said before.
         let (status, busy_for) = (Some(status.to_owned()), Some(0));
-        let body = UpdateAgent { status, working_on, busy_for, ..UpdateAgent::default() };
+        let body = UpdateAgent {
+            status,
+            working_on,
+            busy_for,
+            ..UpdateAgent::default()
+        };
         self.context.connection().await?.run(&self.agent.actor(), body).await?;
         Ok(())
     }
@@ -129,7 +149,11 @@ pub(super) fn is_elsewhere(lock: &Lock, checkout: &Id) -> bool {
 }
 
 pub(super) fn telling(texts: &[String]) -> Reply {
-    if texts.is_empty() { Reply::Silence } else { Reply::Tell(texts.join("\n")) }
+    if texts.is_empty() {
+        Reply::Silence
+    } else {
+        Reply::Tell(texts.join("\n"))
+    }
 }
 
 pub(super) fn foreign_change(file: &str) -> String {

@@ -25,7 +25,9 @@ const RENEWAL: Duration = Duration::from_secs(180);
 
 /// Returns the heavy command that an event is about to start, if commands take turns here.
 pub(super) fn wanted(settings: &Settings, event: &Event) -> Option<String> {
-    let Change::Shell(Shell { command, language, .. }) = &event.change else { return None };
+    let Change::Shell(Shell { command, language, .. }) = &event.change else {
+        return None;
+    };
     shell::heavy(command, *language, &settings.heavy).filter(|_| number(settings, BUILD) > 0)
 }
 
@@ -54,10 +56,15 @@ pub(super) async fn wait(context: &Context, event: &Event, memory: &Memory, word
     match answer {
         Answer::Slot { waited_ms, behind, .. } => {
             // The command is no child of this hook: the program starts it after the answer.
-            keeper.watch(&Watched::Below { program: starter().unwrap_or_default(), words })?;
+            keeper.watch(&Watched::Below {
+                program: starter().unwrap_or_default(),
+                words,
+            })?;
             Ok(behind.map_or(Reply::Silence, |behind| {
                 let seconds = waited_ms / 1_000;
-                Reply::Tell(format!("This command waited {seconds} s for its turn on this machine, because {behind}."))
+                Reply::Tell(format!(
+                    "This command waited {seconds} s for its turn on this machine, because {behind}."
+                ))
             }))
         }
         Answer::Busy { running, waiting } => Ok(Reply::Refuse(format!(
@@ -71,7 +78,13 @@ pub(super) async fn wait(context: &Context, event: &Event, memory: &Memory, word
 /// Gives the slot of a command back that has ended before its keeper has seen it.
 pub(super) fn end(settings: &Settings, event: &Event) {
     if let Some(words) = wanted(settings, event) {
-        turns::end(settings, &Watched::Below { program: starter().unwrap_or_default(), words });
+        turns::end(
+            settings,
+            &Watched::Below {
+                program: starter().unwrap_or_default(),
+                words,
+            },
+        );
     }
 }
 
@@ -84,9 +97,31 @@ async fn stay(context: &Context, agent: &Agent, words: &str) -> Result<(), CliEr
     let status = Some(format!("{WAITS}{words}"));
     // Until the renewal after the next one, so that a late one does not make the agent look stuck.
     let busy_for = Some(2 * u64::try_from(RENEWAL.as_millis()).unwrap_or_default());
-    connection.run(&agent.actor(), UpdateAgent { status, busy_for, ..UpdateAgent::default() }).await?;
-    for lock in agent.locks(&connection.store().await?).await?.into_iter().filter(|lock| lock.checkout.is_some()) {
-        connection.run(&agent.actor(), RenewLock { number: lock.number, ttl: Some(TTL) }).await?;
+    connection
+        .run(
+            &agent.actor(),
+            UpdateAgent {
+                status,
+                busy_for,
+                ..UpdateAgent::default()
+            },
+        )
+        .await?;
+    for lock in agent
+        .locks(&connection.store().await?)
+        .await?
+        .into_iter()
+        .filter(|lock| lock.checkout.is_some())
+    {
+        connection
+            .run(
+                &agent.actor(),
+                RenewLock {
+                    number: lock.number,
+                    ttl: Some(TTL),
+                },
+            )
+            .await?;
     }
     Ok(())
 }

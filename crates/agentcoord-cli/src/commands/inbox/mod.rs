@@ -44,7 +44,11 @@ pub(crate) fn show(needs: &[Need], page: &mut Page, most: usize) {
             need.expires_at.map(Stamp::ahead).unwrap_or_default(),
             need.place.clone().unwrap_or_default(),
         ];
-        let tone = if need.kind == Kind::Approval { Tone::Warn } else { Tone::Bad };
+        let tone = if need.kind == Kind::Approval {
+            Tone::Warn
+        } else {
+            Tone::Bad
+        };
         grid.row(tone, cells).about(need.kind.shown_by(), &need.id, need.state);
     }
     page.grid(grid.or_line("nothing needs you"), most, "agentcoord inbox");
@@ -64,7 +68,11 @@ impl Render for View {
     items!(|need| need.id.clone());
 
     fn exit(&self) -> Exit {
-        if self.check && !self.items.is_empty() { Exit::CheckFailed } else { Exit::Done }
+        if self.check && !self.items.is_empty() {
+            Exit::CheckFailed
+        } else {
+            Exit::Done
+        }
     }
 }
 
@@ -73,7 +81,10 @@ impl Render for View {
 /// # Errors
 /// When the engine cannot be reached.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    Ok(View { items: read(context).await?, check: args.check })
+    Ok(View {
+        items: read(context).await?,
+        check: args.check,
+    })
 }
 
 /// Returns what waits for a person.

@@ -126,7 +126,17 @@ pub(crate) struct Need {
 impl Need {
     fn new(kind: Kind, id: String, agent: Option<String>, what: String, state: &'static str, since: u64) -> Self {
         let subject = agent.clone().unwrap_or_else(|| id.clone());
-        Self { id, kind, what, agent, state, since: Stamp(since), place: None, expires_at: None, subject }
+        Self {
+            id,
+            kind,
+            what,
+            agent,
+            state,
+            since: Stamp(since),
+            place: None,
+            expires_at: None,
+            subject,
+        }
     }
 
     fn of(agent: &Agent, kind: Kind, what: String, since: u64) -> Self {
@@ -143,12 +153,19 @@ impl Need {
         let (kind, what) = match asks {
             Asks::Answer(what) => (Kind::Prompt, format!("asks: {what}")),
             Asks::Turn => {
-                let work = agent.doing.as_ref().map(|doing| format!(": {doing}")).unwrap_or_default();
+                let work = agent
+                    .doing
+                    .as_ref()
+                    .map(|doing| format!(": {doing}"))
+                    .unwrap_or_default();
                 (Kind::Turn, format!("its turn is over{work}"))
             }
         };
         let place = Place::of(agent).map(|place| place.words());
-        Self { place, ..Self::of(agent, kind, what, agent.last_progress) }
+        Self {
+            place,
+            ..Self::of(agent, kind, what, agent.last_progress)
+        }
     }
 
     /// Returns what an agent works on that hangs, what it holds, and which agents wait for that.
@@ -165,7 +182,12 @@ impl Need {
             awaited.is_some_and(|awaited| paths.iter().any(|path| awaited.contains(&listed(path))))
         };
         let waiting: Vec<&str> = all.iter().filter(waits).map(|other| other.name.as_str()).collect();
-        let mut what = vec![agent.doing.clone().map_or(missing.to_owned(), |doing| format!("{missing}: {doing}"))];
+        let mut what = vec![
+            agent
+                .doing
+                .clone()
+                .map_or(missing.to_owned(), |doing| format!("{missing}: {doing}")),
+        ];
         what.extend((!paths.is_empty()).then(|| format!("holds {}", brief(&paths))));
         what.extend((!waiting.is_empty()).then(|| format!("{} waits for it", brief(&waiting))));
         Self::of(&agent, kind, what.join("; "), since)
@@ -179,28 +201,55 @@ impl Need {
             [only] => format!("; `{only}` waits for it"),
             [first, ..] => format!("; {} tasks wait for it, such as `{first}`", waiting.len()),
         };
-        let (since, what) = (task.completed_at.unwrap_or(task.created_at), format!("{}{why}{waits}", task.title));
-        Self { subject: task.title, ..Self::new(kind, key, task.name, what, task.status.word(), since) }
+        let (since, what) = (
+            task.completed_at.unwrap_or(task.created_at),
+            format!("{}{why}{waits}", task.title),
+        );
+        Self {
+            subject: task.title,
+            ..Self::new(kind, key, task.name, what, task.status.word(), since)
+        }
     }
 }
 
 impl From<Approval> for Need {
     fn from(Approval { key, record: approval }: Approval) -> Self {
-        let agent = approval.requested_by.strip_prefix("agent:").unwrap_or(&approval.requested_by).to_owned();
+        let agent = approval
+            .requested_by
+            .strip_prefix("agent:")
+            .unwrap_or(&approval.requested_by)
+            .to_owned();
         let what = format!("{}: {}", approval.action_type, approval.description);
-        let need = Self::new(Kind::Approval, key, Some(agent), what, approval.status.word(), approval.requested_at);
-        Self { expires_at: Some(Stamp(approval.expires_at)), ..need }
+        let need = Self::new(
+            Kind::Approval,
+            key,
+            Some(agent),
+            what,
+            approval.status.word(),
+            approval.requested_at,
+        );
+        Self {
+            expires_at: Some(Stamp(approval.expires_at)),
+            ..need
+        }
     }
 }
 
 impl From<Mail> for Need {
     fn from(Mail { thread, message }: Mail) -> Self {
-        let agent = message.author.strip_prefix("agent:").unwrap_or(&message.author).to_owned();
+        let agent = message
+            .author
+            .strip_prefix("agent:")
+            .unwrap_or(&message.author)
+            .to_owned();
         let title = &thread.title;
         // A title that is a sentence needs no colon.
         let colon = if title.ends_with(['?', '!', '.', ':']) { "" } else { ":" };
-        let what =
-            if message.content == *title { title.clone() } else { format!("{title}{colon} {}", message.content) };
+        let what = if message.content == *title {
+            title.clone()
+        } else {
+            format!("{title}{colon} {}", message.content)
+        };
         let state = thread.status.word();
         Self::new(Kind::Question, thread.key, Some(agent), what, state, message.posted_at)
     }
@@ -219,7 +268,11 @@ impl Needs {
     /// # Errors
     /// When the engine cannot be reached.
     pub(crate) async fn read(store: &Store) -> Result<Self, Error> {
-        let in_state = |statuses, limit| TaskFilter { statuses, limit, ..TaskFilter::default() };
+        let in_state = |statuses, limit| TaskFilter {
+            statuses,
+            limit,
+            ..TaskFilter::default()
+        };
         let (failed, blocked) = (
             in_state(vec![TaskStatus::Failed, TaskStatus::Dead], FAILED),
             in_state(vec![TaskStatus::Blocked], BLOCKED),
@@ -249,7 +302,11 @@ impl Needs {
                 Err(error) => return Err(error),
             }
         }
-        Ok(Self { approvals, questions, lost })
+        Ok(Self {
+            approvals,
+            questions,
+            lost,
+        })
     }
 
     /// Returns all that waits, in the order of [`Kind`]. An agent hangs when it has made no progress for this time.
@@ -277,7 +334,10 @@ async fn waiting(store: &Store, mut blocked: Vec<Task>) -> Result<BTreeMap<Strin
     let dependencies = blocked.iter().map(|task| store.dependencies(&task.key));
     for (task, dependencies) in blocked.iter().zip(try_join_all(dependencies).await?) {
         // A person can do nothing about a dependency that is deleted: it has no status.
-        for lost in dependencies.into_iter().filter(|one| one.state == DependencyState::Lost && one.status.is_some()) {
+        for lost in dependencies
+            .into_iter()
+            .filter(|one| one.state == DependencyState::Lost && one.status.is_some())
+        {
             waiting.entry(lost.key).or_default().push(task.title.clone());
         }
     }

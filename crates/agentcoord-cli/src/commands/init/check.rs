@@ -46,13 +46,20 @@ const NO_TEST: &str = "no test specified";
 /// Returns the project's check. A Makefile comes first, because it often runs the other ones.
 pub(in crate::commands) fn find(root: &Path) -> Option<&'static str> {
     let by_make = || {
-        let makefile = MAKEFILES.iter().map(|name| read(root, name)).find(|text| !text.is_empty())?;
+        let makefile = MAKEFILES
+            .iter()
+            .map(|name| read(root, name))
+            .find(|text| !text.is_empty())?;
         let has = |target: &str| makefile.lines().any(|line| targets(line).any(|name| name == target));
-        has("check").then_some("make check").or_else(|| has("test").then_some("make test"))
+        has("check")
+            .then_some("make check")
+            .or_else(|| has("test").then_some("make test"))
     };
     let by_package = || {
         let package: serde_json::Value = serde_json::from_str(&read(root, "package.json")).ok()?;
-        package["scripts"]["test"].as_str().filter(|test| !test.is_empty() && !test.contains(NO_TEST))?;
+        package["scripts"]["test"]
+            .as_str()
+            .filter(|test| !test.is_empty() && !test.contains(NO_TEST))?;
         let manager = MANAGERS.iter().find(|(lock, _)| root.join(lock).exists());
         Some(manager.map_or("npm test", |(_, check)| check))
     };
@@ -85,11 +92,17 @@ pub(super) fn written(root: &Path) -> Vec<(&'static str, String)> {
     let settings = read(root, REPOSITORY_FILE);
     let checks = CHECKS.into_iter().map(|check| (CHECK, check.to_owned()));
     let setup = agentcoord_land::suggest_setup(root).map(|setup| (SETUP, setup));
-    checks.chain(setup).filter(|(key, command)| settings.contains(&lines(key, command))).collect()
+    checks
+        .chain(setup)
+        .filter(|(key, command)| settings.contains(&lines(key, command)))
+        .collect()
 }
 
 fn lines(key: &str, command: &str) -> String {
-    format!("{}{key} = \"{command}\"\n", if key == SETUP { ABOUT_SETUP } else { ABOUT })
+    format!(
+        "{}{key} = \"{command}\"\n",
+        if key == SETUP { ABOUT_SETUP } else { ABOUT }
+    )
 }
 
 /// Returns the settings with a command added, unless they already have that key. The line comes first, because a key
@@ -100,7 +113,11 @@ fn lines(key: &str, command: &str) -> String {
 pub(super) fn add(text: Option<&str>, key: &str, command: &str) -> Result<String, String> {
     let text = text.unwrap_or_default();
     let has_one = toml::parse(text)?.contains_key(key);
-    Ok(if has_one { text.to_owned() } else { lines(key, command) + text })
+    Ok(if has_one {
+        text.to_owned()
+    } else {
+        lines(key, command) + text
+    })
 }
 
 /// Returns the settings without a command; none when nothing is left of the file.
@@ -119,15 +136,36 @@ mod tests {
         for (files, check) in [
             (&[][..], None),
             (&[("Makefile", makefile)], None),
-            (&[("Makefile", "lint test: all\n\ttrue\n"), ("Cargo.toml", "")], Some("make test")),
-            (&[("Makefile", "test::\ncheck : test\n"), ("package.json", script)], Some("make check")),
-            (&[("Makefile", makefile), ("package.json", script), ("Cargo.toml", "")], Some("npm test")),
+            (
+                &[("Makefile", "lint test: all\n\ttrue\n"), ("Cargo.toml", "")],
+                Some("make test"),
+            ),
+            (
+                &[("Makefile", "test::\ncheck : test\n"), ("package.json", script)],
+                Some("make check"),
+            ),
+            (
+                &[("Makefile", makefile), ("package.json", script), ("Cargo.toml", "")],
+                Some("npm test"),
+            ),
             (&[("package.json", script), ("pnpm-lock.yaml", "")], Some("pnpm test")),
             (&[("package.json", script), ("yarn.lock", "")], Some("yarn test")),
             (&[("package.json", script), ("bun.lockb", "")], Some("bun run test")),
-            (&[("package.json", r#"{"scripts": {"test": "echo \"Error: no test specified\" && exit 1"}}"#)], None),
-            (&[("package.json", "{"), ("Cargo.toml", ""), ("tox.ini", "[pytest]")], Some("cargo test")),
-            (&[("pyproject.toml", "[tool.pytest.ini_options]")], Some("python3 -m pytest")),
+            (
+                &[(
+                    "package.json",
+                    r#"{"scripts": {"test": "echo \"Error: no test specified\" && exit 1"}}"#,
+                )],
+                None,
+            ),
+            (
+                &[("package.json", "{"), ("Cargo.toml", ""), ("tox.ini", "[pytest]")],
+                Some("cargo test"),
+            ),
+            (
+                &[("pyproject.toml", "[tool.pytest.ini_options]")],
+                Some("python3 -m pytest"),
+            ),
             (&[("pyproject.toml", "pytest"), ("uv.lock", "")], Some("uv run pytest")),
             (&[("pyproject.toml", "[project]")], None),
         ] {
@@ -136,18 +174,35 @@ mod tests {
                 std::fs::write(root.path().join(name), text).expect("a file");
             }
             assert_eq!(find(root.path()), check, "{files:?}");
-            assert!(check.is_none_or(|check| CHECKS.contains(&check)), "it can be removed again");
+            assert!(
+                check.is_none_or(|check| CHECKS.contains(&check)),
+                "it can be removed again"
+            );
         }
     }
 
     #[test]
     fn settings_are_the_same_after_the_check_was_added_and_removed() {
-        for text in ["output = \"json\" # mine\n", "# first\n\n[hooks]\nmode = \"warn\"", "\r\noutput = \"json\"\r\n"] {
+        for text in [
+            "output = \"json\" # mine\n",
+            "# first\n\n[hooks]\nmode = \"warn\"",
+            "\r\noutput = \"json\"\r\n",
+        ] {
             let added = add(Some(text), CHECK, "make test").expect("good settings");
-            assert_eq!(toml::parse(&added).expect("good settings")[CHECK].as_str(), Some("make test"));
-            assert_eq!(add(Some(&added), CHECK, "cargo test").as_ref(), Ok(&added), "a check that is there stays");
+            assert_eq!(
+                toml::parse(&added).expect("good settings")[CHECK].as_str(),
+                Some("make test")
+            );
+            assert_eq!(
+                add(Some(&added), CHECK, "cargo test").as_ref(),
+                Ok(&added),
+                "a check that is there stays"
+            );
             assert_eq!(remove(&added, CHECK, "make test").as_deref(), Some(text));
         }
-        assert_eq!(remove(&add(None, CHECK, "make test").expect("a new file"), CHECK, "make test"), None);
+        assert_eq!(
+            remove(&add(None, CHECK, "make test").expect("a new file"), CHECK, "make test"),
+            None
+        );
     }
 }

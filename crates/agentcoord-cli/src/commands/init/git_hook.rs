@@ -54,7 +54,10 @@ pub(super) struct GitHook {
 impl GitHook {
     /// Returns the hook that git runs before a commit, as `core.hooksPath` says; none where git does not work.
     pub(super) fn of(workspace: &Workspace) -> Option<Self> {
-        let dir = Git::at(&workspace.root).command(["rev-parse", "--git-path", "hooks"]).run().ok()?;
+        let dir = Git::at(&workspace.root)
+            .command(["rev-parse", "--git-path", "hooks"])
+            .run()
+            .ok()?;
         let dir = workspace.root.join(Path::new(String::from_utf8(dir).ok()?.trim_end()));
         // Husky creates this directory anew, and calls the user's script beside it.
         let scripts = if dir.ends_with(".husky/_") { dir.parent()? } else { &dir };
@@ -75,8 +78,10 @@ impl GitHook {
 
     /// Returns the files of the repository to change: those that call the command, else the one for the lines.
     pub(super) fn files(&self, removes: bool) -> Vec<PathBuf> {
-        let mut files =
-            [self.script.clone(), self.moved()].into_iter().filter(|file| calls_in(file)).collect::<Vec<_>>();
+        let mut files = [self.script.clone(), self.moved()]
+            .into_iter()
+            .filter(|file| calls_in(file))
+            .collect::<Vec<_>>();
         if !removes && !self.is_set_up() {
             files.push(self.script.clone());
         }
@@ -92,7 +97,9 @@ impl GitHook {
     /// Returns why the lines cannot be added or have no effect, and what a person can do.
     pub(super) fn obstacle(&self) -> Option<String> {
         if !self.is_set_up() && !self.is_inside {
-            return Some(format!("`core.hooksPath` leads out of this repository; add this line to the file: {LINE}"));
+            return Some(format!(
+                "`core.hooksPath` leads out of this repository; add this line to the file: {LINE}"
+            ));
         }
         let is_ignored = self.run.metadata().is_ok_and(|meta| !is_executable(&meta));
         is_ignored.then(|| {
@@ -108,8 +115,10 @@ fn calls_in(file: &Path) -> bool {
 }
 
 fn calls(text: &str) -> bool {
-    let words: Vec<&str> =
-        text.split(|c: char| !c.is_alphanumeric() && c != '-').filter(|word| !word.is_empty()).collect();
+    let words: Vec<&str> = text
+        .split(|c: char| !c.is_alphanumeric() && c != '-')
+        .filter(|word| !word.is_empty())
+        .collect();
     let call: Vec<&str> = CALL.split(' ').collect();
     words.windows(call.len()).any(|words| words == call)
 }
@@ -124,16 +133,26 @@ fn lines() -> String {
 /// # Errors
 /// When it is written in another language.
 pub(super) fn add(text: Option<&str>) -> Result<String, String> {
-    let Some(text) = text else { return Ok(OWN.to_owned() + &lines()) };
+    let Some(text) = text else {
+        return Ok(OWN.to_owned() + &lines());
+    };
     if calls(text) {
         return Ok(text.replacen(&[ABOUT, EARLIER].concat(), &lines(), 1));
     }
-    let Some(interpreter) = text.strip_prefix("#!") else { return Ok(lines() + text) };
+    let Some(interpreter) = text.strip_prefix("#!") else {
+        return Ok(lines() + text);
+    };
     let (first, rest) = interpreter.split_once('\n').unwrap_or((interpreter, ""));
-    let mut words = first.split_whitespace().map(|word| word.rsplit('/').next().unwrap_or_default());
-    let name = words.find(|word| *word != "env" && !word.starts_with('-') && !word.contains('=')).unwrap_or_default();
+    let mut words = first
+        .split_whitespace()
+        .map(|word| word.rsplit('/').next().unwrap_or_default());
+    let name = words
+        .find(|word| *word != "env" && !word.starts_with('-') && !word.contains('='))
+        .unwrap_or_default();
     if !SHELLS.contains(&name) {
-        return Err(format!("it is written for `{name}`; let it run `{CALL}`, and fail when the exit code is 4"));
+        return Err(format!(
+            "it is written for `{name}`; let it run `{CALL}`, and fail when the exit code is 4"
+        ));
     }
     Ok(format!("#!{first}\n{}{rest}", lines()))
 }
@@ -144,7 +163,9 @@ pub(super) fn add(text: Option<&str>) -> Result<String, String> {
 /// None.
 pub(super) fn remove(text: &str) -> Result<Option<String>, String> {
     let forms = [lines(), [ABOUT, EARLIER].concat()];
-    let left = forms.iter().fold(text.to_owned(), |text, form| text.replacen(form, "", 1));
+    let left = forms
+        .iter()
+        .fold(text.to_owned(), |text, form| text.replacen(form, "", 1));
     Ok(Some(left).filter(|left| left != OWN || text == OWN))
 }
 
@@ -173,16 +194,28 @@ mod tests {
             assert!(calls(&added) && add(Some(&added)).as_ref() == Ok(&added), "{added}");
             assert_eq!(remove(&added).expect("a good file").as_deref(), Some(text), "{added}");
             let earlier = added.replace(&lines(), &[ABOUT, EARLIER].concat());
-            assert_eq!(add(Some(&earlier)).as_ref(), Ok(&added), "the earlier line is replaced in its place");
-            assert_eq!(remove(&earlier).expect("a good file").as_deref(), Some(text), "{earlier}");
+            assert_eq!(
+                add(Some(&earlier)).as_ref(),
+                Ok(&added),
+                "the earlier line is replaced in its place"
+            );
+            assert_eq!(
+                remove(&earlier).expect("a good file").as_deref(),
+                Some(text),
+                "{earlier}"
+            );
         }
         assert_eq!(remove(&add(None).expect("a new file")).expect("a good file"), None);
     }
 
     #[test]
     fn hooks_in_other_languages_stay_and_can_call_the_command() {
-        for first in ["#!/usr/bin/env python3", "#!/usr/bin/fish", "#!/usr/bin/env ruby", "#!/usr/bin/env -S node --x"]
-        {
+        for first in [
+            "#!/usr/bin/env python3",
+            "#!/usr/bin/fish",
+            "#!/usr/bin/env ruby",
+            "#!/usr/bin/env -S node --x",
+        ] {
             assert!(
                 add(Some(&format!("{first}\nmain()\n"))).is_err_and(|why| why.contains("exit code is 4")),
                 "{first}"

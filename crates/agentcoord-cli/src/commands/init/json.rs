@@ -36,12 +36,29 @@ pub(super) struct Part {
 impl Part {
     /// Returns the hooks of a program that has them in a file of JSON.
     pub(super) fn hooks(program: &'static Program) -> Vec<Self> {
-        let Hooks::Json { entry, edits, shells, turn, .. } = program.hooks else { return Vec::new() };
+        let Hooks::Json {
+            entry,
+            edits,
+            shells,
+            turn,
+            ..
+        } = program.hooks
+        else {
+            return Vec::new();
+        };
         let fill = |entry: &str, tools: &str, seconds: u64, word: &str| {
-            let matcher = if tools.is_empty() { String::new() } else { format!(r#""matcher": "{tools}", "#) };
-            let entry = entry.replace("$MATCHER", &matcher).replace("$SECONDS", &seconds.to_string());
+            let matcher = if tools.is_empty() {
+                String::new()
+            } else {
+                format!(r#""matcher": "{tools}", "#)
+            };
+            let entry = entry
+                .replace("$MATCHER", &matcher)
+                .replace("$SECONDS", &seconds.to_string());
             let entry = entry.replace("$EITHER", &program.line_for_either(word));
-            entry.replace("$CALL", &program.command_line(word)).replace("$BARE", &program.bare_call(word))
+            entry
+                .replace("$CALL", &program.command_line(word))
+                .replace("$BARE", &program.bare_call(word))
         };
         let part = |(event, moment): &(&'static str, Moment)| {
             let texts = match (moment, turn) {
@@ -52,23 +69,37 @@ impl Part {
                 (Moment::Permission, _) => vec![fill(entry, "", WAITING, "")],
                 _ => vec![fill(entry, "", USUAL, "")],
             };
-            Self { keys: [HOOKS, event], texts, hook: Some(program) }
+            Self {
+                keys: [HOOKS, event],
+                texts,
+                hook: Some(program),
+            }
         };
         program.events.iter().map(part).collect()
     }
 
     /// Returns an MCP server, in the object `key`.
     pub(super) fn server(key: &'static str, server: &str) -> Vec<Self> {
-        vec![Self { keys: [key, SERVER], texts: vec![server.to_owned()], hook: None }]
+        vec![Self {
+            keys: [key, SERVER],
+            texts: vec![server.to_owned()],
+            hook: None,
+        }]
     }
 }
 
 /// Returns the text of a configuration file in which the commands that only `sh` understands also run in PowerShell.
 pub(super) fn for_either(text: &str, program: &Program) -> String {
     let is_wanted = matches!(program.hooks, Hooks::Json { entry, .. } if entry.contains("$EITHER"));
-    ["", SHELL].into_iter().filter(|_| is_wanted).fold(text.to_owned(), |text, word| {
-        text.replace(&format!("\"{}\"", program.command_line(word)), &format!("\"{}\"", program.line_for_either(word)))
-    })
+    ["", SHELL]
+        .into_iter()
+        .filter(|_| is_wanted)
+        .fold(text.to_owned(), |text, word| {
+            text.replace(
+                &format!("\"{}\"", program.command_line(word)),
+                &format!("\"{}\"", program.line_for_either(word)),
+            )
+        })
 }
 
 /// Returns the text of a configuration file with these parts. Without `text` the file is new.
@@ -83,7 +114,12 @@ pub(super) fn add(text: Option<&str>, parts: &[Part]) -> Result<String, String> 
     let unit: String = first.chars().take_while(|c| c.is_whitespace()).collect();
     let indent = |depth: usize| format!("{line}{}", unit.repeat(depth));
     // Each one is inserted before the last one.
-    for Part { keys: [outer, inner], texts, hook } in parts.iter().rev() {
+    for Part {
+        keys: [outer, inner],
+        texts,
+        hook,
+    } in parts.iter().rev()
+    {
         let new = texts.join(&format!(",{}", indent(3)));
         let (place, new) = {
             let root = parse(&text)?;
@@ -91,7 +127,10 @@ pub(super) fn add(text: Option<&str>, parts: &[Part]) -> Result<String, String> 
                 Some(_) => format!(r#""{inner}": [{}{new}{}]"#, indent(3), indent(2)),
                 None => format!(r#""{inner}": {new}"#),
             };
-            match (root.get(outer), root.get(outer).and_then(|outer| outer.value.as_object())) {
+            match (
+                root.get(outer),
+                root.get(outer).and_then(|outer| outer.value.as_object()),
+            ) {
                 (None, _) => {
                     let all = format!(r#""{outer}": {{{}{property}{}}}"#, indent(2), indent(1));
                     match given {
@@ -140,7 +179,11 @@ fn entry(text: &str, list: &Array<'_>, texts: &[String], hook: &Program, indent:
 
 /// Returns where a new first child of a list or an object is inserted, and the text.
 fn child(parent: &impl Ranged, children: &[Range], indent: &str, new: &str) -> (Range, String) {
-    let new = if children.is_empty() { new.to_owned() } else { format!("{indent}{new},") };
+    let new = if children.is_empty() {
+        new.to_owned()
+    } else {
+        format!("{indent}{new},")
+    };
     let start = parent.range().start + 1;
     (Range::new(start, start), new)
 }
@@ -154,7 +197,9 @@ pub(super) fn remove(text: &str, parts: &[Part]) -> Result<Option<String>, Strin
     loop {
         let cut = {
             let root = parse(&text)?;
-            let Some(nest) = parts.iter().find_map(|part| find(&text, &root, part)) else { return Ok(Some(text)) };
+            let Some(nest) = parts.iter().find_map(|part| find(&text, &root, part)) else {
+                return Ok(Some(text));
+            };
             nest.iter().find_map(|level| level.cut(&text))
         };
         match cut {
@@ -190,7 +235,11 @@ impl Level {
 
 /// Returns a part, with the lists and objects around it, from the inside.
 fn find(text: &str, root: &Object<'_>, part: &Part) -> Option<Vec<Level>> {
-    let Part { keys: [outer, inner], hook, .. } = part;
+    let Part {
+        keys: [outer, inner],
+        hook,
+        ..
+    } = part;
     let object = root.get_object(outer)?;
     let place = |object: &Object<'_>, key: &str| object.properties.iter().position(|one| one.name.as_str() == key);
     let mut levels = match hook {
@@ -201,8 +250,16 @@ fn find(text: &str, root: &Object<'_>, part: &Part) -> Option<Vec<Level>> {
             (text[server.start..server.end] == part.texts[0]).then(Vec::new)?
         }
     };
-    levels.push(Level { parent: object.range, children: properties(object), at: place(object, inner)? });
-    levels.push(Level { parent: root.range, children: properties(root), at: place(root, outer)? });
+    levels.push(Level {
+        parent: object.range,
+        children: properties(object),
+        at: place(object, inner)?,
+    });
+    levels.push(Level {
+        parent: root.range,
+        children: properties(root),
+        at: place(root, outer)?,
+    });
     Some(levels)
 }
 
@@ -214,19 +271,35 @@ fn hook_in(entries: &Array<'_>, is_hook: impl Fn(&str) -> bool) -> Option<Vec<Le
         command.is_some_and(|command| is_hook(&command.value))
     };
     entries.elements.iter().enumerate().find_map(|(at, entry)| {
-        let entry_level = Level { parent: entries.range, children: elements(entries), at };
+        let entry_level = Level {
+            parent: entries.range,
+            children: elements(entries),
+            at,
+        };
         if is_call(entry) {
             return Some(vec![entry_level]);
         }
         let commands = entry.as_object()?.get_array(HOOKS)?;
         let at = commands.elements.iter().position(is_call)?;
-        let command_level = Level { parent: commands.range, children: elements(commands), at };
-        Some(if commands.elements.len() > 1 { vec![command_level, entry_level] } else { vec![entry_level] })
+        let command_level = Level {
+            parent: commands.range,
+            children: elements(commands),
+            at,
+        };
+        Some(if commands.elements.len() > 1 {
+            vec![command_level, entry_level]
+        } else {
+            vec![entry_level]
+        })
     })
 }
 
 fn properties(object: &Object<'_>) -> Vec<Range> {
-    object.properties.iter().map(|property: &ObjectProp<'_>| property.range).collect()
+    object
+        .properties
+        .iter()
+        .map(|property: &ObjectProp<'_>| property.range)
+        .collect()
 }
 
 fn elements(array: &Array<'_>) -> Vec<Range> {
@@ -279,10 +352,25 @@ mod tests {
         for parts in all() {
             for text in FILES {
                 let added = add(Some(text), &parts).expect("a good file");
-                assert!(parse(&added).is_ok_and(|root| find(&added, &root, &parts[0]).is_some()), "{added}");
-                assert_eq!(add(Some(&added), &parts).expect("a good file"), added, "twice changes nothing");
-                assert_eq!(remove(&added, &parts).expect("a good file").as_deref(), Some(text), "{added}");
-                assert_eq!(remove(text, &parts).expect("a good file").as_deref(), Some(text), "nothing to remove");
+                assert!(
+                    parse(&added).is_ok_and(|root| find(&added, &root, &parts[0]).is_some()),
+                    "{added}"
+                );
+                assert_eq!(
+                    add(Some(&added), &parts).expect("a good file"),
+                    added,
+                    "twice changes nothing"
+                );
+                assert_eq!(
+                    remove(&added, &parts).expect("a good file").as_deref(),
+                    Some(text),
+                    "{added}"
+                );
+                assert_eq!(
+                    remove(text, &parts).expect("a good file").as_deref(),
+                    Some(text),
+                    "nothing to remove"
+                );
             }
             let new = add(None, &parts).expect("a new file");
             assert_eq!(remove(&new, &parts).expect("a good file"), None);
@@ -292,7 +380,12 @@ mod tests {
     #[test]
     fn handlers_of_the_user_beside_the_hook_stay() {
         let parts = all();
-        let hook = parts[0].iter().find(|part| part.keys[1] == "Stop").expect("a hook").texts[0].clone();
+        let hook = parts[0]
+            .iter()
+            .find(|part| part.keys[1] == "Stop")
+            .expect("a hook")
+            .texts[0]
+            .clone();
         let both = hook.replace("[{", r#"[{"command":"beep"}, {"#);
         for (entries, left) in [
             (both.clone(), r#"{ "hooks": [{"command":"beep"}] }"#),
@@ -302,7 +395,11 @@ mod tests {
             let text = format!(r#"{{"hooks":{{"Stop":[{entries}]}}}}"#);
             let removed = remove(&text, &parts[0]).expect("a good file").expect("the user's hook");
             assert_eq!(removed, format!(r#"{{"hooks":{{"Stop":[{left}]}}}}"#));
-            assert_eq!(remove(&text, &parts[1]).expect("a good file"), Some(text), "another program's hooks");
+            assert_eq!(
+                remove(&text, &parts[1]).expect("a good file"),
+                Some(text),
+                "another program's hooks"
+            );
         }
     }
 
@@ -316,7 +413,14 @@ mod tests {
 
     #[test]
     fn files_that_are_no_configuration_are_refused() {
-        for text in ["[]", "{", "{a: 1}", "{\"hooks\": []}", "{\"hooks\": {\"Stop\": {}}}", "{\"a\": 1 \"b\": 2}"] {
+        for text in [
+            "[]",
+            "{",
+            "{a: 1}",
+            "{\"hooks\": []}",
+            "{\"hooks\": {\"Stop\": {}}}",
+            "{\"a\": 1 \"b\": 2}",
+        ] {
             assert!(add(Some(text), &all()[0]).is_err(), "{text}");
         }
     }

@@ -62,7 +62,13 @@ pub(crate) struct Args {
 impl Args {
     /// Returns the arguments that set up programs without a question.
     pub(crate) fn of(hosts: Vec<&'static Program>, dry_run: bool) -> Self {
-        Self { hosts, dry_run, yes: true, remove: false, proposes: false }
+        Self {
+            hosts,
+            dry_run,
+            yes: true,
+            remove: false,
+            proposes: false,
+        }
     }
 }
 
@@ -97,7 +103,12 @@ impl View {
             return Some((reasons.join("; "), None));
         }
         let is_lacking = |step: &&Step| step.is_changed() && step.programs.contains(&program.title);
-        let files: Vec<&str> = self.files.iter().filter(is_lacking).map(|step| step.file.as_str()).collect();
+        let files: Vec<&str> = self
+            .files
+            .iter()
+            .filter(is_lacking)
+            .map(|step| step.file.as_str())
+            .collect();
         let next = format!("agentcoord init --host {}", program.name);
         (!self.written && !files.is_empty())
             .then(|| (format!("outdated or not set up in {}", files.join(", ")), Some(next)))
@@ -135,16 +146,26 @@ impl Render for View {
     }
 
     fn ids(&self) -> Vec<String> {
-        self.files.iter().filter(|step| step.is_changed()).map(|step| step.file.clone()).collect()
+        self.files
+            .iter()
+            .filter(|step| step.is_changed())
+            .map(|step| step.file.clone())
+            .collect()
     }
 
     fn exit(&self) -> Exit {
-        if self.missing.is_empty() { Exit::Done } else { Exit::Invalid }
+        if self.missing.is_empty() {
+            Exit::Done
+        } else {
+            Exit::Invalid
+        }
     }
 }
 
 fn reasons<'a>(missing: impl Iterator<Item = &'a Missing>) -> Vec<String> {
-    let mut reasons: Vec<String> = missing.map(|Missing { file, why, .. }| format!("{file}: {why}")).collect();
+    let mut reasons: Vec<String> = missing
+        .map(|Missing { file, why, .. }| format!("{file}: {why}"))
+        .collect();
     // Several programs can read one file.
     reasons.dedup();
     reasons
@@ -171,9 +192,16 @@ fn described(files: &[Step]) -> String {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let settings = context.settings();
     let workspace = Workspace::discover(&settings.cwd, Some(&settings.state_dir))?;
-    let hosts = if args.hosts.is_empty() { found(&workspace.root, args.remove) } else { args.hosts };
+    let hosts = if args.hosts.is_empty() {
+        found(&workspace.root, args.remove)
+    } else {
+        args.hosts
+    };
     if hosts.is_empty() && !args.remove {
-        let message = format!("no coding agent was found here; name it with --host: {}", Program::names());
+        let message = format!(
+            "no coding agent was found here; name it with --host: {}",
+            Program::names()
+        );
         return Err(CliError::new(Exit::NotFound, "NOT_FOUND", message));
     }
     let commands = match (args.remove, args.proposes) {
@@ -198,16 +226,24 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             // Without an answer, `agentcoord trust` says why it cannot be stored.
             // The person has seen the command in the plan. An agent cannot agree for a person.
             let is_agreed = trust::agree_to_commands(&commands, !settings.is_agent(), &workspace).unwrap_or(false);
-            step.next.extend((!is_agreed).then(|| "a person approves the check once: agentcoord trust".to_owned()));
+            step.next
+                .extend((!is_agreed).then(|| "a person approves the check once: agentcoord trust".to_owned()));
         }
     }
     let Plan { files, missing, .. } = plan;
     // Asked again, because `write` drops the files that it cannot write.
     let written = !args.dry_run && files.iter().any(Step::is_changed);
-    let unprotected = if args.remove || args.dry_run { Vec::new() } else { unprotected::find(settings) };
+    let unprotected = if args.remove || args.dry_run {
+        Vec::new()
+    } else {
+        unprotected::find(settings)
+    };
     // Agents and scripts would read a hint that only a person can follow.
     let can_ask = written && !args.remove && settings.permission_prompts().is_none() && output::is_screen();
-    let hint = files.iter().flat_map(|step| &step.programs).any(|title| ASKING.contains(title));
+    let hint = files
+        .iter()
+        .flat_map(|step| &step.programs)
+        .any(|title| ASKING.contains(title));
 
     let next_step = match (has_changes, args.dry_run) {
         _ if args.remove || !missing.is_empty() => None,
@@ -218,21 +254,40 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         (false, _) => Some("Already set up. Start your agents as usual, and follow them with `agentcoord status`."),
     };
     let was_listed = written && !args.yes;
-    Ok(View { written, files, missing, unprotected, hint: (hint && can_ask).then_some(PROMPTS), was_listed, next_step })
+    Ok(View {
+        written,
+        files,
+        missing,
+        unprotected,
+        hint: (hint && can_ask).then_some(PROMPTS),
+        was_listed,
+        next_step,
+    })
 }
 
 /// Proposes a check and a setup command, except where the person has set their own, which the repository's would replace.
 fn propose_commands(settings: &Settings, root: &Path) -> Vec<(&'static str, String)> {
     let is_own = |origin: &Origin| matches!(origin, Origin::Environment(_) | Origin::User(_));
-    let has_own = |key: &str| settings.all.iter().any(|setting| setting.key == key && is_own(&setting.origin));
+    let has_own = |key: &str| {
+        settings
+            .all
+            .iter()
+            .any(|setting| setting.key == key && is_own(&setting.origin))
+    };
 
     let check = check::find(root).map(str::to_owned);
-    let has_check =
-        check.is_some() || settings.all.iter().any(|setting| setting.key == CHECK && setting.value.is_some());
+    let has_check = check.is_some()
+        || settings
+            .all
+            .iter()
+            .any(|setting| setting.key == CHECK && setting.value.is_some());
     let setup = agentcoord_land::suggest_setup(root).filter(|_| has_check);
 
     let found = [(SETUP, setup), (CHECK, check)].into_iter();
-    found.filter(|(key, _)| !has_own(key)).filter_map(|(key, command)| Some((key, command?))).collect()
+    found
+        .filter(|(key, _)| !has_own(key))
+        .filter_map(|(key, command)| Some((key, command?)))
+        .collect()
 }
 
 /// Returns the programs that are in use here; to remove hooks, all.
@@ -253,6 +308,8 @@ fn ask(context: &Context, files: &[Step]) -> Result<(), CliError> {
     match input::confirm(context, &format!("{}Write this?", described(files)))? {
         Some(true) => Ok(()),
         Some(false) => Err(refuse("the answer was no; nothing was written")),
-        None => Err(refuse("`init` asks before it writes, and there is no terminal; nothing was written")),
+        None => Err(refuse(
+            "`init` asks before it writes, and there is no terminal; nothing was written",
+        )),
     }
 }

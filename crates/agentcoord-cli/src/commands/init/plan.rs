@@ -66,7 +66,12 @@ pub(super) struct Plan {
 
 impl Plan {
     pub(super) fn new(workspace: Workspace, removes: bool) -> Self {
-        Self { workspace, removes, files: Vec::new(), missing: Vec::new() }
+        Self {
+            workspace,
+            removes,
+            files: Vec::new(),
+            missing: Vec::new(),
+        }
     }
 
     /// Plans the hooks and the MCP server of a program.
@@ -96,13 +101,18 @@ impl Plan {
         }
         let text = |name: &str| read(&self.workspace.root.join(name)).ok();
         let has_server = |name: &&&str| text(name).is_some_and(|text| text.contains("agentcoord"));
-        let found = names.iter().find(has_server).or_else(|| names.iter().find(|name| text(name).is_some()));
+        let found = names
+            .iter()
+            .find(has_server)
+            .or_else(|| names.iter().find(|name| text(name).is_some()));
         found.or(names.first()).copied().into_iter().collect()
     }
 
     /// Plans hooks in a file of JSON.
     fn hooks(&mut self, program: &'static Program) {
-        let Hooks::Json { file, start, rival, .. } = program.hooks else { return };
+        let Hooks::Json { file, start, rival, .. } = program.hooks else {
+            return;
+        };
         let (parts, removes) = (Part::hooks(program), self.removes);
         if let Some((rival, key)) = rival.filter(|_| !removes)
             && let Ok(text) = read(&self.workspace.root.join(rival))
@@ -113,7 +123,10 @@ impl Plan {
             return self.miss(file, title, why);
         }
         let add = |text: Option<&str>| {
-            json::add(text.map(|text| json::for_either(text, program)).as_deref().or(start), &parts)
+            json::add(
+                text.map(|text| json::for_either(text, program)).as_deref().or(start),
+                &parts,
+            )
         };
         let remove = |text: &str| Ok(json::remove(text, &parts)?.filter(|left| Some(left.as_str()) != start));
         if let Some(step) = self.change(file, program.title, &program.call(), add, remove) {
@@ -123,7 +136,9 @@ impl Plan {
 
     /// Plans a file that belongs to the hook of a program alone.
     fn own(&mut self, program: &'static Program, file: &str, text: &str) {
-        let text = text.replace("$CALL", &program.command_line("")).replace("$BARE", &program.call());
+        let text = text
+            .replace("$CALL", &program.command_line(""))
+            .replace("$BARE", &program.call());
         let text = text.replace("$TURN", &program.command_line(SHELL));
         let is_ours = |found: &str| found == text || found.contains("agentcoord");
         let add = |found: Option<&str>| match found {
@@ -141,10 +156,16 @@ impl Plan {
 
     /// Plans git's hook, except where git does not work.
     pub(super) fn git(&mut self) {
-        let Some(hook) = GitHook::of(&self.workspace) else { return };
+        let Some(hook) = GitHook::of(&self.workspace) else {
+            return;
+        };
         let root = self.workspace.root.clone();
-        let name =
-            |path: &Path| path.strip_prefix(&root).unwrap_or(path).to_string_lossy().replace(MAIN_SEPARATOR, "/");
+        let name = |path: &Path| {
+            path.strip_prefix(&root)
+                .unwrap_or(path)
+                .to_string_lossy()
+                .replace(MAIN_SEPARATOR, "/")
+        };
         if let Some(why) = hook.obstacle().filter(|_| !self.removes) {
             return self.miss(&name(&hook.script), "git", why);
         }
@@ -156,7 +177,13 @@ impl Plan {
     /// Plans the setting `check` or `setup`.
     pub(super) fn command(&mut self, key: &str, command: &str) {
         let remove = |text: &str| Ok(check::remove(text, key, command));
-        self.change(REPOSITORY_FILE, "agentcoord try", command, |text| check::add(text, key, command), remove);
+        self.change(
+            REPOSITORY_FILE,
+            "agentcoord try",
+            command,
+            |text| check::add(text, key, command),
+            remove,
+        );
     }
 
     /// Changes the planned text of a file, because of which a program runs a command. Returns none when there is nothing to
@@ -221,7 +248,9 @@ impl Plan {
     }
 
     pub(super) fn settings(&mut self) -> Option<&mut Step> {
-        self.files.iter_mut().find(|step| step.file == REPOSITORY_FILE && step.is_changed())
+        self.files
+            .iter_mut()
+            .find(|step| step.file == REPOSITORY_FILE && step.is_changed())
     }
 
     /// Writes the changed files, and notes those that cannot be written.
@@ -239,7 +268,11 @@ impl Plan {
     }
 
     fn miss(&mut self, file: &str, program: &'static str, why: String) {
-        let missing = Missing { file: file.to_owned(), program, why };
+        let missing = Missing {
+            file: file.to_owned(),
+            program,
+            why,
+        };
         // Hooks and servers can stand in one file.
         if !self.missing.contains(&missing) {
             self.missing.push(missing);
@@ -255,7 +288,16 @@ impl Step {
         };
         let (programs, commands, next) = Default::default();
         let (file, text) = (file.to_owned(), old.clone());
-        Ok(Self { file, change: Change::None, programs, commands, next, path, old, text })
+        Ok(Self {
+            file,
+            change: Change::None,
+            programs,
+            commands,
+            next,
+            path,
+            old,
+            text,
+        })
     }
 
     pub(super) fn is_changed(&self) -> bool {
@@ -264,7 +306,10 @@ impl Step {
 
     /// Notes what a person should do before a program runs its hook.
     fn advise(&mut self, program: &Program, removes: bool) {
-        let next = program.advice.filter(|_| !removes).map(|next| format!("{}: {next}", program.title));
+        let next = program
+            .advice
+            .filter(|_| !removes)
+            .map(|next| format!("{}: {next}", program.title));
         self.next.extend(next);
     }
 
@@ -286,11 +331,15 @@ impl Step {
         let dir = self.path.parent().unwrap_or(&self.path);
         // A program or an editor may have saved it while the question stood.
         if std::fs::read_to_string(&self.path).ok() != self.old {
-            return Err(std::io::Error::other("it has changed in the meantime; run `agentcoord init` again"));
+            return Err(std::io::Error::other(
+                "it has changed in the meantime; run `agentcoord init` again",
+            ));
         }
         let old = self.path.metadata().map(|old| old.permissions());
         if old.as_ref().is_ok_and(Permissions::readonly) {
-            return Err(std::io::Error::other("it is read-only; make it writable, and run `agentcoord init` again"));
+            return Err(std::io::Error::other(
+                "it is read-only; make it writable, and run `agentcoord init` again",
+            ));
         }
         let Some(text) = &self.text else {
             std::fs::remove_file(&self.path)?;

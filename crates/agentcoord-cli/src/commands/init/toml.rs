@@ -17,7 +17,9 @@ env_vars = ["AGENTCOORD_AGENT", "AGENTCOORD_BACKEND", "AGENTCOORD_NAMESPACE", "A
 /// # Errors
 /// What is wrong with the file.
 pub(super) fn add(text: Option<&str>) -> Result<String, String> {
-    let Some(text) = text else { return Ok(TABLE.trim_start().to_owned()) };
+    let Some(text) = text else {
+        return Ok(TABLE.trim_start().to_owned());
+    };
     let servers = parse(text)?.remove("mcp_servers");
     if servers.is_some_and(|servers| servers.get("agentcoord").is_some()) {
         return Ok(text.to_owned());
@@ -52,7 +54,11 @@ pub(super) fn remove(text: &str) -> Result<Option<String>, String> {
         return Ok(None);
     }
     let forms = [TABLE.to_owned(), in_line() + ",", in_line()];
-    Ok(Some(forms.iter().fold(text.to_owned(), |text, form| text.replacen(form, "", 1))))
+    Ok(Some(
+        forms
+            .iter()
+            .fold(text.to_owned(), |text, form| text.replacen(form, "", 1)),
+    ))
 }
 
 /// Parses a file of TOML.

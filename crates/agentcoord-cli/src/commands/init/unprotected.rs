@@ -28,11 +28,19 @@ pub(crate) struct Unprotected {
 impl Unprotected {
     pub(crate) fn command() -> Self {
         let why = "`agentcoord` is not on your PATH: the hooks do nothing".to_owned();
-        Self { part: "command", why, next: Some("cargo install --path crates/agentcoord-cli".to_owned()) }
+        Self {
+            part: "command",
+            why,
+            next: Some("cargo install --path crates/agentcoord-cli".to_owned()),
+        }
     }
 
     pub(crate) fn sentence(&self) -> String {
-        if self.part == "command" { self.why.clone() } else { format!("{} are not protected: {}", self.part, self.why) }
+        if self.part == "command" {
+            self.why.clone()
+        } else {
+            format!("{} are not protected: {}", self.part, self.why)
+        }
     }
 
     /// Returns what is off, for a sentence. Without the command, no hook does anything.
@@ -43,16 +51,29 @@ impl Unprotected {
 
 /// Returns the parts that are off in a workspace. It reads files, and asks git where its hooks are.
 pub(crate) fn find(settings: &Settings) -> Vec<Unprotected> {
-    let Ok(workspace) = Workspace::discover(&settings.root, Some(&settings.state_dir)) else { return Vec::new() };
-    let programs: Vec<&Program> = PROGRAMS.iter().filter(|program| has_hooks(&workspace.root, program)).collect();
+    let Ok(workspace) = Workspace::discover(&settings.root, Some(&settings.state_dir)) else {
+        return Vec::new();
+    };
+    let programs: Vec<&Program> = PROGRAMS
+        .iter()
+        .filter(|program| has_hooks(&workspace.root, program))
+        .collect();
     // Where `init` has never run, nothing is missing.
     if programs.is_empty() {
         return Vec::new();
     }
-    let mut parts: Vec<Unprotected> = if path::is_found() { Vec::new() } else { vec![Unprotected::command()] };
+    let mut parts: Vec<Unprotected> = if path::is_found() {
+        Vec::new()
+    } else {
+        vec![Unprotected::command()]
+    };
     parts.extend(full_disk(&settings.state_dir));
     parts.extend(commits(&workspace));
-    parts.extend(programs.iter().filter_map(|program| switched_off(&workspace.root, program)));
+    parts.extend(
+        programs
+            .iter()
+            .filter_map(|program| switched_off(&workspace.root, program)),
+    );
     parts.extend(worktrees(&workspace, &programs));
     parts
 }
@@ -69,25 +90,47 @@ fn full_disk(state_dir: &Path) -> Option<Unprotected> {
     let free = state_dir.ancestors().find_map(|dir| free_space(dir).ok())?;
     (free == 0).then(|| Unprotected {
         part: "locks",
-        why: format!("the disk is full, and no lock can be written to {}", state_dir.display()),
+        why: format!(
+            "the disk is full, and no lock can be written to {}",
+            state_dir.display()
+        ),
         next: None,
     })
 }
 
 fn commits(workspace: &Workspace) -> Option<Unprotected> {
     let hook = GitHook::of(workspace)?;
-    let file = hook.script.strip_prefix(&workspace.root).unwrap_or(&hook.script).display();
+    let file = hook
+        .script
+        .strip_prefix(&workspace.root)
+        .unwrap_or(&hook.script)
+        .display();
     let (why, next) = match hook.obstacle() {
         Some(why) => (why, None),
         None if hook.is_set_up() => return None,
-        None => ("it lacks the check; hook managers write it anew".to_owned(), Some("agentcoord init".to_owned())),
+        None => (
+            "it lacks the check; hook managers write it anew".to_owned(),
+            Some("agentcoord init".to_owned()),
+        ),
     };
-    Some(Unprotected { part: "commits", why: format!("{file}: {why}"), next })
+    Some(Unprotected {
+        part: "commits",
+        why: format!("{file}: {why}"),
+        next,
+    })
 }
 
 fn switched_off(root: &Path, program: &Program) -> Option<Unprotected> {
-    let Hooks::Json { switch: Some(Switch { files, key, off }), .. } = program.hooks else { return None };
-    let (file, value) = files.iter().find_map(|file| Some((file, setting(&place(file, root), key)?)))?;
+    let Hooks::Json {
+        switch: Some(Switch { files, key, off }),
+        ..
+    } = program.hooks
+    else {
+        return None;
+    };
+    let (file, value) = files
+        .iter()
+        .find_map(|file| Some((file, setting(&place(file, root), key)?)))?;
     let name = key.trim_start_matches('/').replace('/', ".");
     (value == off).then(|| Unprotected {
         part: program.title,

@@ -68,11 +68,19 @@ pub(super) async fn follow(
         }
     }
 
-    let finished = queue.find(&entry.branch)?.and_then(|entry| Some((entry.outcome.clone()?, entry)));
+    let finished = queue
+        .find(&entry.branch)?
+        .and_then(|entry| Some((entry.outcome.clone()?, entry)));
     let Some((outcome, entry)) = finished else {
-        let error =
-            CliError::new(Exit::Failed, "FAILED", "the landing's worker was killed or has crashed; nothing is lost");
-        return Err(error.notes(last_lines(&log)).retryable().next("to continue", "agentcoord land"));
+        let error = CliError::new(
+            Exit::Failed,
+            "FAILED",
+            "the landing's worker was killed or has crashed; nothing is lost",
+        );
+        return Err(error
+            .notes(last_lines(&log))
+            .retryable()
+            .next("to continue", "agentcoord land"));
     };
     Ok(Some((entry, outcome)))
 }
@@ -90,7 +98,10 @@ async fn interrupt(queue: &Queue, entry: &Entry, signal: Signal) -> Result<CliEr
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 
-    if queue.find(&entry.branch)?.is_some_and(|entry| entry.outcome == Some(Outcome::Cancelled)) {
+    if queue
+        .find(&entry.branch)?
+        .is_some_and(|entry| entry.outcome == Some(Outcome::Cancelled))
+    {
         queue.mark_reported(&entry.id)?;
         return Ok(error("the landing was cancelled"));
     }

@@ -70,9 +70,15 @@ pub(crate) struct Args {
 /// `REFUSED` if there's no finished branch here; `NOT_FOUND` without a check; the worker's error.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let checkout = Checkout::discover(&context.settings().cwd)?;
-    let default_wait =
-        if args.cancel { Some(CANCEL_WAIT) } else { context.settings().is_agent().then_some(AGENT_WAIT) };
-    let deadline = args.wait.or(default_wait).and_then(|wait| Instant::now().checked_add(wait));
+    let default_wait = if args.cancel {
+        Some(CANCEL_WAIT)
+    } else {
+        context.settings().is_agent().then_some(AGENT_WAIT)
+    };
+    let deadline = args
+        .wait
+        .or(default_wait)
+        .and_then(|wait| Instant::now().checked_add(wait));
     if let Some(view) = finish_older_landing(context.settings(), &checkout, args.cancel, deadline).await? {
         return Ok(view);
     }
@@ -82,7 +88,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         return cancel(context, &checkout, &queue, deadline).await;
     }
 
-    let options = Options { is_squashed: args.squash, uses_pull_request: args.pr, task: args.task };
+    let options = Options {
+        is_squashed: args.squash,
+        uses_pull_request: args.pr,
+        task: args.task,
+    };
 
     let mut view = land(context, &checkout, &queue, options, deadline).await?;
     report_other_branches(context, &checkout, &queue, view.branch())?;
@@ -123,7 +133,11 @@ async fn land(
         let is_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
         match &outcome {
             Outcome::Landed { commit, .. } if is_here && is_for_older_commit && requested.as_ref() != Some(commit) => {
-                context.note(&format!("{} landed up to {}; it has changed since", entry.branch, entry.tip.short()));
+                context.note(&format!(
+                    "{} landed up to {}; it has changed since",
+                    entry.branch,
+                    entry.tip.short()
+                ));
 
                 // The new commits may be a fix for that task, rather than the work for one that was claimed since.
                 if let Some(task) = &entry.completed_task {
@@ -137,7 +151,11 @@ async fn land(
                 options.task = options.task.or(entry.options.task);
             }
             Outcome::Rewritten if is_here => {
-                context.note(&format!("{} was rewritten, so {} didn't land", entry.branch, entry.tip.short()));
+                context.note(&format!(
+                    "{} was rewritten, so {} didn't land",
+                    entry.branch,
+                    entry.tip.short()
+                ));
             }
             Outcome::Conflict(_) if is_here => {}
             _ => return describe(context, checkout, entry, outcome).await,
@@ -147,7 +165,11 @@ async fn land(
 }
 
 async fn describe(context: &Context, checkout: &Checkout, entry: Entry, outcome: Outcome) -> Result<View, CliError> {
-    let failure_notes = if let Outcome::CheckFailed(failure) = &outcome { failure.notes.as_slice() } else { &[] };
+    let failure_notes = if let Outcome::CheckFailed(failure) = &outcome {
+        failure.notes.as_slice()
+    } else {
+        &[]
+    };
     for note in entry.notes.iter().chain(failure_notes) {
         context.note(note);
     }
@@ -162,8 +184,14 @@ async fn describe(context: &Context, checkout: &Checkout, entry: Entry, outcome:
 
 /// Mentions what has become of the other branches that were queued from this worktree.
 fn report_other_branches(context: &Context, checkout: &Checkout, queue: &Queue, shown: &str) -> Result<(), CliError> {
-    for entry in queue.entries()?.iter().filter(|entry| entry.root == checkout.root && entry.branch != shown) {
-        let Some(outcome) = entry.unreported_outcome() else { continue };
+    for entry in queue
+        .entries()?
+        .iter()
+        .filter(|entry| entry.root == checkout.root && entry.branch != shown)
+    {
+        let Some(outcome) = entry.unreported_outcome() else {
+            continue;
+        };
         context.note(&view::summarize(entry, outcome));
         for note in &entry.notes {
             context.note(note);
@@ -187,7 +215,11 @@ async fn cancel(
     let mut pending = queue.entries()?;
     pending.retain(|entry| entry.outcome.is_none() && (is_current(entry) || entry.root == checkout.root));
     let Some(entry) = pending.into_iter().max_by_key(is_current) else {
-        return Err(CliError::new(Exit::NotFound, "NOT_FOUND", "no branch of this worktree is in the merge queue"));
+        return Err(CliError::new(
+            Exit::NotFound,
+            "NOT_FOUND",
+            "no branch of this worktree is in the merge queue",
+        ));
     };
 
     queue.request_cancel(&entry.branch)?;

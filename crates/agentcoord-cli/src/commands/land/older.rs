@@ -21,7 +21,9 @@ pub(super) async fn finish_older_landing(
     is_cancelled: bool,
     deadline: Option<Instant>,
 ) -> Result<Option<View>, CliError> {
-    let Some((branch, process)) = Queue::find_older_landing(checkout) else { return Ok(None) };
+    let Some((branch, process)) = Queue::find_older_landing(checkout) else {
+        return Ok(None);
+    };
     let onto = Target::find(&checkout.git, settings.value(LAND_ONTO), Delivery::Local)?.branch;
 
     if is_cancelled {
@@ -35,6 +37,8 @@ pub(super) async fn finish_older_landing(
     }
 
     // A cancelled landing leaves no entry.
-    let has_outcome = Queue::open(checkout, Some(&onto))?.find(&branch)?.is_some_and(|entry| entry.outcome.is_some());
+    let has_outcome = Queue::open(checkout, Some(&onto))?
+        .find(&branch)?
+        .is_some_and(|entry| entry.outcome.is_some());
     Ok((is_cancelled && !has_outcome).then(|| View::cancelled_on_request(branch, onto)))
 }

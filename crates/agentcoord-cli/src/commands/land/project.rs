@@ -22,7 +22,10 @@ impl Project for ConfiguredProject<'_> {
     fn recipe_for(&self, tree: &TreeId) -> Option<Recipe> {
         let committed = read_committed_settings(self.settings, self.checkout, tree.as_str());
         let recipe = committed.and_then(|committed| self.settings.recipe(committed.as_ref()));
-        recipe.inspect_err(|error| tracing::warn!("{}", error.message)).ok().flatten()
+        recipe
+            .inspect_err(|error| tracing::warn!("{}", error.message))
+            .ok()
+            .flatten()
     }
 
     fn lock_variables(&self, lock: &FileLock) -> Vec<(String, String)> {
@@ -48,5 +51,7 @@ pub(super) fn batch_key(settings: &Settings, checkout: &Checkout) -> Result<Stri
     let lists = [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP].map(|key| settings.list(key));
     let signing = checkout.git.signing_settings()?;
 
-    Ok(agentcoord::core::op::sha256(format!("{values:?} {lists:?} {signing:?}").as_bytes()))
+    Ok(agentcoord::core::op::sha256(
+        format!("{values:?} {lists:?} {signing:?}").as_bytes(),
+    ))
 }

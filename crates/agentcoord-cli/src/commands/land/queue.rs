@@ -53,7 +53,10 @@ impl Landing {
             return Ok(None);
         }
 
-        let checking = queue.position(&entry)?.checking.filter(|(branches, _)| branches.contains(&entry.branch));
+        let checking = queue
+            .position(&entry)?
+            .checking
+            .filter(|(branches, _)| branches.contains(&entry.branch));
         Ok(Some(Self {
             checked_for: checking.map(|(_, elapsed)| elapsed.as_secs()),
             interrupted: state == State::Waits && !is_active,
@@ -73,23 +76,40 @@ impl Landing {
             (State::Waits, Some(seconds)) => format!("checked for {}", duration::short(seconds * 1_000)),
             (State::Waits, None) => "waits".to_owned(),
         };
-        let agent = self.agent.as_ref().map(|agent| format!("{agent}, ")).unwrap_or_default();
+        let agent = self
+            .agent
+            .as_ref()
+            .map(|agent| format!("{agent}, "))
+            .unwrap_or_default();
         format!("{} ({agent}{state})", line(&self.branch))
     }
 }
 
 /// Lists the branches in the queue in order, followed by those that couldn't land.
 pub(crate) fn landings(context: &Context, agents: &[Agent]) -> Vec<Landing> {
-    let is_locked = agents.iter().flat_map(|agent| &agent.locks).any(|path| path.as_str().starts_with("@land/"));
-    let mut landings = if is_locked || has_been_used(context) { read(context) } else { Vec::new() };
+    let is_locked = agents
+        .iter()
+        .flat_map(|agent| &agent.locks)
+        .any(|path| path.as_str().starts_with("@land/"));
+    let mut landings = if is_locked || has_been_used(context) {
+        read(context)
+    } else {
+        Vec::new()
+    };
     landings.sort_by_key(|landing| landing.state != State::Waits || landing.interrupted);
     landings
 }
 
 /// Returns an agent's first such branch.
 pub(crate) fn own(context: &Context, agent: &str) -> Option<Landing> {
-    let landings = if has_been_used(context) { read(context) } else { Vec::new() };
-    landings.into_iter().find(|landing| landing.agent.as_deref() == Some(agent))
+    let landings = if has_been_used(context) {
+        read(context)
+    } else {
+        Vec::new()
+    };
+    landings
+        .into_iter()
+        .find(|landing| landing.agent.as_deref() == Some(agent))
 }
 
 /// Most repositories have no queue, and then there's no need to start git.
@@ -99,11 +119,17 @@ fn has_been_used(context: &Context) -> bool {
 
 /// A problem with the queue is only a note, because the rest of the status is still useful.
 fn read(context: &Context) -> Vec<Landing> {
-    let Ok(checkout) = Checkout::discover(&context.settings().cwd) else { return Vec::new() };
+    let Ok(checkout) = Checkout::discover(&context.settings().cwd) else {
+        return Vec::new();
+    };
 
     let read = || -> Result<Vec<Landing>, CliError> {
         let queue = Queue::open(&checkout, context.settings().value(LAND_ONTO))?;
-        queue.entries()?.into_iter().filter_map(|entry| Landing::new(&queue, entry).transpose()).collect()
+        queue
+            .entries()?
+            .into_iter()
+            .filter_map(|entry| Landing::new(&queue, entry).transpose())
+            .collect()
     };
     read().unwrap_or_else(|error| {
         context.note(&format!("the merge queue can't be shown: {}", error.message));

@@ -72,7 +72,9 @@ pub(super) async fn submit(
         return Ok(Submitted::Queued(entry));
     }
 
-    let time_left = deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(Instant::now()));
+    let time_left = deadline.map_or(Duration::MAX, |deadline| {
+        deadline.saturating_duration_since(Instant::now())
+    });
     let request = Request {
         options,
         onto: settings.value(LAND_ONTO),
@@ -83,7 +85,11 @@ pub(super) async fn submit(
     let onto = target.branch.clone();
 
     // Don't make the agent resolve conflicts only to learn that there's no check.
-    require_recipe(settings, checkout, read_committed_settings(settings, checkout, &branch_ref(&onto))?.as_ref())?;
+    require_recipe(
+        settings,
+        checkout,
+        read_committed_settings(settings, checkout, &branch_ref(&onto))?.as_ref(),
+    )?;
 
     let interrupt = Interrupt::after(settings.span(LAND_TIMEOUT));
     let entry = match (prepare(checkout, queue, request, &interrupt), earlier) {
@@ -93,8 +99,10 @@ pub(super) async fn submit(
         (Err(error @ (LandError::Uncommitted(_) | LandError::DetachedHead)), Some(earlier))
             if target.contains(git, &git.resolve("HEAD")?)? =>
         {
-            context
-                .note(&format!("this is about {}; the current branch wasn't queued, because {error}", earlier.branch));
+            context.note(&format!(
+                "this is about {}; the current branch wasn't queued, because {error}",
+                earlier.branch
+            ));
             return Ok(Submitted::Queued(earlier));
         }
         (Err(error), _) => return Err(error.into()),
@@ -108,8 +116,10 @@ pub(super) async fn submit(
         (Ok(Prepared::Ready(entry, tree)), _) => {
             let committed = read_committed_settings(settings, checkout, tree.as_str())?;
             require_recipe(settings, checkout, committed.as_ref())?;
-            for key in
-                committed.iter().flat_map(|committed| committed.unapproved()).filter(|key| !settings.is_overridden(key))
+            for key in committed
+                .iter()
+                .flat_map(|committed| committed.unapproved())
+                .filter(|key| !settings.is_overridden(key))
             {
                 context.note(&format!(
                     "the `{key}` in the tree that lands isn't approved, so the working copy's settings apply; a person can \
@@ -132,7 +142,10 @@ fn apply_late_options(queue: &Queue, entry: &Entry, options: Options) -> Result<
         ("--pr", options.uses_pull_request && !entry.options.uses_pull_request),
     ];
     if let Some((flag, _)) = flags.into_iter().find(|(_, is_new)| *is_new) {
-        let message = format!("{} is already in the merge queue without {flag}, and will land that way", entry.branch);
+        let message = format!(
+            "{} is already in the merge queue without {flag}, and will land that way",
+            entry.branch
+        );
         let again = format!("agentcoord land --cancel && agentcoord land {flag}");
         return Err(CliError::new(Exit::Refused, "REFUSED", message).next("to change that", again));
     }
@@ -150,11 +163,13 @@ fn is_pending(checkout: &Checkout, queue: &Queue, entry: &Entry) -> Result<bool,
     }
 
     // The worker may have finished since the entry was read.
-    Ok(match queue.find(&entry.branch)?.as_ref().and_then(Entry::unreported_outcome) {
-        Some(Outcome::Landed { commit, .. }) => entry.target.contains(&checkout.git, commit)?,
-        Some(Outcome::Cancelled) | None => false,
-        Some(_) => true,
-    })
+    Ok(
+        match queue.find(&entry.branch)?.as_ref().and_then(Entry::unreported_outcome) {
+            Some(Outcome::Landed { commit, .. }) => entry.target.contains(&checkout.git, commit)?,
+            Some(Outcome::Cancelled) | None => false,
+            Some(_) => true,
+        },
+    )
 }
 
 /// Adds what the library doesn't know: who is landing, with which settings, and for which task.
@@ -185,12 +200,19 @@ async fn find_only_task(
     caller: &Caller,
     branch: &str,
 ) -> Result<Option<String>, CliError> {
-    let queued = queue.entries()?.into_iter().filter(|entry| entry.branch != branch && !entry.is_reported);
+    let queued = queue
+        .entries()?
+        .into_iter()
+        .filter(|entry| entry.branch != branch && !entry.is_reported);
     let taken: Vec<String> = queued.filter_map(|entry| entry.options.task).collect();
 
     let mut tasks = context.store().await?.tasks().of_session(&caller.session).await?;
     tasks.retain(|task| !taken.iter().any(|prefix| task.key.starts_with(prefix)));
-    Ok(if let [task] = tasks.as_slice() { Some(task.key.clone()) } else { None })
+    Ok(if let [task] = tasks.as_slice() {
+        Some(task.key.clone())
+    } else {
+        None
+    })
 }
 
 /// Starts an entry's worker. When this returns, the worker either holds its lock or has exited.
@@ -206,15 +228,26 @@ pub(super) async fn start_worker(
 
     let start = || -> std::io::Result<()> {
         let mut command = Command::new(std::env::current_exe()?);
-        command.args([&verbosity, "land-worker", "--", &entry.branch]).current_dir(&checkout.root);
-        command.envs(variables).envs(entry.agent.as_ref().map(|agent| ("AGENTCOORD_AGENT", agent)));
+        command
+            .args([&verbosity, "land-worker", "--", &entry.branch])
+            .current_dir(&checkout.root);
+        command
+            .envs(variables)
+            .envs(entry.agent.as_ref().map(|agent| ("AGENTCOORD_AGENT", agent)));
 
         // It must not lead a process group, or it couldn't leave the terminal's session.
         let log = std::fs::File::create(queue.worker_log(&entry.branch))?;
-        let worker = in_background(&mut command).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn()?;
+        let worker = in_background(&mut command)
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(log)
+            .spawn()?;
 
         // It writes one line once it has the lock.
-        worker.stdout.map_or(Ok(0), |mut stdout| stdout.read(&mut [0])).map(drop)
+        worker
+            .stdout
+            .map_or(Ok(0), |mut stdout| stdout.read(&mut [0]))
+            .map(drop)
     };
     start().map_err(|cause| CliError::internal("could not start the landing's worker", cause))
 }

@@ -110,20 +110,35 @@ impl View {
             is_deleted: file.kind == ConflictKind::Deleted,
             kind: Some(file.kind),
         };
-        let stage = if conflicts.is_merge { ConflictStage::Merge } else { ConflictStage::Rebase };
-        let status = Status::Conflict { files: conflicts.files.into_iter().map(describe).collect(), stage };
+        let stage = if conflicts.is_merge {
+            ConflictStage::Merge
+        } else {
+            ConflictStage::Rebase
+        };
+        let status = Status::Conflict {
+            files: conflicts.files.into_iter().map(describe).collect(),
+            stage,
+        };
         Self::new(branch, onto, status, conflicts.auto_merged)
     }
 
     pub(super) fn waiting(branch: String, onto: String, position: Position) -> Self {
-        let running =
-            position.checking.as_ref().and_then(|(all, elapsed)| Some((all.last()?.clone(), elapsed.as_secs())));
-        let status = Status::UnderWay { ahead: position.ahead.clone(), running, position };
+        let running = position
+            .checking
+            .as_ref()
+            .and_then(|(all, elapsed)| Some((all.last()?.clone(), elapsed.as_secs())));
+        let status = Status::UnderWay {
+            ahead: position.ahead.clone(),
+            running,
+            position,
+        };
         Self::new(branch, onto, status, Vec::new())
     }
 
     pub(super) fn cancelled_on_request(branch: String, onto: String) -> Self {
-        let status = Status::Cancelled { was_requested_here: true };
+        let status = Status::Cancelled {
+            was_requested_here: true,
+        };
         Self::new(branch, onto, status, Vec::new())
     }
 
@@ -139,14 +154,31 @@ impl View {
         let status = match outcome {
             Outcome::Landed { commit, seconds } => {
                 let commit = checkout.git.abbreviate(&commit)?;
-                Status::Landed { commit, commits: entry.commits as u64, seconds, check: entry.check, done, next: None }
+                Status::Landed {
+                    commit,
+                    commits: entry.commits as u64,
+                    seconds,
+                    check: entry.check,
+                    done,
+                    next: None,
+                }
             }
             Outcome::NothingToLand => Status::Nothing,
-            Outcome::Cancelled => Status::Cancelled { was_requested_here: false },
+            Outcome::Cancelled => Status::Cancelled {
+                was_requested_here: false,
+            },
             Outcome::Conflict(paths) => {
-                let describe = |path| ConflictedFile { path, change: String::new(), is_deleted: false, kind: None };
+                let describe = |path| ConflictedFile {
+                    path,
+                    change: String::new(),
+                    is_deleted: false,
+                    kind: None,
+                };
                 let files = paths.iter().map(ToString::to_string).map(describe).collect();
-                Status::Conflict { files, stage: ConflictStage::NotStarted }
+                Status::Conflict {
+                    files,
+                    stage: ConflictStage::NotStarted,
+                }
             }
             Outcome::CheckFailed(failure) => {
                 notes.extend(failure.notes);
@@ -165,7 +197,10 @@ impl View {
                 }
             }
             Outcome::Rewritten => {
-                let message = format!("{} was amended or rebased while it waited; nothing has landed", entry.branch);
+                let message = format!(
+                    "{} was amended or rebased while it waited; nothing has landed",
+                    entry.branch
+                );
                 let retry = format!("git switch {} && agentcoord land", shell(&entry.branch));
                 return Err(CliError::new(Exit::Refused, "REFUSED", message).next("to land the new version", retry));
             }
@@ -177,7 +212,10 @@ impl View {
                     .fold(failure, |failure, (purpose, command)| failure.next(purpose, command)));
             }
         };
-        Ok(Self { notes, ..Self::new(entry.branch, entry.target.branch, status, entry.auto_merged) })
+        Ok(Self {
+            notes,
+            ..Self::new(entry.branch, entry.target.branch, status, entry.auto_merged)
+        })
     }
 
     pub(super) fn branch(&self) -> &str {
@@ -204,11 +242,23 @@ impl View {
         auto_merged.sort_by(|one, other| one.path.cmp(&other.path));
 
         let kept = auto_merged.iter().map(|file| file.path.clone()).collect();
-        Self { branch, onto, status, kept, auto_merged, notes: Vec::new() }
+        Self {
+            branch,
+            onto,
+            status,
+            kept,
+            auto_merged,
+            notes: Vec::new(),
+        }
     }
 
     fn show_auto_merged(&self, page: &mut Page) {
-        for MergedFile { path, lines, omitted_lines } in &self.auto_merged {
+        for MergedFile {
+            path,
+            lines,
+            omitted_lines,
+        } in &self.auto_merged
+        {
             page.line(format!("  Auto-merged {}, keeping both additions:", line(path)));
             for text in lines {
                 page.line(format!("    {}", block(text)));
@@ -221,22 +271,35 @@ impl View {
 
     fn show_conflict(&self, files: &[ConflictedFile], stage: ConflictStage, page: &mut Page) {
         let Self { branch, onto, .. } = self;
-        page.line(format!("conflict: {onto} has changed the same files. Nothing has landed."));
+        page.line(format!(
+            "conflict: {onto} has changed the same files. Nothing has landed."
+        ));
 
-        let width = files.iter().map(|file| file.path.chars().count()).max().unwrap_or_default();
+        let width = files
+            .iter()
+            .map(|file| file.path.chars().count())
+            .max()
+            .unwrap_or_default();
         for ConflictedFile { path, change, .. } in files {
             page.line(format!("  {:width$}   {}", line(path), line(change)).trim_end());
         }
 
         let (own_side, sides, abort) = match stage {
-            ConflictStage::Rebase => {
-                ("--theirs", format!("HEAD is {onto}, and the other side is yours"), "git rebase --abort")
-            }
-            ConflictStage::Merge => {
-                ("--ours", format!("HEAD is yours, and the other side is {onto}"), "git merge --abort")
-            }
+            ConflictStage::Rebase => (
+                "--theirs",
+                format!("HEAD is {onto}, and the other side is yours"),
+                "git rebase --abort",
+            ),
+            ConflictStage::Merge => (
+                "--ours",
+                format!("HEAD is yours, and the other side is {onto}"),
+                "git merge --abort",
+            ),
             ConflictStage::NotStarted => {
-                return page.line(format!("To resolve it: git switch {} && agentcoord land", shell(branch)));
+                return page.line(format!(
+                    "To resolve it: git switch {} && agentcoord land",
+                    shell(branch)
+                ));
             }
         };
         for ConflictedFile { path, kind, .. } in files {
@@ -260,7 +323,9 @@ impl View {
 
         self.show_auto_merged(page);
         if files.iter().any(|file| file.kind == Some(ConflictKind::Markers)) {
-            page.line(format!("Edit the files so that both changes work, and remove the markers (<<<<<<<). {sides}."));
+            page.line(format!(
+                "Edit the files so that both changes work, and remove the markers (<<<<<<<). {sides}."
+            ));
         }
         page.line("Then run `agentcoord land` again. If you change or add any other file, `git add` it first.");
         page.line(format!("To give up: {abort}"));
@@ -271,16 +336,34 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         let Self { branch, onto, .. } = self;
         match &self.status {
-            Status::Landed { commit, commits, seconds, check, done, next } => {
+            Status::Landed {
+                commit,
+                commits,
+                seconds,
+                check,
+                done,
+                next,
+            } => {
                 let commits = count(*commits, "commit");
-                page.line(format!("landed {branch} on {onto}: {commits}, now {commit}, after {}", in_words(*seconds)));
+                page.line(format!(
+                    "landed {branch} on {onto}: {commits}, now {commit}, after {}",
+                    in_words(*seconds)
+                ));
                 match check {
-                    Some(CheckRun { command, is_cached: true, .. }) => {
+                    Some(CheckRun {
+                        command,
+                        is_cached: true,
+                        ..
+                    }) => {
                         page.line(format!("  `{}` had already passed on this tree", line(command)));
                     }
                     Some(run) => {
                         let setup = if run.ran_setup { ", including setup" } else { "" };
-                        page.line(format!("  `{}` passed in {}{setup}", line(&run.command), in_words(run.seconds)));
+                        page.line(format!(
+                            "  `{}` passed in {}{setup}",
+                            line(&run.command),
+                            in_words(run.seconds)
+                        ));
                     }
                     None => {}
                 }
@@ -288,19 +371,32 @@ impl Render for View {
                 went_on(done.as_ref(), next.as_ref(), page);
             }
             Status::Nothing => {
-                page.line(format!("nothing to land: every change on {branch} has already reached {onto}"));
+                page.line(format!(
+                    "nothing to land: every change on {branch} has already reached {onto}"
+                ));
             }
             Status::UnderWay { position, .. } => {
                 page.line(format!("still under way: {}", describe_position(position, onto)));
                 page.line("To keep waiting: agentcoord land");
             }
             Status::Conflict { files, stage } => self.show_conflict(files, *stage, page),
-            Status::CheckFailed { why, check, onto_commit, output, tail, retry } => {
+            Status::CheckFailed {
+                why,
+                check,
+                onto_commit,
+                output,
+                tail,
+                retry,
+            } => {
                 page.line(format!(
                     "check failed ({why}) with {branch} on top of {onto} {onto_commit}. Nothing has landed."
                 ));
                 if !check.command.is_empty() {
-                    page.line(format!("  `{}` ran for {}", line(&check.command), in_words(check.seconds)));
+                    page.line(format!(
+                        "  `{}` ran for {}",
+                        line(&check.command),
+                        in_words(check.seconds)
+                    ));
                 }
                 for text in tail {
                     page.line(format!("  | {}", block(text)));
@@ -314,13 +410,23 @@ impl Render for View {
     }
 
     fn ids(&self) -> Vec<String> {
-        if let Status::Landed { commit, .. } = &self.status { vec![commit.clone()] } else { Vec::new() }
+        if let Status::Landed { commit, .. } = &self.status {
+            vec![commit.clone()]
+        } else {
+            Vec::new()
+        }
     }
 
     fn exit(&self) -> Exit {
         match &self.status {
-            Status::Landed { .. } | Status::Nothing | Status::Cancelled { was_requested_here: true } => Exit::Done,
-            Status::Cancelled { was_requested_here: false } => Exit::Expired,
+            Status::Landed { .. }
+            | Status::Nothing
+            | Status::Cancelled {
+                was_requested_here: true,
+            } => Exit::Done,
+            Status::Cancelled {
+                was_requested_here: false,
+            } => Exit::Expired,
             Status::UnderWay { .. } => Exit::Nothing,
             Status::Conflict { .. } => Exit::Conflict,
             Status::CheckFailed { .. } => Exit::CheckFailed,
@@ -328,18 +434,30 @@ impl Render for View {
     }
 
     fn taken(&self) -> Option<Taken> {
-        if let Status::Landed { next: Some(next), .. } = &self.status { next.taken() } else { None }
+        if let Status::Landed { next: Some(next), .. } = &self.status {
+            next.taken()
+        } else {
+            None
+        }
     }
 }
 
 pub(super) fn describe_position(position: &Position, onto: &str) -> String {
     let place = match position.ahead.as_slice() {
         [] => format!("first in the merge queue for {onto}."),
-        ahead => format!("number {} in the merge queue for {onto}, behind {}.", ahead.len() + 1, ahead.join(", ")),
+        ahead => format!(
+            "number {} in the merge queue for {onto}, behind {}.",
+            ahead.len() + 1,
+            ahead.join(", ")
+        ),
     };
     match &position.checking {
         Some((branches, elapsed)) => {
-            format!("{place} Checking {} ({}).", branches.join(", "), in_words(elapsed.as_secs()))
+            format!(
+                "{place} Checking {} ({}).",
+                branches.join(", "),
+                in_words(elapsed.as_secs())
+            )
         }
         None if position.is_waiting_for_slot => format!("{place} The check is waiting for a build slot."),
         None => place,

@@ -65,9 +65,17 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     };
 
     let outcome = outcome.unwrap_or_else(|error| {
-        let next = error.next.into_iter().map(|next| (next.purpose, next.command)).collect();
+        let next = error
+            .next
+            .into_iter()
+            .map(|next| (next.purpose, next.command))
+            .collect();
         let message = [&[error.message], &error.notes[..]].concat().join("\n");
-        Outcome::Error(WorkerError { exit: error.exit.code(), message, next })
+        Outcome::Error(WorkerError {
+            exit: error.exit.code(),
+            message,
+            next,
+        })
     });
     queue.finish(&entry.id, outcome, aftermath.completed_task, aftermath.notes)?;
     Ok(Exit::Done)
@@ -91,7 +99,11 @@ async fn land(
     let client = open_session(context).await?;
     let machine = MachineSlots::open(settings, entry.slot_tokens.clone()).await;
 
-    let _loan = Loan::offer(settings, &[context.lock_path(&entry.target.lock_name())?], entry.slot_tokens.clone());
+    let _loan = Loan::offer(
+        settings,
+        &[context.lock_path(&entry.target.lock_name())?],
+        entry.slot_tokens.clone(),
+    );
 
     // The agent may remove its worktree while the branch waits.
     let main = checkout.main_checkout();
@@ -100,7 +112,11 @@ async fn land(
         checkout: stable,
         queue,
         client: &client,
-        project: &ConfiguredProject { settings, checkout: stable, client: &client },
+        project: &ConfiguredProject {
+            settings,
+            checkout: stable,
+            client: &client,
+        },
         scratch: &scratch_settings(settings),
         slots: machine.as_ref().map(|machine| &machine.slots),
         shell: &shell(),
@@ -111,13 +127,18 @@ async fn land(
 
     if let Ok(Outcome::Landed { commit, .. }) = &outcome {
         if let Err(error) = release_locks(context, checkout, &landing, commit).await {
-            aftermath.notes.push(format!("your locks on the files that landed weren't released: {}", error.message));
+            aftermath.notes.push(format!(
+                "your locks on the files that landed weren't released: {}",
+                error.message
+            ));
         }
         // The agent may have named it since the branch was queued.
         if let Some(task) = queue.find(&entry.branch)?.and_then(|entry| entry.options.task) {
             match complete_task(context, &task, commit).await {
                 Ok(key) => aftermath.completed_task = Some(key),
-                Err(error) => aftermath.notes.push(format!("the task was not completed: {}", error.message)),
+                Err(error) => aftermath
+                    .notes
+                    .push(format!("the task was not completed: {}", error.message)),
             }
         }
     }
@@ -160,10 +181,18 @@ fn list_unfinished_files(checkout: &Checkout, tip: &CommitId, landed: &CommitId)
 
     let git = &checkout.git;
     let head = git.resolve("HEAD")?;
-    let mut files = Vec::from_iter(git.status(&["--untracked-files=all"], &[])?.into_iter().map(|entry| entry.path));
+    let mut files = Vec::from_iter(
+        git.status(&["--untracked-files=all"], &[])?
+            .into_iter()
+            .map(|entry| entry.path),
+    );
 
     // The agent may have continued on this branch, or started another one before or after the landing.
-    let start = if git.is_ancestor(tip, &head)? && !git.is_ancestor(landed, &head)? { tip } else { landed };
+    let start = if git.is_ancestor(tip, &head)? && !git.is_ancestor(landed, &head)? {
+        tip
+    } else {
+        landed
+    };
     if let Some(fork) = git.merge_base(start, &head)?.filter(|fork| *fork != head) {
         files.extend(git.changed_paths(fork, &head)?);
     }

@@ -58,12 +58,26 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        self.grant.table(if self.grant.reacquired { "already yours:" } else { "locked" }, page);
+        self.grant.table(
+            if self.grant.reacquired {
+                "already yours:"
+            } else {
+                "locked"
+            },
+            page,
+        );
         if let Some(since) = self.since.filter(|_| self.grant.reacquired) {
-            let why = self.intent.as_ref().map(|why| format!(", \"{why}\"")).unwrap_or_default();
+            let why = self
+                .intent
+                .as_ref()
+                .map(|why| format!(", \"{why}\""))
+                .unwrap_or_default();
             page.toned(
                 Tone::Faint,
-                format!("locked {}{why}; if that was not you, another shell uses the same agent name", ago(since)),
+                format!(
+                    "locked {}{why}; if that was not you, another shell uses the same agent name",
+                    ago(since)
+                ),
             );
         }
         for commit in &self.commits {
@@ -95,20 +109,35 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Invalid paths are refused before an agent is registered.
     let paths = context.lock_paths(&args.paths)?;
-    let mode = if args.shared { LockMode::Shared } else { LockMode::Exclusive };
+    let mode = if args.shared {
+        LockMode::Shared
+    } else {
+        LockMode::Exclusive
+    };
     let (ttl, wait) = (Some(duration::millis(args.ttl)), Some(duration::millis(args.wait)));
-    let mut body = AcquireLock { mode, intent: args.intent, ttl, wait, ..AcquireLock::new(paths) };
+    let mut body = AcquireLock {
+        mode,
+        intent: args.intent,
+        ttl,
+        wait,
+        ..AcquireLock::new(paths)
+    };
     agentcoord::core::op::Verb::validate(&body)?;
     context.may_wait(args.wait);
     let owner = owner::known(context, Unknown::Register).await?;
     body.lane = owner.owner.lane.clone();
     let (began, paths) = (Instant::now(), body.paths.clone());
     let (outcome, conflicts) = ask(context, &owner, body, args.any).await?;
-    let granted =
-        granted(context, &owner.owner.session, outcome, &args.paths).await.map_err(|error| match error.code {
+    let granted = granted(context, &owner.owner.session, outcome, &args.paths)
+        .await
+        .map_err(|error| match error.code {
             "LOCK_HELD" if args.any => {
                 let command = format!("agentcoord locks acquire --any {} --wait 10m", words(&args.paths));
-                CliError { next: Vec::new(), ..error }.next("wait and lock the first free one", command)
+                CliError {
+                    next: Vec::new(),
+                    ..error
+                }
+                .next("wait and lock the first free one", command)
             }
             _ => error,
         })?;
@@ -120,13 +149,25 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let conflicts = blocking(context, conflicts).await;
     if !grant.reacquired {
         let commits = commits(context, &paths, began.elapsed());
-        return Ok(View { grant, since: None, intent: None, commits, conflicts });
+        return Ok(View {
+            grant,
+            since: None,
+            intent: None,
+            commits,
+            conflicts,
+        });
     }
     // Another shell may use the same agent name, so the answer says when and why the files were locked.
     let held = context.store().await?.locks().of_session(&owner.owner.session).await?;
     let lock = held.into_iter().find(|lock| lock.number == grant.number);
     let (since, intent) = lock.map_or((None, None), |lock| (Some(Stamp(lock.since)), lock.record.intent));
-    Ok(View { grant, since, intent, commits: Vec::new(), conflicts })
+    Ok(View {
+        grant,
+        since,
+        intent,
+        commits: Vec::new(),
+        conflicts,
+    })
 }
 
 /// Sends the request, and waits if it must. Also returns what blocks the files that `any` leaves out.
@@ -156,7 +197,11 @@ async fn ask(
     let awaited = awaited(&store, &body.paths, &owner.owner.session).await?;
     let asked_for = body.clone();
     let asked = async {
-        Ok(if any { any::first(connection, &actor, &body).await } else { connection.acquire(&actor, body).await })
+        Ok(if any {
+            any::first(connection, &actor, &body).await
+        } else {
+            connection.acquire(&actor, body).await
+        })
     };
     let outcome = context.interruptible(&awaited, most, asked).await?;
     // With `any`, the first answer ends the wait, and the requests for the other files still stand in their queues.
@@ -167,14 +212,25 @@ async fn ask(
         Acquire::Granted(first) if any => {
             // Files become free together, as the locks of a commit do.
             let (all, taken) = any::free(connection, &actor, &asked_for).await.map_err(explain)?;
-            let Acquire::Granted(all) = all else { return Ok((Acquire::Granted(first), taken)) };
+            let Acquire::Granted(all) = all else {
+                return Ok((Acquire::Granted(first), taken));
+            };
             // The second lock has the first file too. The caller learns only of that one, and could not release the
             // other by its id.
             if all.number != first.number {
-                let body = ReleaseLock { number: first.number, paths: Vec::new() };
+                let body = ReleaseLock {
+                    number: first.number,
+                    paths: Vec::new(),
+                };
                 connection.run(&actor, body).await.map_err(explain)?;
             }
-            Ok((Acquire::Granted(Grant { reacquired: false, ..all }), taken))
+            Ok((
+                Acquire::Granted(Grant {
+                    reacquired: false,
+                    ..all
+                }),
+                taken,
+            ))
         }
         outcome => Ok((outcome, Vec::new())),
     }
@@ -182,8 +238,12 @@ async fn ask(
 
 /// Returns the commits that changed files during a wait, each with these files.
 fn commits(context: &Context, paths: &[LockPath], waited: Duration) -> Vec<String> {
-    let files: Vec<RepoPath> =
-        paths.iter().map(LockPath::as_str).filter(|path| !path.starts_with('@')).map(RepoPath::new).collect();
+    let files: Vec<RepoPath> = paths
+        .iter()
+        .map(LockPath::as_str)
+        .filter(|path| !path.starts_with('@'))
+        .map(RepoPath::new)
+        .collect();
     // Git counts whole seconds, so after a short wait it would name commits from before it.
     if waited < Duration::from_secs(1) || files.is_empty() {
         return Vec::new();
@@ -191,10 +251,20 @@ fn commits(context: &Context, paths: &[LockPath], waited: Duration) -> Vec<Strin
     let since = format!("--since={} seconds ago", waited.as_secs() + 1);
     let words = ["log", "--format=%x00%h %s", "--name-only", "--max-count=10", &since];
     // Without git, or without a commit, there is nothing to tell.
-    let log = Git::at(&context.settings().root).command(words).paths(&files).run().unwrap_or_default();
+    let log = Git::at(&context.settings().root)
+        .command(words)
+        .paths(&files)
+        .run()
+        .unwrap_or_default();
     let describe = |commit: String| {
         let mut lines = commit.lines().filter(|line| !line.is_empty());
-        format!("{} ({})", lines.next().unwrap_or_default(), lines.collect::<Vec<_>>().join(", "))
+        format!(
+            "{} ({})",
+            lines.next().unwrap_or_default(),
+            lines.collect::<Vec<_>>().join(", ")
+        )
     };
-    split_nul(&log).map(|commit| describe(String::from_utf8_lossy(commit).into_owned())).collect()
+    split_nul(&log)
+        .map(|commit| describe(String::from_utf8_lossy(commit).into_owned()))
+        .collect()
 }

@@ -32,10 +32,17 @@ pub(crate) async fn tell(context: &Context, typed: &[String]) -> Result<(), CliE
             let mut said = Vec::new();
             for path in &meant {
                 let lock = context.lock_path(path)?;
-                said.push(format!("{}{}", words(std::slice::from_ref(path)), holder(context, &lock).await?));
+                said.push(format!(
+                    "{}{}",
+                    words(std::slice::from_ref(path)),
+                    holder(context, &lock).await?
+                ));
             }
             let wrong = rest[..number].join(" ");
-            context.note(&format!("there is no file `{wrong}`; did you mean {}?", said.join(" and ")));
+            context.note(&format!(
+                "there is no file `{wrong}`; did you mean {}?",
+                said.join(" and ")
+            ));
         }
         rest = &rest[number..];
     }
@@ -44,20 +51,37 @@ pub(crate) async fn tell(context: &Context, typed: &[String]) -> Result<(), CliE
 
 async fn holder(context: &Context, path: &LockPath) -> Result<String, CliError> {
     let held = context.store().await?.locks().at(path).await?;
-    Ok(held.holders.first().map(|lock| format!(" (locked by {})", lock.record.name)).unwrap_or_default())
+    Ok(held
+        .holders
+        .first()
+        .map(|lock| format!(" (locked by {})", lock.record.name))
+        .unwrap_or_default())
 }
 
 /// Returns the existing files that a word means if it is written in another way.
 fn meant(cwd: &Path, word: &str) -> Vec<String> {
-    let found = |path: &str| Some(path).filter(|path| !path.is_empty()).and_then(|path| in_any_case(cwd, path));
+    let found = |path: &str| {
+        Some(path)
+            .filter(|path| !path.is_empty())
+            .and_then(|path| in_any_case(cwd, path))
+    };
     let plain = word.trim_matches(|c| "`'\"<>()[]“”‘’ ".contains(c)).replace('\\', "/");
     let plain = plain.strip_prefix('@').unwrap_or(&plain);
     // `a.rs:42:7`, `a.rs#L42` and `a.rs(42)` name a line.
     let line = |path: &str| path.split([':', '#', '(']).next().map(ToOwned::to_owned);
     // A diff has `a/` and `b/` before its paths.
-    let in_diff = plain.split_once('/').filter(|(side, _)| ["a", "b"].contains(side) && !cwd.join(side).is_dir());
-    let one = found(plain).or_else(|| found(&line(plain)?)).or_else(|| found(&line(in_diff?.1)?));
-    let several = || plain.split([',', ';']).filter_map(|path| found(&line(path.trim())?)).collect();
+    let in_diff = plain
+        .split_once('/')
+        .filter(|(side, _)| ["a", "b"].contains(side) && !cwd.join(side).is_dir());
+    let one = found(plain)
+        .or_else(|| found(&line(plain)?))
+        .or_else(|| found(&line(in_diff?.1)?));
+    let several = || {
+        plain
+            .split([',', ';'])
+            .filter_map(|path| found(&line(path.trim())?))
+            .collect()
+    };
     one.map_or_else(several, |path| vec![path])
 }
 
@@ -69,10 +93,19 @@ fn in_any_case(cwd: &Path, path: &str) -> Option<String> {
         let name = if below.join(part).symlink_metadata().is_ok() {
             part.to_owned()
         } else {
-            let names = below.read_dir().ok()?.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-            names.into_iter().find(|name| name.to_lowercase() == part.to_lowercase())?
+            let names = below
+                .read_dir()
+                .ok()?
+                .filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+            names
+                .into_iter()
+                .find(|name| name.to_lowercase() == part.to_lowercase())?
         };
-        real = if real.is_empty() { name } else { format!("{real}/{name}") };
+        real = if real.is_empty() {
+            name
+        } else {
+            format!("{real}/{name}")
+        };
     }
     Some(real)
 }
@@ -88,8 +121,15 @@ mod tests {
         for name in ["x.rs", "y.rs"] {
             std::fs::write(dir.path().join("src").join(name), "").expect("a file");
         }
-        let one =
-            ["src/x.rs:42", "src/x.rs:42:7", "src/x.rs#L4-L9", "src/x.rs(4)", "SRC/X.rs", r"src\x.rs", "@src/x.rs"];
+        let one = [
+            "src/x.rs:42",
+            "src/x.rs:42:7",
+            "src/x.rs#L4-L9",
+            "src/x.rs(4)",
+            "SRC/X.rs",
+            r"src\x.rs",
+            "@src/x.rs",
+        ];
         let more = ["`src/x.rs`", "a/src/x.rs", "b/src/x.rs", "src/x.rs,", "“src/x.rs”"];
         for word in one.into_iter().chain(more) {
             assert_eq!(meant(dir.path(), word), ["src/x.rs"], "{word}");

@@ -31,14 +31,21 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        page.list(grid(&self.items).or_line("nothing is locked"), self.total, "agentcoord locks", None);
+        page.list(
+            grid(&self.items).or_line("nothing is locked"),
+            self.total,
+            "agentcoord locks",
+            None,
+        );
     }
 
     items!(|lock| lock.path.clone());
 }
 
 fn grid(items: &[LockView]) -> Grid {
-    let mut grid = Grid::new(["PATH", "HOLDER", "SINCE", "ENDS", "WAITING", "INTENT"]).prose(["INTENT"]).path("PATH");
+    let mut grid = Grid::new(["PATH", "HOLDER", "SINCE", "ENDS", "WAITING", "INTENT"])
+        .prose(["INTENT"])
+        .path("PATH");
     for lock in items {
         let names: Vec<&str> = lock.waiters.iter().map(|w| w.agent.name.as_str()).collect();
         let cells = [
@@ -78,7 +85,10 @@ pub(crate) async fn of(context: &Context, agent: Option<&str>, limit: usize) -> 
         }
     };
     let roles = roles(agents);
-    let mut items: Vec<_> = paths.into_iter().flat_map(|(path, state)| LockView::of(&path, state, &roles)).collect();
+    let mut items: Vec<_> = paths
+        .into_iter()
+        .flat_map(|(path, state)| LockView::of(&path, state, &roles))
+        .collect();
     items.retain(|lock| agent.is_none_or(|name| lock.concerns(name)));
     let total = Total::exactly(items.len());
     items.truncate(limit);

@@ -73,7 +73,11 @@ impl Which {
                 Err(error) => return Err(error.into()),
             }
         }
-        if missing.is_empty() { Ok(outcomes) } else { Err(not_held(context, &missing, done, &treated).await?) }
+        if missing.is_empty() {
+            Ok(outcomes)
+        } else {
+            Err(not_held(context, &missing, done, &treated).await?)
+        }
     }
 
     /// Returns the selected locks, and the paths that the caller does not hold. A path selects the lock of the nearest
@@ -81,11 +85,21 @@ impl Which {
     async fn locks(&self, context: &Context) -> Result<(Vec<Meant>, Vec<LockPath>), CliError> {
         let owner = owner::known(context, Unknown::NotFound).await?;
         if let Some(id) = self.id {
-            return Ok((vec![Meant { actor: owner.actor(), number: Token(id), paths: Vec::new() }], Vec::new()));
+            return Ok((
+                vec![Meant {
+                    actor: owner.actor(),
+                    number: Token(id),
+                    paths: Vec::new(),
+                }],
+                Vec::new(),
+            ));
         }
         let (path_of_owner, held) = owner.locks(&context.store().await?).await?;
-        let meant =
-            |lock: &Lock, paths| Meant { actor: Actor::Session(lock.session.clone()), number: lock.number, paths };
+        let meant = |lock: &Lock, paths| Meant {
+            actor: Actor::Session(lock.session.clone()),
+            number: lock.number,
+            paths,
+        };
         if self.all {
             let own = held.iter().filter(|lock| lock.owner == path_of_owner);
             return Ok((own.map(|lock| meant(lock, lock.paths.clone())).collect(), Vec::new()));
@@ -102,7 +116,10 @@ impl Which {
             // One owner can have a path in several locks. The file is free only without all of them.
             for lock in held.iter().filter(|lock| lock.owner == nearest.owner) {
                 for path in lock.paths.iter().filter(named) {
-                    let paths = &mut locks.entry(lock.number).or_insert_with(|| meant(lock, Vec::new())).paths;
+                    let paths = &mut locks
+                        .entry(lock.number)
+                        .or_insert_with(|| meant(lock, Vec::new()))
+                        .paths;
                     if !paths.contains(path) {
                         paths.push(path.clone());
                     }
@@ -119,7 +136,12 @@ fn as_now(root: &Path, path: &LockPath) -> String {
     let stored = || agentcoord::lock_path(root, root, path.as_str()).ok();
     let stored = if path.as_str().is_ascii() { None } else { stored() };
     // A directory may have been created or removed since then, so a final `/` does not count.
-    stored.as_ref().unwrap_or(path).as_str().trim_end_matches('/').to_owned()
+    stored
+        .as_ref()
+        .unwrap_or(path)
+        .as_str()
+        .trim_end_matches('/')
+        .to_owned()
 }
 
 /// Returns the error for paths that the caller does not hold. It also lists the paths that were `done`.
@@ -132,7 +154,14 @@ async fn not_held(
     let store = context.store().await?;
     let (mut sentences, mut paths) = (Vec::new(), Vec::new());
     for path in missing {
-        let holder = store.locks().at(path).await?.holders.into_iter().next().map(|lock| lock.record.name);
+        let holder = store
+            .locks()
+            .at(path)
+            .await?
+            .holders
+            .into_iter()
+            .next()
+            .map(|lock| lock.record.name);
         sentences.push(match &holder {
             Some(name) => format!("{path} is locked by {name}, not by you"),
             None => format!("{path} is not locked"),
@@ -141,7 +170,9 @@ async fn not_held(
     }
     let error = CliError::new(Exit::Stale, "STALE", sentences.join("; "));
     let notes = treated.iter().map(|path| format!("{done} {path}")).collect();
-    let error = error.details(json!({"noun": "lock", "not_held": paths, done: treated})).notes(notes);
+    let error = error
+        .details(json!({"noun": "lock", "not_held": paths, done: treated}))
+        .notes(notes);
     Ok(error.next("list your locks", "agentcoord locks --mine"))
 }
 
@@ -152,11 +183,20 @@ async fn not_held(
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let connection = context.connection().await?;
     let release = async |meant: &Meant| {
-        let body = ReleaseLock { number: meant.number, paths: meant.paths.clone() };
+        let body = ReleaseLock {
+            number: meant.number,
+            paths: meant.paths.clone(),
+        };
         connection.run(&meant.actor, body).await
     };
     let outcomes = args.which.each(context, "released", release).await?;
-    let released: BTreeSet<_> = outcomes.iter().flat_map(|released| &released.paths).map(ToString::to_string).collect();
-    let answer = Fact::of_each("released", released.into_iter().collect(), |path| format!("released {path}"));
+    let released: BTreeSet<_> = outcomes
+        .iter()
+        .flat_map(|released| &released.paths)
+        .map(ToString::to_string)
+        .collect();
+    let answer = Fact::of_each("released", released.into_iter().collect(), |path| {
+        format!("released {path}")
+    });
     Ok(answer.or_line("nothing to release"))
 }

@@ -48,9 +48,14 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let connection = context.connection().await?;
     let renew = async |meant: &Meant| {
-        let body = RenewLock { number: meant.number, ttl: Some(duration::millis(args.ttl)) };
+        let body = RenewLock {
+            number: meant.number,
+            ttl: Some(duration::millis(args.ttl)),
+        };
         connection.run(&meant.actor, body).await
     };
     let grants = args.which.each(context, "renewed", renew).await?;
-    Ok(View { items: grants.into_iter().map(|grant| GrantView::new(context, grant)).collect() })
+    Ok(View {
+        items: grants.into_iter().map(|grant| GrantView::new(context, grant)).collect(),
+    })
 }

@@ -47,7 +47,10 @@ impl From<RevokedGrant> for Item {
     fn from(grant: RevokedGrant) -> Self {
         Self {
             token: grant.token.0,
-            holder: Holder { id: grant.agent, name: grant.name },
+            holder: Holder {
+                id: grant.agent,
+                name: grant.name,
+            },
             paths: grant.paths.iter().map(ToString::to_string).collect(),
         }
     }
@@ -56,7 +59,12 @@ impl From<RevokedGrant> for Item {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         for item in &self.revoked {
-            page.line(format!("revoked {} from {} (token {})", item.paths.join(", "), item.holder.name, item.token));
+            page.line(format!(
+                "revoked {} from {} (token {})",
+                item.paths.join(", "),
+                item.holder.name,
+                item.token
+            ));
         }
     }
 
@@ -73,12 +81,27 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     fence::people_only(context.settings(), "locks revoke")?;
     let machine = turns::context(context.settings());
     // A slot of the machine is a lock in a store of its own.
-    let context = if args.path.starts_with(SLOTS) { &machine } else { context };
+    let context = if args.path.starts_with(SLOTS) {
+        &machine
+    } else {
+        context
+    };
     let path = context.lock_path(&args.path)?;
     let by = human(args.by.as_deref());
     // The entry is a part of the request, so that no revocation goes without one.
-    let entry = Entry::new(format!("human:{by}"), "revocation", format!("lock on {path}"), &args.reason);
-    let body = RevokeLock { path, reason: args.reason, audit: entry.encode()? };
+    let entry = Entry::new(
+        format!("human:{by}"),
+        "revocation",
+        format!("lock on {path}"),
+        &args.reason,
+    );
+    let body = RevokeLock {
+        path,
+        reason: args.reason,
+        audit: entry.encode()?,
+    };
     let revoked = context.connection().await?.run(&Actor::Human(by), body).await?;
-    Ok(View { revoked: revoked.grants.into_iter().map(Item::from).collect() })
+    Ok(View {
+        revoked: revoked.grants.into_iter().map(Item::from).collect(),
+    })
 }

@@ -64,11 +64,22 @@ impl Args {
     pub(crate) fn of(path: &str, program: &str) -> Self {
         let (paths, command) = (vec![path.to_owned()], vec![program.to_owned()]);
         let on_loss = OnLoss::default();
-        Self { paths, wait: None, conflict_exit_code: 4, shared: false, intent: None, on_loss, command }
+        Self {
+            paths,
+            wait: None,
+            conflict_exit_code: 4,
+            shared: false,
+            intent: None,
+            on_loss,
+            command,
+        }
     }
 
     pub(crate) fn because(self, intent: String) -> Self {
-        Self { intent: Some(intent), ..self }
+        Self {
+            intent: Some(intent),
+            ..self
+        }
     }
 }
 
@@ -78,7 +89,13 @@ impl Args {
 /// `LOCK_HELD` when the files were not free in time; the command is not started then.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     if let Some(name) = turns::named(&args.paths)? {
-        let Args { command, intent, wait, conflict_exit_code, .. } = &args;
+        let Args {
+            command,
+            intent,
+            wait,
+            conflict_exit_code,
+            ..
+        } = &args;
         return turns::run(context, name, command, intent.clone(), *wait, *conflict_exit_code).await;
     }
     let mut command = process::command(&args.command);
@@ -96,9 +113,18 @@ pub(crate) async fn holding<T>(
     work: impl AsyncFnOnce(&mut Held<'_>) -> Result<T, CliError>,
 ) -> Result<T, CliError> {
     let paths = context.lock_paths(&args.paths)?;
-    let mode = if args.shared { LockMode::Shared } else { LockMode::Exclusive };
+    let mode = if args.shared {
+        LockMode::Shared
+    } else {
+        LockMode::Exclusive
+    };
     let (intent, wait) = (args.intent.clone(), args.wait.map(duration::millis));
-    let body = AcquireLock { mode, intent, wait, ..AcquireLock::new(paths) };
+    let body = AcquireLock {
+        mode,
+        intent,
+        wait,
+        ..AcquireLock::new(paths)
+    };
     agentcoord::core::op::Verb::validate(&body)?;
     context.may_wait(args.wait.unwrap_or(Duration::MAX));
     let connection = context.staying().await?;
@@ -158,7 +184,10 @@ pub(crate) fn lock_variables(client: &CoordinationClient, number: Token, token: 
         (FENCE, token.to_string()),
         (FENCE_NAMESPACE, namespace.to_owned()),
     ];
-    variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+    variables
+        .into_iter()
+        .map(|(name, value)| (name.to_owned(), value))
+        .collect()
 }
 
 async fn hold<T>(
@@ -173,25 +202,46 @@ async fn hold<T>(
     // Signals are caught from here on: one between the grant and the command's start still reaches the command.
     let signals = Signals::of_forwarding()?;
     let awaited = awaited(&connection.store().await?, &body.paths, client.session_id()).await?;
-    let loan = turns::Loan::offer(context.settings(), &body.paths, turns::enclosing_tokens(context.settings()));
-    let outcome = context.interruptible(&awaited, args.wait, connection.acquire(&actor, body)).await?;
+    let loan = turns::Loan::offer(
+        context.settings(),
+        &body.paths,
+        turns::enclosing_tokens(context.settings()),
+    );
+    let outcome = context
+        .interruptible(&awaited, args.wait, connection.acquire(&actor, body))
+        .await?;
     drop(loan);
-    let grant =
-        granted(context, client.session_id(), outcome, &args.paths).await.map_err(|error| match error.code {
-            "LOCK_HELD" => CliError { exit: Exit::Code(args.conflict_exit_code), ..error },
+    let grant = granted(context, client.session_id(), outcome, &args.paths)
+        .await
+        .map_err(|error| match error.code {
+            "LOCK_HELD" => CliError {
+                exit: Exit::Code(args.conflict_exit_code),
+                ..error
+            },
             _ => error,
         })?;
-    let mut held = Held { client, grant, on_loss: args.on_loss, signals, told: Standing::Live };
+    let mut held = Held {
+        client,
+        grant,
+        on_loss: args.on_loss,
+        signals,
+        told: Standing::Live,
+    };
     let outcome = work(&mut held).await;
     let Held { grant, told, .. } = held;
-    let body = ReleaseLock { number: grant.number, paths: Vec::new() };
+    let body = ReleaseLock {
+        number: grant.number,
+        paths: Vec::new(),
+    };
     // The end of the session would release the lock, too. This request tells whether the lock was held until now.
     match connection.run(&actor, body).await {
         Ok(_) => {}
         Err(Error::Stale { .. }) if told == Standing::Ended => {}
         Err(Error::Stale { .. }) => tell(&grant, Standing::Ended),
         Err(error) => {
-            output::complain(&format!("warning: the lock was not released ({error}); it ends with its session\n"));
+            output::complain(&format!(
+                "warning: the lock was not released ({error}); it ends with its session\n"
+            ));
         }
     }
     outcome
@@ -212,7 +262,12 @@ async fn loss(client: &CoordinationClient, grant: &Grant, action: OnLoss, told: 
 
 /// Prints what has become of the lock, and what that means.
 fn tell(grant: &Grant, standing: Standing) {
-    let paths = grant.paths.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let paths = grant
+        .paths
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(", ");
     output::complain(&match standing {
         Standing::Live => format!("the store answers again: the lock on {paths} was held all the time\n"),
         Standing::InDoubt => format!(

@@ -31,13 +31,20 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         if self.items.is_empty() {
             let paths: Vec<&str> = self.paths.iter().map(LockPath::as_str).collect();
-            page.line(format!("{} {} free", paths.join(", "), if paths.len() == 1 { "is" } else { "are" }));
+            page.line(format!(
+                "{} {} free",
+                paths.join(", "),
+                if paths.len() == 1 { "is" } else { "are" }
+            ));
         }
         for lock in &self.items {
             page.set_state(lock.standing());
             page.fields([
                 ("path", Some(lock.path.clone())),
-                ("holder", lock.holder.as_ref().map(|who| format!("{} ({})", who.name, who.id))),
+                (
+                    "holder",
+                    lock.holder.as_ref().map(|who| format!("{} ({})", who.name, who.id)),
+                ),
                 ("role", lock.holder.as_ref().and_then(|who| who.role.clone())),
                 ("intent", lock.intent.clone()),
                 ("token", lock.token.map(|token| token.to_string())),
@@ -53,7 +60,10 @@ impl Render for View {
     }
 
     fn ids(&self) -> Vec<String> {
-        self.items.iter().filter_map(|lock| lock.token.map(|token| token.to_string())).collect()
+        self.items
+            .iter()
+            .filter_map(|lock| lock.token.map(|token| token.to_string()))
+            .collect()
     }
 
     fn lines(&self) -> Option<json::Lines> {
@@ -74,6 +84,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     for path in &paths {
         around.extend(store.locks().around(path).await?);
     }
-    let items = around.into_iter().flat_map(|(path, state)| LockView::of(&path, state, &roles)).collect();
+    let items = around
+        .into_iter()
+        .flat_map(|(path, state)| LockView::of(&path, state, &roles))
+        .collect();
     Ok(View { paths, items })
 }

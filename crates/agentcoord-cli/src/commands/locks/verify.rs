@@ -42,5 +42,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         None => "the path is not locked".to_owned(),
     };
     let stale = format!("stale: token {token} no longer protects {path}; {now}");
-    Ok(Fact::of_lines(Vec::new(), data).with_last(Tone::Bad, stale).with_ids(ids).with_exit(Exit::Stale))
+    Ok(Fact::of_lines(Vec::new(), data)
+        .with_last(Tone::Bad, stale)
+        .with_ids(ids)
+        .with_exit(Exit::Stale))
 }

@@ -35,7 +35,11 @@ pub(super) struct Who {
 
 impl Who {
     fn new(id: String, name: String, roles: &Roles) -> Self {
-        Self { role: roles.get(&id).cloned(), id, name }
+        Self {
+            role: roles.get(&id).cloned(),
+            id,
+            name,
+        }
     }
 }
 
@@ -66,7 +70,12 @@ impl WaiterView {
     fn new(waiter: Waiter, roles: &Roles) -> Self {
         let (takes, waiter) = (waiter.takes(), waiter.record);
         let agent = Who::new(waiter.agent, waiter.name, roles);
-        Self { takes, agent, intent: waiter.intent, since: Stamp(waiter.since) }
+        Self {
+            takes,
+            agent,
+            intent: waiter.intent,
+            since: Stamp(waiter.since),
+        }
     }
 }
 
@@ -75,17 +84,27 @@ impl LockView {
     /// entry.
     pub(super) fn of(path: &LockPath, state: PathState, roles: &Roles) -> Vec<Self> {
         let mut waiters: Vec<_> = state.waiters.into_iter().map(|w| WaiterView::new(w, roles)).collect();
-        let mut views: Vec<Self> =
-            state.holders.into_iter().map(|lock| Self::held(path, lock, std::mem::take(&mut waiters), roles)).collect();
+        let mut views: Vec<Self> = state
+            .holders
+            .into_iter()
+            .map(|lock| Self::held(path, lock, std::mem::take(&mut waiters), roles))
+            .collect();
         if views.is_empty() && !waiters.is_empty() {
-            views.push(Self { path: path.to_string(), waiters, ..Self::default() });
+            views.push(Self {
+                path: path.to_string(),
+                waiters,
+                ..Self::default()
+            });
         }
         views
     }
 
     /// Returns whether the agent of this name holds the path or waits for it.
     pub(super) fn concerns(&self, name: &str) -> bool {
-        self.holder.iter().chain(self.waiters.iter().map(|waiter| &waiter.agent)).any(|agent| agent.name == name)
+        self.holder
+            .iter()
+            .chain(self.waiters.iter().map(|waiter| &waiter.agent))
+            .any(|agent| agent.name == name)
     }
 
     /// Returns its state: held, or only waited for.
@@ -94,7 +113,10 @@ impl LockView {
     }
 
     fn held(path: &LockPath, lock: Lock, waiters: Vec<WaiterView>, roles: &Roles) -> Self {
-        let Lock { record: lock, deadline_at } = lock;
+        let Lock {
+            record: lock,
+            deadline_at,
+        } = lock;
         Self {
             path: path.to_string(),
             mode: lock.mode,
@@ -126,12 +148,24 @@ pub(super) async fn awaited(store: &Store, paths: &[LockPath], session: &Id) -> 
     let mut blocked: Vec<(String, Vec<String>)> = Vec::new();
     for path in paths {
         for (held, state) in store.locks().around(path).await? {
-            let ahead = state.waiters.iter().filter(|waiter| waiter.takes() && waiter.session != *session).count();
-            let place = if ahead > 0 { format!(", {ahead} ahead of you") } else { String::new() };
+            let ahead = state
+                .waiters
+                .iter()
+                .filter(|waiter| waiter.takes() && waiter.session != *session)
+                .count();
+            let place = if ahead > 0 {
+                format!(", {ahead} ahead of you")
+            } else {
+                String::new()
+            };
             // The locks of the caller are never in its own way.
             let others = state.holders.iter().filter(|lock| lock.session != *session);
             for lock in others {
-                let why = lock.intent.as_ref().map(|why| format!(": {}", foreign(why))).unwrap_or_default();
+                let why = lock
+                    .intent
+                    .as_ref()
+                    .map(|why| format!(": {}", foreign(why)))
+                    .unwrap_or_default();
                 add(&mut blocked, format!("{}{why}{place}", lock.name), held.to_string());
             }
         }
@@ -176,7 +210,12 @@ impl GrantView {
         let path = |path: &LockPath| {
             let is_file = !path.as_str().starts_with('@');
             let is_new = is_file && context.settings().root.join(path.as_str()).symlink_metadata().is_err();
-            GrantedPath { path: path.to_string(), is_new, mode: grant.mode, deadline }
+            GrantedPath {
+                path: path.to_string(),
+                is_new,
+                mode: grant.mode,
+                deadline,
+            }
         };
         Self {
             number: grant.number,
@@ -233,7 +272,11 @@ impl ConflictView {
 
     /// Returns the path, its holder and the reason.
     pub(super) fn brief(&self) -> String {
-        let why = self.intent.as_ref().map(|why| format!(": {}", foreign(why))).unwrap_or_default();
+        let why = self
+            .intent
+            .as_ref()
+            .map(|why| format!(": {}", foreign(why)))
+            .unwrap_or_default();
         format!("{} ({}{why})", self.path, self.holder.name)
     }
 }
@@ -247,7 +290,10 @@ pub(super) async fn blocking(context: &Context, mut conflicts: Vec<Conflict>) ->
         _ => Vec::new(),
     };
     let roles = roles(agents);
-    conflicts.iter().map(|conflict| ConflictView::new(conflict, &roles)).collect()
+    conflicts
+        .iter()
+        .map(|conflict| ConflictView::new(conflict, &roles))
+        .collect()
 }
 
 /// Returns the grant of a session, or the error that names what blocks it. `paths` are the user's own words, so that
@@ -263,15 +309,27 @@ pub(super) async fn granted(
         Acquire::Granted(grant) => Ok(grant),
         Acquire::Contended { conflicts } => {
             let store = context.store().await?;
-            let caller = store.session(session).await?.map(|session| session.agent).unwrap_or_default();
-            Err(contended(&conflicts, &caller, paths, &roles(store.agents().list(false).await?)))
+            let caller = store
+                .session(session)
+                .await?
+                .map(|session| session.agent)
+                .unwrap_or_default();
+            Err(contended(
+                &conflicts,
+                &caller,
+                paths,
+                &roles(store.agents().list(false).await?),
+            ))
         }
         Acquire::Deadlock { cycle } => Err(deadlock(&cycle, paths)),
         Acquire::Queued { .. } | Acquire::Lapsed { .. } | Acquire::Free => {
             let message = format!("timed out waiting for {}", paths.join(", "));
             let error = CliError::new(Exit::Held, "LOCK_HELD", message).retryable();
             let details = json!({"conflicts": [], "paths": paths});
-            Err(error.details(details).next("show the holder", show(paths)).next("wait longer", queue(paths)))
+            Err(error
+                .details(details)
+                .next("show the holder", show(paths))
+                .next("wait longer", queue(paths)))
         }
     }
 }
@@ -287,11 +345,17 @@ fn deadlock(cycle: &[Waits], paths: &[String]) -> CliError {
 
 fn contended(conflicts: &[Conflict], caller: &str, paths: &[String], roles: &Roles) -> CliError {
     let lines: Vec<String> = conflicts.iter().map(|conflict| sentence(conflict, caller)).collect();
-    let details: Vec<_> = conflicts.iter().map(|conflict| ConflictView::new(conflict, roles)).collect();
+    let details: Vec<_> = conflicts
+        .iter()
+        .map(|conflict| ConflictView::new(conflict, roles))
+        .collect();
     CliError::new(Exit::Held, "LOCK_HELD", lines.join("; "))
         .retryable()
         .details(json!({"conflicts": details}))
-        .next("wait until it is free", format!("agentcoord locks wait {} --wait 10m", words(paths)))
+        .next(
+            "wait until it is free",
+            format!("agentcoord locks wait {} --wait 10m", words(paths)),
+        )
         .next("wait and lock it", queue(paths))
 }
 
@@ -299,13 +363,24 @@ fn contended(conflicts: &[Conflict], caller: &str, paths: &[String], roles: &Rol
 fn sentence(conflict: &Conflict, caller: &str) -> String {
     let Conflict { path, name, agent, .. } = conflict;
     // Its own name would not tell the agent why it has to wait.
-    let name = if agent == caller { format!("another command of {name}") } else { name.clone() };
-    let intent = conflict.intent.as_ref().map(|why| format!(", \"{why}\"")).unwrap_or_default();
+    let name = if agent == caller {
+        format!("another command of {name}")
+    } else {
+        name.clone()
+    };
+    let intent = conflict
+        .intent
+        .as_ref()
+        .map(|why| format!(", \"{why}\""))
+        .unwrap_or_default();
     let since = ago(Stamp(conflict.since));
     if conflict.waiting {
         return format!("{name} ({agent}{intent}) is ahead in the queue for {path}, queued {since}");
     }
-    let until = conflict.deadline_at.map(|at| format!(", expires {}", Stamp(at).ahead())).unwrap_or_default();
+    let until = conflict
+        .deadline_at
+        .map(|at| format!(", expires {}", Stamp(at).ahead()))
+        .unwrap_or_default();
     format!("{path} is locked by {name} ({agent}{intent}), taken {since}{until}")
 }
 

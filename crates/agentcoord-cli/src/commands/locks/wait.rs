@@ -51,7 +51,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         }
     }
     // Another agent may lock them at any time.
-    Ok(Fact::of_each("free", paths.iter().map(ToString::to_string).collect(), |path| format!("{path} is free")))
+    Ok(Fact::of_each(
+        "free",
+        paths.iter().map(ToString::to_string).collect(),
+        |path| format!("{path} is free"),
+    ))
 }
 
 /// Returns whether no lock and no earlier request is in the way.
@@ -59,7 +63,10 @@ async fn is_free(context: &Context, paths: &[LockPath]) -> Result<bool, CliError
     let store = context.store().await?;
     for path in paths {
         let around = store.locks().around(path).await?;
-        if around.iter().any(|(_, state)| !state.holders.is_empty() || state.waiters.iter().any(|w| w.takes())) {
+        if around
+            .iter()
+            .any(|(_, state)| !state.holders.is_empty() || state.waiters.iter().any(|w| w.takes()))
+        {
             return Ok(false);
         }
     }
@@ -69,7 +76,9 @@ async fn is_free(context: &Context, paths: &[LockPath]) -> Result<bool, CliError
 /// Waits as an anonymous agent, which ends with this process.
 async fn alone(context: &Context, body: WaitLock, words: &[String]) -> Result<(), CliError> {
     let connection = context.staying().await?;
-    let session = CoordinationClient::session("locks wait").role("command").dir(&context.settings().cwd);
+    let session = CoordinationClient::session("locks wait")
+        .role("command")
+        .dir(&context.settings().cwd);
     let client = session.on(connection.clone()).await?;
     let outcome = wait(context, client.session_id(), body, words).await;
     close(&client, "it expires by itself").await;

@@ -28,18 +28,34 @@ pub(super) fn read(context: &Context, paths: &[LockPath], since: Stamp, limit: u
     let after = format!("--since={}Z", since.rfc3339().get(..19).unwrap_or_default());
     let most = format!("--max-count={limit}");
     // Names that git knows as files: what begins with `@` is none.
-    let files: Vec<RepoPath> =
-        paths.iter().map(LockPath::as_str).filter(|path| !path.starts_with('@')).map(RepoPath::new).collect();
+    let files: Vec<RepoPath> = paths
+        .iter()
+        .map(LockPath::as_str)
+        .filter(|path| !path.starts_with('@'))
+        .map(RepoPath::new)
+        .collect();
     // Without any path, git would list all commits.
     if files.is_empty() {
         return Ok(Vec::new());
     }
     let lines = git.command(["log", &most, &after, &form]).paths(&files).run()?;
     let entry = |line: &str| {
-        let [commit, at, author, agent, subject] = line.split('\u{1f}').collect::<Vec<_>>()[..] else { return None };
-        let by = if agent.is_empty() { author.to_owned() } else { format!("agent:{agent}") };
+        let [commit, at, author, agent, subject] = line.split('\u{1f}').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let by = if agent.is_empty() {
+            author.to_owned()
+        } else {
+            format!("agent:{agent}")
+        };
         let at = Stamp(at.parse::<u64>().ok()?.saturating_mul(1_000));
-        Some(Entry { at, by, what: subject.to_owned(), paths: Vec::new(), commit: Some(commit.to_owned()) })
+        Some(Entry {
+            at,
+            by,
+            what: subject.to_owned(),
+            paths: Vec::new(),
+            commit: Some(commit.to_owned()),
+        })
     };
     Ok(String::from_utf8_lossy(&lines).lines().filter_map(entry).collect())
 }

@@ -19,7 +19,10 @@ pub(super) struct Entry {
 
 impl Entry {
     pub(super) fn who(&self) -> &str {
-        let name = self.by.strip_prefix("agent:").or_else(|| self.by.strip_prefix("human:"));
+        let name = self
+            .by
+            .strip_prefix("agent:")
+            .or_else(|| self.by.strip_prefix("human:"));
         name.unwrap_or(&self.by)
     }
 }

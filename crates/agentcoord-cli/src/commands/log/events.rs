@@ -28,11 +28,15 @@ pub(super) async fn read(
     let (mut found, mut end): (Vec<Entry>, _) = (Vec::new(), store.state().await?.csn.0);
     while end > 0 && found.len() < limit {
         let begin = end.saturating_sub(PAGE);
-        let mut events = store.events(Csn(begin), usize::try_from(PAGE).unwrap_or(usize::MAX)).await?;
+        let mut events = store
+            .events(Csn(begin), usize::try_from(PAGE).unwrap_or(usize::MAX))
+            .await?;
         // The last page begins at 0 and can reach into the page before it.
         events.retain(|event| event.csn.0 <= end);
         // The log keeps only the last events.
-        let Some(first) = events.first().map(|event| event.at) else { break };
+        let Some(first) = events.first().map(|event| event.at) else {
+            break;
+        };
         let mut page = Vec::new();
         for event in events.into_iter().filter(|event| event.at >= since.0) {
             if !paths.is_empty() {
@@ -42,7 +46,13 @@ pub(super) async fn read(
                 let name = by.split_once(':').map_or(by.as_str(), |(_, name)| name);
                 let rest = what.strip_prefix(&by).or_else(|| what.strip_prefix(name));
                 let what = rest.map_or(what.clone(), |rest| rest.trim_start_matches([':', ' ']).to_owned());
-                page.push(Entry { at: Stamp(event.at), by, what, paths: Vec::new(), commit: None });
+                page.push(Entry {
+                    at: Stamp(event.at),
+                    by,
+                    what,
+                    paths: Vec::new(),
+                    commit: None,
+                });
             }
         }
         found.extend(page.into_iter().rev());
@@ -60,7 +70,10 @@ fn edits(event: &Event, wanted: &[LockPath]) -> Vec<Entry> {
     if !matches!(event.verb.as_str(), "lock/acquire" | "lock/confirm") {
         return Vec::new();
     }
-    let granted = written::<LockRecord>(event).into_iter().map(|(_, lock)| lock).filter(|lock| lock.offer.is_none());
+    let granted = written::<LockRecord>(event)
+        .into_iter()
+        .map(|(_, lock)| lock)
+        .filter(|lock| lock.offer.is_none());
     let entry = |lock: LockRecord| {
         let paths: Vec<String> = lock
             .paths
@@ -69,10 +82,20 @@ fn edits(event: &Event, wanted: &[LockPath]) -> Vec<Entry> {
             .map(ToString::to_string)
             .collect();
         // The hooks of coding agents lock the files of one checkout, at each edit.
-        let verb = if lock.checkout.is_some() { "began to edit" } else { "locked" };
+        let verb = if lock.checkout.is_some() {
+            "began to edit"
+        } else {
+            "locked"
+        };
         let why = lock.intent.map(|why| format!(": {why}")).unwrap_or_default();
         let (at, by, what) = (Stamp(event.at), format!("agent:{}", lock.name), format!("{verb}{why}"));
-        (!paths.is_empty()).then_some(Entry { at, by, what, paths, commit: None })
+        (!paths.is_empty()).then_some(Entry {
+            at,
+            by,
+            what,
+            paths,
+            commit: None,
+        })
     };
     granted.filter_map(entry).collect()
 }

@@ -39,16 +39,31 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let mut grid = Grid::new(["WHEN", "BY", "WHAT", "COMMIT", "FILES"]).prose(["WHAT", "FILES"]).path("FILES");
+        let mut grid = Grid::new(["WHEN", "BY", "WHAT", "COMMIT", "FILES"])
+            .prose(["WHAT", "FILES"])
+            .path("FILES");
         // One file is known from the command.
         let is_one = self.items.windows(2).all(|two| two[0].paths == two[1].paths);
         for entry in &self.items {
             let files = if is_one { String::new() } else { entry.paths.join(", ") };
             let commit = entry.commit.clone().unwrap_or_default();
             let tone = if commit.is_empty() { Tone::Plain } else { Tone::Strong };
-            grid.row(tone, [entry.at.local(), entry.who().to_owned(), entry.what.clone(), commit, files]);
+            grid.row(
+                tone,
+                [
+                    entry.at.local(),
+                    entry.who().to_owned(),
+                    entry.what.clone(),
+                    commit,
+                    files,
+                ],
+            );
         }
-        page.grid(grid.or_line("nothing is known to have happened"), usize::MAX, "agentcoord log");
+        page.grid(
+            grid.or_line("nothing is known to have happened"),
+            usize::MAX,
+            "agentcoord log",
+        );
     }
 
     fn lines(&self) -> Option<json::Lines> {

@@ -23,7 +23,14 @@ struct Vote {
 impl Vote {
     /// Returns the command line. The digest binds the vote to the action that the message shows.
     fn words(&self) -> Vec<String> {
-        let words = [self.command, &self.approval, "--digest", &self.digest, "-m", "with a button on the phone"];
+        let words = [
+            self.command,
+            &self.approval,
+            "--digest",
+            &self.digest,
+            "-m",
+            "with a button on the phone",
+        ];
         words.map(str::to_owned).to_vec()
     }
 }
@@ -41,12 +48,22 @@ pub(super) struct Buttons {
 
 impl Buttons {
     pub(super) fn new(only: Vec<String>, details: bool) -> Self {
-        Self { only, details, votes: HashMap::new(), spent: HashMap::new() }
+        Self {
+            only,
+            details,
+            votes: HashMap::new(),
+            spent: HashMap::new(),
+        }
     }
 
     /// Returns the message about an approval. It offers `Approve` only if it shows the whole action.
     pub(super) async fn message(&mut self, context: &Context, need: &Need) -> Result<Message, CliError> {
-        let detail = context.store().await?.approvals().show(&IdPrefix::parse("id", &need.id)?).await?;
+        let detail = context
+            .store()
+            .await?
+            .approvals()
+            .show(&IdPrefix::parse("id", &need.id)?)
+            .await?;
         let approval = &detail.approval;
         let (mut text, mut hidden) = (approval.description.clone(), Vec::new());
         // The description of a permission prompt quotes the command.
@@ -69,20 +86,32 @@ impl Buttons {
         }
         let [approve, reject] = ["approve", "reject"].map(|command| {
             let code = Id::random().to_string();
-            self.votes.insert(code.clone(), Vote { command, approval: id.clone(), digest: detail.digest() });
+            self.votes.insert(
+                code.clone(),
+                Vote {
+                    command,
+                    approval: id.clone(),
+                    digest: detail.digest(),
+                },
+            );
             code
         });
         let title = format!("{from} asks: {}{}", approval.action_type, repository(context));
         let message = Message::notice(&title, &text, instead).with_buttons(approve, reject);
         let is_offered = self.only.is_empty() || self.only.contains(&approval.action_type);
-        Ok(if hidden.is_empty() && is_offered { message } else { message.without_approval() })
+        Ok(if hidden.is_empty() && is_offered {
+            message
+        } else {
+            message.without_approval()
+        })
     }
 
     /// Forgets the buttons of approvals that no longer wait.
     pub(super) fn keep(&mut self, needs: &[Need]) {
         let waits = |id: &str| needs.iter().any(|need| need.kind == Kind::Approval && need.id == id);
         // Their codes are kept, so that a late press is answered instead of ignored.
-        self.spent.extend(self.votes.extract_if(|_, vote| !waits(&vote.approval)));
+        self.spent
+            .extend(self.votes.extract_if(|_, vote| !waits(&vote.approval)));
     }
 
     /// Casts the vote of a button. Returns a notice when nothing was changed; none for codes of other processes.
@@ -90,7 +119,11 @@ impl Buttons {
         let Some(vote) = self.votes.remove(code) else {
             let late = self.spent.remove(code)?;
             let text = "This approval was decided already, so the button did nothing.";
-            return Some(Message::notice(&format!("{} {}", late.command, late.approval), text, look(&late.approval)));
+            return Some(Message::notice(
+                &format!("{} {}", late.command, late.approval),
+                text,
+                look(&late.approval),
+            ));
         };
         let error = panes::run(context, &vote.words()).await.err()?;
         if error.exit == Exit::Unavailable {

@@ -54,9 +54,18 @@ impl Channel {
         let (answers, codes) = unbounded_channel();
         let url = format!("{server}/{}", topics.answers);
         let (stream, mine) = (format!("{url}/json"), login.clone());
-        start_thread("agentcoord-answers", move || subscribe(&stream, mine.as_deref(), &answers))?;
-        let phones = Phones { topic: topics.messages.clone(), answers: url, login: login.clone() };
-        Ok(Self { messages: sender(server.to_owned(), login, phones)?, codes })
+        start_thread("agentcoord-answers", move || {
+            subscribe(&stream, mine.as_deref(), &answers)
+        })?;
+        let phones = Phones {
+            topic: topics.messages.clone(),
+            answers: url,
+            login: login.clone(),
+        };
+        Ok(Self {
+            messages: sender(server.to_owned(), login, phones)?,
+            codes,
+        })
     }
 
     /// Opens the way to a webhook.
@@ -64,7 +73,10 @@ impl Channel {
     /// # Errors
     /// When a thread cannot be started.
     pub(super) fn webhook(url: &str) -> Result<Self, CliError> {
-        Ok(Self { messages: sender(url.to_owned(), None, Webhook::at(url))?, codes: unbounded_channel().1 })
+        Ok(Self {
+            messages: sender(url.to_owned(), None, Webhook::at(url))?,
+            codes: unbounded_channel().1,
+        })
     }
 
     /// Opens the way to the desktop of this machine.
@@ -76,7 +88,10 @@ impl Channel {
         let (messages, received) = mpsc::channel::<Message>();
         let show = move || received.into_iter().for_each(|message| desktop::show(program, message));
         start_thread("agentcoord-messages", show)?;
-        Ok(Self { messages, codes: unbounded_channel().1 })
+        Ok(Self {
+            messages,
+            codes: unbounded_channel().1,
+        })
     }
 
     /// Sends a message, now or as soon as the server can be reached.
@@ -149,17 +164,25 @@ fn sender(
 
 /// Passes on the messages of a topic, from now on.
 fn subscribe(url: &str, login: Option<&str>, codes: &UnboundedSender<String>) {
-    let config = Agent::config_builder().timeout_connect(Some(REQUEST)).timeout_recv_response(Some(REQUEST));
+    let config = Agent::config_builder()
+        .timeout_connect(Some(REQUEST))
+        .timeout_recv_response(Some(REQUEST));
     let agent = names::agent(config.timeout_per_read(Some(SILENCE)).build());
     // Earlier answers are for the buttons of other processes, and their codes are unknown here.
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    let now = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_secs();
     let mut last = now.to_string();
     loop {
         persist(url, || {
             let response = with_login(agent.get(url), login).query("since", &last).call()?;
             let lines = BufReader::new(response.into_body().into_reader().take(MOST)).lines();
             // An interrupted stream continues with the next request.
-            for answer in lines.map_while(Result::ok).filter_map(|line| serde_json::from_str::<Answer>(&line).ok()) {
+            for answer in lines
+                .map_while(Result::ok)
+                .filter_map(|line| serde_json::from_str::<Answer>(&line).ok())
+            {
                 if answer.event == "message" {
                     last = answer.id;
                     codes.send(answer.message).unwrap_or_default();

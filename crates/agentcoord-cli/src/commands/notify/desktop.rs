@@ -25,11 +25,19 @@ const SCRIPT: [&str; 6] = [
 /// # Errors
 /// `NOT_FOUND` when there is none.
 pub(super) fn program() -> Result<&'static str, CliError> {
-    PROGRAMS.into_iter().find(|program| is_installed(program)).ok_or_else(|| {
-        let error =
-            CliError::new(Exit::NotFound, "NOT_FOUND", "this machine shows no notifications: `notify-send` is missing");
-        error.next("on Debian and Ubuntu", "sudo apt install libnotify-bin").next("on your phone", "agentcoord notify")
-    })
+    PROGRAMS
+        .into_iter()
+        .find(|program| is_installed(program))
+        .ok_or_else(|| {
+            let error = CliError::new(
+                Exit::NotFound,
+                "NOT_FOUND",
+                "this machine shows no notifications: `notify-send` is missing",
+            );
+            error
+                .next("on Debian and Ubuntu", "sudo apt install libnotify-bin")
+                .next("on your phone", "agentcoord notify")
+        })
 }
 
 /// Shows a message. Approvals are decided with a command, which the text names.

@@ -23,12 +23,21 @@ impl Message {
     /// Returns a message without buttons. Foreign text in it shows its invisible characters.
     pub(super) fn notice(title: &str, what: &str, instead: String) -> Self {
         let (title, what) = (text::line(title), text::block(what));
-        Self { title, what, instead, is_complete: true, buttons: Vec::new() }
+        Self {
+            title,
+            what,
+            instead,
+            is_complete: true,
+            buttons: Vec::new(),
+        }
     }
 
     /// Adds the buttons of an approval, with their codes.
     pub(super) fn with_buttons(self, approve: String, reject: String) -> Self {
-        Self { buttons: vec![(APPROVE, approve), ("Reject", reject)], ..self }
+        Self {
+            buttons: vec![(APPROVE, approve), ("Reject", reject)],
+            ..self
+        }
     }
 
     /// Removes the button that approves, and says what to do on the computer instead.
@@ -39,7 +48,11 @@ impl Message {
     }
 
     pub(super) fn text(&self) -> String {
-        if self.is_complete { self.what.clone() } else { format!("{}\n\n{}", self.what, self.instead) }
+        if self.is_complete {
+            self.what.clone()
+        } else {
+            format!("{}\n\n{}", self.what, self.instead)
+        }
     }
 
     /// Returns the message with the beginning of its text.
@@ -84,5 +97,13 @@ pub(super) trait Receiver: Send {
 
 /// Returns the end of each title: a phone may get the messages of several repositories.
 pub(super) fn repository(context: &Context) -> String {
-    format!(" ({})", context.settings().root.file_name().unwrap_or_default().to_string_lossy())
+    format!(
+        " ({})",
+        context
+            .settings()
+            .root
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+    )
 }

@@ -72,7 +72,11 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     fence::people_only(context.settings(), "notify")?;
     let mut signals = Signals::of_ending()?;
-    let others = args.repositories.iter().map(|dir| context_of(context, dir)).collect::<Result<Vec<_>, _>>()?;
+    let others = args
+        .repositories
+        .iter()
+        .map(|dir| context_of(context, dir))
+        .collect::<Result<Vec<_>, _>>()?;
     let mut channel = match &args.webhook {
         _ if args.desktop => Channel::desktop()?,
         Some(url) => Channel::webhook(url)?,
@@ -90,9 +94,17 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         context.staying().await?;
         let buttons = Buttons::new(args.only.clone(), args.details);
         let feed = Feed::open(context).await?;
-        all.push(Repository { context, feed, buttons, details: args.details, told: HashSet::new() });
+        all.push(Repository {
+            context,
+            feed,
+            buttons,
+            details: args.details,
+            told: HashSet::new(),
+        });
     }
-    let attending = std::iter::once(context).chain(&others).map(|context| Box::pin(context.attend()));
+    let attending = std::iter::once(context)
+        .chain(&others)
+        .map(|context| Box::pin(context.attend()));
     let mut attending = select_all(attending);
     loop {
         for repository in &mut all {
@@ -106,7 +118,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         let change = async {
             tokio::time::sleep(PAUSE).await;
             let changes = select_all(all.iter_mut().map(|repository| Box::pin(repository.feed.changed())));
-            tokio::time::timeout(LOOK, changes).await.map_or(Ok(()), |(changed, ..)| changed)
+            tokio::time::timeout(LOOK, changes)
+                .await
+                .map_or(Ok(()), |(changed, ..)| changed)
         };
         tokio::select! {
             changed = change => changed?,
@@ -127,7 +141,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
 fn context_of(context: &Context, dir: &Path) -> Result<Context, CliError> {
     let directory = Some(context.settings().cwd.join(dir));
     // Other flags, such as `--namespace`, mean the workspace in which the command was started.
-    let settings = Settings::resolve(&Global { directory, quiet: context.settings().quiet, ..Global::default() })?;
+    let settings = Settings::resolve(&Global {
+        directory,
+        quiet: context.settings().quiet,
+        ..Global::default()
+    })?;
     Ok(Context::new(settings, context.command_line))
 }
 
@@ -146,7 +164,8 @@ impl Repository<'_> {
         let needs = inbox::read(context).await?;
         self.buttons.keep(&needs);
         // What needs the person again later is a new message.
-        self.told.retain(|(id, kind)| needs.iter().any(|need| need.id == *id && need.kind == *kind));
+        self.told
+            .retain(|(id, kind)| needs.iter().any(|need| need.id == *id && need.kind == *kind));
         for need in needs {
             let known = (need.id.clone(), need.kind);
             if self.told.contains(&known) {
@@ -162,7 +181,10 @@ impl Repository<'_> {
                     let instead = format!("see it all: agentcoord {} {}", kind.shown_by(), need.id);
                     let title = format!("{}: {}{}", need.subject, kind.word(), repository(context));
                     let place = need.place.map(|place| format!("\n{place}")).unwrap_or_default();
-                    let what = kind.summary().filter(|_| !self.details).map_or(need.what, str::to_owned);
+                    let what = kind
+                        .summary()
+                        .filter(|_| !self.details)
+                        .map_or(need.what, str::to_owned);
                     Message::notice(&title, &(what + &place), instead)
                 }
             });

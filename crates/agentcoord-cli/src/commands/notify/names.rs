@@ -21,10 +21,15 @@ impl Resolver for Names {
         if addresses.is_empty() {
             return self.0.resolve(uri, config, timeout);
         }
-        let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
+        let port = uri
+            .port_u16()
+            .unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
         let mut found = self.empty();
         // More do not fit, and one answers.
-        addresses.into_iter().take(16).for_each(|address| found.push(SocketAddr::new(address, port)));
+        addresses
+            .into_iter()
+            .take(16)
+            .for_each(|address| found.push(SocketAddr::new(address, port)));
         Ok(found)
     }
 }

@@ -22,7 +22,11 @@ pub(super) struct Phones {
 
 impl Receiver for Phones {
     fn body(&self, message: &Message) -> Value {
-        let headers = self.login.iter().map(|login| ("Authorization", login)).collect::<HashMap<_, _>>();
+        let headers = self
+            .login
+            .iter()
+            .map(|login| ("Authorization", login))
+            .collect::<HashMap<_, _>>();
         let action = |(label, code): &(&str, String)| json!({"action": "http", "label": label, "url": self.answers, "method": "POST", "headers": headers, "body": code, "clear": true});
         let actions: Vec<Value> = message.buttons.iter().map(action).collect();
         json!({"topic": self.topic, "title": message.title, "message": message.text(), "priority": 4, "actions": actions})

@@ -29,10 +29,16 @@ impl Topics {
             && let Ok(text) = std::fs::read_to_string(&path)
             && let Some((messages, answers)) = text.trim_end().split_once('\n')
         {
-            return Ok(Self { messages: messages.to_owned(), answers: answers.to_owned() });
+            return Ok(Self {
+                messages: messages.to_owned(),
+                answers: answers.to_owned(),
+            });
         }
         let random = || format!("agentcoord-{}", Id::random());
-        let topics = Self { messages: random(), answers: random() };
+        let topics = Self {
+            messages: random(),
+            answers: random(),
+        };
         private::replace(&path, &format!("{}\n{}\n", topics.messages, topics.answers))
             .map_err(|cause| CliError::internal("the topics cannot be stored", cause))?;
         Ok(topics)
@@ -45,7 +51,11 @@ impl Topics {
     pub(super) fn invitation(&self, server: &str) -> Result<String, CliError> {
         let url = format!("{}/{}", without_login(server), self.messages);
         let code = QrCode::new(link(&url)).map_err(|cause| CliError::invalid(format!("--server: {cause}")))?;
-        let code = code.render::<Dense1x2>().dark_color(Dense1x2::Light).light_color(Dense1x2::Dark).build();
+        let code = code
+            .render::<Dense1x2>()
+            .dark_color(Dense1x2::Light)
+            .light_color(Dense1x2::Dark)
+            .build();
         Ok(format!(
             "{code}\nScan this once with an Android phone that has the ntfy app. On an iPhone, subscribe to the topic in the \
              app:\n\n  {url}\n\nThe topic is secret: its messages have the buttons that approve. Stop with Ctrl-C.\n"
@@ -74,6 +84,9 @@ mod tests {
     #[test]
     fn code_opens_the_app_at_the_topic() {
         assert_eq!(link("https://ntfy.sh/agentcoord-1"), "ntfy://ntfy.sh/agentcoord-1");
-        assert_eq!(link("http://10.0.0.7:8080/agentcoord-1"), "ntfy://10.0.0.7:8080/agentcoord-1?secure=false");
+        assert_eq!(
+            link("http://10.0.0.7:8080/agentcoord-1"),
+            "ntfy://10.0.0.7:8080/agentcoord-1?secure=false"
+        );
     }
 }

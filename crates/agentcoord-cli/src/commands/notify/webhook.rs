@@ -44,7 +44,9 @@ impl Receiver for Webhook {
     fn fits(&self, body: &Value) -> bool {
         // Discord refuses longer texts. Slack advises against them, and cuts those that are ten times as long.
         let most = if *self == Self::Discord { 2_000 } else { 4_000 };
-        body["text"].as_str().is_some_and(|text| text.encode_utf16().count() <= most)
+        body["text"]
+            .as_str()
+            .is_some_and(|text| text.encode_utf16().count() <= most)
     }
 }
 

@@ -43,11 +43,15 @@ fn chosen(is_writable: bool, view: &View, deed: &Deed) -> Result<(Action, Vec<St
         return Err(CliError::invalid("this page has no actions"));
     };
     // In any state: the row may have changed since the page was shown, and the command then says what is wrong.
-    let action = actions(opens, None).into_iter().find(|action| action.name == deed.action);
+    let action = actions(opens, None)
+        .into_iter()
+        .find(|action| action.name == deed.action);
     let action = action.ok_or_else(|| CliError::invalid(format!("there is no action `{}`", deed.action)))?;
     // `--digest` takes any number of first digits, and a few of them fit many actions.
     if *opens == "approvals show" && digest.is_none_or(|digest| digest.len() < 16) {
-        return Err(CliError::invalid("a vote needs the digest of the action that was shown"));
+        return Err(CliError::invalid(
+            "a vote needs the digest of the action that was shown",
+        ));
     }
     Ok((action, action.words(row, digest, deed.text.trim())))
 }

@@ -18,15 +18,26 @@ pub(super) fn whole(answer: &dyn Answer) -> Page {
 }
 
 pub(super) fn rows(page: &Page) -> impl Iterator<Item = &Row> {
-    page.parts().iter().flat_map(|part| if let Part::Table(grid, _) = part { grid.rows() } else { &[] })
+    page.parts().iter().flat_map(|part| {
+        if let Part::Table(grid, _) = part {
+            grid.rows()
+        } else {
+            &[]
+        }
+    })
 }
 
 /// Returns the title of a row in full, and everything else about it.
 pub(super) fn titled<'a>(row: &'a str, page: &'a Page) -> (&'a str, Markup) {
-    let [Part::Fields(fields), others @ ..] = page.parts() else { return (row, parts(page.parts())) };
+    let [Part::Fields(fields), others @ ..] = page.parts() else {
+        return (row, parts(page.parts()));
+    };
     let title = fields.iter().find(|(name, _)| TITLES.contains(&name.as_str()));
     let is_new = |field: &&(String, String)| Some(*field) != title && field.1 != row && field.0 != "id";
-    (title.map_or(row, |(_, title)| title), html! { (list(fields.iter().filter(is_new))) (parts(others)) })
+    (
+        title.map_or(row, |(_, title)| title),
+        html! { (list(fields.iter().filter(is_new))) (parts(others)) },
+    )
 }
 
 pub(super) fn parts(parts: &[Part]) -> Markup {
@@ -58,14 +69,20 @@ fn list<'a>(fields: impl Iterator<Item = &'a (String, String)>) -> Markup {
 
 /// Returns a text with the names of agents as people know them. Records write `agent:NAME`.
 fn fact(text: &str) -> String {
-    let words: Vec<&str> = text.split(' ').map(|word| word.strip_prefix("agent:").unwrap_or(word)).collect();
+    let words: Vec<&str> = text
+        .split(' ')
+        .map(|word| word.strip_prefix("agent:").unwrap_or(word))
+        .collect();
     text::line(&words.join(" "))
 }
 
 /// Returns the lines of a diff. Neighbours of one tone share an element.
 fn diff(lines: &str) -> Markup {
     let lines = text::block(lines);
-    let lines: Vec<(Tone, &str)> = lines.split_inclusive('\n').map(|line| (Tone::of_diff(line), line)).collect();
+    let lines: Vec<(Tone, &str)> = lines
+        .split_inclusive('\n')
+        .map(|line| (Tone::of_diff(line), line))
+        .collect();
     html! {
         @for run in lines.chunk_by(|a, b| a.0 == b.0) {
             span class=(html::class(run[0].0)) { @for (_, line) in run { (line) } }

@@ -13,7 +13,11 @@ use flate2::write::GzEncoder;
 
 /// Answers a request, in short if the browser can read that.
 pub(super) async fn compress(request: Request, next: Next) -> Response {
-    let accepted = request.headers().get(ACCEPT_ENCODING).and_then(|all| all.to_str().ok()).unwrap_or_default();
+    let accepted = request
+        .headers()
+        .get(ACCEPT_ENCODING)
+        .and_then(|all| all.to_str().ok())
+        .unwrap_or_default();
     let is_accepted = accepted.split(',').any(|one| one.trim() == "gzip");
     let (mut head, body) = next.run(request).await.into_parts();
     // This server has made the body itself, so its size needs no limit.
@@ -22,7 +26,10 @@ pub(super) async fn compress(request: Request, next: Next) -> Response {
         return Response::from_parts(head, whole.into());
     }
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    let short = encoder.write_all(&whole).and_then(|()| encoder.finish()).unwrap_or_default();
+    let short = encoder
+        .write_all(&whole)
+        .and_then(|()| encoder.finish())
+        .unwrap_or_default();
     head.headers.remove(CONTENT_LENGTH);
     head.headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     Response::from_parts(head, Body::from(short))

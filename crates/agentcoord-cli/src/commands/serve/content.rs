@@ -40,11 +40,20 @@ impl Reader<'_> {
                 let inbox = inbox.as_ref().map_err(Clone::clone)?;
                 self.needs(view, choice, inbox.as_ref()).await
             }
-            View::Pane(pane) => Ok(Content { heading: None, main: self.pane(*pane, choice).await? }),
-            View::Log => Ok(Content { heading: None, main: events(log, choice) }),
+            View::Pane(pane) => Ok(Content {
+                heading: None,
+                main: self.pane(*pane, choice).await?,
+            }),
+            View::Log => Ok(Content {
+                heading: None,
+                main: events(log, choice),
+            }),
             View::Row(opens, row) => {
                 let (title, main) = self.row(opens, row).await?;
-                Ok(Content { heading: Some(title), main })
+                Ok(Content {
+                    heading: Some(title),
+                    main,
+                })
             }
         }
     }
@@ -53,7 +62,11 @@ impl Reader<'_> {
     async fn needs(self, view: &View, choice: &Choice, inbox: &dyn Answer) -> Result<Content, CliError> {
         let page = answer::whole(inbox);
         let all: Vec<&Row> = answer::rows(&page).collect();
-        let opened = match all.iter().filter_map(|row| row.subject.as_ref()).find(|about| about.id == choice.open) {
+        let opened = match all
+            .iter()
+            .filter_map(|row| row.subject.as_ref())
+            .find(|about| about.id == choice.open)
+        {
             Some(about) => match self.row(about.opens, &about.id).await {
                 Ok((_, main)) => main,
                 // It may have ended meanwhile.
@@ -74,7 +87,10 @@ impl Reader<'_> {
             @if !more.is_empty() { (more_of(&View::INBOX, choice, more.len())) }
             @if !is_whole { (self.agents(choice).await?) }
         };
-        Ok(Content { heading: Some(heading), main })
+        Ok(Content {
+            heading: Some(heading),
+            main,
+        })
     }
 
     /// Returns the first agents, with a heading.
@@ -93,7 +109,10 @@ impl Reader<'_> {
 
     async fn pane(self, pane: Pane, choice: &Choice) -> Result<Markup, CliError> {
         match pane.title {
-            "Agents" => self.table(pane, choice, |_, grid, rows| lists::agents(grid, rows, usize::MAX)).await,
+            "Agents" => {
+                self.table(pane, choice, |_, grid, rows| lists::agents(grid, rows, usize::MAX))
+                    .await
+            }
             "Locks" => self.table(pane, choice, |_, _, rows| locks::of(&rows)).await,
             "Tasks" => self.table(pane, choice, lists::tasks).await,
             _ => self.table(pane, choice, |_, grid, rows| table::of(grid, &rows)).await,
@@ -108,7 +127,11 @@ impl Reader<'_> {
         show: impl Fn(&dyn Answer, &Grid, Vec<&Row>) -> Markup,
     ) -> Result<Markup, CliError> {
         let mut words: Vec<String> = pane.command.split(' ').map(str::to_owned).collect();
-        if let Some(limit) = words.iter().position(|word| word == "--limit").filter(|_| !choice.find.is_empty()) {
+        if let Some(limit) = words
+            .iter()
+            .position(|word| word == "--limit")
+            .filter(|_| !choice.find.is_empty())
+        {
             // The search also finds rows beyond the limit of the pane.
             words[limit + 1] = SEARCHED.to_owned();
         }
@@ -133,17 +156,29 @@ impl Reader<'_> {
         let page = answer::whole(details.as_ref());
         let (title, main) = answer::titled(row, &page);
         let digest = panes::digest(details.as_ref());
-        let offered = if self.is_writable { panes::actions(opens, page.state()) } else { Vec::new() };
-        let agents =
-            if offered.iter().any(|action| action.text == Text::Agent) { self.names().await? } else { Vec::new() };
+        let offered = if self.is_writable {
+            panes::actions(opens, page.state())
+        } else {
+            Vec::new()
+        };
+        let agents = if offered.iter().any(|action| action.text == Text::Agent) {
+            self.names().await?
+        } else {
+            Vec::new()
+        };
         let forms = actions::forms((opens, row), title, digest.as_deref(), &offered, &agents);
-        Ok((title.to_owned(), html! { article class=(opens.split(' ').next().unwrap_or_default()) { (main) (forms) } }))
+        Ok((
+            title.to_owned(),
+            html! { article class=(opens.split(' ').next().unwrap_or_default()) { (main) (forms) } },
+        ))
     }
 
     async fn names(self) -> Result<Vec<String>, CliError> {
         let agents = panes::run(self.context, &[PANES[1].command.to_owned()]).await?;
         let page = answer::whole(agents.as_ref());
-        Ok(answer::rows(&page).filter_map(|row| Some(row.subject.as_ref()?.id.clone())).collect())
+        Ok(answer::rows(&page)
+            .filter_map(|row| Some(row.subject.as_ref()?.id.clone()))
+            .collect())
     }
 }
 

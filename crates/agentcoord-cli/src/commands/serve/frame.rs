@@ -23,7 +23,11 @@ pub(super) fn frame(
 ) -> Markup {
     let list = view.list();
     let heading = text::line(content.heading.as_deref().unwrap_or(view.title()));
-    let count = if needs > 0 { format!("({needs}) ") } else { String::new() };
+    let count = if needs > 0 {
+        format!("({needs}) ")
+    } else {
+        String::new()
+    };
     html! {
         div #page data-title={ (count) (if *view == View::Overview { name } else { &heading }) " · AgentCoord" } {
             header {

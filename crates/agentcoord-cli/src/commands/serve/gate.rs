@@ -89,14 +89,21 @@ impl Gate {
             origins,
             cookie: format!("agentcoord-{port}={}", Id::random()),
             bearer: token.map(|token| format!("Bearer {token}")),
-            codes: Mutex::new(Codes { next: Id::random(), used: Vec::new() }),
+            codes: Mutex::new(Codes {
+                next: Id::random(),
+                used: Vec::new(),
+            }),
         })
     }
 
     /// Returns the address that signs in one browser.
     pub(super) fn invitation(&self) -> String {
         // The code is in the fragment, which browsers send to no server, so no proxy has it in its log.
-        format!("{}/#{}", self.origins[0], self.codes.lock().unwrap_or_else(PoisonError::into_inner).next)
+        format!(
+            "{}/#{}",
+            self.origins[0],
+            self.codes.lock().unwrap_or_else(PoisonError::into_inner).next
+        )
     }
 
     /// Returns whether the way to the address of invitations is encrypted, or ends on this machine.
@@ -127,7 +134,12 @@ impl Gate {
 
     /// Returns the refusal of a request, if it breaks a rule.
     fn refuses(&self, request: &Request) -> Option<Response> {
-        let header = |name| request.headers().get(name).map(|value| value.to_str().unwrap_or_default());
+        let header = |name| {
+            request
+                .headers()
+                .get(name)
+                .map(|value| value.to_str().unwrap_or_default())
+        };
         let host = header(HOST).unwrap_or_default();
         if !self.hosts.iter().any(|known| known.eq_ignore_ascii_case(host)) {
             return Some((StatusCode::FORBIDDEN, "this server has another name; see --host\n").into_response());
@@ -150,7 +162,11 @@ impl Gate {
         if !OPEN.contains(&request.uri().path()) && !is_known() {
             return Some((StatusCode::UNAUTHORIZED, frame::sign_in()).into_response());
         }
-        let kind = header(CONTENT_TYPE).unwrap_or_default().split(';').next().unwrap_or_default();
+        let kind = header(CONTENT_TYPE)
+            .unwrap_or_default()
+            .split(';')
+            .next()
+            .unwrap_or_default();
         if request.method() == Method::POST && kind.trim() != "application/json" {
             return Some((StatusCode::UNSUPPORTED_MEDIA_TYPE, "send application/json\n").into_response());
         }

@@ -12,7 +12,9 @@ const HUES: u32 = 12;
 pub(super) fn agent(name: &str) -> Markup {
     // Records write `agent:NAME`. The names of people keep their prefix.
     let name = name.strip_prefix("agent:").unwrap_or(name);
-    let sum = name.bytes().fold(7_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
+    let sum = name
+        .bytes()
+        .fold(7_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
     html! { span class={ "agent h" (sum % HUES) } { (text::line(name)) } }
 }
 

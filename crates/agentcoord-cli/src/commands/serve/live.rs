@@ -70,7 +70,11 @@ pub(super) struct Live<'a> {
 impl<'a> Live<'a> {
     /// Creates the task. `log` has the last events, newest first.
     pub(super) fn new(context: &'a Context, log: watch::Receiver<Vec<String>>, is_writable: bool) -> Self {
-        Self { reader: Reader { context, is_writable }, log, open: Vec::new() }
+        Self {
+            reader: Reader { context, is_writable },
+            log,
+            open: Vec::new(),
+        }
     }
 
     /// Answers questions, and renders the open views again after each change.
@@ -101,11 +105,22 @@ impl<'a> Live<'a> {
                 drop(answer.send(outcome));
             }
             Ask::Measure(answer) => {
-                drop(answer.send(metrics::read(self.reader.context).await.map_err(|error| text::error(&error))));
+                drop(
+                    answer.send(
+                        metrics::read(self.reader.context)
+                            .await
+                            .map_err(|error| text::error(&error)),
+                    ),
+                );
             }
             Ask::Replayed(answer) => {
-                let words =
-                    ["audit", "log", "security", "sign-in to agentcoord serve", "a one-time address was used twice"];
+                let words = [
+                    "audit",
+                    "log",
+                    "security",
+                    "sign-in to agentcoord serve",
+                    "a one-time address was used twice",
+                ];
                 // The refusal does not depend on the entry.
                 drop(panes::run(self.reader.context, &words.map(str::to_owned)).await);
                 answer.send(()).unwrap_or_default();
@@ -114,11 +129,19 @@ impl<'a> Live<'a> {
     }
 
     async fn see(&mut self, view: View, choice: Choice) -> watch::Receiver<Shown> {
-        let known = self.open.iter().position(|open| open.view == view && open.choice == choice);
+        let known = self
+            .open
+            .iter()
+            .position(|open| open.view == view && open.choice == choice);
         let is_fresh = known.is_some_and(|at| !self.open[at].is_idle());
         let at = known.unwrap_or_else(|| {
             let pages = watch::Sender::new(Shown::default());
-            self.open.push(Open { view, choice, pages, asked: Instant::now() });
+            self.open.push(Open {
+                view,
+                choice,
+                pages,
+                asked: Instant::now(),
+            });
             self.open.len() - 1
         });
         self.open[at].asked = Instant::now();
@@ -133,15 +156,31 @@ impl<'a> Live<'a> {
     /// Renders one view, or else all that pages show.
     async fn render(&self, only: Option<usize>) {
         let is_wanted = |(at, open): &(usize, &Open)| only.map_or_else(|| !open.is_idle(), |only| only == *at);
-        let open: Vec<&Open> = self.open.iter().enumerate().filter(is_wanted).map(|(_, open)| open).collect();
+        let open: Vec<&Open> = self
+            .open
+            .iter()
+            .enumerate()
+            .filter(is_wanted)
+            .map(|(_, open)| open)
+            .collect();
         if open.is_empty() {
             return;
         }
         // Read once for all views, because the menu of each has the number of needs.
         let inbox = panes::run(self.reader.context, &[PANES[0].command.to_owned()]).await;
-        let name = self.reader.context.settings().root.file_name().unwrap_or_default().to_string_lossy();
+        let name = self
+            .reader
+            .context
+            .settings()
+            .root
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy();
         let log = self.log.borrow().clone();
-        for Open { view, choice, pages, .. } in open {
+        for Open {
+            view, choice, pages, ..
+        } in open
+        {
             let content = self.reader.read(view, choice, &inbox, &log).await;
             let trouble = match &content {
                 Err(error) => Some(text::error(error)),
@@ -158,7 +197,12 @@ impl<'a> Live<'a> {
             // An equal form wakes no waiting page.
             pages.send_if_modified(|shown| {
                 let is_new = shown.mark != mark;
-                *shown = Shown { html, mark, content, needs };
+                *shown = Shown {
+                    html,
+                    mark,
+                    content,
+                    needs,
+                };
                 is_new
             });
         }

@@ -35,7 +35,13 @@ struct Lock<'a> {
 impl<'a> Lock<'a> {
     fn of(row: &'a Row) -> Self {
         let [path, holder, _, ends, waiting, intent] = [0, 1, 2, 3, 4, 5].map(|i| row.cells[i].as_str());
-        Self { path, holder, ends, waiting, intent }
+        Self {
+            path,
+            holder,
+            ends,
+            waiting,
+            intent,
+        }
     }
 
     fn is_beside(&self, other: &Self) -> bool {
@@ -76,7 +82,11 @@ fn entry(locks: &[Lock<'_>]) -> Markup {
 fn common<'a>(locks: &[Lock<'a>]) -> &'a str {
     let first = locks[0].path;
     // The lock of the directory itself would have no name left.
-    let all_have = |start: &&str| locks.iter().all(|lock| lock.path.starts_with(start) && lock.path != *start);
+    let all_have = |start: &&str| {
+        locks
+            .iter()
+            .all(|lock| lock.path.starts_with(start) && lock.path != *start)
+    };
     let starts = first.match_indices('/').map(|(slash, _)| &first[..=slash]);
     starts.take_while(all_have).last().unwrap_or_default()
 }
@@ -95,11 +105,17 @@ mod tests {
             ["src/b.rs", "ann", "", "search"],
             ["src/c.rs", "zoe", "ann", "keys"],
         ] {
-            grid.row(Tone::Plain, [path, holder, "1m ago", "in 1h", waiting, intent].map(str::to_owned));
+            grid.row(
+                Tone::Plain,
+                [path, holder, "1m ago", "in 1h", waiting, intent].map(str::to_owned),
+            );
         }
         let html = of(&grid.rows().iter().collect::<Vec<_>>()).0;
         assert_eq!(html.matches("<li>").count(), 3, "{html}");
-        assert!(html.contains(">src/a/</span>") && html.contains(">y.rs</a>") && html.contains("2 files"), "{html}");
+        assert!(
+            html.contains(">src/a/</span>") && html.contains(">y.rs</a>") && html.contains("2 files"),
+            "{html}"
+        );
         assert!(html.find("zoe") < html.find("search"), "{html}");
     }
 }

@@ -46,8 +46,10 @@ const WAITING: usize = 64;
 
 /// Where to serve, and what pages may do.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Open the address that it prints: it signs in one browser, and works once. Prometheus reads \
-                        /metrics with the token in AGENTCOORD_SERVE_TOKEN, as `Authorization: Bearer`.")]
+#[command(
+    after_help = "Open the address that it prints: it signs in one browser, and works once. Prometheus reads \
+                        /metrics with the token in AGENTCOORD_SERVE_TOKEN, as `Authorization: Bearer`."
+)]
 pub(crate) struct Args {
     /// Address and port [default: 127.0.0.1:7177, or the next free port]
     #[arg(long, value_name = "ADDR")]
@@ -67,8 +69,12 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     let mut signals = Signals::of_ending()?;
     let wanted = args.address.as_deref();
-    let unusable =
-        |cause| CliError::invalid(format!("--address: {} cannot be used: {cause}", wanted.unwrap_or("127.0.0.1")));
+    let unusable = |cause| {
+        CliError::invalid(format!(
+            "--address: {} cannot be used: {cause}",
+            wanted.unwrap_or("127.0.0.1")
+        ))
+    };
     let listener = listen(wanted).await.map_err(unusable)?;
     let address = listener.local_addr().map_err(unusable)?;
     // The gate knows a request by its `Host`, and here it could not tell which names are those of this machine.
@@ -83,7 +89,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     let is_writable = is_local || args.allow_changes;
     let gate = Gate::new(address, &args.hosts, variable(TOKEN))?;
     if wanted.is_none() && address.port() != PORTS.start {
-        output::complain(&format!("port {} is in use, so this is {}\n", PORTS.start, address.port()));
+        output::complain(&format!(
+            "port {} is in use, so this is {}\n",
+            PORTS.start,
+            address.port()
+        ));
     }
     output::complain(&welcome(&gate, is_writable));
 
@@ -108,14 +118,20 @@ async fn listen(address: Option<&str>) -> io::Result<TcpListener> {
     loop {
         // When all ports of the range are in use, port 0 lets the system choose one.
         let listener = TcpListener::bind(("127.0.0.1", ports.next().unwrap_or(0))).await;
-        if !listener.as_ref().is_err_and(|error| error.kind() == ErrorKind::AddrInUse) {
+        if !listener
+            .as_ref()
+            .is_err_and(|error| error.kind() == ErrorKind::AddrInUse)
+        {
             return listener;
         }
     }
 }
 
 fn welcome(gate: &Gate, is_writable: bool) -> String {
-    let mut text = format!("{}\nThis address signs in one browser. Ctrl-C stops the server.\n", gate.invitation());
+    let mut text = format!(
+        "{}\nThis address signs in one browser. Ctrl-C stops the server.\n",
+        gate.invitation()
+    );
     if !gate.is_private() {
         text += "warning: the connection is not encrypted, so others on the network can read what you read\n";
     }

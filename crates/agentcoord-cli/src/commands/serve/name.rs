@@ -21,14 +21,22 @@ impl FromStr for Name {
         let expected = || "expected what browsers open, such as desk.example or https://desk.example:8443".to_owned();
         let address: Uri = text.parse().map_err(|_| expected())?;
         let host = address.host().filter(|host| !host.is_empty()).ok_or_else(expected)?;
-        let is_web = address.scheme_str().is_none_or(|scheme| matches!(scheme, "http" | "https"));
+        let is_web = address
+            .scheme_str()
+            .is_none_or(|scheme| matches!(scheme, "http" | "https"));
         let is_whole = address.path_and_query().is_none_or(|path| path.as_str() == "/");
         if !is_web || !is_whole || text.contains('@') {
             return Err(expected());
         }
         let usual = if address.scheme_str() == Some("http") { 80 } else { 443 };
-        let port = address.port_u16().filter(|port| address.scheme().is_none() || *port != usual);
-        Ok(Self { scheme: address.scheme_str().map(str::to_owned), host: host.to_ascii_lowercase(), port })
+        let port = address
+            .port_u16()
+            .filter(|port| address.scheme().is_none() || *port != usual);
+        Ok(Self {
+            scheme: address.scheme_str().map(str::to_owned),
+            host: host.to_ascii_lowercase(),
+            port,
+        })
     }
 }
 
@@ -38,9 +46,14 @@ impl Name {
         let Self { scheme, host, port } = self;
         // Only this machine can reach the server, so a name that others have is that of a proxy, which encrypts.
         let is_behind_proxy = address.ip().is_loopback() && !is_local(host);
-        let scheme = scheme.as_deref().unwrap_or(if is_behind_proxy { "https" } else { "http" });
+        let scheme = scheme
+            .as_deref()
+            .unwrap_or(if is_behind_proxy { "https" } else { "http" });
         let port = port.or((self.scheme.is_none() && !is_behind_proxy).then_some(address.port()));
-        format!("{scheme}://{host}{}", port.map(|port| format!(":{port}")).unwrap_or_default())
+        format!(
+            "{scheme}://{host}{}",
+            port.map(|port| format!(":{port}")).unwrap_or_default()
+        )
     }
 
     /// Returns the values of `Host` with this name: proxies add the port of this server, or leave it out.
@@ -66,19 +79,37 @@ mod tests {
         let open = SocketAddr::from(([0, 0, 0, 0], 7177));
         for (name, behind_proxy, direct) in [
             ("desk.example", "https://desk.example", "http://desk.example:7177"),
-            ("Desk.example:8443", "https://desk.example:8443", "http://desk.example:8443"),
-            ("https://desk.example:443/", "https://desk.example", "https://desk.example"),
+            (
+                "Desk.example:8443",
+                "https://desk.example:8443",
+                "http://desk.example:8443",
+            ),
+            (
+                "https://desk.example:443/",
+                "https://desk.example",
+                "https://desk.example",
+            ),
             ("http://desk.lan", "http://desk.lan", "http://desk.lan"),
             ("localhost:8080", "http://localhost:8080", "http://localhost:8080"),
         ] {
             let name: Name = name.parse().unwrap_or_else(|why| panic!("{name}: {why}"));
-            assert_eq!((name.origin(local), name.origin(open)), (behind_proxy.to_owned(), direct.to_owned()));
+            assert_eq!(
+                (name.origin(local), name.origin(open)),
+                (behind_proxy.to_owned(), direct.to_owned())
+            );
         }
     }
 
     #[test]
     fn what_is_no_name_is_refused() {
-        for text in ["", "https://", "ftp://desk.example", "desk.example/page", "ann:secret@desk.example", "a b"] {
+        for text in [
+            "",
+            "https://",
+            "ftp://desk.example",
+            "desk.example/page",
+            "ann:secret@desk.example",
+            "a b",
+        ] {
             assert!(text.parse::<Name>().is_err(), "{text}");
         }
     }

@@ -36,7 +36,9 @@ fn id(row: &Row) -> &str {
 
 /// Returns how long there is time to decide, from a text such as `in 5m`.
 fn left(expires: &str) -> String {
-    expires.strip_prefix("in ").map_or_else(|| format!("ends {expires}"), |time| format!("{time} left"))
+    expires
+        .strip_prefix("in ")
+        .map_or_else(|| format!("ends {expires}"), |time| format!("{time} left"))
 }
 
 /// Returns a text without a first word that the others repeat, as in `deploy: Deploy the shop`.
@@ -56,7 +58,10 @@ mod tests {
         for (what, said) in [
             ("deploy: Deploy shop 2.0.0", "Deploy shop 2.0.0"),
             ("migration: Run 42", "migration: Run 42"),
-            ("Which key?: Which key may I delete?", "Which key?: Which key may I delete?"),
+            (
+                "Which key?: Which key may I delete?",
+                "Which key?: Which key may I delete?",
+            ),
         ] {
             assert_eq!(brief(what), said);
         }

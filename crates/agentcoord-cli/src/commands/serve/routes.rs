@@ -55,7 +55,11 @@ pub(super) fn all(gate: Arc<Gate>, asks: mpsc::Sender<Ask>) -> Router {
         .layer(DefaultBodyLimit::max(LARGEST))
         .layer(from_fn_with_state(Arc::clone(&gate), pass))
         .layer(from_fn(compress))
-        .with_state(Server { gate, asks, waiting: Arc::new(Semaphore::new(WAITING)) })
+        .with_state(Server {
+            gate,
+            asks,
+            waiting: Arc::new(Semaphore::new(WAITING)),
+        })
 }
 
 impl Server {
@@ -64,7 +68,9 @@ impl Server {
         let (sender, answer) = oneshot::channel();
         // Without an answer, the server is about to end.
         drop(self.asks.send(question(sender)).await);
-        answer.await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE.into_response())
+        answer
+            .await
+            .map_err(|_| StatusCode::SERVICE_UNAVAILABLE.into_response())
     }
 }
 
@@ -78,7 +84,10 @@ async fn show(
     let path = path.map(|Path(path)| path).unwrap_or_default();
     let view = View::at(&path).ok_or_else(|| (StatusCode::NOT_FOUND, "there is no such page\n").into_response())?;
     let mut shown = server.ask(|answer| Ask::See(view, choice, answer)).await?;
-    let known = headers.get(IF_NONE_MATCH).and_then(|mark| mark.to_str().ok()).unwrap_or_default();
+    let known = headers
+        .get(IF_NONE_MATCH)
+        .and_then(|mark| mark.to_str().ok())
+        .unwrap_or_default();
     if shown.borrow().mark == known
         && let Ok(_place) = server.waiting.try_acquire()
     {
@@ -114,12 +123,19 @@ async fn enter(State(server): State<Server>, body: Bytes) -> Result<Response, Re
     match server.gate.enter(&code) {
         Entry::Welcome(cookie) => {
             // The code works once, so the terminal shows the next one.
-            output::complain(&format!("a browser has signed in; for another one: {}\n", server.gate.invitation()));
+            output::complain(&format!(
+                "a browser has signed in; for another one: {}\n",
+                server.gate.invitation()
+            ));
             Ok(([(SET_COOKIE, cookie)], "welcome\n").into_response())
         }
         Entry::Replayed => {
             server.ask(Ask::Replayed).await?;
-            Err((StatusCode::FORBIDDEN, "this address was used before; the terminal shows a new one\n").into_response())
+            Err((
+                StatusCode::FORBIDDEN,
+                "this address was used before; the terminal shows a new one\n",
+            )
+                .into_response())
         }
         Entry::Wrong => Err((StatusCode::FORBIDDEN, "this address is not valid\n").into_response()),
     }

@@ -20,7 +20,11 @@ pub(super) fn of(grid: &Grid, rows: &[&Row]) -> Markup {
 pub(super) fn grouped(grid: &Grid, groups: &[(Option<&str>, &[&Row])]) -> Markup {
     let mut columns = grid.columns(usize::MAX);
     let title = columns.iter().find(|(_, name)| TITLES.contains(name)).map(|(i, _)| *i);
-    let rows = || groups.iter().flat_map(|(name, rows)| rows.iter().map(|row| (*name, *row)));
+    let rows = || {
+        groups
+            .iter()
+            .flat_map(|(name, rows)| rows.iter().map(|row| (*name, *row)))
+    };
     let says_something = |i: usize, name: &str| match name {
         "ID" => title.is_none(),
         "PRIO" => rows().any(|(_, row)| row.cells[i] != rows().next().map_or("", |(_, first)| &first.cells[i])),

@@ -31,10 +31,15 @@ impl View {
     pub(super) fn at(path: &str) -> Option<Self> {
         if let Some((noun, row)) = path.split_once('/') {
             // Only commands that show a row are found here. An address cannot run another one.
-            let command = KINDS.iter().map(|kind| kind.opens).find(|opens| self::noun(opens) == noun);
+            let command = KINDS
+                .iter()
+                .map(|kind| kind.opens)
+                .find(|opens| self::noun(opens) == noun);
             return command.map(|command| Self::Row(command, row.to_owned()));
         }
-        Self::menu().chain([Self::INBOX]).find(|view| view.address() == format!("/{path}"))
+        Self::menu()
+            .chain([Self::INBOX])
+            .find(|view| view.address() == format!("/{path}"))
     }
 
     /// All that needs a person. The overview begins with it.
@@ -42,7 +47,10 @@ impl View {
 
     /// Returns the views that every page links to.
     pub(super) fn menu() -> impl Iterator<Item = Self> {
-        [Self::Overview].into_iter().chain(PANES.into_iter().skip(1).map(Self::Pane)).chain([Self::Log])
+        [Self::Overview]
+            .into_iter()
+            .chain(PANES.into_iter().skip(1).map(Self::Pane))
+            .chain([Self::Log])
     }
 
     /// Returns the view of the menu that a view belongs to, such as the list of a row.
@@ -78,9 +86,17 @@ impl View {
 impl Choice {
     /// Returns the address of a view with another row in full, or with none.
     pub(super) fn opening(&self, view: &View, row: &str) -> String {
-        let pairs = [("find", self.find.as_str()), ("open", row)].into_iter().filter(|(_, value)| !value.is_empty());
-        let pairs: Vec<String> = pairs.map(|(name, value)| format!("{name}={}", encoded(value))).collect();
-        if pairs.is_empty() { view.address() } else { format!("{}?{}", view.address(), pairs.join("&")) }
+        let pairs = [("find", self.find.as_str()), ("open", row)]
+            .into_iter()
+            .filter(|(_, value)| !value.is_empty());
+        let pairs: Vec<String> = pairs
+            .map(|(name, value)| format!("{name}={}", encoded(value)))
+            .collect();
+        if pairs.is_empty() {
+            view.address()
+        } else {
+            format!("{}?{}", view.address(), pairs.join("&"))
+        }
     }
 
     /// Returns whether these texts have all the words that a person looks for.
@@ -89,7 +105,10 @@ impl Choice {
             return true;
         }
         let all = texts.map(|text| text.to_lowercase()).collect::<Vec<_>>().join("\n");
-        self.find.to_lowercase().split_whitespace().all(|word| all.contains(word))
+        self.find
+            .to_lowercase()
+            .split_whitespace()
+            .all(|word| all.contains(word))
     }
 }
 
@@ -103,7 +122,13 @@ pub(super) fn address(opens: &str, id: &str) -> String {
 }
 
 /// What stands in an address as it is. The path of a lock is the rest of its address, so its `/` stay.
-const PLAIN: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'/').remove(b'@');
+const PLAIN: AsciiSet = NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~')
+    .remove(b'/')
+    .remove(b'@');
 
 fn encoded(text: &str) -> PercentEncode<'_> {
     utf8_percent_encode(text, &PLAIN)
@@ -129,7 +154,10 @@ mod tests {
     fn all_words_are_found_in_any_cell() {
         let row = ["heron", "Rotate the KEYS"].map(str::to_owned);
         for (find, is_found) in [("", true), ("keys heron", true), (" ro ", true), ("keys teal", false)] {
-            let choice = Choice { find: find.to_owned(), ..Choice::default() };
+            let choice = Choice {
+                find: find.to_owned(),
+                ..Choice::default()
+            };
             assert_eq!(choice.finds(row.iter()), is_found, "{find}");
         }
     }

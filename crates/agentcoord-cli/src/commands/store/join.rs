@@ -33,19 +33,36 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     fence::people_only(context.settings(), "store join")?;
     let config = context.settings().connection()?;
     // The present workspace may be on files.
-    let here = Connection::unopened(Config { backend: BackendChoice::Fallback, ..config.clone() }, Style::OneShot)?;
+    let here = Connection::unopened(
+        Config {
+            backend: BackendChoice::Fallback,
+            ..config.clone()
+        },
+        Style::OneShot,
+    )?;
     let Some((namespace, founder)) = here.of_clones().await? else {
         let url = here.shown_redis_url();
-        return Err(CliError::new(Exit::NotFound, "NOT_FOUND", format!("no clone of this repository has used {url}")));
+        return Err(CliError::new(
+            Exit::NotFound,
+            "NOT_FOUND",
+            format!("no clone of this repository has used {url}"),
+        ));
     };
-    let config = Config { namespace: Some(namespace.clone()), backend: BackendChoice::Redis, ..config };
+    let config = Config {
+        namespace: Some(namespace.clone()),
+        backend: BackendChoice::Redis,
+        ..config
+    };
     let there = Connection::open(config, Style::OneShot).await?;
     let agents = there.store().await?.list(false).await?;
     // The host that has founded the workspace counts also while it has no agent.
     let hosts: BTreeSet<String> = agents.into_iter().map(|agent| agent.host).chain([founder]).collect();
     let hosts: Vec<String> = hosts.iter().map(|host| line(host)).collect();
     if !args.yes {
-        let message = format!("this clone would join namespace {namespace}, used by {}", hosts.join(", "));
+        let message = format!(
+            "this clone would join namespace {namespace}, used by {}",
+            hosts.join(", ")
+        );
         return Err(CliError::new(Exit::Refused, "UNCONFIRMED", message)
             .details(json!({ "namespace": namespace, "hosts": hosts }))
             .next("to join it", "agentcoord store join --yes"));
@@ -54,6 +71,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     if here.namespace() != namespace {
         here.join(&namespace).await?;
     }
-    let line = format!("this clone now uses namespace {namespace}, as does {}", hosts.join(", "));
-    Ok(Fact::new(line, &namespace, [("namespace", namespace.as_str().into()), ("hosts", hosts.into())]))
+    let line = format!(
+        "this clone now uses namespace {namespace}, as does {}",
+        hosts.join(", ")
+    );
+    Ok(Fact::new(
+        line,
+        &namespace,
+        [("namespace", namespace.as_str().into()), ("hosts", hosts.into())],
+    ))
 }

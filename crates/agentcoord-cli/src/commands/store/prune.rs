@@ -41,7 +41,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     // The agents that prune in the background use the same settings.
     let set = context.settings().retention();
     let older_than = args.older_than.map_or(set.older_than, duration::millis);
-    let body = PruneHistory { older_than, keep: args.keep.unwrap_or(set.keep) };
+    let body = PruneHistory {
+        older_than,
+        keep: args.keep.unwrap_or(set.keep),
+    };
     let connection = context.connection().await?;
     let mut pruned = Pruned::default();
     loop {
@@ -52,10 +55,25 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         }
     }
     let earlier_copy = connection.forget_earlier().await?;
-    let Pruned { tasks, threads, approvals, sessions, agents, .. } = pruned;
-    let deleted =
-        [(tasks, "task"), (threads, "thread"), (approvals, "approval"), (sessions, "session"), (agents, "agent")];
-    let mut lines = vec![format!("deleted: {}", deleted.map(|(number, noun)| count(number, noun)).join(", "))];
+    let Pruned {
+        tasks,
+        threads,
+        approvals,
+        sessions,
+        agents,
+        ..
+    } = pruned;
+    let deleted = [
+        (tasks, "task"),
+        (threads, "thread"),
+        (approvals, "approval"),
+        (sessions, "session"),
+        (agents, "agent"),
+    ];
+    let mut lines = vec![format!(
+        "deleted: {}",
+        deleted.map(|(number, noun)| count(number, noun)).join(", ")
+    )];
     lines.extend(earlier_copy.then(|| "deleted the copy of an earlier state".to_owned()));
     let data = [
         ("tasks", tasks.into()),

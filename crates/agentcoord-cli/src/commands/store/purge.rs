@@ -43,10 +43,19 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     if !args.yes {
         return Err(unconfirmed(&name, &purge.extent().await?));
     }
-    let Purged { namespace, keys, redis, directory } = purge.run().await.map_err(|error| {
+    let Purged {
+        namespace,
+        keys,
+        redis,
+        directory,
+    } = purge.run().await.map_err(|error| {
         let error = CliError::from(error);
         let who = format!("agentcoord status {NAMED_BY} {}", shell(&name));
-        if error.code == "REFUSED" { error.next("list the agents", who) } else { error }
+        if error.code == "REFUSED" {
+            error.next("list the agents", who)
+        } else {
+            error
+        }
     })?;
     let directory = directory.display().to_string();
     let line = match &redis {
@@ -81,7 +90,12 @@ fn named(settings: &Settings) -> Result<String, CliError> {
 fn unconfirmed(name: &str, extent: &Extent) -> CliError {
     let mut counts = extent.counts.clone();
     let tasks: i64 = TaskStatus::ALL.iter().map(|status| *status.counter(&mut counts)).sum();
-    let Counts { threads, approvals, sessions, .. } = counts;
+    let Counts {
+        threads,
+        approvals,
+        sessions,
+        ..
+    } = counts;
     let dir = extent.directory.display().to_string();
     let place = match &extent.redis {
         Some(url) => format!("all its keys in {url}, and {dir}"),
@@ -98,5 +112,7 @@ fn unconfirmed(name: &str, extent: &Extent) -> CliError {
         "tasks": tasks, "threads": threads, "approvals": approvals, "sessions": sessions,
     });
     let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell(name));
-    CliError::new(Exit::Refused, "UNCONFIRMED", message).details(details).next("to delete it", command)
+    CliError::new(Exit::Refused, "UNCONFIRMED", message)
+        .details(details)
+        .next("to delete it", command)
 }

@@ -31,5 +31,9 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let serving = &connection.opened().await?.serving;
     let (engine, epoch) = (serving.engine.word(), serving.epoch.0);
     let line = format!("the workspace now uses {engine}, in epoch {epoch}");
-    Ok(Fact::new(line, epoch.to_string(), [("engine", engine.into()), ("epoch", epoch.into())]))
+    Ok(Fact::new(
+        line,
+        epoch.to_string(),
+        [("engine", engine.into()), ("epoch", epoch.into())],
+    ))
 }

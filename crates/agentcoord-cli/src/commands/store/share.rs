@@ -35,12 +35,21 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         here.share(&by).await?;
         return Ok(shared(here.namespace()));
     }
-    let is_served = here.condition().await?.is_some_and(|now| now.engine == EngineKind::Redis.word());
+    let is_served = here
+        .condition()
+        .await?
+        .is_some_and(|now| now.engine == EngineKind::Redis.word());
     let Some((namespace, _)) = here.of_clones().await?.filter(|_| !is_served) else {
         let message = "this host uses the workspace itself; run it without --owner-is-gone";
         return Err(CliError::new(Exit::Refused, "REFUSED", message));
     };
-    let there = Connection::unopened(Config { namespace: Some(namespace.clone()), ..config }, Style::OneShot)?;
+    let there = Connection::unopened(
+        Config {
+            namespace: Some(namespace.clone()),
+            ..config
+        },
+        Style::OneShot,
+    )?;
     // Joined last, so that this clone stays where it is if the workspace cannot be opened.
     there.share(&by).await?;
     here.join(&namespace).await?;

@@ -71,7 +71,13 @@ impl View {
     /// Returns the engine, and why it is not the configured one or can record nothing.
     pub(crate) fn summary(&self) -> (&'static str, Option<&str>) {
         let degraded = || self.reason.as_deref().unwrap_or("Redis is configured, and files serve");
-        (self.engine, self.files.disk_full.then_some(FULL).or_else(|| self.degraded.then(degraded)))
+        (
+            self.engine,
+            self.files
+                .disk_full
+                .then_some(FULL)
+                .or_else(|| self.degraded.then(degraded)),
+        )
     }
 }
 
@@ -96,14 +102,21 @@ impl Render for View {
         let redis = self.redis.url.as_ref().map(|url| format!("{url}: {}", self.redis.now));
         let replica = self.files.lag.map(|lag| match lag {
             0 => "up to date".to_owned(),
-            lag => format!("{} behind Redis; the local journals contain what is missing", count(lag, "change")),
+            lag => format!(
+                "{} behind Redis; the local journals contain what is missing",
+                count(lag, "change")
+            ),
         });
         let journal = format!(
             "{} KiB from {}",
             self.journal.bytes.div_ceil(1_024),
             count(self.journal.processes as u64, "process")
         );
-        let risks: Vec<String> = self.risks.iter().map(|risk| format!("{}; set `{}`", risk.what, risk.fix)).collect();
+        let risks: Vec<String> = self
+            .risks
+            .iter()
+            .map(|risk| format!("{}; set `{}`", risk.what, risk.fix))
+            .collect();
         page.fields([
             ("backend", Some(backend)),
             ("namespace", Some(self.namespace.clone())),
@@ -154,7 +167,9 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         // Two repositories with one name share locks. That can be a mistake, such as a variable in the profile of a
         // shell.
         let name = connection.namespace();
-        context.note(&format!("namespace {name} belongs to another repository, with the first commit {commit}"));
+        context.note(&format!(
+            "namespace {name} belongs to another repository, with the first commit {commit}"
+        ));
     }
     let return_after = duration::short(duration::millis(connection.config().return_after));
     let files = Files {
@@ -186,9 +201,23 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         shared: condition.shared,
         reason: condition.reason,
         reported_by: condition.reported_by,
-        redis: Redis { serves: !files.serves, url, now },
+        redis: Redis {
+            serves: !files.serves,
+            url,
+            now,
+        },
         files,
-        journal: Journal { bytes: condition.journal_bytes, processes: condition.journals },
-        risks: condition.risks.iter().map(|risk| RiskView { what: risk.to_string(), fix: risk.fix() }).collect(),
+        journal: Journal {
+            bytes: condition.journal_bytes,
+            processes: condition.journals,
+        },
+        risks: condition
+            .risks
+            .iter()
+            .map(|risk| RiskView {
+                what: risk.to_string(),
+                fix: risk.fix(),
+            })
+            .collect(),
     })
 }

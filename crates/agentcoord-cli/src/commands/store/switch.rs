@@ -48,7 +48,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let moved = Progress::during(context, "moving the workspace", connection.switch(args.to, &by));
     let done = moved.await.map_err(|error| {
         let error = CliError::from(error);
-        if error.code == "REFUSED" { error.next("list the agents", "agentcoord status") } else { error }
+        if error.code == "REFUSED" {
+            error.next("list the agents", "agentcoord status")
+        } else {
+            error
+        }
     })?;
     let (from, engine, epoch, switched) = (done.from.word(), done.to.word(), done.epoch.0, done.from != done.to);
     let line = if switched {

@@ -67,21 +67,44 @@ pub(crate) struct Args {
 /// `INVALID` for bad input; `NOT_FOUND` for an unknown dependency; `REFUSED` when the key belongs to another request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let mut task = NewTask::titled(args.title);
-    task.description = args.description.map(|typed| input::text("description", typed)).transpose()?;
-    task.payload = args.payload.map(|typed| input::json(context, "payload", typed)).transpose()?;
+    task.description = args
+        .description
+        .map(|typed| input::text("description", typed))
+        .transpose()?;
+    task.payload = args
+        .payload
+        .map(|typed| input::json(context, "payload", typed))
+        .transpose()?;
     task.priority = args.priority;
     task.tags = args.tags;
     task.requires = args.requires;
-    task.touches = context.lock_paths(&args.touches)?.iter().map(ToString::to_string).collect();
+    task.touches = context
+        .lock_paths(&args.touches)?
+        .iter()
+        .map(ToString::to_string)
+        .collect();
     task.max_attempts = args.max_attempts.unwrap_or(task.max_attempts);
     task.lease = args.lease.map(duration::millis);
     task.backoff = args.backoff.map(|pause| Backoff::from_pause(duration::millis(pause)));
     task.not_before = args.not_before.map(|at| at.0);
-    let ids: Result<Vec<_>, _> = args.depends_on.iter().map(|typed| id::parse("depends-on", typed)).collect();
+    let ids: Result<Vec<_>, _> = args
+        .depends_on
+        .iter()
+        .map(|typed| id::parse("depends-on", typed))
+        .collect();
     task.depends_on = context.store().await?.tasks().keys(&ids?).await?;
     task.key = args.key;
     let actor = principal::speaker(context, Unknown::Register).await?.actor;
-    let created = context.connection().await?.run(&actor, CreateTasks::new(vec![task])).await?;
-    let key = created.items.into_iter().next().map(|task| task.key).unwrap_or_default();
+    let created = context
+        .connection()
+        .await?
+        .run(&actor, CreateTasks::new(vec![task]))
+        .await?;
+    let key = created
+        .items
+        .into_iter()
+        .next()
+        .map(|task| task.key)
+        .unwrap_or_default();
     show::brief(context, &key).await
 }

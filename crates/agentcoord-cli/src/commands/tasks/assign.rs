@@ -31,14 +31,22 @@ pub(crate) struct Args {
 /// `HUMANS_ONLY` in an agent's shell; `NOT_FOUND`; `WRONG_STATE` when the task cannot be claimed, or the agent has ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     fence::people_only(context.settings(), "tasks assign")?;
-    let agent = context.store().await?.agents().find(args.agent.strip_prefix('@').unwrap_or(&args.agent)).await?;
+    let agent = context
+        .store()
+        .await?
+        .agents()
+        .find(args.agent.strip_prefix('@').unwrap_or(&args.agent))
+        .await?;
     if agent.state == AgentState::Gone {
         let message = format!("{} has no live session, so it would not work on the task", agent.name);
         return Err(CliError::new(Exit::Refused, "WRONG_STATE", message).next("live agents", "agentcoord agents"));
     }
     // Hooks tell coding agents about a new task. Other programs have none.
     if agent.kind == SessionKind::Process {
-        context.note(&format!("{} is told nothing: its program must look at its tasks itself", agent.name));
+        context.note(&format!(
+            "{} is told nothing: its program must look at its tasks itself",
+            agent.name
+        ));
     }
     if let Some(hint) = Asks::hint(&agent) {
         context.note(&hint);
@@ -51,6 +59,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
 /// # Errors
 /// `NOT_FOUND`; `WRONG_STATE` when the session cannot claim it, or no agent has claimed what is to be given back.
 pub(super) async fn give(context: &Context, id: &str, to: Option<Id>) -> Result<OneTask, CliError> {
-    let body = |key| AssignTask { key, to, fallback: Some(limits::SHELL_TASK_LEASE) };
+    let body = |key| AssignTask {
+        key,
+        to,
+        fallback: Some(limits::SHELL_TASK_LEASE),
+    };
     show::changed(context, &Actor::Human(human(None)), id, body).await
 }

@@ -26,5 +26,9 @@ pub(crate) struct Args {
 /// `NOT_FOUND`; `WRONG_STATE` when it has ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let actor = principal::speaker(context, Unknown::Register).await?.actor;
-    show::changed(context, &actor, &args.id, |key| CancelTask { key, reason: args.reason }).await
+    show::changed(context, &actor, &args.id, |key| CancelTask {
+        key,
+        reason: args.reason,
+    })
+    .await
 }

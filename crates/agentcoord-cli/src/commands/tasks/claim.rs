@@ -53,7 +53,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
     let caller = caller(context, Unknown::Register).await?;
     let mut body = ClaimTask::new(args.tags);
     body.id = match &args.id {
-        Some(id) => Some(show::of(context, id).await.map_err(|error| or_by_tag(error, id))?.task.key),
+        Some(id) => Some(
+            show::of(context, id)
+                .await
+                .map_err(|error| or_by_tag(error, id))?
+                .task
+                .key,
+        ),
         None => None,
     };
     body.lease = args.lease.map(duration::millis);
@@ -68,10 +74,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
         _ => error,
     })?;
     let ids = claimed.ids();
-    let others = held?.into_iter().filter(|task| !ids.is_empty() && !ids.contains(&task.key));
+    let others = held?
+        .into_iter()
+        .filter(|task| !ids.is_empty() && !ids.contains(&task.key));
     let others: Vec<String> = others.map(|task| format!("{} ({})", task.key, task.title)).collect();
     if !others.is_empty() {
-        context.note(&format!("{} has other claimed tasks: {}", caller.name, others.join(", ")));
+        context.note(&format!(
+            "{} has other claimed tasks: {}",
+            caller.name,
+            others.join(", ")
+        ));
     }
     Ok(claimed)
 }

@@ -55,7 +55,10 @@ impl Render for View {
 /// # Errors
 /// `STALE` when the caller has not claimed the task; `INVALID` for a result that is broken JSON.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let result = args.result.map(|typed| input::json(context, "result", typed)).transpose()?;
+    let result = args
+        .result
+        .map(|typed| input::json(context, "result", typed))
+        .transpose()?;
     let typed = args.which.id.clone();
     let held = match Held::find(context, args.which).await {
         // A person has claimed nothing, and may have done what no agent has begun.
@@ -69,6 +72,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let body = CompleteTask::new(held.key.clone(), held.id.clone(), held.token, result);
     let caller = held.caller.clone();
     let done = held.change(context, body).await?;
-    let next = if args.next { Some(next::after(context, &caller).await?) } else { None };
+    let next = if args.next {
+        Some(next::after(context, &caller).await?)
+    } else {
+        None
+    };
     Ok(View { done, next })
 }

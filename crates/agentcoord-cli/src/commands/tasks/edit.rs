@@ -42,6 +42,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         None => known.description,
     };
     let actor = principal::speaker(context, Unknown::Register).await?.actor;
-    context.connection().await?.run(&actor, UpdateTask::new(key.clone(), task)).await?;
+    context
+        .connection()
+        .await?
+        .run(&actor, UpdateTask::new(key.clone(), task))
+        .await?;
     show::brief(context, &key).await
 }

@@ -27,6 +27,10 @@ pub(crate) struct Args {
 /// `STALE` when the caller has not claimed the task.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let held = Held::find(context, args.which).await?;
-    let body = ExtendTask { key: held.key.clone(), token: held.token, lease: duration::millis(args.lease) };
+    let body = ExtendTask {
+        key: held.key.clone(),
+        token: held.token,
+        lease: duration::millis(args.lease),
+    };
     held.change(context, body).await
 }

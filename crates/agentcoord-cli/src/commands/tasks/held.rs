@@ -45,7 +45,14 @@ pub(crate) struct Held {
 
 impl Held {
     fn new(caller: Caller, key: String, task: TaskRecord, token: Token) -> Self {
-        Self { caller, key, title: task.title, id: task.id, token, issue: task.issue.map(|issue| issue.number) }
+        Self {
+            caller,
+            key,
+            title: task.title,
+            id: task.id,
+            token,
+            issue: task.issue.map(|issue| issue.number),
+        }
     }
 
     /// Finds the claim.
@@ -82,7 +89,11 @@ impl Held {
             return Err(error.next("end one by its id", "agentcoord tasks done ID"));
         }
         let Some((token, task)) = tasks.pop().and_then(|task| Some((task.token?, task))) else {
-            let error = CliError::new(Exit::NotFound, "NOT_FOUND", "you have claimed no task that could be done");
+            let error = CliError::new(
+                Exit::NotFound,
+                "NOT_FOUND",
+                "you have claimed no task that could be done",
+            );
             return Err(error.next("leave out", "--done"));
         };
         Ok(Self::new(caller, task.key, task.record, token))
@@ -97,7 +108,12 @@ impl Held {
         V: Verb<Reply = TaskChanged>,
     {
         let explain = |error| CliError::from(error).next("show it", format!("agentcoord tasks show {}", self.key));
-        let changed = context.connection().await?.run(&self.caller.actor, body).await.map_err(explain)?;
+        let changed = context
+            .connection()
+            .await?
+            .run(&self.caller.actor, body)
+            .await
+            .map_err(explain)?;
         show::brief(context, &changed.key).await
     }
 }
@@ -107,7 +123,10 @@ fn stale(task: &Task) -> CliError {
     let key = &task.key;
     let message = match (&task.name, task.session.is_some()) {
         (Some(owner), true) => format!("stale: task `{key}` is claimed by {owner}, not by you"),
-        _ => format!("stale: task `{key}` is not claimed by you; it is {}", task.status.word().replace('_', " ")),
+        _ => format!(
+            "stale: task `{key}` is not claimed by you; it is {}",
+            task.status.word().replace('_', " ")
+        ),
     };
     let details = json!({
         "noun": "task",

@@ -11,14 +11,18 @@ use crate::error::CliError;
 /// # Errors
 /// `INVALID` when it is neither an id nor the number of an issue.
 pub(crate) fn parse(field: &'static str, typed: &str) -> Result<IdPrefix, CliError> {
-    let Some(number) = typed.trim().strip_prefix('#') else { return Ok(IdPrefix::parse(field, typed)?) };
+    let Some(number) = typed.trim().strip_prefix('#') else {
+        return Ok(IdPrefix::parse(field, typed)?);
+    };
     // Short ids are longer than the numbers of issues.
     if number.len() >= SHORT_ID
         && let Ok(id) = IdPrefix::parse(field, number)
     {
         return Ok(id);
     }
-    let number = number.parse().map_err(|_| Error::invalid(field, typed, "the number of an issue, such as #42"))?;
+    let number = number
+        .parse()
+        .map_err(|_| Error::invalid(field, typed, "the number of an issue, such as #42"))?;
     Ok(IdPrefix::from(&Issue::task_id(number)))
 }
 

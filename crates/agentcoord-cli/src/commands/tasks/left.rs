@@ -41,10 +41,23 @@ impl Left {
     /// When the store cannot be read.
     pub(super) async fn read(store: &Store, caller: &Caller) -> Result<Self, CliError> {
         let statuses = vec![TaskStatus::Claimed, TaskStatus::InProgress];
-        let claimed = store.tasks().list(&TaskFilter { statuses, limit: READ, ..TaskFilter::default() }).await?;
-        let others = claimed.items.into_iter().filter(|task| task.session.as_ref() != Some(&caller.session));
-        let elsewhere =
-            |task: Task| Elsewhere { id: task.key.clone(), title: task.title.clone(), claimed_by: task.name.clone() };
+        let claimed = store
+            .tasks()
+            .list(&TaskFilter {
+                statuses,
+                limit: READ,
+                ..TaskFilter::default()
+            })
+            .await?;
+        let others = claimed
+            .items
+            .into_iter()
+            .filter(|task| task.session.as_ref() != Some(&caller.session));
+        let elsewhere = |task: Task| Elsewhere {
+            id: task.key.clone(),
+            title: task.title.clone(),
+            claimed_by: task.name.clone(),
+        };
         let counts = store.state().await?.counts;
         Ok(Self {
             claimed: others.map(elsewhere).collect(),
@@ -70,13 +83,22 @@ impl std::fmt::Display for Left {
                 (0, 0, done) => write!(f, "{} done, none is left", count(done, "task")),
                 (pending @ 1.., ..) => write!(f, "{} pending, for other tags or capabilities", count(pending, "task")),
                 (_, blocked, _) => {
-                    write!(f, "{} can never start: see agentcoord tasks --status blocked", count(blocked, "task"))
+                    write!(
+                        f,
+                        "{} can never start: see agentcoord tasks --status blocked",
+                        count(blocked, "task")
+                    )
                 }
             };
         }
         let named = self.claimed.iter().take(NAMED);
-        let named =
-            named.map(|task| format!("{} has {}", task.claimed_by.as_deref().unwrap_or("another agent"), task.id));
+        let named = named.map(|task| {
+            format!(
+                "{} has {}",
+                task.claimed_by.as_deref().unwrap_or("another agent"),
+                task.id
+            )
+        });
         let mut parts: Vec<String> = named.collect();
         if self.claimed.len() > NAMED {
             parts.push(format!("{} more are claimed", self.claimed.len() - NAMED));

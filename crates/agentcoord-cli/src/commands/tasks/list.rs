@@ -62,8 +62,17 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let none = if self.cursor.is_none() { "no tasks" } else { "no tasks found yet" };
-        page.list(grid(&self.items).or_line(none), self.total, "agentcoord tasks", self.cursor.as_deref());
+        let none = if self.cursor.is_none() {
+            "no tasks"
+        } else {
+            "no tasks found yet"
+        };
+        page.list(
+            grid(&self.items).or_line(none),
+            self.total,
+            "agentcoord tasks",
+            self.cursor.as_deref(),
+        );
     }
 
     items!(|task| task.id.clone());
@@ -93,7 +102,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 pub(crate) async fn held_by(context: &Context, agent: &str) -> Result<View, CliError> {
     let statuses = vec![TaskStatus::Claimed, TaskStatus::InProgress];
     let claimed_by = Some(agent.to_owned());
-    of(context, TaskFilter { statuses, claimed_by, limit: MOST_HELD, ..TaskFilter::default() }).await
+    of(
+        context,
+        TaskFilter {
+            statuses,
+            claimed_by,
+            limit: MOST_HELD,
+            ..TaskFilter::default()
+        },
+    )
+    .await
 }
 
 async fn of(context: &Context, filter: TaskFilter) -> Result<View, CliError> {
@@ -103,7 +121,11 @@ async fn of(context: &Context, filter: TaskFilter) -> Result<View, CliError> {
         (None, None) => Total::exactly(items.len()),
         _ => total(&store, filter).await?,
     };
-    Ok(View { items: items.into_iter().map(TaskView::from).collect(), cursor, total })
+    Ok(View {
+        items: items.into_iter().map(TaskView::from).collect(),
+        cursor,
+        total,
+    })
 }
 
 /// Returns the number of tasks that match a filter.
@@ -112,11 +134,27 @@ async fn total(store: &Store, filter: TaskFilter) -> Result<Total, CliError> {
     if filter.tags.is_empty() && filter.claimed_by.is_none() && filter.text.is_none() {
         let (mut counts, _) = store.now().await?;
         let wanted = |status: &TaskStatus| filter.statuses.is_empty() || filter.statuses.contains(status);
-        let number: i64 = TaskStatus::ALL.into_iter().filter(wanted).map(|status| *status.counter(&mut counts)).sum();
+        let number: i64 = TaskStatus::ALL
+            .into_iter()
+            .filter(wanted)
+            .map(|status| *status.counter(&mut counts))
+            .sum();
         return Ok(Total::exactly(usize::try_from(number).unwrap_or(0)));
     }
-    let (found, rest) = read(store, TaskFilter { cursor: None, limit: COUNTED, ..filter }).await?;
-    Ok(if rest.is_none() { Total::exactly(found.len()) } else { Total::at_least(found.len()) })
+    let (found, rest) = read(
+        store,
+        TaskFilter {
+            cursor: None,
+            limit: COUNTED,
+            ..filter
+        },
+    )
+    .await?;
+    Ok(if rest.is_none() {
+        Total::exactly(found.len())
+    } else {
+        Total::at_least(found.len())
+    })
 }
 
 /// Returns matching tasks, and the cursor to continue from.

@@ -42,7 +42,10 @@ pub(crate) async fn claim(
     connection.settle().await?;
     match found {
         Some(detail) => Ok(MaybeTask::claimed(detail)),
-        None => Ok(MaybeTask::nothing(waits, Left::read(&connection.store().await?, caller).await?)),
+        None => Ok(MaybeTask::nothing(
+            waits,
+            Left::read(&connection.store().await?, caller).await?,
+        )),
     }
 }
 

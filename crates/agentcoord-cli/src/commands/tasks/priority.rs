@@ -10,7 +10,10 @@ pub(crate) fn parse(typed: &str) -> Result<u8, String> {
         "normal" | "medium" => Ok(3),
         "high" | "highest" | "urgent" | "critical" => Ok(5),
         word => {
-            let urgency = word.strip_prefix('p').and_then(|n| n.parse().ok()).and_then(|n| 5u8.checked_sub(n));
+            let urgency = word
+                .strip_prefix('p')
+                .and_then(|n| n.parse().ok())
+                .and_then(|n| 5u8.checked_sub(n));
             let level = urgency.or_else(|| word.parse().ok()).filter(|n| (1..=5).contains(n));
             level.ok_or_else(|| "use 1 to 5, or low, normal, high, or P0 to P4".to_owned())
         }
@@ -23,7 +26,16 @@ mod tests {
 
     #[test]
     fn numbers_and_words_are_read() {
-        let cases = [("1", 1), ("5", 5), ("low", 1), ("Medium", 3), ("high", 5), ("P0", 5), ("p2", 3), ("P4", 1)];
+        let cases = [
+            ("1", 1),
+            ("5", 5),
+            ("low", 1),
+            ("Medium", 3),
+            ("high", 5),
+            ("P0", 5),
+            ("p2", 3),
+            ("P4", 1),
+        ];
         for (typed, priority) in cases {
             assert_eq!(parse(typed), Ok(priority), "{typed}");
         }

@@ -28,6 +28,11 @@ pub(crate) struct Args {
 /// `STALE` when the caller has not claimed the task.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let held = Held::find(context, args.which).await?;
-    let body = ProgressTask { key: held.key.clone(), token: held.token, note: args.note, percent: args.percent };
+    let body = ProgressTask {
+        key: held.key.clone(),
+        token: held.token,
+        note: args.note,
+        percent: args.percent,
+    };
     held.change(context, body).await
 }

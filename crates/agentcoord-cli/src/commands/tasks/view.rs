@@ -91,7 +91,13 @@ impl From<FailedAttemptRecord> for FailedAttemptView {
 
 impl From<Task> for TaskView {
     fn from(task: Task) -> Self {
-        let Task { key, record: task, deadline_at, next_attempt_at, stranded } = task;
+        let Task {
+            key,
+            record: task,
+            deadline_at,
+            next_attempt_at,
+            stranded,
+        } = task;
         Self {
             id: key,
             title: task.title,
@@ -126,16 +132,26 @@ impl From<Task> for TaskView {
 
 impl From<TaskDetail> for TaskView {
     fn from(detail: TaskDetail) -> Self {
-        let dependency = |d: Dependency| DependencyView { id: d.key, status: d.status };
+        let dependency = |d: Dependency| DependencyView {
+            id: d.key,
+            status: d.status,
+        };
         let long = Long {
             depends_on: detail.depends_on.iter().map(|d| d.key.clone()).collect(),
             dependencies: detail.depends_on.into_iter().map(dependency).collect(),
-            failed_attempts: detail.failed_attempts.into_iter().map(FailedAttemptView::from).collect(),
+            failed_attempts: detail
+                .failed_attempts
+                .into_iter()
+                .map(FailedAttemptView::from)
+                .collect(),
             description: detail.description,
             payload: detail.payload.map(input::value),
             result: detail.result.map(input::value),
         };
-        Self { long: Some(long), ..Self::from(detail.task) }
+        Self {
+            long: Some(long),
+            ..Self::from(detail.task)
+        }
     }
 }
 
@@ -168,7 +184,8 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
             task.id.clone(),
             standing(task),
             task.priority.to_string(),
-            task.issue.map_or_else(|| task.title.clone(), |number| format!("#{number} {}", task.title)),
+            task.issue
+                .map_or_else(|| task.title.clone(), |number| format!("#{number} {}", task.title)),
             task.tags.join(", "),
             task.claimed_by.clone().unwrap_or_default(),
             ago(task.created_at),
@@ -196,7 +213,10 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
     };
     let attempt = match task.crashes {
         0 => format!("{} of {}", task.attempt, task.max_attempts),
-        n => format!("{} of {} ({n} more lost with their worker, not counted)", task.attempt, task.max_attempts),
+        n => format!(
+            "{} of {} ({n} more lost with their worker, not counted)",
+            task.attempt, task.max_attempts
+        ),
     };
     let waits_for = match (task.waits_for, task.lost) {
         (0, _) => None,
@@ -205,7 +225,11 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
         (n, 0) => Some(format!("{n} tasks")),
         (n, lost) => Some(format!("{n} tasks, {lost} of which ended but were not completed")),
     };
-    let closes = if is_claimed { "   (`commit --done --closes` closes it)" } else { "" };
+    let closes = if is_claimed {
+        "   (`commit --done --closes` closes it)"
+    } else {
+        ""
+    };
     let start = task.not_before.filter(|_| !task.status.is_final());
     page.set_state(task.status.word());
     page.fields([
@@ -218,17 +242,34 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
         ("requires", list(&task.requires)),
         ("touches", list(&task.touches)),
         ("waits for", waits_for),
-        ("not before", start.map(|at| format!("{} ({})", at.rfc3339(), at.ahead()))),
+        (
+            "not before",
+            start.map(|at| format!("{} ({})", at.rfc3339(), at.ahead())),
+        ),
         ("next try", task.retry_at.map(Stamp::ahead)),
-        ("stranded", task.stranded.then(|| "no live agent has all required capabilities".to_owned())),
+        (
+            "stranded",
+            task.stranded
+                .then(|| "no live agent has all required capabilities".to_owned()),
+        ),
         ("claimed by", task.claimed_by.clone().and_then(known)),
         ("claimed", task.claimed_at.map(ago).and_then(known)),
         ("deadline", task.deadline.map(Stamp::ahead)),
         ("token", task.token.map(|t| t.to_string()).and_then(known)),
-        ("attempt", if task.attempt + task.crashes > 1 { Some(attempt) } else { known(attempt) }),
+        (
+            "attempt",
+            if task.attempt + task.crashes > 1 {
+                Some(attempt)
+            } else {
+                known(attempt)
+            },
+        ),
         ("progress", progress),
         ("error", task.error.clone()),
-        ("created", known(format!("{} by {}", ago(task.created_at), task.created_by))),
+        (
+            "created",
+            known(format!("{} by {}", ago(task.created_at), task.created_by)),
+        ),
         ("ended", task.completed_at.map(ago)),
     ]);
     let Some(long) = &task.long else { return };
@@ -278,7 +319,15 @@ fn failed_attempts(all: &[FailedAttemptView], page: &mut Page) {
     for failed in &all[all.len().saturating_sub(LISTED)..] {
         let by = failed.by.as_deref().unwrap_or("unknown");
         let end = if failed.crashed { "lost" } else { "failed" };
-        page.block(format!("{}  {end} {} by {by}: {}", failed.attempt, ago(failed.at), failed.reason), 2);
+        page.block(
+            format!(
+                "{}  {end} {} by {by}: {}",
+                failed.attempt,
+                ago(failed.at),
+                failed.reason
+            ),
+            2,
+        );
     }
 }
 
@@ -292,11 +341,17 @@ pub(crate) struct OneTask {
 
 impl OneTask {
     pub(crate) fn full(detail: TaskDetail) -> Self {
-        Self { task: detail.into(), full: true }
+        Self {
+            task: detail.into(),
+            full: true,
+        }
     }
 
     pub(crate) fn brief(detail: TaskDetail) -> Self {
-        Self { task: detail.into(), full: false }
+        Self {
+            task: detail.into(),
+            full: false,
+        }
     }
 }
 
@@ -327,11 +382,19 @@ pub(crate) struct MaybeTask {
 
 impl MaybeTask {
     pub(crate) fn claimed(detail: TaskDetail) -> Self {
-        Self { task: Some(detail.into()), left: None, waited: false }
+        Self {
+            task: Some(detail.into()),
+            left: None,
+            waited: false,
+        }
     }
 
     pub(crate) fn nothing(waited: bool, left: Left) -> Self {
-        Self { task: None, left: Some(left), waited }
+        Self {
+            task: None,
+            left: Some(left),
+            waited,
+        }
     }
 }
 
@@ -360,7 +423,10 @@ impl Render for MaybeTask {
 
     fn taken(&self) -> Option<Taken> {
         let TaskView { id, title, .. } = self.task.as_ref()?;
-        Some(Taken { fact: format!("{id} ({title}) is claimed"), undo: format!("tasks release {id}") })
+        Some(Taken {
+            fact: format!("{id} ({title}) is claimed"),
+            undo: format!("tasks release {id}"),
+        })
     }
 }
 

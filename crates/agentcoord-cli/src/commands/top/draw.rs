@@ -22,20 +22,46 @@ const MARGIN: u16 = 2;
 pub(super) fn picture(frame: &mut Frame<'_>, state: &mut State) {
     let area = frame.area();
     let buffer = frame.buffer_mut();
-    let mut rest = Rect { y: area.y + 1, height: area.height.saturating_sub(2), ..area };
+    let mut rest = Rect {
+        y: area.y + 1,
+        height: area.height.saturating_sub(2),
+        ..area
+    };
     buffer.set_line(0, area.y, &tabs(state), area.width);
     // A window can be so small that it has no line.
-    buffer.set_style(Rect { height: 1, ..area }.intersection(area), Style::new().add_modifier(Modifier::REVERSED));
-    for line in state.trouble.iter().flat_map(|trouble| wrapped(&(Tone::Plain, trouble.clone()), area.width.into())) {
-        let bar = Rect { height: rest.height.min(1), ..rest };
+    buffer.set_style(
+        Rect { height: 1, ..area }.intersection(area),
+        Style::new().add_modifier(Modifier::REVERSED),
+    );
+    for line in state
+        .trouble
+        .iter()
+        .flat_map(|trouble| wrapped(&(Tone::Plain, trouble.clone()), area.width.into()))
+    {
+        let bar = Rect {
+            height: rest.height.min(1),
+            ..rest
+        };
         lines(buffer, bar, &[line]);
         buffer.set_style(bar, Style::new().fg(Color::Black).bg(Color::Yellow));
-        rest = Rect { y: bar.bottom(), height: rest.height - bar.height, ..rest };
+        rest = Rect {
+            y: bar.bottom(),
+            height: rest.height - bar.height,
+            ..rest
+        };
     }
     let below = below(state, area.width.into());
     rest.height = rest.height.saturating_sub(u16::try_from(below.len()).unwrap_or(0));
     body(buffer, rest, state);
-    lines(buffer, Rect { y: rest.bottom(), height: area.bottom().saturating_sub(rest.bottom() + 1), ..rest }, &below);
+    lines(
+        buffer,
+        Rect {
+            y: rest.bottom(),
+            height: area.bottom().saturating_sub(rest.bottom() + 1),
+            ..rest
+        },
+        &below,
+    );
     if let Some(last) = area.bottom().checked_sub(1).filter(|last| *last > area.y) {
         buffer.set_line(0, last, &keys(state, area.width.into()), area.width);
     }
@@ -46,10 +72,22 @@ fn body(buffer: &mut Buffer, area: Rect, state: &mut State) {
         return sheet(buffer, beside(area, area.x), state);
     }
     let is_wide = area.width >= WIDE;
-    let list = if is_wide { Rect { width: area.width / 2, ..area } } else { area };
+    let list = if is_wide {
+        Rect {
+            width: area.width / 2,
+            ..area
+        }
+    } else {
+        area
+    };
     let width = list.width.saturating_sub(MARGIN + u16::from(is_wide));
     state.list.lay_out(width.into(), area.height.into(), state.pane == 0);
-    let shown = state.list.lines.iter().skip(state.list.first).zip(list.y..list.bottom());
+    let shown = state
+        .list
+        .lines
+        .iter()
+        .skip(state.list.first)
+        .zip(list.y..list.bottom());
     let mut is_selected_shown = false;
     for (((tone, line), subject), y) in shown {
         buffer.set_stringn(list.x + MARGIN, y, line, width.into(), style(*tone));
@@ -60,7 +98,10 @@ fn body(buffer: &mut Buffer, area: Rect, state: &mut State) {
         // One path can have several rows, and only one of them is selected.
         if !is_selected_shown && state.list.selected() == Some(subject) {
             is_selected_shown = true;
-            buffer.set_style(Rect { y, height: 1, ..list }, Style::new().add_modifier(Modifier::REVERSED));
+            buffer.set_style(
+                Rect { y, height: 1, ..list },
+                Style::new().add_modifier(Modifier::REVERSED),
+            );
         }
     }
     // After the layout, which decides what is selected: rows may have ended since the last picture.
@@ -76,7 +117,11 @@ fn body(buffer: &mut Buffer, area: Rect, state: &mut State) {
 /// Returns the part of an area that begins after a column and a margin.
 fn beside(area: Rect, column: u16) -> Rect {
     let x = (column + MARGIN).min(area.right());
-    Rect { x, width: area.right() - x, ..area }
+    Rect {
+        x,
+        width: area.right() - x,
+        ..area
+    }
 }
 
 /// Draws rows in full. The last line says how much is below.
@@ -101,10 +146,17 @@ fn below(state: &State, width: usize) -> Vec<Line> {
     let mut lines = state.notices.clone();
     if let Some(question) = &state.sheet.question {
         let commands = state.sheet.commands();
-        lines = commands.iter().map(|words| (Tone::Warn, text::line(&panes::typed(words)))).collect();
+        lines = commands
+            .iter()
+            .map(|words| (Tone::Warn, text::line(&panes::typed(words))))
+            .collect();
         lines.insert(0, (Tone::Strong, format!("{}?", question.action.name)));
         lines.extend(
-            question.action.text.label().map(|name| (Tone::Strong, format!("{name}: {}_", text::line(&question.text)))),
+            question
+                .action
+                .text
+                .label()
+                .map(|name| (Tone::Strong, format!("{name}: {}_", text::line(&question.text)))),
         );
     }
     let lines: Vec<Line> = lines.iter().flat_map(|line| wrapped(line, width)).collect();
@@ -114,13 +166,21 @@ fn below(state: &State, width: usize) -> Vec<Line> {
     // The end has what the person types.
     let hidden = lines.len() - (MOST - 1);
     let more = (Tone::Faint, format!("{hidden} more"));
-    lines[..MOST / 2].iter().cloned().chain([more]).chain(lines[MOST / 2 + hidden..].iter().cloned()).collect()
+    lines[..MOST / 2]
+        .iter()
+        .cloned()
+        .chain([more])
+        .chain(lines[MOST / 2 + hidden..].iter().cloned())
+        .collect()
 }
 
 fn tabs(state: &State) -> Spans<'static> {
     let tab = |(at, pane): (usize, panes::Pane)| {
-        let count =
-            if pane.command == "inbox" && state.needs > 0 { format!(" {}", state.needs) } else { String::new() };
+        let count = if pane.command == "inbox" && state.needs > 0 {
+            format!(" {}", state.needs)
+        } else {
+            String::new()
+        };
         let name = format!(" {} {}{count} ", at + 1, pane.title);
         let bold = Style::new().add_modifier(Modifier::BOLD | Modifier::UNDERLINED);
         Span::styled(name, if at == state.pane { bold } else { Style::new() })
@@ -133,17 +193,28 @@ fn keys(state: &State, width: usize) -> Spans<'static> {
     let mut keys: Vec<(&'static str, &'static str)> = Vec::new();
     if state.searching {
         let filter = format!("/{}_", text::line(&state.list.filter));
-        return Spans::from(vec![Span::raw(filter), Span::styled("   enter keep   esc clear", style(Tone::Faint))]);
+        return Spans::from(vec![
+            Span::raw(filter),
+            Span::styled("   enter keep   esc clear", style(Tone::Faint)),
+        ]);
     }
     if state.sheet.question.is_some() {
-        keys.extend(if state.sheet.is_ready() { Some(("enter", "run it")) } else { None });
+        keys.extend(if state.sheet.is_ready() {
+            Some(("enter", "run it"))
+        } else {
+            None
+        });
         keys.extend([("esc", "cancel"), ("up down", "scroll")]);
     } else {
         keys.extend(state.actions().iter().map(|action| (&action.name[..1], action.name)));
         if state.is_open {
             keys.extend([("up down", "scroll"), ("esc", "back")]);
         } else {
-            keys.extend(if state.actions().is_empty() { None } else { Some(("space", "mark")) });
+            keys.extend(if state.actions().is_empty() {
+                None
+            } else {
+                Some(("space", "mark"))
+            });
             keys.extend(state.list.selected().map(|_| ("enter", "show")));
             keys.push(("/", "filter"));
         }
@@ -159,7 +230,9 @@ fn keys(state: &State, width: usize) -> Spans<'static> {
     let narrowed = Span::styled(narrowed, style(Tone::Warn));
     let bold = Style::new().add_modifier(Modifier::BOLD);
     loop {
-        let pairs = keys.iter().flat_map(|(key, does)| [Span::styled(*key, bold), Span::raw(format!(" {does}   "))]);
+        let pairs = keys
+            .iter()
+            .flat_map(|(key, does)| [Span::styled(*key, bold), Span::raw(format!(" {does}   "))]);
         let line: Spans<'static> = [narrowed.clone()].into_iter().chain(pairs).collect();
         if keys.len() <= 2 || line.width() <= width + 3 {
             return line;
@@ -186,7 +259,10 @@ mod tests {
 
     #[test]
     fn notices_that_do_not_fit_are_counted() {
-        let state = State { notices: (1..=7).map(|n| (Tone::Plain, n.to_string())).collect(), ..State::default() };
+        let state = State {
+            notices: (1..=7).map(|n| (Tone::Plain, n.to_string())).collect(),
+            ..State::default()
+        };
         let shown: Vec<String> = below(&state, 80).into_iter().map(|(_, line)| line).collect();
         assert_eq!(shown, ["1", "2", "3", "2 more", "6", "7"]);
     }

@@ -15,7 +15,10 @@ impl Render for Keys {
     fn table(&self, page: &mut Page) {
         let keys = [
             ("1 to 7, tab", "another pane"),
-            ("up, down, j, k", "select a row, or scroll; also page up, page down, g and G"),
+            (
+                "up, down, j, k",
+                "select a row, or scroll; also page up, page down, g and G",
+            ),
             ("enter", "show the row in full"),
             ("esc", "back"),
             ("/", "show only rows with a text"),
@@ -28,11 +31,17 @@ impl Render for Keys {
             return;
         }
         page.fields(panes::KINDS.map(|kind| {
-            let keys = kind.actions.iter().map(|action| format!("{} {}", &action.name[..1], action.name));
+            let keys = kind
+                .actions
+                .iter()
+                .map(|action| format!("{} {}", &action.name[..1], action.name));
             (kind.name, Some(keys.collect::<Vec<_>>().join(", ")))
         }));
         page.gap();
-        page.fields([("space", Some("mark rows, so that an action applies to all of them".to_owned()))]);
+        page.fields([(
+            "space",
+            Some("mark rows, so that an action applies to all of them".to_owned()),
+        )]);
         page.gap();
         page.line("An action shows what it is about and the exact command, and asks you before it runs.");
     }

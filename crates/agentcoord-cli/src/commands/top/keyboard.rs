@@ -29,7 +29,11 @@ impl Keyboard {
         let read = move || while asked.recv().is_ok() && sender.send(event::read()).is_ok() {};
         // Nothing waits for the end of the thread, because it may never return from a read.
         start_thread("agentcoord-keys", read)?;
-        Ok(Self { ask, events, asked: false })
+        Ok(Self {
+            ask,
+            events,
+            asked: false,
+        })
     }
 
     /// Waits for the next event.

@@ -30,7 +30,11 @@ impl List {
     pub(super) fn lay_out(&mut self, width: usize, height: usize, fits: bool) {
         self.height = height;
         let Some(answer) = &self.answer else { return };
-        let rows = if fits && self.filter.is_empty() { height + MARGIN } else { usize::MAX };
+        let rows = if fits && self.filter.is_empty() {
+            height + MARGIN
+        } else {
+            usize::MAX
+        };
         let mut page = Page::new(width, Some(rows)).with_ways(key);
         answer.table(&mut page);
         let wanted = self.filter.to_lowercase();
@@ -44,13 +48,15 @@ impl List {
                 }
                 // Without rows, the lines are searched.
                 None if has_rows || has(&line.1) => {
-                    self.lines.extend(wrapped(&line, width).into_iter().map(|line| (line, None)));
+                    self.lines
+                        .extend(wrapped(&line, width).into_iter().map(|line| (line, None)));
                 }
                 _ => {}
             }
         }
         // A mark must not outlive its row, or an action would apply to what is not shown.
-        self.marked.retain(|marked| self.lines.iter().any(|(_, subject)| subject.as_ref() == Some(marked)));
+        self.marked
+            .retain(|marked| self.lines.iter().any(|(_, subject)| subject.as_ref() == Some(marked)));
         self.step(0);
     }
 
@@ -77,7 +83,9 @@ impl List {
 
     /// Selects the row that is so many rows below, or scrolls lines without rows.
     pub(super) fn step(&mut self, by: isize) {
-        let rows: Vec<usize> = (0..self.lines.len()).filter(|line| self.lines[*line].1.is_some()).collect();
+        let rows: Vec<usize> = (0..self.lines.len())
+            .filter(|line| self.lines[*line].1.is_some())
+            .collect();
         let last = self.lines.len().saturating_sub(self.height);
         let Some(end) = rows.len().checked_sub(1) else {
             self.selected = None;
@@ -108,7 +116,10 @@ impl List {
 fn key(command: &str) -> String {
     let shows = |pane: &Pane| command.strip_prefix("agentcoord ") == pane.command.split(' ').next();
     // The first key is that of the status.
-    PANES.iter().position(shows).map_or_else(String::new, |at| format!("{} shows all", at + 2))
+    PANES
+        .iter()
+        .position(shows)
+        .map_or_else(String::new, |at| format!("{} shows all", at + 2))
 }
 
 /// The lines of a screen that a page leaves to the shell, as far as it does not need them.

@@ -52,8 +52,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     let context = panes::context(context.settings());
     let feed = Feed::open(&context).await?;
     let (sender, log) = channel(Vec::new());
-    let mut top = Top { context: &context, log, screen: Screen::open()?, keyboard: Keyboard::open()? };
-    let state = State { read_only: args.read_only, ..State::default() };
+    let mut top = Top {
+        context: &context,
+        log,
+        screen: Screen::open()?,
+        keyboard: Keyboard::open()?,
+    };
+    let state = State {
+        read_only: args.read_only,
+        ..State::default()
+    };
     tokio::select! {
         error = feed.publish(&sender) => Err(error),
         exit = top.show(state) => exit,
@@ -126,7 +134,9 @@ impl Top<'_> {
     /// Runs commands, and returns each as a person types it, with its outcome.
     async fn act(&mut self, commands: Vec<Vec<String>>) -> Result<Vec<(String, Result<(), CliError>)>, CliError> {
         let is_signed = self.context.connection().await?.config().approvers.is_some();
-        let is_vote = commands.iter().any(|words| matches!(words[0].as_str(), "approve" | "reject"));
+        let is_vote = commands
+            .iter()
+            .any(|words| matches!(words[0].as_str(), "approve" | "reject"));
         let run = async {
             let mut outcomes = Vec::new();
             for words in commands {
@@ -136,7 +146,11 @@ impl Top<'_> {
             outcomes
         };
         // `ssh-keygen` may ask for a passphrase, or for a touch of a security key.
-        if is_vote && is_signed { self.screen.aside(run).await } else { Ok(run.await) }
+        if is_vote && is_signed {
+            self.screen.aside(run).await
+        } else {
+            Ok(run.await)
+        }
     }
 }
 
@@ -152,5 +166,11 @@ async fn read(context: &Context, log: Receiver<Vec<String>>, wanted: Wanted) -> 
         details.push(run(panes::showing(subject.opens, &subject.id)).await);
     }
     let needs = run(words("inbox")).await.map(|inbox| inbox.ids().len()).ok();
-    Found { answer, details, needs, fallback: context.fallback().await, wanted }
+    Found {
+        answer,
+        details,
+        needs,
+        fallback: context.fallback().await,
+        wanted,
+    }
 }

@@ -118,7 +118,10 @@ mod tests {
         let (mut person, device) = pty_process::blocking::open().unwrap();
         let mut command = Command::new(std::env::current_exe().unwrap());
         let name = "terminal_is_restored_after_a_panic_and_shows_its_message";
-        command.args([name, "--nocapture"]).env(PANICS, "1").env("RUST_BACKTRACE", "0");
+        command
+            .args([name, "--nocapture"])
+            .env(PANICS, "1")
+            .env("RUST_BACKTRACE", "0");
         let mut child = pty_process::blocking::Command::from(command).spawn(device).unwrap();
         let mut emulator = vt100::Parser::default();
         let mut bytes = [0; 4096];
@@ -129,6 +132,11 @@ mod tests {
         let screen = emulator.screen();
         assert!(!screen.alternate_screen() && !screen.hide_cursor() && !screen.bracketed_paste());
         assert!(screen.contents().contains("a fault"), "{}", screen.contents());
-        assert!(tcgetattr(&person).unwrap().local_modes.contains(LocalModes::ICANON | LocalModes::ECHO));
+        assert!(
+            tcgetattr(&person)
+                .unwrap()
+                .local_modes
+                .contains(LocalModes::ICANON | LocalModes::ECHO)
+        );
     }
 }

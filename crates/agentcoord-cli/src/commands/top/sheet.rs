@@ -36,7 +36,10 @@ pub(super) struct Question {
 impl Sheet {
     /// Creates a sheet about rows, which must be read.
     pub(super) fn about(subjects: Vec<Subject>) -> Self {
-        Self { subjects, ..Self::default() }
+        Self {
+            subjects,
+            ..Self::default()
+        }
     }
 
     pub(super) fn saying(answer: Box<dyn Answer>) -> Self {
@@ -50,7 +53,13 @@ impl Sheet {
         // What a person decides about stays as it was shown.
         if self.question.is_none() || self.details.is_empty() {
             let digest = |answer: &Result<Box<dyn Answer>, _>| panes::digest(answer.as_ref().ok()?.as_ref());
-            self.details = answers.into_iter().map(|answer| Detail { digest: digest(&answer), answer }).collect();
+            self.details = answers
+                .into_iter()
+                .map(|answer| Detail {
+                    digest: digest(&answer),
+                    answer,
+                })
+                .collect();
             // No screen has this width, so the new answers are laid out with the next picture.
             self.width = 0;
         }
@@ -58,9 +67,12 @@ impl Sheet {
 
     /// Returns the command lines of the action, one for each row.
     pub(super) fn commands(&self) -> Vec<Vec<String>> {
-        let Some(Question { action, text }) = &self.question else { return Vec::new() };
+        let Some(Question { action, text }) = &self.question else {
+            return Vec::new();
+        };
         let rows = self.subjects.iter().zip(&self.details);
-        rows.map(|(subject, detail)| action.words(&subject.id, detail.digest.as_deref(), text)).collect()
+        rows.map(|(subject, detail)| action.words(&subject.id, detail.digest.as_deref(), text))
+            .collect()
     }
 
     /// Returns whether the person can confirm the action: every row was read, and a text was typed if it needs one.

@@ -11,9 +11,15 @@ use crate::output::tone::Line;
 use crate::output::{Answer, IntoAnswer, Subject, Tone, text};
 
 /// The first pane: what needs a person, and what the agents do.
-const STATUS: Pane = Pane { title: "Status", command: "status" };
+const STATUS: Pane = Pane {
+    title: "Status",
+    command: "status",
+};
 /// The last pane: the events, newest first.
-pub(super) const LOG: Pane = Pane { title: "Log", command: "watch" };
+pub(super) const LOG: Pane = Pane {
+    title: "Log",
+    command: "watch",
+};
 
 #[derive(Default)]
 pub(super) struct State {
@@ -70,7 +76,10 @@ pub(super) fn all_panes() -> impl Iterator<Item = Pane> {
 impl State {
     pub(super) fn wanted(&self) -> Wanted {
         let pane = all_panes().nth(self.pane).unwrap_or(STATUS);
-        Wanted { pane, subjects: self.sheet.subjects.clone() }
+        Wanted {
+            pane,
+            subjects: self.sheet.subjects.clone(),
+        }
     }
 
     /// Takes what was read.
@@ -104,7 +113,10 @@ impl State {
     pub(super) fn report(&mut self, outcomes: Vec<(String, Result<(), CliError>)>) {
         let lines = |(command, outcome): (String, Result<(), CliError>)| match outcome {
             Ok(()) => vec![(Tone::Added, format!("done: {}", text::line(&command)))],
-            Err(error) => text::error(&error).lines().map(|line| (Tone::Bad, line.to_owned())).collect(),
+            Err(error) => text::error(&error)
+                .lines()
+                .map(|line| (Tone::Bad, line.to_owned()))
+                .collect(),
         };
         self.notices = outcomes.into_iter().flat_map(lines).collect();
         // The next action must not apply to rows that this one was for.
@@ -114,7 +126,11 @@ impl State {
 
     /// Returns the actions on the row in full, else on the marked rows, else on the selected one.
     pub(super) fn actions(&self) -> Vec<Action> {
-        let subject = if self.is_open { self.sheet.subjects.first() } else { self.list.chosen().next() };
+        let subject = if self.is_open {
+            self.sheet.subjects.first()
+        } else {
+            self.list.chosen().next()
+        };
         subject
             .filter(|_| !self.read_only)
             .map_or_else(Vec::new, |subject| panes::actions(subject.opens, Some(subject.state)))
@@ -143,7 +159,11 @@ impl State {
         if self.searching {
             return Some(&mut self.list.filter);
         }
-        self.sheet.question.as_mut().filter(|question| question.action.text != panes::Text::None).map(|q| &mut q.text)
+        self.sheet
+            .question
+            .as_mut()
+            .filter(|question| question.action.text != panes::Text::None)
+            .map(|q| &mut q.text)
     }
 
     fn press(&mut self, key: KeyEvent) -> Step {
@@ -182,7 +202,12 @@ impl State {
             // Only Enter and Esc answer a question.
             _ if self.sheet.question.is_some() => {}
             '?' => {
-                self.sheet = Sheet::saying(help::Keys { read_only: self.read_only }.into_answer());
+                self.sheet = Sheet::saying(
+                    help::Keys {
+                        read_only: self.read_only,
+                    }
+                    .into_answer(),
+                );
                 self.is_open = true;
             }
             '/' if !self.is_open => self.searching = true,
@@ -195,20 +220,29 @@ impl State {
 
     /// Asks the person about the action with this key.
     fn ask(&mut self, key: char) {
-        let Some(action) = self.actions().into_iter().find(|action| action.name.starts_with(key)) else { return };
+        let Some(action) = self.actions().into_iter().find(|action| action.name.starts_with(key)) else {
+            return;
+        };
         if !self.is_open {
             // They are read again: the person sees the newest state before the question can be answered.
             self.sheet = Sheet::about(self.list.chosen().cloned().collect());
             self.is_open = true;
         }
-        self.sheet.question = Some(Question { action, text: String::new() });
+        self.sheet.question = Some(Question {
+            action,
+            text: String::new(),
+        });
     }
 
     fn enter(&mut self) -> Step {
         if self.searching {
             self.searching = false;
         } else if self.sheet.question.is_some() {
-            return if self.sheet.is_ready() { Step::Run(self.sheet.commands()) } else { Step::Stay };
+            return if self.sheet.is_ready() {
+                Step::Run(self.sheet.commands())
+            } else {
+                Step::Stay
+            };
         } else if !self.is_open
             && let Some(selected) = self.list.selected().cloned()
         {
@@ -236,7 +270,11 @@ impl State {
     }
 
     fn step(&mut self, by: isize) {
-        if self.is_open { self.sheet.step(by) } else { self.list.step(by) }
+        if self.is_open {
+            self.sheet.step(by)
+        } else {
+            self.list.step(by)
+        }
     }
 
     /// Shows the pane that is so many panes to the right.

@@ -14,7 +14,10 @@ pub(super) fn wrapped((tone, line): &Line, width: usize) -> Vec<Line> {
     for grapheme in Span::raw(&line).styled_graphemes(Style::new()) {
         let wide = usize::from(grapheme.symbol.cell_width());
         if used + wide > width {
-            let word = lines.last_mut().and_then(|(_, last)| last_word(last)).filter(|_| grapheme.symbol != " ");
+            let word = lines
+                .last_mut()
+                .and_then(|(_, last)| last_word(last))
+                .filter(|_| grapheme.symbol != " ");
             let word = word.unwrap_or_default();
             used = usize::from(word.cell_width());
             lines.push((*tone, word));
@@ -42,9 +45,21 @@ mod tests {
     fn long_lines_are_broken_and_never_cut() {
         let line = (Tone::Added, "+\tlet 日本語 = 1;".to_owned());
         let lines = wrapped(&line, 12);
-        assert_eq!(lines, [(Tone::Added, "+    let ".to_owned()), (Tone::Added, "日本語 = 1;".to_owned())]);
+        assert_eq!(
+            lines,
+            [
+                (Tone::Added, "+    let ".to_owned()),
+                (Tone::Added, "日本語 = 1;".to_owned())
+            ]
+        );
         assert_eq!(wrapped(&(Tone::Plain, String::new()), 12).len(), 1);
         let lines = wrapped(&(Tone::Plain, "11 done, 22 failed".to_owned()), 12);
-        assert_eq!(lines, [(Tone::Plain, "11 done, 22 ".to_owned()), (Tone::Plain, "failed".to_owned())]);
+        assert_eq!(
+            lines,
+            [
+                (Tone::Plain, "11 done, 22 ".to_owned()),
+                (Tone::Plain, "failed".to_owned())
+            ]
+        );
     }
 }

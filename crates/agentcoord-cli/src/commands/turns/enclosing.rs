@@ -18,7 +18,9 @@ pub(crate) fn enclosing_tokens(settings: &Settings) -> Vec<Token> {
     let inherited = inherited.split(',').filter_map(|token| token.parse().ok()).map(Token);
 
     // A hook can't change the environment of the command that it takes a slot for.
-    inherited.chain(Kept::above(settings).iter().filter_map(|kept| kept.token)).collect()
+    inherited
+        .chain(Kept::above(settings).iter().filter_map(|kept| kept.token))
+        .collect()
 }
 
 /// Returns the number of the slot called `name` that this process runs inside.
@@ -27,7 +29,11 @@ pub(super) async fn enclosing_slot(settings: &Settings, name: &str) -> Option<us
         return Some(kept.slot);
     }
     // If the machine's workspace can't be read, the caller won't get a slot there either.
-    find_in_store(settings, name, &enclosing_tokens(settings)).await.ok().flatten().map(|(slot, _)| slot)
+    find_in_store(settings, name, &enclosing_tokens(settings))
+        .await
+        .ok()
+        .flatten()
+        .map(|(slot, _)| slot)
 }
 
 /// Finds a slot that's held with one of these tokens, or by one of our ancestors.
@@ -45,7 +51,9 @@ pub(super) async fn find_in_store(
     let prefix = format!("{SLOTS}{name}/");
 
     for (path, state) in store.locks().list().await? {
-        let Some(slot) = path.as_str().strip_prefix(&prefix).and_then(|slot| slot.parse().ok()) else { continue };
+        let Some(slot) = path.as_str().strip_prefix(&prefix).and_then(|slot| slot.parse().ok()) else {
+            continue;
+        };
         for lock in state.holders {
             // Tools such as tox clear the environment, so we also look for the holder among our ancestors.
             let holder = store.session(&lock.session).await?.and_then(|session| session.process);

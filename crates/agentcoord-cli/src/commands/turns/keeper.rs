@@ -43,7 +43,12 @@ pub(crate) struct Args {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Answer {
     /// It has a slot. `behind` is what ran there before, if the wait was noticeable.
-    Slot { slot: usize, token: Option<Token>, waited_ms: u64, behind: Option<String> },
+    Slot {
+        slot: usize,
+        token: Option<Token>,
+        waited_ms: u64,
+        behind: Option<String>,
+    },
     /// No slot became free in time. These commands run.
     Busy { running: Vec<Used>, waiting: usize },
 }
@@ -62,10 +67,24 @@ impl Keeper {
     pub(crate) fn start(settings: &Settings, name: &str, intent: &str, most: Duration) -> Result<Self, CliError> {
         let fail = |cause| CliError::internal("the turn cannot be taken", cause);
         let mut command = Command::new(std::env::current_exe().map_err(fail)?);
-        command.args(["turn-keeper", name, "--intent", intent, "--most", &most.as_millis().to_string()]);
-        command.current_dir(&settings.root).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+        command.args([
+            "turn-keeper",
+            name,
+            "--intent",
+            intent,
+            "--most",
+            &most.as_millis().to_string(),
+        ]);
+        command
+            .current_dir(&settings.root)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null());
         let mut child = in_background(&mut command).spawn().map_err(fail)?;
-        let stdin = child.stdin.take().ok_or_else(|| CliError::internal("the turn cannot be taken", "no pipe"))?;
+        let stdin = child
+            .stdin
+            .take()
+            .ok_or_else(|| CliError::internal("the turn cannot be taken", "no pipe"))?;
         Ok(Self { child, stdin })
     }
 
@@ -78,14 +97,22 @@ impl Keeper {
         // The thread may outlast this process' other work.
         let wait = move || sender.send(self.answer().map(|answer| (self, answer))).is_ok();
         drop(in_thread("agentcoord-turn", wait)?);
-        answered.await.map_err(|cause| CliError::internal("the turn was not taken", cause))?
+        answered
+            .await
+            .map_err(|cause| CliError::internal("the turn was not taken", cause))?
     }
 
     fn answer(&mut self) -> Result<Answer, CliError> {
         let mut line = String::new();
         let fail = |cause: String| CliError::internal("the turn was not taken", cause);
-        let stdout = self.child.stdout.take().ok_or_else(|| fail("it has answered".to_owned()))?;
-        BufReader::new(stdout).read_line(&mut line).map_err(|error| fail(error.to_string()))?;
+        let stdout = self
+            .child
+            .stdout
+            .take()
+            .ok_or_else(|| fail("it has answered".to_owned()))?;
+        BufReader::new(stdout)
+            .read_line(&mut line)
+            .map_err(|error| fail(error.to_string()))?;
         serde_json::from_str(&line).map_err(|error| fail(error.to_string()))
     }
 
@@ -110,7 +137,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     let settings = context.settings();
     let machine = machine_of(settings);
     let (client, semaphore) = open_semaphore(settings, &machine, &args.name).await?;
-    let request = semaphore.acquire().intent(&args.intent).prefer(last::of(settings, &args.name).unwrap_or(1));
+    let request = semaphore
+        .acquire()
+        .intent(&args.intent)
+        .prefer(last::of(settings, &args.name).unwrap_or(1));
 
     // Read this before the wait, because by the end of it the commands we waited for have finished.
     let began = Instant::now();
@@ -126,7 +156,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     let permit = match acquired {
         Err(Error::Held { .. }) => {
             let standing = standing::read(&machine, &args.name).await?;
-            say(&Answer::Busy { running: standing.running, waiting: standing.waiting });
+            say(&Answer::Busy {
+                running: standing.running,
+                waiting: standing.waiting,
+            });
             return Ok(Exit::Done);
         }
         acquired => acquired?,
@@ -139,15 +172,29 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     }
 
     let waited = began.elapsed();
-    let behind = before.running.into_iter().next().map(|used| used.intent).filter(|_| waited >= NOTICEABLE);
+    let behind = before
+        .running
+        .into_iter()
+        .next()
+        .map(|used| used.intent)
+        .filter(|_| waited >= NOTICEABLE);
     let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
     let running = watched::running();
-    say(&Answer::Slot { slot: permit.slot(), token: Some(permit.token()), waited_ms, behind });
+    say(&Answer::Slot {
+        slot: permit.slot(),
+        token: Some(permit.token()),
+        waited_ms,
+        behind,
+    });
 
     // A caller that exits without a word has started no command, and the slot is free at once.
     let mut line = String::new();
     let read = tokio::task::spawn_blocking(move || std::io::stdin().read_line(&mut line).map(|_| line)).await;
-    if let Some(watched) = read.ok().and_then(Result::ok).and_then(|line| serde_json::from_str::<Watched>(&line).ok()) {
+    if let Some(watched) = read
+        .ok()
+        .and_then(Result::ok)
+        .and_then(|line| serde_json::from_str::<Watched>(&line).ok())
+    {
         let retry = request.prefer(permit.slot()).wait(Duration::ZERO);
         hold(settings, &args.name, permit, &retry, watched, running).await?;
     }
@@ -177,7 +224,9 @@ async fn hold(
             (watch, sight)
         });
         let sight;
-        (watch, sight) = looked.await.map_err(|cause| CliError::internal("the command cannot be watched", cause))?;
+        (watch, sight) = looked
+            .await
+            .map_err(|cause| CliError::internal("the command cannot be watched", cause))?;
 
         match sight {
             Sight::Ended => return Ok(()),
@@ -186,7 +235,8 @@ async fn hold(
             // It runs either way. If a slot is free, taking it shows others that it's in use.
             Sight::Runs if held.is_none() => {
                 held = retry.clone().await.ok();
-                held.iter().for_each(|permit| Kept::enter(settings, name, permit, watched.clone()));
+                held.iter()
+                    .for_each(|permit| Kept::enter(settings, name, permit, watched.clone()));
             }
             Sight::Runs => {}
         }

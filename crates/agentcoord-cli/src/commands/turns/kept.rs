@@ -29,7 +29,14 @@ impl Kept {
     pub(super) fn enter(settings: &Settings, name: &str, permit: &Permit, watched: Watched) {
         let keeper = process::own_identity();
         let token = Some(permit.token());
-        let kept = Self { keeper, name: name.to_owned(), slot: permit.slot(), token, watched, is_over: false };
+        let kept = Self {
+            keeper,
+            name: name.to_owned(),
+            slot: permit.slot(),
+            token,
+            watched,
+            is_over: false,
+        };
         Self::change(settings, |all| {
             all.retain(|other| other.keeper != kept.keeper);
             all.push(kept);
@@ -43,12 +50,18 @@ impl Kept {
 
     pub(super) fn is_over(settings: &Settings) -> bool {
         let own = process::own_identity();
-        Self::change(settings, |all| all.iter().any(|kept| kept.keeper == own && kept.is_over))
+        Self::change(settings, |all| {
+            all.iter().any(|kept| kept.keeper == own && kept.is_over)
+        })
     }
 
     /// Lists the slots whose command is this process or one of its ancestors.
     pub(super) fn above(settings: &Settings) -> Vec<Self> {
-        let mut all = if has_been_used(settings) { Self::change(settings, |all| all.clone()) } else { Vec::new() };
+        let mut all = if has_been_used(settings) {
+            Self::change(settings, |all| all.clone())
+        } else {
+            Vec::new()
+        };
         all.retain(|kept| kept.watched.is_above());
         all
     }
@@ -65,7 +78,9 @@ impl Kept {
 /// Tells a command's keepers that its coding agent has reported its end.
 pub(crate) fn end(settings: &Settings, watched: &Watched) {
     if has_been_used(settings) {
-        Kept::change(settings, |all| all.iter_mut().for_each(|kept| kept.is_over |= kept.watched == *watched));
+        Kept::change(settings, |all| {
+            all.iter_mut().for_each(|kept| kept.is_over |= kept.watched == *watched)
+        });
     }
 }
 

@@ -14,7 +14,9 @@ const REMEMBERED: usize = 500;
 
 /// Returns the slot of a name that this checkout had last.
 pub(super) fn of(settings: &Settings, name: &str) -> Option<usize> {
-    memo::change(&note(settings), |known: &mut Known| known.get(&settings.root)?.get(name).copied())
+    memo::change(&note(settings), |known: &mut Known| {
+        known.get(&settings.root)?.get(name).copied()
+    })
 }
 
 pub(super) fn keep(settings: &Settings, name: &str, slot: usize) {
@@ -23,7 +25,10 @@ pub(super) fn keep(settings: &Settings, name: &str, slot: usize) {
         if known.len() > REMEMBERED {
             known.clear();
         }
-        known.entry(settings.root.clone()).or_default().insert(name.to_owned(), slot);
+        known
+            .entry(settings.root.clone())
+            .or_default()
+            .insert(name.to_owned(), slot);
     });
 }
 

@@ -38,7 +38,11 @@ impl<'a> Loan<'a> {
         if slots.is_empty() {
             return None;
         }
-        let offer = Offer { lender: process::own_identity(), paths: paths.to_vec(), slots };
+        let offer = Offer {
+            lender: process::own_identity(),
+            paths: paths.to_vec(),
+            slots,
+        };
         change_offers(settings, |offers| offers.push(offer));
         Some(Self(settings))
     }
@@ -53,8 +57,12 @@ impl Drop for Loan<'_> {
 
 /// Resolves to a slot's number and token once a command that waits for the lock around us offers one called `name`.
 pub(super) async fn borrow(context: &Context, name: &str) -> (usize, Token) {
-    let own_lock = variable(LOCK).and_then(|lock| lock.rsplit('/').next()?.parse().ok()).map(Token);
-    let Some(own_lock) = own_lock else { return std::future::pending().await };
+    let own_lock = variable(LOCK)
+        .and_then(|lock| lock.rsplit('/').next()?.parse().ok())
+        .map(Token);
+    let Some(own_lock) = own_lock else {
+        return std::future::pending().await;
+    };
 
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -70,18 +78,29 @@ async fn find_offered(context: &Context, name: &str, own_lock: Token) -> Result<
     for offer in change_offers(context.settings(), |offers| offers.clone()) {
         for path in &offer.paths {
             let locks = context.store().await?.locks().around(path).await?;
-            if locks.iter().flat_map(|(_, state)| &state.holders).any(|lock| lock.number == own_lock) {
+            if locks
+                .iter()
+                .flat_map(|(_, state)| &state.holders)
+                .any(|lock| lock.number == own_lock)
+            {
                 offered.extend(&offer.slots);
             }
         }
     }
 
-    if offered.is_empty() { Ok(None) } else { find_in_store(context.settings(), name, &offered).await }
+    if offered.is_empty() {
+        Ok(None)
+    } else {
+        find_in_store(context.settings(), name, &offered).await
+    }
 }
 
 fn change_offers<T>(settings: &Settings, change: impl FnOnce(&mut Vec<Offer>) -> T) -> T {
-    memo::change(&settings.of_machine().state_dir.join("loans"), |offers: &mut Vec<Offer>| {
-        offers.retain(|offer| process::is_alive(&offer.lender) == Liveness::Alive);
-        change(offers)
-    })
+    memo::change(
+        &settings.of_machine().state_dir.join("loans"),
+        |offers: &mut Vec<Offer>| {
+            offers.retain(|offer| process::is_alive(&offer.lender) == Liveness::Alive);
+            change(offers)
+        },
+    )
 }

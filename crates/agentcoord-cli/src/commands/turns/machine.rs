@@ -25,7 +25,9 @@ pub(crate) fn named(paths: &[String]) -> Result<Option<&str>, CliError> {
     let fits = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.is_empty() || !name.chars().all(fits) {
         let allowed = "letters, digits, dots and dashes after @machine/, such as @machine/build";
-        return Err(CliError::invalid(format!("`{SLOTS}{name}` is no name of slots (allowed: {allowed})")));
+        return Err(CliError::invalid(format!(
+            "`{SLOTS}{name}` is no name of slots (allowed: {allowed})"
+        )));
     }
     if paths.len() > 1 {
         let message = format!("{SLOTS}{name} belongs to the machine, and the other names to this repository");

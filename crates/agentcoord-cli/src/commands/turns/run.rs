@@ -41,7 +41,11 @@ pub(crate) async fn run(
     let mut signals = Signals::of_forwarding()?;
     let mut command = process::command(words);
     command.current_dir(&settings.cwd);
-    let known = if number(settings, name) == 0 { Some(0) } else { enclosing_slot(settings, name).await };
+    let known = if number(settings, name) == 0 {
+        Some(0)
+    } else {
+        enclosing_slot(settings, name).await
+    };
     if let Some(slot) = known {
         if slot > 0 {
             command.env(SLOT, slot.to_string());
@@ -55,9 +59,16 @@ pub(crate) async fn run(
     let keeper = Keeper::start(settings, name, &intent, wait.unwrap_or(FOREVER))?;
     let told = async {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        for standing in standing::of(settings).await.into_iter().filter(|standing| standing.name == name) {
+        for standing in standing::of(settings)
+            .await
+            .into_iter()
+            .filter(|standing| standing.name == name)
+        {
             let ahead = standing.waiting.saturating_sub(1);
-            context.note(&format!("waiting for {SLOTS}{name}: {}; {ahead} ahead of you", listed(&standing.running)));
+            context.note(&format!(
+                "waiting for {SLOTS}{name}: {}; {ahead} ahead of you",
+                listed(&standing.running)
+            ));
         }
         std::future::pending::<std::convert::Infallible>().await
     };
@@ -97,6 +108,10 @@ pub(crate) async fn run(
 }
 
 fn set_slot_variables(command: &mut Command, settings: &Settings, slot: usize, token: Option<Token>) {
-    let tokens: Vec<String> = enclosing_tokens(settings).iter().chain(&token).map(ToString::to_string).collect();
+    let tokens: Vec<String> = enclosing_tokens(settings)
+        .iter()
+        .chain(&token)
+        .map(ToString::to_string)
+        .collect();
     command.env(SLOT, slot.to_string()).env(SLOT_TOKENS, tokens.join(","));
 }

@@ -23,9 +23,13 @@ impl MachineSlots {
         }
 
         let opened = open_semaphore(settings, &machine_of(settings), BUILD).await;
-        let (client, semaphore) =
-            opened.inspect_err(|error| tracing::info!("no build slots: {}", error.message)).ok()?;
-        Some(Self { client, slots: BuildSlots { semaphore, enclosing } })
+        let (client, semaphore) = opened
+            .inspect_err(|error| tracing::info!("no build slots: {}", error.message))
+            .ok()?;
+        Some(Self {
+            client,
+            slots: BuildSlots { semaphore, enclosing },
+        })
     }
 
     pub(crate) async fn close(self) {
@@ -41,9 +45,15 @@ pub(super) async fn open_semaphore(
     name: &str,
 ) -> Result<(CoordinationClient, Semaphore), CliError> {
     let connection = machine.staying().await?.clone();
-    let client =
-        CoordinationClient::session("turn").role("command").dir(&machine.settings().cwd).on(connection).await?;
+    let client = CoordinationClient::session("turn")
+        .role("command")
+        .dir(&machine.settings().cwd)
+        .on(connection)
+        .await?;
 
-    let semaphore = client.semaphore(format!("{}{name}", SLOTS.trim_start_matches('@')), number(settings, name).max(1));
+    let semaphore = client.semaphore(
+        format!("{}{name}", SLOTS.trim_start_matches('@')),
+        number(settings, name).max(1),
+    );
     Ok((client, semaphore))
 }

@@ -23,7 +23,11 @@ pub(crate) struct Used {
 
 /// Names the commands in some slots, and when each began.
 pub(crate) fn listed(running: &[Used]) -> String {
-    running.iter().map(|used| format!("{}, {}", used.intent, ago(Stamp(used.since_ms)))).collect::<Vec<_>>().join("; ")
+    running
+        .iter()
+        .map(|used| format!("{}, {}", used.intent, ago(Stamp(used.since_ms))))
+        .collect::<Vec<_>>()
+        .join("; ")
 }
 
 /// The slots of a name.
@@ -39,7 +43,10 @@ impl Standing {
     pub(crate) fn words(&self) -> String {
         let (used, list) = (self.running.len(), listed(&self.running));
         let colon = if used == 0 { "" } else { ": " };
-        format!("{SLOTS}{} {used} of {} used, {} waiting{colon}{list}", self.name, self.slots, self.waiting)
+        format!(
+            "{SLOTS}{} {used} of {} used, {} waiting{colon}{list}",
+            self.name, self.slots, self.waiting
+        )
     }
 }
 
@@ -56,13 +63,20 @@ pub(crate) async fn of(settings: &Settings) -> Vec<Standing> {
     }
     // Without an answer, the other parts of a status still count.
     let all = all(&machine_of(settings)).await.unwrap_or_default();
-    all.into_values().map(|one| Standing { slots: number(settings, &one.name).max(one.running.len()), ..one }).collect()
+    all.into_values()
+        .map(|one| Standing {
+            slots: number(settings, &one.name).max(one.running.len()),
+            ..one
+        })
+        .collect()
 }
 
 async fn all(machine: &Context) -> Result<BTreeMap<String, Standing>, CliError> {
     let mut all: BTreeMap<String, Standing> = BTreeMap::new();
     for (path, state) in machine.store().await?.locks().list().await? {
-        let Some(name) = path.as_str().strip_prefix(SLOTS) else { continue };
+        let Some(name) = path.as_str().strip_prefix(SLOTS) else {
+            continue;
+        };
         let (name, slot) = name.split_once('/').unwrap_or((name, ""));
         let standing = all.entry(name.to_owned()).or_default();
         standing.name = name.to_owned();

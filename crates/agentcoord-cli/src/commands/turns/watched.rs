@@ -56,7 +56,13 @@ pub(super) struct Watch {
 impl Watch {
     /// Watches a command. `before` are the processes that ran before it.
     pub(super) fn new(watched: Watched, before: BTreeSet<u32>) -> Self {
-        Self { watched, before, ours: BTreeSet::new(), began: Instant::now(), has_begun: false }
+        Self {
+            watched,
+            before,
+            ours: BTreeSet::new(),
+            began: Instant::now(),
+            has_begun: false,
+        }
     }
 
     /// Waits for a moment, and returns what has become of the command. `is_over` says that the program has told its end, which
@@ -103,7 +109,9 @@ fn contains(process: &Running, words: &str) -> bool {
 
 /// Returns whether a command line has all of these words. A program can start itself again with other words between them.
 fn is_in(command: &[String], words: &str) -> bool {
-    words.split(' ').all(|wanted| command.iter().any(|word| word.contains(wanted)))
+    words
+        .split(' ')
+        .all(|wanted| command.iter().any(|word| word.contains(wanted)))
 }
 
 impl Watched {

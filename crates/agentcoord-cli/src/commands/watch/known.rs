@@ -74,7 +74,10 @@ impl Known {
     }
 
     pub(super) fn lock(&self, token: &str) -> String {
-        self.locks.get(token).cloned().unwrap_or_else(|| format!("lock {token}"))
+        self.locks
+            .get(token)
+            .cloned()
+            .unwrap_or_else(|| format!("lock {token}"))
     }
 
     /// Returns whether a session has told before that it works on this.
@@ -85,14 +88,17 @@ impl Known {
     /// Forgets the locks that an event has ended, and remembers what it has told about the work of agents.
     pub(super) fn forget(&mut self, event: &Event) {
         for (session, record) in written::<SessionRecord>(event) {
-            self.work.insert(session.to_owned(), record.working_on.unwrap_or_default());
+            self.work
+                .insert(session.to_owned(), record.working_on.unwrap_or_default());
         }
         for image in event.images.iter().filter(|image| image.record.is_empty()) {
             self.locks.remove(&image.key);
         }
         // A watch can run for weeks. Names that are missing are looked up again.
         let all = [&mut self.names, &mut self.locks, &mut self.work];
-        all.into_iter().filter(|known| known.len() > REMEMBERED).for_each(HashMap::clear);
+        all.into_iter()
+            .filter(|known| known.len() > REMEMBERED)
+            .for_each(HashMap::clear);
     }
 }
 
@@ -103,7 +109,12 @@ pub(super) fn paths(list: &[LockPath]) -> String {
 
 /// Returns the records of one table that an event has written, with their keys.
 pub(crate) fn written<T: Record>(event: &Event) -> Vec<(&str, T)> {
-    let images = event.images.iter().filter(|image| image.table == T::TABLE && !image.record.is_empty());
+    let images = event
+        .images
+        .iter()
+        .filter(|image| image.table == T::TABLE && !image.record.is_empty());
     // An unreadable record is left out of the description.
-    images.filter_map(|image| Some((image.key.as_str(), decode(&image.record, T::TABLE.name()).ok()?))).collect()
+    images
+        .filter_map(|image| Some((image.key.as_str(), decode(&image.record, T::TABLE.name()).ok()?)))
+        .collect()
 }

@@ -21,10 +21,16 @@ pub(super) fn of(event: &Event, by: &str, known: &Known) -> Option<String> {
             parts.push(format!("the session of {} ended ({reason})", session.name));
         }
     }
-    for (_, lock) in written::<LockRecord>(event).into_iter().filter(|(_, lock)| lock.offer.is_some()) {
+    for (_, lock) in written::<LockRecord>(event)
+        .into_iter()
+        .filter(|(_, lock)| lock.offer.is_some())
+    {
         parts.push(format!("{} is offered the lock on {}", lock.name, paths(&lock.paths)));
     }
-    for (key, task) in written::<TaskRecord>(event).into_iter().filter(|(_, task)| task.offer.is_some()) {
+    for (key, task) in written::<TaskRecord>(event)
+        .into_iter()
+        .filter(|(_, task)| task.offer.is_some())
+    {
         parts.push(format!("{key} is offered to {}", task.name.unwrap_or_default()));
     }
     (!parts.is_empty()).then(|| parts.join("; "))
@@ -48,20 +54,33 @@ fn agent(event: &Event, verb: &str, who: &str, known: &Known) -> Option<String> 
     let (id, session) = sessions.first()?;
     Some(match verb {
         "register" => {
-            let role = session.role.as_ref().map(|role| format!(" ({role})")).unwrap_or_default();
+            let role = session
+                .role
+                .as_ref()
+                .map(|role| format!(" ({role})"))
+                .unwrap_or_default();
             format!("{} registered{role}", session.name)
         }
         "deregister" => format!("{who} ended its session"),
         "evict" => format!("{who} ended the session of {}", session.name),
         "leave" => format!("{who} leaves {} alone for a time", session.name),
         "update" => {
-            let work = session.working_on.clone().filter(|work| !work.is_empty() && !known.has_told(id, work));
+            let work = session
+                .working_on
+                .clone()
+                .filter(|work| !work.is_empty() && !known.has_told(id, work));
             // The hooks of coding agents say at each step that the agent works.
-            let status = session.status.clone().filter(|status| !matches!(status.as_str(), "" | "working"));
+            let status = session
+                .status
+                .clone()
+                .filter(|status| !matches!(status.as_str(), "" | "working"));
             // What the hooks say is a sentence about the agent.
             let told = status.as_deref().and_then(|status| match status {
                 IDLE => Some("has ended its turn"),
-                status => [RUNS, WAITS, ASKS].iter().any(|begin| status.starts_with(begin)).then_some(status),
+                status => [RUNS, WAITS, ASKS]
+                    .iter()
+                    .any(|begin| status.starts_with(begin))
+                    .then_some(status),
             });
             if let Some(told) = told.filter(|_| session.kind == SessionKind::Shell) {
                 return Some(format!("{who} {told}"));
@@ -86,12 +105,24 @@ fn lock(event: &Event, verb: &str, who: &str, known: &Known) -> Option<String> {
         .collect();
     match verb {
         "acquire" | "confirm" => {
-            let granted = written::<LockRecord>(event).into_iter().find(|(_, lock)| lock.offer.is_none());
+            let granted = written::<LockRecord>(event)
+                .into_iter()
+                .find(|(_, lock)| lock.offer.is_none());
             if let Some((_, lock)) = granted {
-                return Some(format!("{} locked {}{}", lock.name, paths(&lock.paths), why(&lock.intent)));
+                return Some(format!(
+                    "{} locked {}{}",
+                    lock.name,
+                    paths(&lock.paths),
+                    why(&lock.intent)
+                ));
             }
             let (_, ticket) = written::<LockTicketRecord>(event).into_iter().next()?;
-            Some(format!("{} waits for {}{}", ticket.name, paths(&ticket.paths), why(&ticket.intent)))
+            Some(format!(
+                "{} waits for {}{}",
+                ticket.name,
+                paths(&ticket.paths),
+                why(&ticket.intent)
+            ))
         }
         "renew" => {
             let (_, lock) = written::<LockRecord>(event).into_iter().next()?;

@@ -40,7 +40,11 @@ struct Change<'a> {
 
 impl<'a> Teller<'a> {
     pub(crate) fn new(context: &'a Context, nouns: Vec<String>) -> Self {
-        Self { context, nouns, known: Known::default() }
+        Self {
+            context,
+            nouns,
+            known: Known::default(),
+        }
     }
 
     pub(crate) fn remember(&mut self, held: Vec<(LockPath, PathState)>) {
@@ -94,7 +98,12 @@ impl<'a> Teller<'a> {
         Ok(match self.context.settings().format {
             Format::Table => {
                 let at = Stamp(event.at).rfc3339();
-                format!("{}  {}  {}\n", event.csn.0, at.get(11..19).unwrap_or_default(), line(&text))
+                format!(
+                    "{}  {}  {}\n",
+                    event.csn.0,
+                    at.get(11..19).unwrap_or_default(),
+                    line(&text)
+                )
             }
             Format::Id => format!("{}\n", event.csn.0),
             Format::Json | Format::Jsonl => {

@@ -48,14 +48,19 @@ fn dashboard() {
         ("heron", "Add rate limiting to the API", "src/api.py"),
         ("finch", "Fix the rounding of cart totals", "src/cart.py"),
     ];
-    let terminal = create_project(&repository, &[work[0].1, work[1].1, work[2].1, "Paginate the order history"]);
+    let terminal = create_project(
+        &repository,
+        &[work[0].1, work[1].1, work[2].1, "Paginate the order history"],
+    );
 
     for (name, title, file) in work {
         terminal.agent(name).data(&["tasks", "claim"]);
         terminal.agent(name).data(&["locks", "acquire", file, "-m", title]);
     }
     terminal.agent("wren").data(&["tasks", "claim"]);
-    let _waiting = terminal.agent("wren").start(&["locks", "acquire", "src/api.py", "--wait", "10m"]);
+    let _waiting = terminal
+        .agent("wren")
+        .start(&["locks", "acquire", "src/api.py", "--wait", "10m"]);
     terminal.until(&["status"], |status| status["locks"]["waiting"] == 1);
     terminal.agent("finch").data(&[
         "board",
@@ -66,7 +71,14 @@ fn dashboard() {
         "@human",
     ]);
     std::fs::write(terminal.cwd().join("diff"), MIGRATION).unwrap();
-    let request = ["approvals", "request", "migration", "Replace API keys with hashes", "--diff", "@diff"];
+    let request = [
+        "approvals",
+        "request",
+        "migration",
+        "Replace API keys with hashes",
+        "--diff",
+        "@diff",
+    ];
     assert_eq!(terminal.agent("amber").run(&request).exit, 6);
 
     let mut server = Server::start(&terminal, &[]);
@@ -86,10 +98,15 @@ fn terminal() {
     terminal.agent("heron").data(&["tasks", "claim"]);
     let mut recording = Recording::new(terminal);
 
-    recording.run("agentcoord --as amber locks acquire src/auth.py -m 'Add rate limiting'", 0);
+    recording.run(
+        "agentcoord --as amber locks acquire src/auth.py -m 'Add rate limiting'",
+        0,
+    );
     recording.run("agentcoord --as heron locks acquire src/auth.py", 4);
-    recording
-        .run("agentcoord --as heron board post 'Can I drop the api_key column?' 'Nothing reads it.' --to @human", 0);
+    recording.run(
+        "agentcoord --as heron board post 'Can I drop the api_key column?' 'Nothing reads it.' --to @human",
+        0,
+    );
     recording.run("agentcoord status", 0);
 
     let svg = recording.to_svg();

@@ -24,7 +24,9 @@ const BACKGROUND: &str = "#16161a";
 const FOREGROUND: &str = "#e6e6ea";
 const FAINT: &str = "#9b9ba6";
 /// The terminal's eight basic colours.
-const PALETTE: [&str; 8] = [FAINT, "#ff8a80", "#6fd08c", "#eeb055", "#93a8ff", "#d7a0ff", "#6fd0d0", FOREGROUND];
+const PALETTE: [&str; 8] = [
+    FAINT, "#ff8a80", "#6fd08c", "#eeb055", "#93a8ff", "#d7a0ff", "#6fd0d0", FOREGROUND,
+];
 
 pub(super) struct Recording {
     terminal: Terminal,
@@ -50,12 +52,20 @@ impl Recording {
 
     /// Types a command, runs it, and asserts its exit code.
     pub(super) fn run(&mut self, command: &str, exit: i32) {
-        let output = self.terminal.program("sh").args(["-c", &format!("{command} 2>&1")]).output().unwrap();
+        let output = self
+            .terminal
+            .program("sh")
+            .args(["-c", &format!("{command} 2>&1")])
+            .output()
+            .unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         assert_eq!(output.status.code(), Some(exit), "{text}");
 
         let keystrokes = f64::from(u16::try_from(command.len()).unwrap());
-        self.print(&format!("\x1b[32m$\x1b[0m \x1b[1m{command}\x1b[0m\n"), keystrokes * KEYSTROKE);
+        self.print(
+            &format!("\x1b[32m$\x1b[0m \x1b[1m{command}\x1b[0m\n"),
+            keystrokes * KEYSTROKE,
+        );
         self.clock += 10.0 * KEYSTROKE;
         self.print(&format!("{text}\n"), 0.0);
         self.clock += READING_PAUSE;
@@ -127,7 +137,9 @@ impl Recording {
 
     /// Returns a row's cells, without the blank ones at its end.
     fn list_cells(&self, row: u16) -> Vec<&Cell> {
-        let mut cells: Vec<_> = (0..COLUMNS).filter_map(|column| self.emulator.screen().cell(row, column)).collect();
+        let mut cells: Vec<_> = (0..COLUMNS)
+            .filter_map(|column| self.emulator.screen().cell(row, column))
+            .collect();
         while cells.pop_if(|cell| cell.contents().trim().is_empty()).is_some() {}
         cells
     }

@@ -36,15 +36,45 @@ fn assert_all_conflict(script: &str, cases: &[Case]) {
 #[test]
 fn independent_additions_are_both_kept() {
     let cases = [
-        ("list.md", "- Start\n@", "- Remove the old API\n  - Breaking\n", "- Rotate keys daily\n  - Breaking\n"),
-        ("table.md", "| Key | Use |\n|---|---|\n| a | first |\n@", "| b | port |\n", "| c | timeout |\n"),
-        ("README.md", "# App\n\nIntro.\n@", "\n## Install\n\nRun make.\n", "\n## License\n\nIt's MIT.\n"),
+        (
+            "list.md",
+            "- Start\n@",
+            "- Remove the old API\n  - Breaking\n",
+            "- Rotate keys daily\n  - Breaking\n",
+        ),
+        (
+            "table.md",
+            "| Key | Use |\n|---|---|\n| a | first |\n@",
+            "| b | port |\n",
+            "| c | timeout |\n",
+        ),
+        (
+            "README.md",
+            "# App\n\nIntro.\n@",
+            "\n## Install\n\nRun make.\n",
+            "\n## License\n\nIt's MIT.\n",
+        ),
         ("imports.py", "import abc\n@", "import json\n", "import sys\n"),
         ("list.py", "NAMES = [\n    \"a\",\n@]\n", "    \"b\",\n", "    \"c\",\n"),
-        ("keys.json", "{\n  \"a\": 1,\n@  \"z\": 1\n}\n", "  \"b\": 2,\n", "  \"c\": 3,\n"),
-        ("keys.toml", "[dependencies]\nlog = \"1\"\n@", "rand = \"2\"\n", "serde = \"3\"\n"),
+        (
+            "keys.json",
+            "{\n  \"a\": 1,\n@  \"z\": 1\n}\n",
+            "  \"b\": 2,\n",
+            "  \"c\": 3,\n",
+        ),
+        (
+            "keys.toml",
+            "[dependencies]\nlog = \"1\"\n@",
+            "rand = \"2\"\n",
+            "serde = \"3\"\n",
+        ),
         ("keys.yaml", "a: 1\n@", "b: 2\n", "c: 3\n"),
-        ("app.py", "def a():\n    pass\n@", "\n\ndef load():\n    return 1\n", "\n\ndef store(x):\n    print(x)\n"),
+        (
+            "app.py",
+            "def a():\n    pass\n@",
+            "\n\ndef load():\n    return 1\n",
+            "\n\ndef store(x):\n    print(x)\n",
+        ),
     ];
     let project = create_additions("", &cases);
 
@@ -60,34 +90,60 @@ fn independent_additions_are_both_kept() {
 
 #[test]
 fn key_stays_in_its_table_when_main_adds_another_table() {
-    let case = ("Cargo.toml", "[dependencies]\n@", "\n[dev-dependencies]\nx = \"3\"\n", "serde = \"1\"\n");
+    let case = (
+        "Cargo.toml",
+        "[dependencies]\n@",
+        "\n[dev-dependencies]\nx = \"3\"\n",
+        "serde = \"1\"\n",
+    );
     let project = create_additions("", &[case]);
 
     project.land("ann", 0);
 
-    assert_eq!(project.show("Cargo.toml"), "[dependencies]\nserde = \"1\"\n\n[dev-dependencies]\nx = \"3\"");
+    assert_eq!(
+        project.show("Cargo.toml"),
+        "[dependencies]\nserde = \"1\"\n\n[dev-dependencies]\nx = \"3\""
+    );
 }
 
 #[test]
 fn sorted_list_stays_sorted_and_the_merged_lines_are_shown() {
-    let project =
-        create_additions("", &[("list.md", "- apple\n- banana\n- cherry\n@- zucchini\n", "- pear\n", "- fig\n")]);
+    let project = create_additions(
+        "",
+        &[(
+            "list.md",
+            "- apple\n- banana\n- cherry\n@- zucchini\n",
+            "- pear\n",
+            "- fig\n",
+        )],
+    );
 
     project.land("ann", 0).assert_mentions(&["list.md", "- fig", "- pear"]);
 
-    assert_eq!(project.show("list.md"), "- apple\n- banana\n- cherry\n- fig\n- pear\n- zucchini");
+    assert_eq!(
+        project.show("list.md"),
+        "- apple\n- banana\n- cherry\n- fig\n- pear\n- zucchini"
+    );
 }
 
 #[test]
 fn entry_goes_at_the_top_if_the_latest_entries_went_there() {
     let project = create_additions(
         "change NEWS.md '- Start'; change NEWS.md '- Write docs' '- Start'",
-        &[("NEWS.md", "@- Add login\n- Write docs\n- Start\n", "- Fix a crash\n", "- Rotate keys\n")],
+        &[(
+            "NEWS.md",
+            "@- Add login\n- Write docs\n- Start\n",
+            "- Fix a crash\n",
+            "- Rotate keys\n",
+        )],
     );
 
     project.land("ann", 0);
 
-    assert_eq!(project.show("NEWS.md"), "- Rotate keys\n- Fix a crash\n- Add login\n- Write docs\n- Start");
+    assert_eq!(
+        project.show("NEWS.md"),
+        "- Rotate keys\n- Fix a crash\n- Add login\n- Write docs\n- Start"
+    );
 }
 
 #[test]
@@ -95,8 +151,18 @@ fn additions_that_could_change_meaning_are_conflicts() {
     assert_all_conflict(
         "",
         &[
-            ("block.py", "def delete(u):\n    db.delete(u)\n@", "\n\ndef show(u):\n    print(u)\n", "    wipe(u)\n"),
-            ("key.json", "{\n  \"a\": 1,\n@  \"z\": 1\n}\n", "  \"tls\": true,\n", "  \"tls\": false,\n"),
+            (
+                "block.py",
+                "def delete(u):\n    db.delete(u)\n@",
+                "\n\ndef show(u):\n    print(u)\n",
+                "    wipe(u)\n",
+            ),
+            (
+                "key.json",
+                "{\n  \"a\": 1,\n@  \"z\": 1\n}\n",
+                "  \"tls\": true,\n",
+                "  \"tls\": false,\n",
+            ),
             (
                 "name.py",
                 "def a():\n    pass\n@",
@@ -104,10 +170,30 @@ fn additions_that_could_change_meaning_are_conflicts() {
                 "\n\ndef login():\n    get(\"/\")\n",
             ),
             ("run.sh", "echo start\n@", "rm -f cache\n", "exec server\n"),
-            ("setup.sql", "CREATE TABLE a (n int);\n@", "DELETE FROM a;\n", "UPDATE a SET n = n * 100;\n"),
-            ("CHANGES.md", "## 1.0\n\n- Start\n@", "\n## 2.0\n\nBig.\n\n- Engine\n", "\n## 2.0\n\n- Rotate keys\n"),
-            ("issue.md", "- Start\n@", "- Fix the crash (#12)\n", "- Handle empty input (#12)\n"),
-            ("similar.md", "- Start\n@", "- Rotate the signing keys daily\n", "- Rotate the signing keys daily.\n"),
+            (
+                "setup.sql",
+                "CREATE TABLE a (n int);\n@",
+                "DELETE FROM a;\n",
+                "UPDATE a SET n = n * 100;\n",
+            ),
+            (
+                "CHANGES.md",
+                "## 1.0\n\n- Start\n@",
+                "\n## 2.0\n\nBig.\n\n- Engine\n",
+                "\n## 2.0\n\n- Rotate keys\n",
+            ),
+            (
+                "issue.md",
+                "- Start\n@",
+                "- Fix the crash (#12)\n",
+                "- Handle empty input (#12)\n",
+            ),
+            (
+                "similar.md",
+                "- Start\n@",
+                "- Rotate the signing keys daily\n",
+                "- Rotate the signing keys daily.\n",
+            ),
         ],
     );
 }
@@ -115,7 +201,14 @@ fn additions_that_could_change_meaning_are_conflicts() {
 #[test]
 fn lockfiles_and_files_with_merge_attributes_are_conflicts() {
     let list = |file| (file, "- a\n@", "- main\n", "- branch\n");
-    let keys = |file| (file, "{\n  \"a\": 1,\n@  \"z\": 1\n}\n", "  \"b\": 2,\n", "  \"c\": 3,\n");
+    let keys = |file| {
+        (
+            file,
+            "{\n  \"a\": 1,\n@  \"z\": 1\n}\n",
+            "  \"b\": 2,\n",
+            "  \"c\": 3,\n",
+        )
+    };
 
     assert_all_conflict(
         "put .gitattributes 'unset.md -merge' 'binary.md binary' 'driver.md merge=own'
@@ -167,6 +260,9 @@ fn files_merged_during_a_conflict_go_through_filters_and_are_reported() {
     let landed = project.expect("ann", 0, "put f resolved; land --json").data();
     assert_eq!(landed["kept"], json!(["list.md"]));
     assert_eq!(landed["auto_merged"][0]["path"], "list.md");
-    assert!(landed["auto_merged"][0]["lines"].to_string().contains("- the branch"), "{landed}");
+    assert!(
+        landed["auto_merged"][0]["lines"].to_string().contains("- the branch"),
+        "{landed}"
+    );
     assert_eq!(project.show("list.md"), "- a\n- main\n- the branch");
 }

@@ -15,7 +15,10 @@ fn commit_made_by_a_post_commit_hook_is_kept() {
 #[test]
 fn copy_of_a_repository_gets_its_own_scratch_worktree() {
     let project = Project::new(r#"hook pre-commit 'test -z "$REFUSE"'"#);
-    project.sh("repo", "put f new; REFUSE=1 agentcoord commit -m refused f || cp -Rp . ../copy");
+    project.sh(
+        "repo",
+        "put f new; REFUSE=1 agentcoord commit -m refused f || cp -Rp . ../copy",
+    );
 
     project.sh("copy", "agentcoord commit -m copied f");
 
@@ -28,10 +31,17 @@ fn commit_that_a_hook_changed_is_checked_again_and_undone_if_it_fails() {
     let project = Project::new("hook pre-commit 'cat $TOP/formatted > f; git add f'")
         .with_check("cat f >> $TOP/checked; ! grep broken f");
 
-    project.expect("repo", 1, "put ../formatted broken; put f one; agentcoord commit --try -m one f");
+    project.expect(
+        "repo",
+        1,
+        "put ../formatted broken; put f one; agentcoord commit --try -m one f",
+    );
     assert_eq!(project.log(), "start");
 
-    project.sh("repo", "put ../formatted tidy; put f two; agentcoord commit --try -m two f");
+    project.sh(
+        "repo",
+        "put ../formatted tidy; put f two; agentcoord commit --try -m two f",
+    );
     assert_eq!(project.show("f"), "tidy");
     assert_eq!(project.sh(".", "cat checked"), "one\nbroken\ntwo\ntidy");
 }
@@ -64,7 +74,10 @@ fn try_runs_setup_but_commit_hooks_use_the_agents_dependencies() {
         "change .gitignore node_modules; put node_modules/dep agent
         hook pre-commit 'cat node_modules/dep >> $TOP/seen'",
     )
-    .with_variable("AGENTCOORD_SETUP", "mkdir -p node_modules; echo setup > node_modules/dep")
+    .with_variable(
+        "AGENTCOORD_SETUP",
+        "mkdir -p node_modules; echo setup > node_modules/dep",
+    )
     .with_check("cat node_modules/dep >> $TOP/seen");
 
     project.sh("repo", "put f new; agentcoord commit --try -m new f");
@@ -94,7 +107,10 @@ fn hook_that_adds_everything_does_not_commit_an_ignored_file() {
 fn hook_that_untracks_a_file_does_not_delete_it() {
     let project = Project::new("change local old; hook pre-commit 'git rm --quiet --cached --force local'");
 
-    project.sh("repo", "put local precious; put f new; agentcoord commit -m new f local");
+    project.sh(
+        "repo",
+        "put local precious; put f new; agentcoord commit -m new f local",
+    );
 
     assert_eq!(project.sh("repo", "cat local"), "precious");
 }

@@ -13,15 +13,24 @@ fn files_without_markers_stay_conflicted_until_the_agent_picks_a_side() {
     );
     let tip = project.sh("ann", "git rev-parse ann");
 
-    assert_eq!(project.expect("ann", 12, "land --json").conflicts(), ["link", "logo.png", "schema.sql"]);
-    assert_eq!(project.expect("ann", 12, "land --json").conflicts(), ["link", "logo.png", "schema.sql"]);
+    assert_eq!(
+        project.expect("ann", 12, "land --json").conflicts(),
+        ["link", "logo.png", "schema.sql"]
+    );
+    assert_eq!(
+        project.expect("ann", 12, "land --json").conflicts(),
+        ["link", "logo.png", "schema.sql"]
+    );
     assert_eq!(project.sh("ann", "git rev-parse ann"), tip);
 
     project.sh("ann", "git add schema.sql; git checkout --theirs link; git add link");
     assert_eq!(project.expect("ann", 12, "land --json").conflicts(), ["logo.png"]);
 
     project.sh("ann", "git checkout --theirs logo.png; git add logo.png; land");
-    assert_eq!(["logo.png", "link", "schema.sql"].map(|file| project.show(file)), ["PNG\0ann", "ann", "main"]);
+    assert_eq!(
+        ["logo.png", "link", "schema.sql"].map(|file| project.show(file)),
+        ["PNG\0ann", "ann", "main"]
+    );
 }
 
 #[test]
@@ -37,7 +46,10 @@ fn submodule_that_both_sides_moved_is_a_conflict() {
     assert_eq!(project.expect("ann", 12, "land --json").conflicts(), ["lib"]);
 
     project.sh("ann", "git -C lib checkout -q origin/y; git add lib; land");
-    assert_eq!(project.sh("repo", "git rev-parse main:lib"), project.sh("lib", "git rev-parse y"));
+    assert_eq!(
+        project.sh("repo", "git rev-parse main:lib"),
+        project.sh("lib", "git rev-parse y")
+    );
 }
 
 #[test]
@@ -53,7 +65,9 @@ fn file_that_main_deleted_stays_conflicted_until_it_is_added_or_removed() {
 
 #[test]
 fn markers_of_any_size_never_land_even_if_edited_or_staged() {
-    let project = Project::new(&format!("change .gitattributes 'f conflict-marker-size=32'; {CONFLICT}"));
+    let project = Project::new(&format!(
+        "change .gitattributes 'f conflict-marker-size=32'; {CONFLICT}"
+    ));
 
     project.land("ann", 12);
     project.expect("ann", 12, "echo more >> f; land");
@@ -68,8 +82,12 @@ fn only_conflicted_files_are_staged_for_the_agent() {
     let project = Project::new(&format!("change tracked old; {CONFLICT}"));
     project.land("ann", 12);
 
-    project.expect("ann", 5, "put f both; put local.env secret; land").assert_mentions(&["local.env"]);
-    project.expect("ann", 5, "rm local.env; put tracked new; land").assert_mentions(&["tracked"]);
+    project
+        .expect("ann", 5, "put f both; put local.env secret; land")
+        .assert_mentions(&["local.env"]);
+    project
+        .expect("ann", 5, "rm local.env; put tracked new; land")
+        .assert_mentions(&["tracked"]);
 
     project.sh("ann", "git add tracked; land");
     assert_eq!(project.files(), "f tracked");
@@ -78,13 +96,18 @@ fn only_conflicted_files_are_staged_for_the_agent() {
 
 #[test]
 fn merge_or_rebase_that_the_agent_started_is_left_alone() {
-    let project = Project::new(&format!("branch idea; (cd ../idea; put f idea; change risky x); {CONFLICT}"));
+    let project = Project::new(&format!(
+        "branch idea; (cd ../idea; put f idea; change risky x); {CONFLICT}"
+    ));
     project.land("ann", 12);
 
     project.sh("ann", "git rebase --abort; git rebase idea || put f mine");
     project.land("ann", 5);
 
-    project.sh("ann", "git rebase --abort; git reset -q --hard main; change x x; git merge --no-commit -X ours idea");
+    project.sh(
+        "ann",
+        "git rebase --abort; git reset -q --hard main; change x x; git merge --no-commit -X ours idea",
+    );
     project.land("ann", 5);
 
     project.sh("ann", "git merge --abort; land");
@@ -100,7 +123,12 @@ fn index_lock_of_a_running_commit_is_not_deleted() {
     let script = "git rebase --abort; put f more; GIT_EDITOR='sh $TOP/gate; echo message >' git commit -qa";
     let commit = project.start("ann", script);
     gate.wait_for_arrival();
-    let refused = project.start("ann", "touch -t 200001010000 ../repo/.git/worktrees/ann/index.lock; land").finish();
+    let refused = project
+        .start(
+            "ann",
+            "touch -t 200001010000 ../repo/.git/worktrees/ann/index.lock; land",
+        )
+        .finish();
 
     assert_ne!(refused.exit, 0);
     assert!(project.path("repo/.git/worktrees/ann/index.lock").exists());
@@ -134,7 +162,9 @@ fn squash_and_task_are_remembered_across_a_conflict() {
     });
 
     project.expect("ann", 12, &format!("land --squash --task {}", tasks[1]));
-    project.expect("ann", 0, "put f both; land").assert_mentions(&[&tasks[1][..8]]);
+    project
+        .expect("ann", 0, "put f both; land")
+        .assert_mentions(&[&tasks[1][..8]]);
 
     assert_eq!(project.sh("repo", "git rev-list --count main"), "3");
     assert_eq!(project.files(), "f x");
@@ -145,7 +175,9 @@ fn resetting_at_a_conflict_does_not_drop_the_commit() {
     let project = Project::new("branch ann; change f main");
     project.expect("ann", 12, "put feature work; change f ann; land");
 
-    project.expect("ann", 5, "git reset --quiet --hard; land").assert_mentions(&["git rebase --abort"]);
+    project
+        .expect("ann", 5, "git reset --quiet --hard; land")
+        .assert_mentions(&["git rebase --abort"]);
 
     assert_eq!(project.sh("ann", "git rebase --abort; cat feature"), "work");
 }
@@ -156,7 +188,12 @@ fn markers_in_a_file_that_both_sides_renamed_never_land() {
         Project::new("seq 30 > f; save long; branch ann; git mv f m; seq 30 | sed s/^5$/main/ > m; save main");
     project.expect("ann", 12, "git mv f a; seq 30 | sed s/^5$/ann/ > a; save ann; land");
 
-    assert_eq!(project.expect("ann", 12, "git rm --quiet f m; git add a; land --json").conflicts(), ["a"]);
+    assert_eq!(
+        project
+            .expect("ann", 12, "git rm --quiet f m; git add a; land --json")
+            .conflicts(),
+        ["a"]
+    );
 
     project.sh("ann", "put a both; land");
     assert_eq!(project.show("a"), "both");
@@ -167,7 +204,10 @@ fn edit_counts_at_a_conflict_that_the_agent_reached_by_itself() {
     let project = Project::new("change g old; branch ann; put f main; change g main");
     project.expect("ann", 12, "change f ann; change g ann; land");
 
-    project.sh("ann", "put f both; git add f; GIT_EDITOR=true git rebase --continue || put g both; land");
+    project.sh(
+        "ann",
+        "put f both; git add f; GIT_EDITOR=true git rebase --continue || put g both; land",
+    );
 
     assert_eq!([project.show("f"), project.show("g")], ["both", "both"]);
 }
@@ -178,7 +218,11 @@ fn rebase_is_still_ours_after_a_kill_right_after_it_started() {
         r#"branch ann; change f main
         program ../bin/git "$(command -v git)"' "$@"; code=$?; case "$*" in *" rebase "*) kill -9 $PPID;; esac; exit $code'"#,
     );
-    project.expect("ann", 137, "change f ann; change g g; PATH=$TOP/bin:$PATH land --squash");
+    project.expect(
+        "ann",
+        137,
+        "change f ann; change g g; PATH=$TOP/bin:$PATH land --squash",
+    );
 
     project.land("ann", 12);
     project.sh("ann", "put f both; land");
@@ -192,7 +236,9 @@ fn conflict_over_a_split_directory_is_reported() {
         "mkdir d; seq 10 > d/a; seq 20 40 > d/b; save d; branch ann; mkdir x y; git mv d/a x; git mv d/b y; save split",
     );
 
-    project.expect("ann", 12, "change d/c new; land").assert_mentions(&["CONFLICT"]);
+    project
+        .expect("ann", 12, "change d/c new; land")
+        .assert_mentions(&["CONFLICT"]);
     project.sh("ann", "git mv d/c x; land");
 
     assert_eq!(project.files(), "f x/a x/c y/b");

@@ -9,10 +9,17 @@ const PYTHON_PROJECT: &str = "put .gitignore .venv __pycache__; put pyproject.to
 /// Asserts that the check imports `lib` from the tree that lands, not from ann's checkout.
 #[track_caller]
 fn assert_imports_landing_tree(project: &Project, activate: &str) {
-    let failed = project.expect("ann", 8, &format!("{activate}\nchange test.py 'import lib; lib.old'; land"));
+    let failed = project.expect(
+        "ann",
+        8,
+        &format!("{activate}\nchange test.py 'import lib; lib.old'; land"),
+    );
     failed.assert_mentions(&["AttributeError"]);
 
-    project.sh("ann", &format!("{activate}\nchange test.py 'import lib; lib.new'; land"));
+    project.sh(
+        "ann",
+        &format!("{activate}\nchange test.py 'import lib; lib.new'; land"),
+    );
     assert_eq!(project.show("test.py"), "import lib; lib.new");
 }
 
@@ -41,7 +48,11 @@ fn editable_install_is_redirected_to_the_tree_that_lands() {
     .with_check(".venv/bin/python test.py");
 
     assert_imports_landing_tree(&project, "");
-    assert!(project.sh("ann", "cat .venv/lib/*/site-packages/lib.pth").ends_with("/ann/src"));
+    assert!(
+        project
+            .sh("ann", "cat .venv/lib/*/site-packages/lib.pth")
+            .ends_with("/ann/src")
+    );
 }
 
 #[test]
@@ -68,7 +79,10 @@ fn installed_snapshot_of_the_project_is_refused_with_a_setup_line() {
 
     project.land("ann", 5).assert_mentions(&["setup = "]);
 
-    project.sh("ann", "export AGENTCOORD_SETUP=true AGENTCOORD_CHECK='test ! -e .venv'; land");
+    project.sh(
+        "ann",
+        "export AGENTCOORD_SETUP=true AGENTCOORD_CHECK='test ! -e .venv'; land",
+    );
     assert_eq!(project.show("test.py"), "import lib");
 }
 
@@ -98,7 +112,10 @@ fn check_cannot_write_into_the_agents_checkout() {
 
     project.sh("ann", "put x x; agentcoord try x; save x; land; change y y; land");
 
-    assert_eq!(project.sh("ann", "sort -u node_modules/dep build/app cache/entry .env"), "mine");
+    assert_eq!(
+        project.sh("ann", "sort -u node_modules/dep build/app cache/entry .env"),
+        "mine"
+    );
 }
 
 #[test]
@@ -106,8 +123,14 @@ fn copied_dependencies_follow_changes_in_the_checkout() {
     let project = Project::new("change .gitignore node_modules; branch ann")
         .with_check("echo $(cat node_modules/*) >> $TOP/checked");
 
-    project.sh("ann", "put node_modules/a one; put node_modules/b two; change x x; land");
-    project.sh("ann", "put node_modules/a newer; rm node_modules/b; put node_modules/c added; change y y; land");
+    project.sh(
+        "ann",
+        "put node_modules/a one; put node_modules/b two; change x x; land",
+    );
+    project.sh(
+        "ann",
+        "put node_modules/a newer; rm node_modules/b; put node_modules/c added; change y y; land",
+    );
 
     assert_eq!(project.sh(".", "cat checked"), "one two\nnewer added");
 }
@@ -136,7 +159,10 @@ fn dependencies_shared_through_a_symlink_are_not_damaged() {
     project.sh("ann", "change x x; land");
     project.sh("ben", "change y y; land");
 
-    assert_eq!(project.sh("ben", "readlink node_modules/pad; cat node_modules/pad/index"), ".pnpm/pad\ncode");
+    assert_eq!(
+        project.sh("ben", "readlink node_modules/pad; cat node_modules/pad/index"),
+        ".pnpm/pad\ncode"
+    );
 }
 
 /// Records how each of the ignored entries got into the scratch worktree.
@@ -154,7 +180,9 @@ const LARGE_DIRECTORIES: &str = "change .gitignore datasets thumbnails fixtures;
 fn large_ignored_directories_are_linked_and_named() {
     let project = Project::new(LARGE_DIRECTORIES).with_check(DESCRIBE_IGNORED);
 
-    project.land("ann", 0).assert_mentions(&["datasets", "thumbnails", "fixtures"]);
+    project
+        .land("ann", 0)
+        .assert_mentions(&["datasets", "thumbnails", "fixtures"]);
     assert_eq!(project.sh(".", "cat checked"), "linked linked copied");
 
     // Cleaning the scratch worktree for the next check must not follow the links.
@@ -167,7 +195,10 @@ fn large_ignored_directories_are_linked_and_named() {
 fn settings_override_what_is_copied_linked_or_skipped() {
     let project = Project::new(LARGE_DIRECTORIES).with_check(DESCRIBE_IGNORED);
 
-    project.sh("ann", r#"settings '[scratch]' 'copy = ["datasets"]' 'skip = ["thumb*"]' 'link = ["fixtures"]'; land"#);
+    project.sh(
+        "ann",
+        r#"settings '[scratch]' 'copy = ["datasets"]' 'skip = ["thumb*"]' 'link = ["fixtures"]'; land"#,
+    );
     assert_eq!(project.sh(".", "cat checked"), "copied missing linked");
 
     project.sh("ann", "export AGENTCOORD_SETUP=true; change y y; land");
@@ -179,7 +210,11 @@ fn dependency_that_is_a_clone_keeps_its_repository() {
     let project =
         Project::new("change .gitignore deps; branch ann").with_check("git -C deps/lib log --format=%s | grep -x own");
 
-    project.expect("ann", 0, "git init --quiet deps/lib; (cd deps/lib; change own x); change x x; land");
+    project.expect(
+        "ann",
+        0,
+        "git init --quiet deps/lib; (cd deps/lib; change own x); change x x; land",
+    );
 }
 
 #[test]
@@ -209,7 +244,11 @@ fn editable_install_behind_a_shim_is_overridden() {
     .with_check("python test.py");
 
     project
-        .expect("ann", 8, "change test.py 'import lib; lib.old()'; PATH=$TOP/shims:$PATH land")
+        .expect(
+            "ann",
+            8,
+            "change test.py 'import lib; lib.old()'; PATH=$TOP/shims:$PATH land",
+        )
         .assert_mentions(&["AttributeError"]);
 }
 
@@ -224,6 +263,10 @@ fn editable_install_in_a_version_manager_is_overridden() {
     .with_check("python test.py");
 
     project
-        .expect("ann", 8, "change test.py 'import lib; lib.old()'; PATH=$TOP/pyenv/shims:$PATH land")
+        .expect(
+            "ann",
+            8,
+            "change test.py 'import lib; lib.old()'; PATH=$TOP/pyenv/shims:$PATH land",
+        )
         .assert_mentions(&["AttributeError"]);
 }

@@ -108,7 +108,13 @@ impl Project {
 
     /// Starts a script as the agent in `dir`.
     pub(super) fn start(&self, dir: &str, script: &str) -> Running {
-        self.agent(dir).program("sh").arg("-c").arg(format!("{PRELUDE}{script}")).spawn().unwrap().into()
+        self.agent(dir)
+            .program("sh")
+            .arg("-c")
+            .arg(format!("{PRELUDE}{script}"))
+            .spawn()
+            .unwrap()
+            .into()
     }
 
     /// Runs a script and asserts its exit code.
@@ -144,7 +150,11 @@ impl Project {
 
     /// Returns the subjects of main's commits, oldest first and separated by commas.
     pub(super) fn log(&self) -> String {
-        self.sh("repo", "git log --no-show-signature --first-parent --reverse --format=%s main").replace('\n', ", ")
+        self.sh(
+            "repo",
+            "git log --no-show-signature --first-parent --reverse --format=%s main",
+        )
+        .replace('\n', ", ")
     }
 
     /// Returns the files on main, separated by spaces.
@@ -154,7 +164,10 @@ impl Project {
 
     /// Counts the lines of a file in `$TOP`, to which a command appends each time it runs.
     pub(super) fn count_lines(&self, file: &str) -> usize {
-        std::fs::read_to_string(self.path(file)).unwrap_or_default().lines().count()
+        std::fs::read_to_string(self.path(file))
+            .unwrap_or_default()
+            .lines()
+            .count()
     }
 }
 
@@ -195,7 +208,10 @@ impl Output {
         assert_eq!(data["state"], "conflict");
 
         let files = data["files"].as_array().unwrap();
-        let mut paths: Vec<_> = files.iter().map(|file| file["path"].as_str().unwrap().to_owned()).collect();
+        let mut paths: Vec<_> = files
+            .iter()
+            .map(|file| file["path"].as_str().unwrap().to_owned())
+            .collect();
         paths.sort();
         paths
     }
@@ -224,11 +240,17 @@ impl Gate {
         // The channel disconnects when the waiting process exits, because that closes the pipe.
         let (sender, arrivals) = mpsc::channel();
         std::thread::spawn(move || {
-            BufReader::new(File::open(arrived).unwrap()).lines().map_while(Result::ok).try_for_each(|_| sender.send(()))
+            BufReader::new(File::open(arrived).unwrap())
+                .lines()
+                .map_while(Result::ok)
+                .try_for_each(|_| sender.send(()))
         });
 
         // Opening a pipe for both reading and writing doesn't block.
-        Self { release: File::options().read(true).write(true).open(release).unwrap(), arrivals }
+        Self {
+            release: File::options().read(true).write(true).open(release).unwrap(),
+            arrivals,
+        }
     }
 
     #[track_caller]
@@ -239,7 +261,11 @@ impl Gate {
     /// Waits until the process that arrived is gone.
     #[track_caller]
     pub(super) fn wait_for_exit(&self) {
-        assert_eq!(self.arrivals.recv_timeout(PATIENCE), Err(RecvTimeoutError::Disconnected), "it's still running");
+        assert_eq!(
+            self.arrivals.recv_timeout(PATIENCE),
+            Err(RecvTimeoutError::Disconnected),
+            "it's still running"
+        );
     }
 
     pub(super) fn open(&self) {

@@ -18,10 +18,15 @@ fn group_writable_umask_works() {
 
 #[test]
 fn configuration_from_git_variables_is_used() {
-    let project = Project::new(&format!("{CONFLICT}; git config user.useConfigOnly true; mv ~/.gitconfig ../config"));
+    let project = Project::new(&format!(
+        "{CONFLICT}; git config user.useConfigOnly true; mv ~/.gitconfig ../config"
+    ));
 
     project.expect("ann", 12, "export GIT_CONFIG_GLOBAL=$TOP/config; land");
-    project.sh("ann", "export GIT_CONFIG_GLOBAL=$TOP/config GIT_COMMITTER_NAME=ci; put f both; land");
+    project.sh(
+        "ann",
+        "export GIT_CONFIG_GLOBAL=$TOP/config GIT_COMMITTER_NAME=ci; put f both; land",
+    );
 
     assert_eq!(project.sh("repo", "git log -1 --format='%s %cn'"), "ann ci");
 }
@@ -30,9 +35,14 @@ fn configuration_from_git_variables_is_used() {
 fn untracked_files_are_noticed_even_if_status_hides_them() {
     let project = Project::new("git config status.showUntrackedFiles no; branch ann");
 
-    project.expect("ann", 5, "change x x; put forgotten x; land").assert_mentions(&["forgotten"]);
+    project
+        .expect("ann", 5, "change x x; put forgotten x; land")
+        .assert_mentions(&["forgotten"]);
 
-    project.sh("ann", "hook pre-commit true; agentcoord commit --try -m forgotten forgotten; land");
+    project.sh(
+        "ann",
+        "hook pre-commit true; agentcoord commit --try -m forgotten forgotten; land",
+    );
     assert_eq!(project.files(), "f forgotten x");
 }
 
@@ -43,10 +53,17 @@ fn shown_signatures_stay_out_of_messages() {
         git config gpg.ssh.allowedSignersFile $TOP/signers; git config log.showSignature true; branch ann"#,
     );
 
-    project.sh("ann", "hook pre-commit true; put x x; agentcoord commit -m work x; change y y; land --squash");
+    project.sh(
+        "ann",
+        "hook pre-commit true; put x x; agentcoord commit -m work x; change y y; land --squash",
+    );
 
     assert_eq!(project.log(), "start, work");
-    assert!(!project.sh("repo", "git log --no-show-signature --format=%B").contains("signature"));
+    assert!(
+        !project
+            .sh("repo", "git log --no-show-signature --format=%B")
+            .contains("signature")
+    );
 }
 
 #[test]
@@ -56,7 +73,10 @@ fn submodule_recurse_does_not_break_the_scratch_worktree() {
     )
     .with_check("sh lib/lib.sh");
 
-    project.sh("ann", "hook pre-commit true; put x x; agentcoord commit --try -m x x; land");
+    project.sh(
+        "ann",
+        "hook pre-commit true; put x x; agentcoord commit --try -m x x; land",
+    );
 
     assert_eq!(project.log(), "start, lib, x");
 }
@@ -105,8 +125,10 @@ fn file_names_that_are_not_utf8_are_merged_resolved_and_committed() {
         put $list '- a' '- main'; put $code main; save main; cd ../ann; put $list '- a' '- the branch'; save list"
     ));
 
-    project
-        .sh("ann", &format!("{names}; hook pre-commit true; put $new x; put dir/x x; agentcoord commit -m new dir/"));
+    project.sh(
+        "ann",
+        &format!("{names}; hook pre-commit true; put $new x; put dir/x x; agentcoord commit -m new dir/"),
+    );
     project.expect("ann", 12, &format!("{names}; put $code ann; save code; land"));
     project.land("ann", 12);
     project.sh("ann", &format!("{names}; put $code both; land"));
@@ -128,7 +150,10 @@ fn push_reaches_the_remote_even_if_git_is_set_to_push_only_submodules() {
 
     project.sh("ann", "change a a; AGENTCOORD_LAND_REMOTE=origin land");
 
-    assert_eq!(project.sh("server", "git rev-parse main"), project.sh("ann", "git rev-parse HEAD"));
+    assert_eq!(
+        project.sh("server", "git rev-parse main"),
+        project.sh("ann", "git rev-parse HEAD")
+    );
 }
 
 #[test]

@@ -28,14 +28,21 @@ fn branch_stacked_on_a_queued_one_lands_each_change_once() {
 
     project.expect("ann", 6, "agentcoord land --wait 0");
     gate.wait_for_arrival();
-    let queued = project.expect("ann", 6, "git switch -qc upper; change x x; agentcoord land --wait 0 --json");
+    let queued = project.expect(
+        "ann",
+        6,
+        "git switch -qc upper; change x x; agentcoord land --wait 0 --json",
+    );
     assert_eq!(queued.data()["state"], "under_way");
     gate.open();
     project.land("ann", 0);
 
     assert_eq!(project.log(), "start, list.md, list.md, lower, x");
     assert_eq!(project.show("list.md").matches("- ann").count(), 1);
-    assert_eq!(project.sh("ann", "git branch --show-current; git status --porcelain"), "upper");
+    assert_eq!(
+        project.sh("ann", "git branch --show-current; git status --porcelain"),
+        "upper"
+    );
 }
 
 #[test]
@@ -88,11 +95,16 @@ fn landing_that_is_killed_after_moving_main_is_finished_by_the_next() {
     ann.data(&["tasks", "add", "Work"]);
     let task = ann.data(&["tasks", "claim"])["task"]["id"].as_str().unwrap().to_owned();
 
-    project.expect("ann", 0, "(PATH=$TOP/bin:$PATH; land) || land").assert_mentions(&[&task[..8]]);
+    project
+        .expect("ann", 0, "(PATH=$TOP/bin:$PATH; land) || land")
+        .assert_mentions(&[&task[..8]]);
 
     assert!(project.path("killed").exists());
     assert_eq!(project.log(), "start, m, x");
-    assert_eq!(project.sh("ann", "git rev-parse HEAD"), project.sh("repo", "git rev-parse main"));
+    assert_eq!(
+        project.sh("ann", "git rev-parse HEAD"),
+        project.sh("repo", "git rev-parse main")
+    );
 }
 
 #[test]
@@ -104,7 +116,10 @@ fn squash_leaves_commits_from_origin_as_they_are() {
 
     project.sh("ann", "change x x; change y y; land --squash");
 
-    assert_eq!(project.sh("repo", "git rev-parse main~"), project.sh("server", "git rev-parse main"));
+    assert_eq!(
+        project.sh("repo", "git rev-parse main~"),
+        project.sh("server", "git rev-parse main")
+    );
     assert_eq!(project.files(), "f u v x y");
 }
 
@@ -148,7 +163,9 @@ fn branches_with_different_checks_are_not_batched() {
     let first = project.start("ann", "change x x; land");
     gate.wait_for_arrival();
 
-    project.expect("ben", 6, "change y y; agentcoord land --wait 0").assert_mentions(&["ann"]);
+    project
+        .expect("ben", 6, "change y y; agentcoord land --wait 0")
+        .assert_mentions(&["ann"]);
     project.expect("cid", 6, "change z z; AGENTCOORD_CHECK=false agentcoord land --wait 0");
     gate.open();
 
@@ -163,8 +180,12 @@ fn unreadable_queue_is_reported_instead_of_being_treated_as_empty() {
     let project = Project::new("branch ann").with_variable("QUEUE", "../repo/.git/agentcoord/land/queue.json");
     project.sh("ann", "change x x; land; change y y");
 
-    project.expect("ann", 1, "put $QUEUE '{\"entries\": ['; land").assert_mentions(&["queue.json"]);
-    project.expect("ann", 1, "rm $QUEUE; mkdir $QUEUE; land").assert_mentions(&["queue.json"]);
+    project
+        .expect("ann", 1, "put $QUEUE '{\"entries\": ['; land")
+        .assert_mentions(&["queue.json"]);
+    project
+        .expect("ann", 1, "rm $QUEUE; mkdir $QUEUE; land")
+        .assert_mentions(&["queue.json"]);
 
     project.sh("ann", "rmdir $QUEUE; land");
     assert_eq!(project.log(), "start, x, y");
@@ -174,7 +195,10 @@ fn unreadable_queue_is_reported_instead_of_being_treated_as_empty() {
 fn landing_releases_only_the_locks_on_files_that_landed() {
     let project = Project::new("branch ann");
 
-    project.sh("ann", "agentcoord locks acquire landed.rs; agentcoord locks acquire pending.rs");
+    project.sh(
+        "ann",
+        "agentcoord locks acquire landed.rs; agentcoord locks acquire pending.rs",
+    );
     project.sh("ann", "change landed.rs x; land");
 
     let locks = project.agent("ann").data(&["locks"]).to_string();
@@ -199,7 +223,9 @@ fn merging_main_does_not_bring_back_a_reverted_commit() {
     project.land("ann", 0);
     project.sh("repo", "git revert --no-edit HEAD");
 
-    project.expect("ben", 5, "change g g; git merge --quiet --no-edit main; land").assert_mentions(&["bad"]);
+    project
+        .expect("ben", 5, "change g g; git merge --quiet --no-edit main; land")
+        .assert_mentions(&["bad"]);
     project.sh("ben", "git rm --quiet bad; save drop; land");
 
     assert_eq!(project.files(), "f g m");
@@ -209,7 +235,10 @@ fn merging_main_does_not_bring_back_a_reverted_commit() {
 fn cherry_picked_commit_does_not_land_again() {
     let project = Project::new("seq 20 > f; save long; branch ann; change m m");
     project.sh("ann", "{ seq 3; echo charge; seq 4 20; } > f; save fix; change g g");
-    project.sh("repo", "git cherry-pick ann~; { seq 15; echo charge; seq 16 20; } > f; save move");
+    project.sh(
+        "repo",
+        "git cherry-pick ann~; { seq 15; echo charge; seq 16 20; } > f; save move",
+    );
 
     project.land("ann", 0);
 
@@ -224,7 +253,10 @@ fn version_that_was_replaced_after_a_soft_reset_does_not_land() {
     project.expect("ann", 6, "put key secret; change g g; agentcoord land --wait 0");
     gate.wait_for_arrival();
 
-    project.sh("ann", "git reset --quiet --soft HEAD~; git rm --quiet --force key; save g");
+    project.sh(
+        "ann",
+        "git reset --quiet --soft HEAD~; git rm --quiet --force key; save g",
+    );
     gate.open();
     project.land("ann", 0);
 
@@ -255,5 +287,11 @@ fn records_of_commits_that_git_has_collected_are_pruned() {
 
     project.sh("ann", "change a a; land");
 
-    assert_eq!(project.sh("repo", "git for-each-ref refs/agentcoord/landed/").lines().count(), 1);
+    assert_eq!(
+        project
+            .sh("repo", "git for-each-ref refs/agentcoord/landed/")
+            .lines()
+            .count(),
+        1
+    );
 }

@@ -43,9 +43,10 @@ fn open_merge_or_rebase_on_main_comes_first() {
 
 #[test]
 fn rebase_of_main_that_starts_during_the_check_comes_first_too() {
-    let project =
-        Project::new(&format!("git switch -qc topic; change f topic; git switch -q main; change f main; {ANN}"))
-            .with_check(Gate::WAIT);
+    let project = Project::new(&format!(
+        "git switch -qc topic; change f topic; git switch -q main; change f main; {ANN}"
+    ))
+    .with_check(Gate::WAIT);
     let gate = Gate::new(&project);
 
     let landing = project.start("ann", "land");
@@ -70,11 +71,17 @@ fn checkout_with_files_in_the_way_is_detached_untouched_and_reported() {
 
         assert_eq!(project.show(file), "ann");
         assert_eq!(project.sh("repo", &format!("cat {file}")), "only copy");
-        assert_eq!(project.sh("repo", "git rev-parse HEAD; git branch --show-current; git stash list"), head);
+        assert_eq!(
+            project.sh("repo", "git rev-parse HEAD; git branch --show-current; git stash list"),
+            head
+        );
         assert!(!project.path("repo/x").exists());
 
         let inbox = project.person("repo").data(&["inbox"]).to_string();
-        assert!(inbox.contains("git switch") || inbox.contains("git checkout"), "{inbox}");
+        assert!(
+            inbox.contains("git switch") || inbox.contains("git checkout"),
+            "{inbox}"
+        );
     }
 }
 
@@ -85,7 +92,13 @@ fn main_lands_without_being_checked_out() {
     project.land("ann", 0);
 
     assert_eq!(project.log(), "start, x");
-    assert_eq!(project.sh("repo", "git branch --show-current; git ls-files; git status --porcelain"), "other\nf");
+    assert_eq!(
+        project.sh(
+            "repo",
+            "git branch --show-current; git ls-files; git status --porcelain"
+        ),
+        "other\nf"
+    );
 }
 
 #[test]
@@ -93,9 +106,14 @@ fn stale_git_lock_is_named_and_left_for_the_person_to_remove() {
     for lock in ["refs/heads/main.lock", "index.lock"] {
         let project = Project::new(&format!("{ANN}; touch -t 200001010000 .git/{lock}"));
 
-        project.land("ann", 1).assert_mentions(&[&format!("repo/.git/{lock}"), "rm "]);
+        project
+            .land("ann", 1)
+            .assert_mentions(&[&format!("repo/.git/{lock}"), "rm "]);
         assert_eq!(project.log(), "start");
-        assert_eq!(project.sh("repo", &format!("rm .git/{lock}; git status --porcelain")), "");
+        assert_eq!(
+            project.sh("repo", &format!("rm .git/{lock}; git status --porcelain")),
+            ""
+        );
 
         project.land("ann", 0);
         assert_eq!(project.log(), "start, x");
@@ -136,8 +154,10 @@ fn commit_that_was_force_removed_from_the_server_is_not_pushed_again() {
 
 #[test]
 fn pre_push_hook_runs_and_its_output_is_shown() {
-    let project = Project::new(&format!("add_origin; {ANN}; hook pre-push 'echo x:1: unused variable; exit 1'"))
-        .with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+    let project = Project::new(&format!(
+        "add_origin; {ANN}; hook pre-push 'echo x:1: unused variable; exit 1'"
+    ))
+    .with_variable("AGENTCOORD_LAND_REMOTE", "origin");
 
     project.land("ann", 5).assert_mentions(&["x:1: unused variable"]);
     assert_eq!(project.log(), "start");
@@ -148,13 +168,18 @@ fn pre_push_hook_runs_and_its_output_is_shown() {
 
 #[test]
 fn target_is_the_default_branch_of_origin_unless_that_is_gone() {
-    let project = Project::new(&format!("git branch develop; add_origin; git remote set-head origin develop; {ANN}"));
+    let project = Project::new(&format!(
+        "git branch develop; add_origin; git remote set-head origin develop; {ANN}"
+    ));
 
     project.land("ann", 0);
     assert_eq!(project.sh("repo", "git log --format=%s develop"), "x\nstart");
     assert_eq!(project.log(), "start");
 
-    project.sh("ann", "git update-ref -d refs/remotes/origin/develop; git reset -q --hard main; change y y; land");
+    project.sh(
+        "ann",
+        "git update-ref -d refs/remotes/origin/develop; git reset -q --hard main; change y y; land",
+    );
     assert_eq!(project.sh("repo", "git log --format=%s develop"), "x\nstart");
     assert_eq!(project.log(), "start, y");
 }
@@ -162,7 +187,9 @@ fn target_is_the_default_branch_of_origin_unless_that_is_gone() {
 #[test]
 fn ignored_file_survives_when_the_person_has_staged_the_same_change() {
     let untrack = "git rm --quiet --cached .env; put .gitignore .env; git add .gitignore";
-    let project = Project::new(&format!("change .env template; branch ann; {untrack}; put .env precious"));
+    let project = Project::new(&format!(
+        "change .env template; branch ann; {untrack}; put .env precious"
+    ));
 
     project.sh("ann", &format!("{untrack}; git commit --quiet --message untrack; land"));
 
@@ -186,9 +213,14 @@ fn checkout_is_restored_when_a_filter_fails_halfway() {
         put .gitattributes 'z filter=x'; change z old; branch ann"#,
     );
 
-    project.expect("ann", 1, "put a new; put f new; change z new; land").assert_mentions(&["filter"]);
+    project
+        .expect("ann", 1, "put a new; put f new; change z new; land")
+        .assert_mentions(&["filter"]);
 
-    assert_eq!(project.sh("repo", "git status --short --branch; cat f z"), "## main\nold\nold");
+    assert_eq!(
+        project.sh("repo", "git status --short --branch; cat f z"),
+        "## main\nold\nold"
+    );
 }
 
 #[test]
@@ -199,8 +231,18 @@ fn checkout_of_main_that_git_has_lost_track_of_is_detached() {
 
     project.sh("ann", "change x x; land");
 
-    assert_eq!(project.sh("moved", "git status --short"), "", "its next commit would undo the landing");
-    assert!(project.person("repo").run(&["--json", "inbox"]).stdout.contains("detached HEAD"));
+    assert_eq!(
+        project.sh("moved", "git status --short"),
+        "",
+        "its next commit would undo the landing"
+    );
+    assert!(
+        project
+            .person("repo")
+            .run(&["--json", "inbox"])
+            .stdout
+            .contains("detached HEAD")
+    );
 }
 
 #[test]
@@ -213,7 +255,13 @@ fn person_hears_of_a_detached_checkout_even_after_a_kill() {
     project.expect("ann", 1, "change f new; PATH=$TOP/bin:$PATH land");
     project.land("ann", 0);
 
-    assert!(project.person("repo").run(&["--json", "inbox"]).stdout.contains("detached HEAD"));
+    assert!(
+        project
+            .person("repo")
+            .run(&["--json", "inbox"])
+            .stdout
+            .contains("detached HEAD")
+    );
 }
 
 #[test]

@@ -29,9 +29,17 @@ impl Yard {
     /// Returns an agent in a worktree of its own, with a branch of its name.
     fn agent(&self, name: &str) -> Terminal {
         let dir = format!("../{name}");
-        self.scene.git(".", &["worktree", "add", "--quiet", "-b", name, &dir, "main"]);
-        let check = format!("git rev-parse HEAD >> '{}'; ! grep -r bad --include='*.rs' .", self.runs.display());
-        self.scene.terminal.agent(name).directory(dir).variable("AGENTCOORD_CHECK", &check)
+        self.scene
+            .git(".", &["worktree", "add", "--quiet", "-b", name, &dir, "main"]);
+        let check = format!(
+            "git rev-parse HEAD >> '{}'; ! grep -r bad --include='*.rs' .",
+            self.runs.display()
+        );
+        self.scene
+            .terminal
+            .agent(name)
+            .directory(dir)
+            .variable("AGENTCOORD_CHECK", &check)
     }
 
     fn write(&self, file: &str, text: &str) {
@@ -47,7 +55,10 @@ impl Yard {
         let dir = format!("../{agent}");
         self.write(&format!("{dir}/{file}"), text);
         self.scene.git(&dir, &["add", "."]);
-        self.scene.git(&dir, &["commit", "--quiet", "--message", &format!("{agent} changes {file}")]);
+        self.scene.git(
+            &dir,
+            &["commit", "--quiet", "--message", &format!("{agent} changes {file}")],
+        );
     }
 
     fn main(&self) -> String {
@@ -63,7 +74,9 @@ impl Yard {
 fn assert_said(said: &Said, exit: i32, texts: &[&str]) {
     let all = format!("{}{}", said.stdout, said.stderr);
     assert_eq!(said.exit, exit, "{all}");
-    texts.iter().for_each(|text| assert!(all.contains(text), "`{text}` is missing: {all}"));
+    texts
+        .iter()
+        .for_each(|text| assert!(all.contains(text), "`{text}` is missing: {all}"));
 }
 
 #[test]
@@ -76,12 +89,24 @@ fn branch_lands_ends_its_task_and_answers_with_the_next_one() {
     yard.commit("ann", "a.rs", "new\n");
     // Main moves on meanwhile, and its worktree has unsaved changes.
     yard.write("src/a.rs", "by others\n");
-    yard.scene.git(".", &["commit", "--quiet", "--all", "--message", "by others"]);
+    yard.scene
+        .git(".", &["commit", "--quiet", "--all", "--message", "by others"]);
     yard.write("b.rs", "unsaved\n");
     let said = ann.run(&["land", "--next"]);
-    assert_said(&said, 0, &["landed ann on main: 1 commit, now ", &format!("completed {first}"), "Second"]);
+    assert_said(
+        &said,
+        0,
+        &[
+            "landed ann on main: 1 commit, now ",
+            &format!("completed {first}"),
+            "Second",
+        ],
+    );
     assert_eq!(yard.main(), "ann changes a.rs\nby others\nstart\n");
-    assert_eq!(["a.rs", "b.rs", "../ann/src/a.rs"].map(|file| yard.read(file)), ["new\n", "unsaved\n", "by others\n"]);
+    assert_eq!(
+        ["a.rs", "b.rs", "../ann/src/a.rs"].map(|file| yard.read(file)),
+        ["new\n", "unsaved\n", "by others\n"]
+    );
     let heads = yard.scene.git(".", &["rev-parse", "main", "ann"]);
     assert_eq!(heads.lines().next(), heads.lines().nth(1), "the branch follows");
     assert_eq!(yard.scene.git("../ann", &["status", "--porcelain"]), "");
@@ -101,9 +126,17 @@ fn what_is_no_finished_branch_is_refused_with_the_way_on() {
         &["main itself is checked out here", "git worktree add"],
     );
     yard.write("../ann/forgotten.rs", "");
-    assert_said(&ann.run(&LAND), 5, &["not committed: forgotten.rs", "agentcoord commit"]);
+    assert_said(
+        &ann.run(&LAND),
+        5,
+        &["not committed: forgotten.rs", "agentcoord commit"],
+    );
     yard.commit("ann", "a.rs", "new\n");
-    assert_said(&ann.clone().variable("AGENTCOORD_CHECK", "").run(&LAND), 3, &["no `check`"]);
+    assert_said(
+        &ann.clone().variable("AGENTCOORD_CHECK", "").run(&LAND),
+        3,
+        &["no `check`"],
+    );
     git(&["switch", "--quiet", "--detach"]);
     assert_said(&ann.run(&LAND), 5, &["HEAD is detached", "git switch --create NAME"]);
     git(&["switch", "--quiet", "ann"]);
@@ -151,11 +184,21 @@ fn check_ends_with_its_processes_and_changes_no_worktree() {
     let left = yard.scene.path("../left");
     named_pipe(&left);
     // The reader of the pipe stays in the background, and the check waits for it.
-    let check = format!("cat '{}' & read answer; echo x > a.rs; echo x > new; wait", left.display());
-    let said = ann.clone().variable("AGENTCOORD_CHECK", &check).variable("AGENTCOORD_LAND_TIMEOUT", "300ms").run(&LAND);
+    let check = format!(
+        "cat '{}' & read answer; echo x > a.rs; echo x > new; wait",
+        left.display()
+    );
+    let said = ann
+        .clone()
+        .variable("AGENTCOORD_CHECK", &check)
+        .variable("AGENTCOORD_LAND_TIMEOUT", "300ms")
+        .run(&LAND);
     assert_said(&said, 8, &["did not end within"]);
-    let writer =
-        rustix::fs::open(&left, rustix::fs::OFlags::WRONLY | rustix::fs::OFlags::NONBLOCK, rustix::fs::Mode::empty());
+    let writer = rustix::fs::open(
+        &left,
+        rustix::fs::OFlags::WRONLY | rustix::fs::OFlags::NONBLOCK,
+        rustix::fs::Mode::empty(),
+    );
     assert!(writer.is_err(), "a process of the check still reads");
     assert_eq!(yard.scene.git("../ann", &["status", "--porcelain"]), "");
     assert_said(&ann.run(&LAND), 0, &["landed ann"]);
@@ -175,7 +218,12 @@ fn conflict_is_a_rebase_that_the_agent_resolves() {
     assert_said(
         &said,
         12,
-        &["conflict: main has changed the same files", "  a.rs   ", "ann changes a.rs (t)", "git rebase --abort"],
+        &[
+            "conflict: main has changed the same files",
+            "  a.rs   ",
+            "ann changes a.rs (t)",
+            "git rebase --abort",
+        ],
     );
     assert_said(&ben.run(&LAND), 12, &["  a.rs   "]);
     let again: Value = serde_json::from_str(&ben.run(&["--json", "land"]).stdout).unwrap();
@@ -194,11 +242,18 @@ fn conflict_is_a_rebase_that_the_agent_resolves() {
     // An agent can give up, and the file can be gone on one side.
     yard.commit("ann", "a.rs", "more\n");
     std::fs::remove_file(yard.scene.path("../ben/a.rs")).unwrap();
-    yard.scene.git("../ben", &["commit", "--quiet", "--all", "--message", "ben removes a.rs"]);
+    yard.scene.git(
+        "../ben",
+        &["commit", "--quiet", "--all", "--message", "ben removes a.rs"],
+    );
     assert_said(&ann.run(&LAND), 12, &[]);
     yard.scene.git("../ann", &["rebase", "--abort"]);
     assert_said(&ben.run(&LAND), 0, &[]);
-    assert_said(&ann.run(&LAND), 12, &["a.rs is deleted on one side: decide with `git add a.rs` or `git rm a.rs`"]);
+    assert_said(
+        &ann.run(&LAND),
+        12,
+        &["a.rs is deleted on one side: decide with `git add a.rs` or `git rm a.rs`"],
+    );
 }
 
 #[test]
@@ -212,7 +267,15 @@ fn lines_that_both_sides_have_added_are_kept() {
     yard.commit("ben", "CHANGELOG.md", "# Changes\n\n- start\n- ben\n");
     yard.commit("ben", "b.rs", "ben\n");
     assert_said(&ann.run(&LAND), 0, &[]);
-    assert_said(&ben.run(&LAND), 0, &["landed ben on main: 2 commits", "Auto-merged CHANGELOG.md", "- ann\n    - ben"]);
+    assert_said(
+        &ben.run(&LAND),
+        0,
+        &[
+            "landed ben on main: 2 commits",
+            "Auto-merged CHANGELOG.md",
+            "- ann\n    - ben",
+        ],
+    );
     assert_eq!(yard.read("CHANGELOG.md"), "# Changes\n\n- start\n- ann\n- ben\n");
 }
 
@@ -230,7 +293,10 @@ fn added_lines_that_look_like_markers_of_a_conflict_are_kept() {
     assert_said(&ann.run(&LAND), 0, &[]);
     assert_said(&ben.run(&LAND), 0, &["Auto-merged a.rst"]);
     let landed = yard.read("a.rst");
-    assert!(landed.contains("Some text of ann.\n") && landed.contains(&sections), "{landed}");
+    assert!(
+        landed.contains("Some text of ann.\n") && landed.contains(&sections),
+        "{landed}"
+    );
 }
 
 /// Waits until a branch is in the queue.
@@ -255,9 +321,15 @@ fn one_check_lands_all_that_wait_and_a_bad_one_stops_no_other() {
         let agent = yard.agent(name);
         yard.commit(name, &format!("{name}.rs"), if name == "cid" { "bad\n" } else { name });
         // Only the first check waits.
-        let first = format!("test -s '{0}' || read line < '{1}'", yard.runs.display(), gate.display());
-        let check =
-            format!("{first}; git rev-parse HEAD >> '{}'; ! grep -r bad --include='*.rs' .", yard.runs.display());
+        let first = format!(
+            "test -s '{0}' || read line < '{1}'",
+            yard.runs.display(),
+            gate.display()
+        );
+        let check = format!(
+            "{first}; git rev-parse HEAD >> '{}'; ! grep -r bad --include='*.rs' .",
+            yard.runs.display()
+        );
         agent.variable("AGENTCOORD_CHECK", &check)
     });
     let mut landings = Vec::new();
@@ -269,7 +341,10 @@ fn one_check_lands_all_that_wait_and_a_bad_one_stops_no_other() {
     let place = "number 3 in the merge queue for main, behind ann, ben. Checking ann (";
     assert_said(&agents[2].run(&["land", "--wait", "0"]), 6, &[place]);
     let status = agents[0].run(&["status"]).stdout;
-    assert!(status.contains("landing ann (ann, checked for ") && status.contains("ben (ben, waits), cid"), "{status}");
+    assert!(
+        status.contains("landing ann (ann, checked for ") && status.contains("ben (ben, waits), cid"),
+        "{status}"
+    );
     std::fs::write(&gate, "go\n").unwrap();
     let said: Vec<Said> = landings.into_iter().map(crate::terminal::Running::finish).collect();
     let exits: Vec<i32> = said.iter().map(|said| said.exit).collect();
@@ -285,7 +360,9 @@ fn landing_outlives_its_command_and_ends_on_request() {
     let (ann, gate) = (yard.agent("ann"), yard.scene.path("../gate"));
     named_pipe(&gate);
     yard.commit("ann", "a.rs", "new\n");
-    let slow = ann.clone().variable("AGENTCOORD_CHECK", &format!("read line < '{}'", gate.display()));
+    let slow = ann
+        .clone()
+        .variable("AGENTCOORD_CHECK", &format!("read line < '{}'", gate.display()));
     assert_said(
         &slow.run(&["land", "--wait", "0"]),
         6,
@@ -323,11 +400,19 @@ fn kill_one(yard: &Yard, random: &mut Random) {
     let state: Value = serde_json::from_str(&state).unwrap_or_default();
     let mut landings = state["entries"].as_array().cloned().unwrap_or_default();
     landings.retain(|entry| entry["outcome"].is_null());
-    let Some(landing) = landings.get(random.below(landings.len().max(1))) else { return };
-    let process = landing["process"].as_i64().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
+    let Some(landing) = landings.get(random.below(landings.len().max(1))) else {
+        return;
+    };
+    let process = landing["process"]
+        .as_i64()
+        .and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
     // It may have ended meanwhile.
     if let Some(process) = process {
-        let kill = if random.one_in(2) { kill_process } else { kill_process_group };
+        let kill = if random.one_in(2) {
+            kill_process
+        } else {
+            kill_process_group
+        };
         kill(process, Signal::KILL).unwrap_or_default();
     }
 }
@@ -380,9 +465,13 @@ fn killed_landings_lose_nothing_and_main_is_never_red() {
     });
     let states = yard.scene.git(".", &["log", "--walk-reflogs", "--format=%H", "main"]);
     for state in states.lines() {
-        let files = yard.scene.git(".", &["ls-tree", "-r", "--name-only", state, "numbers/"]);
-        let mut numbers: Vec<String> =
-            files.lines().map(|file| yard.scene.git(".", &["show", &format!("{state}:{file}")])).collect();
+        let files = yard
+            .scene
+            .git(".", &["ls-tree", "-r", "--name-only", state, "numbers/"]);
+        let mut numbers: Vec<String> = files
+            .lines()
+            .map(|file| yard.scene.git(".", &["show", &format!("{state}:{file}")]))
+            .collect();
         let count = numbers.len();
         numbers.sort();
         numbers.dedup();
@@ -403,7 +492,11 @@ fn outcome_that_no_command_has_read_waits_for_the_agent() {
     yard.commit("ann", "a.rs", "bad\n");
     assert_said(&ann.run(&["land", "--wait", "0"]), 6, &[]);
     ann.until(&["me"], |me| me["landing"]["state"] == "check_failed");
-    assert!(ann.run(&["status"]).stdout.contains("landing ann (ann, the check failed)"));
+    assert!(
+        ann.run(&["status"])
+            .stdout
+            .contains("landing ann (ann, the check failed)")
+    );
     assert_said(&ann.run(&LAND), 8, &["a.rs:bad"]);
     assert_eq!((ann.data(&["me"])["landing"].clone(), yard.checks()), (Value::Null, 1));
 }
@@ -417,29 +510,47 @@ fn remote_moves_too_and_others_who_push_are_no_obstacle() {
     // A person pushes from another clone.
     yard.scene.git(".", &["clone", "--quiet", "../server", "../clone"]);
     yard.write("../clone/b.rs", "pushed\n");
-    yard.scene.git("../clone", &["commit", "--quiet", "--all", "--message", "pushed"]);
+    yard.scene
+        .git("../clone", &["commit", "--quiet", "--all", "--message", "pushed"]);
     yard.scene.git("../clone", &["push", "--quiet"]);
     yard.commit("ann", "a.rs", "new\n");
     assert_said(&ann.run(&LAND), 0, &["landed ann on main"]);
     assert_eq!(yard.main(), "ann changes a.rs\npushed\nstart\n");
-    assert_eq!(yard.scene.git("../server", &["rev-parse", "main"]), yard.scene.git(".", &["rev-parse", "main"]));
+    assert_eq!(
+        yard.scene.git("../server", &["rev-parse", "main"]),
+        yard.scene.git(".", &["rev-parse", "main"])
+    );
     // A server that refuses.
-    std::fs::write(yard.scene.path("../server/hooks/update"), "#!/bin/sh\necho protected >&2\nexit 1\n").unwrap();
+    std::fs::write(
+        yard.scene.path("../server/hooks/update"),
+        "#!/bin/sh\necho protected >&2\nexit 1\n",
+    )
+    .unwrap();
     let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
     std::fs::set_permissions(yard.scene.path("../server/hooks/update"), mode).unwrap();
     yard.commit("ann", "a.rs", "newer\n");
-    assert_said(&ann.run(&LAND), 5, &["could not push main to origin", "protected", "nothing has landed"]);
+    assert_said(
+        &ann.run(&LAND),
+        5,
+        &["could not push main to origin", "protected", "nothing has landed"],
+    );
     assert_eq!(yard.main(), "ann changes a.rs\npushed\nstart\n");
     // Both sides have commits of their own.
     yard.write("b.rs", "here\n");
-    yard.scene.git(".", &["commit", "--quiet", "--all", "--message", "here"]);
+    yard.scene
+        .git(".", &["commit", "--quiet", "--all", "--message", "here"]);
     yard.write("../clone/b.rs", "there\n");
     yard.scene.git("../clone", &["pull", "--quiet"]);
     std::fs::remove_file(yard.scene.path("../server/hooks/update")).unwrap();
     yard.write("../clone/b.rs", "there\n");
-    yard.scene.git("../clone", &["commit", "--quiet", "--all", "--message", "there"]);
+    yard.scene
+        .git("../clone", &["commit", "--quiet", "--all", "--message", "there"]);
     yard.scene.git("../clone", &["push", "--quiet"]);
-    assert_said(&ann.run(&LAND), 5, &["main and origin/main have diverged", "git log origin/main..main"]);
+    assert_said(
+        &ann.run(&LAND),
+        5,
+        &["main and origin/main have diverged", "git log origin/main..main"],
+    );
 }
 
 #[test]
@@ -447,9 +558,18 @@ fn signed_commits_are_signed_again_on_main() {
     let yard = Yard::new();
     let (ann, ben) = (yard.agent("ann"), yard.agent("ben"));
     let key = yard.scene.path("../key").display().to_string();
-    let made = yard.scene.terminal.program("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f", &key]).status();
+    let made = yard
+        .scene
+        .terminal
+        .program("ssh-keygen")
+        .args(["-q", "-t", "ed25519", "-N", "", "-f", &key])
+        .status();
     assert!(made.unwrap().success());
-    for (name, value) in [("gpg.format", "ssh"), ("user.signingKey", key.as_str()), ("commit.gpgSign", "true")] {
+    for (name, value) in [
+        ("gpg.format", "ssh"),
+        ("user.signingKey", key.as_str()),
+        ("commit.gpgSign", "true"),
+    ] {
         yard.scene.git(".", &["config", name, value]);
     }
     yard.commit("ann", "a.rs", "ann\n");
@@ -457,7 +577,10 @@ fn signed_commits_are_signed_again_on_main() {
     yard.commit("ben", "b.rs", "ben again\n");
     assert_said(&ann.run(&LAND), 0, &[]);
     assert_said(&ben.run(&LAND), 0, &["landed ben on main: 2 commits"]);
-    assert_eq!(yard.main(), "ben changes b.rs\nben changes b.rs\nann changes a.rs\nstart\n");
+    assert_eq!(
+        yard.main(),
+        "ben changes b.rs\nben changes b.rs\nann changes a.rs\nstart\n"
+    );
     for commit in ["main", "main~1", "main~2"] {
         let text = yard.scene.git(".", &["cat-file", "commit", commit]);
         assert!(text.contains("\ngpgsig ") && text.contains("author t <t@t>"), "{text}");
@@ -474,7 +597,8 @@ fn entry_that_lands_below_a_released_version_is_told() {
     let ann = yard.agent("ann");
     yard.commit("ann", "CHANGELOG.md", "# Changes\n\n## Next\n\n- a\n- b\n");
     yard.write("CHANGELOG.md", "# Changes\n\n## Next\n\n## 1.0\n\n- a\n");
-    yard.scene.git(".", &["commit", "--quiet", "--all", "--message", "release"]);
+    yard.scene
+        .git(".", &["commit", "--quiet", "--all", "--message", "release"]);
     let told = "CHANGELOG.md: your entry is now under `## 1.0`, but you added it under `## Next`";
     assert_said(&ann.run(&LAND), 0, &["landed ann", told]);
 }

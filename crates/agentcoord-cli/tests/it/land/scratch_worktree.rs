@@ -24,7 +24,10 @@ fn submodule_that_the_agent_never_initialized_is_checked_unless_skipped() {
     project.sh("ann", "export AGENTCOORD_CHECK='test -f lib/lib.sh'; change x x; land");
 
     project.sh("ann", "settings '[scratch]' 'skip = [\"lib\"]'");
-    project.sh("ann", "export AGENTCOORD_CHECK='test ! -e lib/lib.sh'; change y y; land");
+    project.sh(
+        "ann",
+        "export AGENTCOORD_CHECK='test ! -e lib/lib.sh'; change y y; land",
+    );
     assert_eq!(project.log(), "start, lib, x, y");
 }
 
@@ -127,7 +130,10 @@ fn landings_on_two_targets_do_not_disturb_each_other() {
 
     let first = project.start("ann", "change x x; land");
     gate.wait_for_arrival();
-    project.sh("ben", "change y y; export AGENTCOORD_LAND_ONTO=release; agentcoord land --wait 0 || test $? = 6");
+    project.sh(
+        "ben",
+        "change y y; export AGENTCOORD_LAND_ONTO=release; agentcoord land --wait 0 || test $? = 6",
+    );
     let second = project.start("ben", "export AGENTCOORD_LAND_ONTO=release; land");
     gate.open();
 
@@ -141,11 +147,25 @@ fn landings_on_two_targets_do_not_disturb_each_other() {
 fn scratch_worktrees_can_be_deleted_and_need_no_writable_home() {
     let project = Project::new("branch ann; mkdir ../tmp").with_check("pwd -P > $TOP/checked");
 
-    project.sh("ann", "change x x; land; rm -r ~/.local/state/agentcoord/worktrees; change y y; land");
-    assert!(project.sh(".", "cat checked").contains("/.local/state/agentcoord/worktrees/"));
+    project.sh(
+        "ann",
+        "change x x; land; rm -r ~/.local/state/agentcoord/worktrees; change y y; land",
+    );
+    assert!(
+        project
+            .sh(".", "cat checked")
+            .contains("/.local/state/agentcoord/worktrees/")
+    );
 
     let read_only = "rm -r ~/.local; export XDG_STATE_HOME=/dev/null/state TMPDIR=$TOP/tmp";
-    project.sh("ann", &format!("{read_only}; hook pre-commit true; put z z; agentcoord commit -m z z; land"));
-    assert!(project.sh(".", "cat checked").starts_with(project.path("tmp").to_str().unwrap()));
+    project.sh(
+        "ann",
+        &format!("{read_only}; hook pre-commit true; put z z; agentcoord commit -m z z; land"),
+    );
+    assert!(
+        project
+            .sh(".", "cat checked")
+            .starts_with(project.path("tmp").to_str().unwrap())
+    );
     assert_eq!(project.log(), "start, x, y, z");
 }

@@ -16,7 +16,13 @@ fn create_project_with_setup() -> Project {
 fn setup_runs_again_only_when_its_inputs_change() {
     let project = create_project_with_setup();
 
-    for (file, setups) in [("x", 1), ("y", 1), ("package-lock.json", 2), ("package.json", 3), ("install.sh", 4)] {
+    for (file, setups) in [
+        ("x", 1),
+        ("y", 1),
+        ("package-lock.json", 2),
+        ("package.json", 3),
+        ("install.sh", 4),
+    ] {
         project.sh("ann", &format!("echo >> {file}; save {file}; land"));
         assert_eq!(project.count_lines("setups"), setups, "after changing {file}");
     }
@@ -36,7 +42,10 @@ fn setup_runs_again_after_a_check_modifies_what_it_installed() {
 fn setup_starts_from_a_fresh_clone_plus_worktreeinclude() {
     let project = create_project_with_setup().with_check("echo $(cat .env) node_modules/* $(ls other) > $TOP/checked");
 
-    project.sh("ann", "put node_modules/undeclared x; put .env token; put other x; change .worktreeinclude .env; land");
+    project.sh(
+        "ann",
+        "put node_modules/undeclared x; put .env token; put other x; change .worktreeinclude .env; land",
+    );
 
     assert_eq!(project.sh(".", "cat checked"), "token node_modules/dep");
 }
@@ -44,10 +53,15 @@ fn setup_starts_from_a_fresh_clone_plus_worktreeinclude() {
 #[test]
 fn failed_setup_fails_the_landing_and_is_retried() {
     let project = Project::new("branch ann")
-        .with_variable("AGENTCOORD_SETUP", "test -e $TOP/online || { echo registry is down | tr a-z A-Z; exit 1; }")
+        .with_variable(
+            "AGENTCOORD_SETUP",
+            "test -e $TOP/online || { echo registry is down | tr a-z A-Z; exit 1; }",
+        )
         .with_check("echo >> $TOP/checks");
 
-    project.expect("ann", 8, "change x x; land").assert_mentions(&["REGISTRY IS DOWN"]);
+    project
+        .expect("ann", 8, "change x x; land")
+        .assert_mentions(&["REGISTRY IS DOWN"]);
     project.land("ann", 8);
     assert_eq!(project.count_lines("checks"), 0);
 
@@ -58,14 +72,22 @@ fn failed_setup_fails_the_landing_and_is_retried() {
 #[test]
 fn setup_is_approved_separately_from_the_check() {
     let project = Project::without_check("change .agentcoord/config.toml 'check = \"true\"'; branch ann");
-    project.expect("ann", 5, "change x x; land").assert_mentions(&["agentcoord trust"]);
+    project
+        .expect("ann", 5, "change x x; land")
+        .assert_mentions(&["agentcoord trust"]);
     project.trust("repo");
 
-    project.sh("ann", "echo 'setup = \"echo >> $TOP/setups\"' >> .agentcoord/config.toml; save setup");
+    project.sh(
+        "ann",
+        "echo 'setup = \"echo >> $TOP/setups\"' >> .agentcoord/config.toml; save setup",
+    );
     project.land("ann", 5).assert_mentions(&["agentcoord trust"]);
 
     // The check is still approved, so overriding the setup is enough.
-    project.sh("ann", "put f new; AGENTCOORD_SETUP=true agentcoord try f; git checkout f");
+    project.sh(
+        "ann",
+        "put f new; AGENTCOORD_SETUP=true agentcoord try f; git checkout f",
+    );
     assert_eq!(project.count_lines("setups"), 0);
 
     project.trust("ann");
@@ -77,7 +99,10 @@ fn setup_is_approved_separately_from_the_check() {
 fn old_branch_gets_the_stricter_check_of_main_once_that_is_approved() {
     let project = Project::without_check("change .agentcoord/config.toml 'check = \"true\"'; branch ann; branch ben");
     project.trust("repo");
-    project.sh("repo", "change .agentcoord/config.toml 'check = \"test ! -e forbidden\"'");
+    project.sh(
+        "repo",
+        "change .agentcoord/config.toml 'check = \"test ! -e forbidden\"'",
+    );
 
     let landed = project.expect("ben", 0, "change x x; land --json").data();
     assert_eq!(landed["check"]["command"], "true");
@@ -85,7 +110,9 @@ fn old_branch_gets_the_stricter_check_of_main_once_that_is_approved() {
     project.trust("repo");
     project.expect("ann", 8, "change forbidden x; land");
 
-    let landed = project.expect("ann", 0, "git mv forbidden allowed; save rename; land --json").data();
+    let landed = project
+        .expect("ann", 0, "git mv forbidden allowed; save rename; land --json")
+        .data();
     assert_eq!(landed["check"]["command"], "test ! -e forbidden");
 }
 
@@ -99,7 +126,10 @@ fn variable_overrides_the_repository_which_overrides_the_user() {
     project.sh("ann", "change .agentcoord/config.toml 'check = \": repository\"'");
     project.trust("ann");
     assert_eq!(land("land --json"), ": repository");
-    assert_eq!(land("export AGENTCOORD_CHECK=': variable'; change y y; land --json"), ": variable");
+    assert_eq!(
+        land("export AGENTCOORD_CHECK=': variable'; change y y; land --json"),
+        ": variable"
+    );
 }
 
 #[test]
@@ -123,10 +153,17 @@ fn pass_counts_only_for_the_same_tree_check_and_setup_and_not_from_try() {
     assert!(check["seconds"].is_number(), "{check}");
     assert_eq!(project.count_lines("checks"), 2);
 
-    for (setting, cached) in [("AGENTCOORD_SETUP=", true), ("AGENTCOORD_CHECK=:", false), ("AGENTCOORD_SETUP=:", false)]
-    {
+    for (setting, cached) in [
+        ("AGENTCOORD_SETUP=", true),
+        ("AGENTCOORD_CHECK=:", false),
+        ("AGENTCOORD_SETUP=:", false),
+    ] {
         let script = format!("export {setting}; change f other; change f new; land --json");
-        assert_eq!(project.expect("ann", 0, &script).data()["check"]["cached"], cached, "{setting}");
+        assert_eq!(
+            project.expect("ann", 0, &script).data()["check"]["cached"],
+            cached,
+            "{setting}"
+        );
     }
 }
 
@@ -135,7 +172,10 @@ fn pass_that_an_earlier_version_stored_is_not_trusted() {
     let project = Project::new("branch ann").with_check("false");
     project.sh("ann", "change x x; agentcoord status");
 
-    project.sh("repo", r#"put .git/agentcoord/passed "[\"$(git rev-parse ann^{tree}) false\"]""#);
+    project.sh(
+        "repo",
+        r#"put .git/agentcoord/passed "[\"$(git rev-parse ann^{tree}) false\"]""#,
+    );
 
     project.land("ann", 8);
 }
@@ -152,10 +192,15 @@ fn init_proposes_a_setup_for_each_package_manager() {
     ] {
         let project = Project::without_check(&format!("touch {lockfile}; put Makefile test:"));
 
-        let config =
-            project.sh("repo", "agentcoord init -y --host claude-code > /dev/null; cat .agentcoord/config.toml");
+        let config = project.sh(
+            "repo",
+            "agentcoord init -y --host claude-code > /dev/null; cat .agentcoord/config.toml",
+        );
 
-        let setup = config.lines().find(|line| line.starts_with("setup = ")).unwrap_or_default();
+        let setup = config
+            .lines()
+            .find(|line| line.starts_with("setup = "))
+            .unwrap_or_default();
         assert!(setup.split(['"', ' ']).any(|word| word == tool), "{config}");
     }
 }

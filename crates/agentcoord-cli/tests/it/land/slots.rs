@@ -12,7 +12,9 @@ fn create_project() -> Project {
 }
 
 fn wait_until_someone_queues_for_the_slot(project: &Project) {
-    project.person("repo").until(&["status"], |status| status["machine"][0]["waiting"] == 1);
+    project
+        .person("repo")
+        .until(&["status"], |status| status["machine"][0]["waiting"] == 1);
 }
 
 #[test]
@@ -33,7 +35,10 @@ fn check_shares_the_slot_with_commands_inside_and_around_it() {
     let project = create_project().with_check(&format!("{IN_SLOT} true"));
 
     project.sh("ann", "put x x; agentcoord try x; save x; land");
-    project.sh("ann", &format!("put y y; {IN_SLOT} agentcoord try y; save y; {IN_SLOT} agentcoord land"));
+    project.sh(
+        "ann",
+        &format!("put y y; {IN_SLOT} agentcoord try y; save y; {IN_SLOT} agentcoord land"),
+    );
 
     assert_eq!(project.log(), "start, x, y");
 }
@@ -42,7 +47,10 @@ fn check_shares_the_slot_with_commands_inside_and_around_it() {
 fn land_inside_a_slot_lends_it_to_the_head_of_the_queue() {
     let project = create_project();
     let gate = Gate::new(&project);
-    let ann = project.start("ann", &format!("change x x; {IN_SLOT} sh -c 'sh $TOP/gate; agentcoord land'"));
+    let ann = project.start(
+        "ann",
+        &format!("change x x; {IN_SLOT} sh -c 'sh $TOP/gate; agentcoord land'"),
+    );
     gate.wait_for_arrival();
 
     let ben = project.start("ben", "change y y; land");
@@ -58,7 +66,10 @@ fn land_inside_a_slot_lends_it_to_the_head_of_the_queue() {
 fn try_that_waits_for_a_slot_does_not_block_the_try_that_has_it() {
     let project = create_project().with_check("echo >> $TOP/checks");
     let gate = Gate::new(&project);
-    let holder = project.start("repo", &format!("put x x; {IN_SLOT} sh -c 'sh $TOP/gate; agentcoord try x'"));
+    let holder = project.start(
+        "repo",
+        &format!("put x x; {IN_SLOT} sh -c 'sh $TOP/gate; agentcoord try x'"),
+    );
     gate.wait_for_arrival();
 
     let waiter = project.start("repo", "put y y; agentcoord --as ben try y");
@@ -115,9 +126,13 @@ fn commit_inside_a_slot_lends_it_to_the_hook_that_it_waits_for() {
     let first = project.start("repo", "put b b; agentcoord --as ben commit -m b b");
     gate.wait_for_arrival();
 
-    let second =
-        project.start("repo", "put a a; agentcoord locks run @machine/build -- agentcoord --as ann commit -m a a");
-    project.person("repo").until(&["status"], |status| status["machine"][0]["running"][0].is_object());
+    let second = project.start(
+        "repo",
+        "put a a; agentcoord locks run @machine/build -- agentcoord --as ann commit -m a a",
+    );
+    project
+        .person("repo")
+        .until(&["status"], |status| status["machine"][0]["running"][0].is_object());
     gate.open();
 
     expect_exit(first, 0);

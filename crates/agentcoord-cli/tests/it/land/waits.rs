@@ -14,7 +14,12 @@ const POLITE_CHECK: &str = "trap 'exit 0' TERM INT; sh $TOP/gate & wait; exit 1"
 fn kill_worker(project: &Project, branch: &str) {
     let queue = std::fs::read(project.path("repo/.git/agentcoord/land/queue.json")).unwrap();
     let queue: Value = serde_json::from_slice(&queue).unwrap();
-    let entry = queue["entries"].as_array().unwrap().iter().find(|entry| entry["branch"] == branch).unwrap();
+    let entry = queue["entries"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|entry| entry["branch"] == branch)
+        .unwrap();
     let pid = i32::try_from(entry["process"].as_i64().unwrap()).unwrap();
 
     kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
@@ -37,9 +42,17 @@ fn timeout_also_limits_setup_and_push() {
         let project = Project::new(&format!("add_origin; {ANN}")).with_variable("AGENTCOORD_LAND_REMOTE", "origin");
         let _gate = Gate::new(&project);
 
-        let stopped = project.start("ann", &format!("{hang}; export AGENTCOORD_LAND_TIMEOUT=1s; land")).finish();
+        let stopped = project
+            .start("ann", &format!("{hang}; export AGENTCOORD_LAND_TIMEOUT=1s; land"))
+            .finish();
 
-        assert!([1, 5, 8].contains(&stopped.exit), "{}: {}{}", stopped.exit, stopped.stdout, stopped.stderr);
+        assert!(
+            [1, 5, 8].contains(&stopped.exit),
+            "{}: {}{}",
+            stopped.exit,
+            stopped.stdout,
+            stopped.stderr
+        );
         assert_eq!(project.log(), "start");
     }
 }
@@ -127,7 +140,9 @@ fn verbose_output_shows_what_the_worker_runs() {
 
     assert_eq!(landed.exit, 0, "{}", landed.stderr);
     assert!(landed.stderr.contains(": the-check"), "{}", landed.stderr);
-    project.expect("ann", 0, "change y y; land").assert_mentions(&[": the-check"]);
+    project
+        .expect("ann", 0, "change y y; land")
+        .assert_mentions(&[": the-check"]);
 }
 
 #[test]
@@ -138,10 +153,15 @@ fn push_stops_when_its_worker_is_killed() {
     project.expect("ann", 6, "change a a; agentcoord land --wait 0");
     gate.wait_for_arrival();
 
-    project.sh("repo", r#"kill -9 $(sed 's/.*"process":\([0-9]*\).*/\1/' .git/agentcoord/land/queue.json)"#);
+    project.sh(
+        "repo",
+        r#"kill -9 $(sed 's/.*"process":\([0-9]*\).*/\1/' .git/agentcoord/land/queue.json)"#,
+    );
     gate.wait_for_exit();
 
-    project.expect("ann", 0, "agentcoord land --cancel").assert_mentions(&["cancelled"]);
+    project
+        .expect("ann", 0, "agentcoord land --cancel")
+        .assert_mentions(&["cancelled"]);
     assert_eq!(project.sh("server", "git log --format=%s main"), "start");
 }
 
@@ -155,7 +175,9 @@ fn cancel_is_heard_while_a_filter_hangs_in_the_checkout_of_main() {
     project.expect("ann", 6, "change z new; agentcoord land --wait 0");
     gate.wait_for_arrival();
 
-    project.expect("ann", 0, "agentcoord land --cancel").assert_mentions(&["cancelled"]);
+    project
+        .expect("ann", 0, "agentcoord land --cancel")
+        .assert_mentions(&["cancelled"]);
 
     assert_eq!(project.sh("repo", "git status --short; cat z"), "old");
 }
@@ -167,7 +189,11 @@ fn success_of_an_earlier_branch_does_not_stand_in_for_one_that_was_refused() {
     project.expect("ann", 6, "change a a; agentcoord land --wait 0");
     gate.wait_for_arrival();
 
-    project.expect("ann", 5, "git switch --quiet --create next; change b b; put stray x; land");
+    project.expect(
+        "ann",
+        5,
+        "git switch --quiet --create next; change b b; put stray x; land",
+    );
 
     project.sh("ann", "agentcoord land --cancel");
 }

@@ -7,7 +7,10 @@ fn queue_first_task(script: &str) -> (Project, Gate) {
     let project = Project::new(&format!("branch ann\n{script}")).with_check(&format!("{}; test ! -e bad", Gate::WAIT));
     let gate = Gate::new(&project);
 
-    project.sh("ann", "agentcoord tasks add first; agentcoord tasks claim; agentcoord locks acquire f");
+    project.sh(
+        "ann",
+        "agentcoord tasks add first; agentcoord tasks claim; agentcoord locks acquire f",
+    );
     project.expect("ann", 6, "change f new; agentcoord land --wait 0");
     gate.wait_for_arrival();
     (project, gate)
@@ -19,9 +22,17 @@ fn wait_for_queue(project: &Project) {
 }
 
 fn list_claimed(project: &Project) -> Vec<String> {
-    let tasks =
-        project.expect("repo", 0, "agentcoord -o jsonl tasks --status claimed | grep -o '\"title\":\"[a-z]*' || true");
-    tasks.text().lines().filter_map(|line| line.strip_prefix("\"title\":\"")).map(str::to_owned).collect()
+    let tasks = project.expect(
+        "repo",
+        0,
+        "agentcoord -o jsonl tasks --status claimed | grep -o '\"title\":\"[a-z]*' || true",
+    );
+    tasks
+        .text()
+        .lines()
+        .filter_map(|line| line.strip_prefix("\"title\":\""))
+        .map(str::to_owned)
+        .collect()
 }
 
 #[test]
@@ -49,7 +60,10 @@ fn locks_are_released_after_the_worktree_is_removed() {
 #[test]
 fn follow_up_commit_does_not_complete_the_next_task() {
     let (project, gate) = queue_first_task("");
-    project.sh("ann", "agentcoord tasks add second; agentcoord tasks claim; change f fixed");
+    project.sh(
+        "ann",
+        "agentcoord tasks add second; agentcoord tasks claim; change f fixed",
+    );
 
     gate.open();
     project.land("ann", 0).assert_mentions(&["--task"]);
@@ -91,7 +105,9 @@ fn options_that_come_too_late_are_refused() {
     let (project, _gate) = queue_first_task("");
 
     for flag in ["--squash", "--pr"] {
-        project.expect("ann", 5, &format!("land {flag}")).assert_mentions(&[flag, "--cancel"]);
+        project
+            .expect("ann", 5, &format!("land {flag}"))
+            .assert_mentions(&[flag, "--cancel"]);
     }
 
     project.sh("ann", "agentcoord land --cancel");
@@ -112,7 +128,9 @@ fn commit_that_was_taken_back_does_not_land() {
 fn commit_on_a_detached_head_is_refused() {
     let (project, _gate) = queue_first_task("");
 
-    project.expect("ann", 5, "git switch --quiet --detach main; change g g; land").assert_mentions(&["detached"]);
+    project
+        .expect("ann", 5, "git switch --quiet --detach main; change g g; land")
+        .assert_mentions(&["detached"]);
 
     project.sh("ann", "agentcoord land --cancel");
 }
@@ -122,7 +140,9 @@ fn branch_that_undoes_a_queued_one_has_to_wait_for_it() {
     let (project, gate) = queue_first_task("");
     project.sh("repo", "branch bob ann");
 
-    project.expect("bob", 5, "git revert --no-edit HEAD; land --squash").assert_mentions(&["undoes ann"]);
+    project
+        .expect("bob", 5, "git revert --no-edit HEAD; land --squash")
+        .assert_mentions(&["undoes ann"]);
     gate.open();
     project.land("ann", 0);
     project.sh("bob", "land --squash");

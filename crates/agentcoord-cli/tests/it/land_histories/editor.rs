@@ -38,11 +38,17 @@ pub(super) struct Editor {
 
 impl Editor {
     pub(super) fn new(seed: u64, library: Repo) -> Self {
-        Self { random: Random::new(!seed), library, spare_files: Vec::new() }
+        Self {
+            random: Random::new(!seed),
+            library,
+            spare_files: Vec::new(),
+        }
     }
 
     fn invent_word(&mut self) -> String {
-        (0..9).map(|_| char::from(b"abcdefghijklmnopqrstuvwxyz"[self.random.below(26)])).collect()
+        (0..9)
+            .map(|_| char::from(b"abcdefghijklmnopqrstuvwxyz"[self.random.below(26)]))
+            .collect()
     }
 
     /// Stages the files of the first commit.
@@ -52,18 +58,29 @@ impl Editor {
         stage_text(repo, LISTS[1], "# News\r\n\r\n- Open for business\r\n");
         self.add_file(repo);
 
-        let mut files =
-            vec![Shared::Text, Shared::Crlf, Shared::Script, Shared::Binary, Shared::Symlink, Shared::OddName];
+        let mut files = vec![
+            Shared::Text,
+            Shared::Crlf,
+            Shared::Script,
+            Shared::Binary,
+            Shared::Symlink,
+            Shared::OddName,
+        ];
         if project.has_setup {
             files.push(Shared::Lockfile);
         }
         if project.has_submodule {
             fs::create_dir(&self.library.dir).unwrap();
             self.library.run(&["init"]);
-            self.library.run(&["commit", "--allow-empty", "-m", "Start the library"]);
+            self.library
+                .run(&["commit", "--allow-empty", "-m", "Start the library"]);
 
             let url = self.library.dir.display();
-            stage_text(repo, ".gitmodules", &format!("[submodule \"lib\"]\npath = lib\nurl = {url}\n"));
+            stage_text(
+                repo,
+                ".gitmodules",
+                &format!("[submodule \"lib\"]\npath = lib\nurl = {url}\n"),
+            );
             files.push(Shared::Submodule);
         }
 
@@ -84,7 +101,11 @@ impl Editor {
                 let name = LISTS[usize::from(crlf)];
                 let list = fs::read_to_string(repo.dir.join(name)).unwrap();
                 let ending = if crlf { "\r\n" } else { "\n" };
-                stage_text(repo, name, &format!("{list}- {} {}{ending}", self.invent_word(), self.invent_word()));
+                stage_text(
+                    repo,
+                    name,
+                    &format!("{list}- {} {}{ending}", self.invent_word(), self.invent_word()),
+                );
             }
             (Edit::MakeExecutable(name), _) if !is_executable(name) => {
                 fs::set_permissions(repo.dir.join(name), fs::Permissions::from_mode(0o755)).unwrap();
@@ -175,7 +196,11 @@ pub(super) fn resolve_conflicts(repo: &Repo, pending: &[Change]) {
     let updates = model::squash_changes(pending);
     let entries = repo.list_conflicts();
     let paths: BTreeSet<&OsString> = entries.iter().map(|entry| &entry.path).collect();
-    let (main_stage, branch_stage) = if repo.find_open_operation() == Some("rebase") { ("2", "3") } else { ("3", "2") };
+    let (main_stage, branch_stage) = if repo.find_open_operation() == Some("rebase") {
+        ("2", "3")
+    } else {
+        ("3", "2")
+    };
 
     for path in paths {
         let find_stage = |stage| entries.iter().find(|entry| entry.path == *path && entry.stage == stage);

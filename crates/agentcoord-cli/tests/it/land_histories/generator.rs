@@ -144,24 +144,44 @@ pub(super) fn generate_history(seed: u64) -> History {
     let focus = Focus::from_seed(seed);
     let mut random = Random::new(seed);
 
-    let mut kinds = vec![Shared::Text, Shared::Crlf, Shared::Script, Shared::Binary, Shared::Symlink];
+    let mut kinds = vec![
+        Shared::Text,
+        Shared::Crlf,
+        Shared::Script,
+        Shared::Binary,
+        Shared::Symlink,
+    ];
     kinds.extend([Shared::OddName, Shared::Ignored, Shared::Lockfile, Shared::Submodule]);
     let hot_files = [choose(&mut random, &kinds), choose(&mut random, &kinds)];
 
     let rarity = if focus == Focus::Files { 4 } else { 10 };
     let project = Project {
-        settings: HOSTILE_SETTINGS.iter().copied().filter(|_| random.one_in(rarity)).collect(),
+        settings: HOSTILE_SETTINGS
+            .iter()
+            .copied()
+            .filter(|_| random.one_in(rarity))
+            .collect(),
         umask: choose(&mut random, &["022", "022", "002", "077"]),
         has_remote: random.one_in(3),
         has_setup: hot_files.contains(&Shared::Lockfile),
         has_submodule: hot_files.contains(&Shared::Submodule),
     };
 
-    let mut generator = Generator { random, focus, hot_files, agents: 0, has_deleted: false, steps: Vec::new() };
+    let mut generator = Generator {
+        random,
+        focus,
+        hot_files,
+        agents: 0,
+        has_deleted: false,
+        steps: Vec::new(),
+    };
     for _ in 0..ROUNDS {
         generator.add_round();
     }
-    History { project, steps: generator.steps }
+    History {
+        project,
+        steps: generator.steps,
+    }
 }
 
 fn choose<T: Copy>(random: &mut Random, values: &[T]) -> T {
@@ -201,7 +221,12 @@ impl Generator {
             self.steps.push(Step::CommitOnMain(edit));
         }
 
-        let reactions = [Reaction::Abort, Reaction::Resolve, Reaction::RetryFirst, Reaction::ResolveUntidily];
+        let reactions = [
+            Reaction::Abort,
+            Reaction::Resolve,
+            Reaction::RetryFirst,
+            Reaction::ResolveUntidily,
+        ];
         let plan = Plan {
             agents,
             squash: self.random.one_in(4),
@@ -219,7 +244,11 @@ impl Generator {
     /// Adds commits to a new or an existing branch, and returns its agent.
     fn add_work(&mut self) -> usize {
         let reuses_branch = self.agents > 0 && (self.random.one_in(3) || self.happens(Focus::Stacks));
-        let agent = if reuses_branch { self.random.below(self.agents) } else { self.add_branch(None) };
+        let agent = if reuses_branch {
+            self.random.below(self.agents)
+        } else {
+            self.add_branch(None)
+        };
         self.add_commits(agent);
 
         match self.random.below(10) {
@@ -232,8 +261,14 @@ impl Generator {
         }
 
         if self.random.one_in(3) {
-            let prefix = choose(&mut self.random, &["broken", "broken", "unbuilt", "left", "left", "right", "right"]);
-            self.steps.push(Step::Commit { agent, edit: Edit::AddHazard(prefix) });
+            let prefix = choose(
+                &mut self.random,
+                &["broken", "broken", "unbuilt", "left", "left", "right", "right"],
+            );
+            self.steps.push(Step::Commit {
+                agent,
+                edit: Edit::AddHazard(prefix),
+            });
         }
         agent
     }
@@ -262,7 +297,9 @@ impl Generator {
                 Edit::Delete(file)
             }
             0..=6 => Edit::Rewrite(file),
-            7..=10 => Edit::AddEntry { crlf: self.random.one_in(3) },
+            7..=10 => Edit::AddEntry {
+                crlf: self.random.one_in(3),
+            },
             11 => Edit::MakeExecutable(choose(&mut self.random, &["run.sh", "CHANGELOG.md"])),
             12 => Edit::RemoveFile,
             13 => Edit::RenameFile,
@@ -274,7 +311,10 @@ impl Generator {
         if self.focus == Focus::Kills {
             // The number of git calls varies, so mix short and long fuses.
             let limit = choose(&mut self.random, &[30, 60, 120]);
-            return Some(Trouble::Kill { git_call: 1 + self.random.below(limit), after_call: self.random.one_in(2) });
+            return Some(Trouble::Kill {
+                git_call: 1 + self.random.below(limit),
+                after_call: self.random.one_in(2),
+            });
         }
         if self.focus != Focus::Company && !self.random.one_in(3) {
             return None;
@@ -286,7 +326,11 @@ impl Generator {
             4 | 5 => Activity::PersonEdits(choose(&mut self.random, &self.hot_files)),
             _ => Activity::PersonOpensMerge,
         };
-        Some(if self.random.one_in(2) { Trouble::Before(activity) } else { Trouble::DuringCheck(activity) })
+        Some(if self.random.one_in(2) {
+            Trouble::Before(activity)
+        } else {
+            Trouble::DuringCheck(activity)
+        })
     }
 
     /// Decides on something that is common under the given focus, and rare under any other.

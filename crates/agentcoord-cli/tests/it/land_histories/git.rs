@@ -26,7 +26,9 @@ impl Repo {
         let mut command = Command::new(program);
         command.current_dir(&self.dir).stdin(Stdio::null()).env_clear();
         command.env("PATH", std::env::var_os("PATH").unwrap());
-        command.env("GIT_CONFIG_GLOBAL", &self.config).env("GIT_CONFIG_NOSYSTEM", "1");
+        command
+            .env("GIT_CONFIG_GLOBAL", &self.config)
+            .env("GIT_CONFIG_NOSYSTEM", "1");
         command
     }
 
@@ -41,7 +43,11 @@ impl Repo {
     pub(super) fn read_bytes(&self, args: &[impl AsRef<OsStr>]) -> Vec<u8> {
         let output = self.attempt(args);
         let args: Vec<_> = args.iter().map(AsRef::as_ref).collect();
-        assert!(output.status.success(), "git {args:?} failed in {}: {output:?}", self.dir.display());
+        assert!(
+            output.status.success(),
+            "git {args:?} failed in {}: {output:?}",
+            self.dir.display()
+        );
         output.stdout
     }
 
@@ -63,7 +69,13 @@ impl Repo {
 
     /// Stages a path as it is in the checkout, even if it's ignored or deleted.
     pub(super) fn stage(&self, path: &OsStr) {
-        self.read_bytes(&["update-index".as_ref(), "--add".as_ref(), "--remove".as_ref(), "--".as_ref(), path]);
+        self.read_bytes(&[
+            "update-index".as_ref(),
+            "--add".as_ref(),
+            "--remove".as_ref(),
+            "--".as_ref(),
+            path,
+        ]);
     }
 
     pub(super) fn stage_submodule(&self, commit: &str) {
@@ -87,13 +99,24 @@ impl Repo {
 
     pub(super) fn list_differences(&self, from: &str, to: &str) -> BTreeSet<OsString> {
         let output = self.read_bytes(&["diff-tree", "-r", "-z", "--name-only", from, to]);
-        split_records(&output).map(|path| OsStr::from_bytes(path).to_owned()).collect()
+        split_records(&output)
+            .map(|path| OsStr::from_bytes(path).to_owned())
+            .collect()
     }
 
     /// Returns the modified, untracked and ignored files.
     pub(super) fn list_unsaved(&self) -> BTreeSet<OsString> {
-        let output = self.read_bytes(&["status", "-z", "-uall", "--ignored", "--no-renames", "--ignore-submodules"]);
-        split_records(&output).map(|record| OsStr::from_bytes(&record[3..]).to_owned()).collect()
+        let output = self.read_bytes(&[
+            "status",
+            "-z",
+            "-uall",
+            "--ignored",
+            "--no-renames",
+            "--ignore-submodules",
+        ]);
+        split_records(&output)
+            .map(|record| OsStr::from_bytes(&record[3..]).to_owned())
+            .collect()
     }
 
     /// Returns `"rebase"` or `"merge"` if one is open.
@@ -104,8 +127,15 @@ impl Repo {
             Err(_) => dot_git,
         };
 
-        let markers = [("rebase-merge", "rebase"), ("rebase-apply", "rebase"), ("MERGE_HEAD", "merge")];
-        markers.into_iter().find(|(marker, _)| git_dir.join(marker).exists()).map(|(_, operation)| operation)
+        let markers = [
+            ("rebase-merge", "rebase"),
+            ("rebase-apply", "rebase"),
+            ("MERGE_HEAD", "merge"),
+        ];
+        markers
+            .into_iter()
+            .find(|(marker, _)| git_dir.join(marker).exists())
+            .map(|(_, operation)| operation)
     }
 }
 
@@ -120,8 +150,17 @@ fn parse_entries(output: &[u8]) -> Vec<Entry> {
         let path = OsStr::from_bytes(&record[tab + 1..]).to_owned();
 
         // `ls-files` prints the mode, id and stage, and `ls-tree` prints the mode, type and id.
-        let (id, stage) = if fields[2].len() == 1 { (fields[1], fields[2]) } else { (fields[2], "0") };
-        Entry { path, mode: fields[0].to_owned(), id: id.to_owned(), stage: stage.to_owned() }
+        let (id, stage) = if fields[2].len() == 1 {
+            (fields[1], fields[2])
+        } else {
+            (fields[2], "0")
+        };
+        Entry {
+            path,
+            mode: fields[0].to_owned(),
+            id: id.to_owned(),
+            stage: stage.to_owned(),
+        }
     };
     split_records(output).map(parse_entry).collect()
 }

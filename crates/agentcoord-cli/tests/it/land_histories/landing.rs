@@ -37,7 +37,16 @@ pub(super) fn run_landing(world: &mut World, plan: &Plan, tally: &mut Tally) -> 
     for agent in &failed {
         world.fix_branch(*agent);
     }
-    run_landing(world, &Plan { agents: failed, trouble: None, fixes_failed_check: false, ..plan.clone() }, tally)
+    run_landing(
+        world,
+        &Plan {
+            agents: failed,
+            trouble: None,
+            fixes_failed_check: false,
+            ..plan.clone()
+        },
+        tally,
+    )
 }
 
 struct Landing<'a> {
@@ -60,13 +69,19 @@ impl<'a> Landing<'a> {
         world.has_squashed |= plan.squash;
 
         // `rebase.updateRefs` would drag this branch along.
-        world.person.run(&["branch", "--force", "bookmark", &world.agents[plan.agents[0]].branch]);
+        world
+            .person
+            .run(&["branch", "--force", "bookmark", &world.agents[plan.agents[0]].branch]);
 
         Self {
             args: if plan.squash { vec!["--squash"] } else { Vec::new() },
             tips: Tips::read(world),
             person_before: Snapshot::take(&world.person),
-            agents_before: world.agents.iter().map(|agent| Snapshot::take(&agent.checkout)).collect(),
+            agents_before: world
+                .agents
+                .iter()
+                .map(|agent| Snapshot::take(&agent.checkout))
+                .collect(),
             late_commit: None,
             resolvers: BTreeSet::new(),
             landed_paths: BTreeSet::new(),
@@ -91,7 +106,11 @@ impl<'a> Landing<'a> {
 
         let mut failed = Vec::new();
         for (agent, exit) in exits {
-            let exit = if exit == Exit::Conflict { self.handle_conflict(agent)? } else { exit };
+            let exit = if exit == Exit::Conflict {
+                self.handle_conflict(agent)?
+            } else {
+                exit
+            };
             if exit == Exit::CheckFailed {
                 failed.push(agent);
             }
@@ -100,7 +119,9 @@ impl<'a> Landing<'a> {
         self.tally.kills += usize::from(self.world.sandbox.has_killed());
         self.world.sandbox.disarm_kill();
 
-        require(self.world.person.resolve("bookmark") == bookmark, || "an unrelated branch was moved".to_owned())?;
+        require(self.world.person.resolve("bookmark") == bookmark, || {
+            "an unrelated branch was moved".to_owned()
+        })?;
         oracle::verify_branches(self.world)?;
         self.verify_person()?;
         self.verify_agents()?;
@@ -122,7 +143,10 @@ impl<'a> Landing<'a> {
             Activity::AgentCommits(edit) => {
                 let agent = self.plan.agents[0];
                 self.world.commit_on_branch(agent, edit);
-                self.late_commit = self.world.agents[agent].pending.last().map(|change| change.message.clone());
+                self.late_commit = self.world.agents[agent]
+                    .pending
+                    .last()
+                    .map(|change| change.message.clone());
                 self.agents_before[agent] = Snapshot::take(&self.checkout(agent));
                 return;
             }
@@ -166,7 +190,11 @@ impl<'a> Landing<'a> {
         exits[0].1 = self.recover(plan.agents[0], first_exit);
 
         for (agent, exit) in &mut exits[1..] {
-            *exit = if *exit == Exit::Waiting { self.land(*agent) } else { self.recover(*agent, *exit) };
+            *exit = if *exit == Exit::Waiting {
+                self.land(*agent)
+            } else {
+                self.recover(*agent, *exit)
+            };
         }
         exits
     }
@@ -204,7 +232,9 @@ impl<'a> Landing<'a> {
         let reaction = self.plan.on_conflict;
 
         for run in 0..MAX_RUNS {
-            let operation = checkout.find_open_operation().ok_or("a conflict left no rebase or merge to resolve")?;
+            let operation = checkout
+                .find_open_operation()
+                .ok_or("a conflict left no rebase or merge to resolve")?;
 
             if reaction == Reaction::Abort {
                 checkout.run(&[operation, "--abort"]);
@@ -249,8 +279,9 @@ impl<'a> Landing<'a> {
             Exit::CheckFailed => !model::passes_check(&model::apply_changes(main, &changes)),
             Exit::Conflict => {
                 let updates = model::squash_changes(&changes);
-                let edits_pruned_list =
-                    updates.iter().any(|update| self.world.pruned_lists.contains(update.key.path()));
+                let edits_pruned_list = updates
+                    .iter()
+                    .any(|update| self.world.pruned_lists.contains(update.key.path()));
                 edits_pruned_list || !model::find_overlaps(main, &changes).is_empty()
             }
             Exit::Refused => self.person_before.operation.is_some(),
@@ -283,14 +314,17 @@ impl<'a> Landing<'a> {
                 if model::apply_changes(&self.world.main, change) != self.world.main {
                     kept_commits.extend_from_slice(change);
                 }
-                self.landed_paths.extend(change[0].updates.iter().map(|update| update.key.path().to_owned()));
+                self.landed_paths
+                    .extend(change[0].updates.iter().map(|update| update.key.path().to_owned()));
                 self.world.record_landing(change, &self.tips.local);
             }
             self.tally.landings += usize::from(!changes.is_empty());
         }
 
         unexplained.retain(|(agent, exit)| !self.is_justified(*agent, *exit));
-        require(unexplained.is_empty(), || format!("`land` failed without a reason: {unexplained:?}"))?;
+        require(unexplained.is_empty(), || {
+            format!("`land` failed without a reason: {unexplained:?}")
+        })?;
         require(missed_conflict.is_none(), || {
             format!("a conflict was decided without the agent: {missed_conflict:?}")
         })?;
@@ -308,8 +342,12 @@ impl<'a> Landing<'a> {
         let after = Snapshot::take(&self.world.person);
 
         let is_in_the_way = !before.unsaved.is_disjoint(&self.landed_paths);
-        require(after.branch == before.branch || is_in_the_way, || "the person was taken off main".to_owned())?;
-        require(before.operation.is_none() || after.commit == before.commit, || "main moved under a merge".to_owned())?;
+        require(after.branch == before.branch || is_in_the_way, || {
+            "the person was taken off main".to_owned()
+        })?;
+        require(before.operation.is_none() || after.commit == before.commit, || {
+            "main moved under a merge".to_owned()
+        })?;
 
         oracle::verify_checkout(&self.world.person, before, &after)
     }
@@ -320,8 +358,12 @@ impl<'a> Landing<'a> {
             let after = Snapshot::take(&checkout);
             let has_moved = after.commit != before.commit;
 
-            require(after.branch == before.branch, || format!("an agent was taken off its branch, agent{agent}"))?;
-            require(!has_moved || self.plan.agents.contains(&agent), || format!("a bystander moved, agent{agent}"))?;
+            require(after.branch == before.branch, || {
+                format!("an agent was taken off its branch, agent{agent}")
+            })?;
+            require(!has_moved || self.plan.agents.contains(&agent), || {
+                format!("a bystander moved, agent{agent}")
+            })?;
             oracle::verify_checkout(&checkout, before, &after)?;
 
             if self.plan.agents.contains(&agent) {

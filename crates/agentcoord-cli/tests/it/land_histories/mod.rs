@@ -70,8 +70,16 @@ fn run_histories(focus: Focus) {
         reports.extend(run_history(seed, &mut tally).err());
     }
 
-    assert!(reports.is_empty(), "{} histories failed\n\n{}", reports.len(), reports.join("\n\n"));
-    assert!(is_varied(&tally), "the histories were too tame to prove anything: {tally:?}");
+    assert!(
+        reports.is_empty(),
+        "{} histories failed\n\n{}",
+        reports.len(),
+        reports.join("\n\n")
+    );
+    assert!(
+        is_varied(&tally),
+        "the histories were too tame to prove anything: {tally:?}"
+    );
 }
 
 /// Runs one history up to its first fault, and returns a report if there is one.
@@ -80,7 +88,12 @@ fn run_history(seed: u64, tally: &mut Tally) -> Result<(), String> {
     let mut world = World::create(&history.project, seed);
 
     // A panic has printed its message already, but needs the seed and the steps as much as any other failure.
-    let run_steps = AssertUnwindSafe(|| history.steps.iter().try_for_each(|step| run_step(&mut world, step, tally)));
+    let run_steps = AssertUnwindSafe(|| {
+        history
+            .steps
+            .iter()
+            .try_for_each(|step| run_step(&mut world, step, tally))
+    });
     let verdict = catch_unwind(run_steps).unwrap_or_else(|_| Err("the test panicked".to_owned()));
 
     for agent in &world.agents {

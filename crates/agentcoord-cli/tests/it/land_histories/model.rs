@@ -69,7 +69,11 @@ pub(super) fn diff_facts(before: &Facts, after: &Facts) -> Vec<Update> {
     let keys: BTreeSet<_> = before.keys().chain(after.keys()).collect();
 
     keys.into_iter()
-        .map(|key| Update { key: key.clone(), before: before.get(key).cloned(), after: after.get(key).cloned() })
+        .map(|key| Update {
+            key: key.clone(),
+            before: before.get(key).cloned(),
+            after: after.get(key).cloned(),
+        })
         .filter(|update| update.before != update.after)
         .collect()
 }
@@ -78,7 +82,10 @@ pub(super) fn diff_facts(before: &Facts, after: &Facts) -> Vec<Update> {
 pub(super) fn squash_changes(changes: &[Change]) -> Vec<Update> {
     let mut net = BTreeMap::new();
     for update in changes.iter().flat_map(|change| &change.updates) {
-        net.entry(&update.key).or_insert_with(|| update.clone()).after.clone_from(&update.after);
+        net.entry(&update.key)
+            .or_insert_with(|| update.clone())
+            .after
+            .clone_from(&update.after);
     }
     net.into_values().collect()
 }
@@ -115,7 +122,9 @@ pub(super) fn find_overlaps(main: &Facts, changes: &[Change]) -> Vec<Update> {
 /// Returns a file that can't be merged without asking the agent.
 pub(super) fn find_conflict(main: &Facts, changes: &[Change]) -> Option<Key> {
     let mut overlaps = find_overlaps(main, changes).into_iter();
-    overlaps.find(|update| main.get(&update.key) != update.after.as_ref()).map(|update| update.key)
+    overlaps
+        .find(|update| main.get(&update.key) != update.after.as_ref())
+        .map(|update| update.key)
 }
 
 pub(super) fn is_hazard(path: &OsStr) -> bool {

@@ -27,7 +27,10 @@ pub(super) struct Tips {
 
 impl Tips {
     pub(super) fn read(world: &World) -> Self {
-        Self { local: world.person.resolve("main"), remote: world.remote.as_ref().map(|remote| remote.resolve("main")) }
+        Self {
+            local: world.person.resolve("main"),
+            remote: world.remote.as_ref().map(|remote| remote.resolve("main")),
+        }
     }
 }
 
@@ -37,21 +40,36 @@ pub(super) fn verify_main(world: &World, old: &Tips) -> Verdict {
     let has_moved = new.local != old.local;
 
     if has_moved {
-        require(world.person.is_ancestor(&old.local, &new.local), || "main lost commits".to_owned())?;
+        require(world.person.is_ancestor(&old.local, &new.local), || {
+            "main lost commits".to_owned()
+        })?;
         verify_fresh_clone(world)?;
     }
 
     let differences = model::diff_facts(&world.main, &model::read_facts(&world.person, "main"));
-    require(differences.is_empty(), || format!("main has the wrong content (before = expected): {differences:?}"))?;
+    require(differences.is_empty(), || {
+        format!("main has the wrong content (before = expected): {differences:?}")
+    })?;
 
-    let expected_remote = if has_moved { Some(&new.local) } else { old.remote.as_ref() };
+    let expected_remote = if has_moved {
+        Some(&new.local)
+    } else {
+        old.remote.as_ref()
+    };
     let is_in_sync = new.remote.is_none() || [expected_remote, Some(&new.local)].contains(&new.remote.as_ref());
     require(is_in_sync, || "the remote's main differs from the local one".to_owned())
 }
 
 fn verify_fresh_clone(world: &World) -> Verdict {
     let clone = world.sandbox.repo("clone");
-    world.person.run(&["clone", "--template=", "--recurse-submodules", "--branch=main", ".", "../clone"]);
+    world.person.run(&[
+        "clone",
+        "--template=",
+        "--recurse-submodules",
+        "--branch=main",
+        ".",
+        "../clone",
+    ]);
 
     let is_green = world.sandbox.passes_check(&clone);
     fs::remove_dir_all(&clone.dir).unwrap();
@@ -61,10 +79,16 @@ fn verify_fresh_clone(world: &World) -> Verdict {
 /// Checks that these commits kept their messages, and that git's display settings didn't leak into any message.
 pub(super) fn verify_messages(world: &World, changes: &[Change]) -> Verdict {
     let log = world.person.run(&["log", "-z", "--format=%B", "main"]);
-    require(!log.contains("fake gpg") && !log.contains('\x1b'), || format!("a commit message is garbled: {log:?}"))?;
+    require(!log.contains("fake gpg") && !log.contains('\x1b'), || {
+        format!("a commit message is garbled: {log:?}")
+    })?;
 
-    let lost = changes.iter().find(|change| !log.split('\0').any(|message| message == change.message));
-    require(lost.is_none() || world.has_squashed, || format!("a commit lost its message: {lost:?}"))
+    let lost = changes
+        .iter()
+        .find(|change| !log.split('\0').any(|message| message == change.message));
+    require(lost.is_none() || world.has_squashed, || {
+        format!("a commit lost its message: {lost:?}")
+    })
 }
 
 /// Checks that every change that hasn't landed is still on its branch.
@@ -73,7 +97,10 @@ pub(super) fn verify_branches(world: &World) -> Verdict {
         let facts = model::read_facts(&agent.checkout, &agent.branch);
         let lost = model::diff_facts(&facts, &model::apply_changes(&facts, &agent.pending));
         require(lost.is_empty(), || {
-            format!("a change is neither on main nor on its branch, {}: {lost:?}", agent.branch)
+            format!(
+                "a change is neither on main nor on its branch, {}: {lost:?}",
+                agent.branch
+            )
         })?;
     }
     Ok(())
@@ -104,7 +131,10 @@ impl Snapshot {
                 _ => fs::read(entry.path()).unwrap(),
             };
             let executable_bit = entry.metadata().unwrap().permissions().mode() & 0o100;
-            files.insert(entry.path().strip_prefix(&checkout.dir).unwrap().into(), (executable_bit, content));
+            files.insert(
+                entry.path().strip_prefix(&checkout.dir).unwrap().into(),
+                (executable_bit, content),
+            );
         }
 
         let head = checkout.run(&["rev-parse", "HEAD", "--symbolic-full-name", "HEAD"]);
@@ -123,16 +153,25 @@ impl Snapshot {
 pub(super) fn verify_checkout(checkout: &Repo, before: &Snapshot, after: &Snapshot) -> Verdict {
     let name = checkout.dir.file_name().unwrap().display();
     require(before.operation == after.operation, || {
-        format!("a checkout's open operation changed, {name}: {:?} became {:?}", before.operation, after.operation)
+        format!(
+            "a checkout's open operation changed, {name}: {:?} became {:?}",
+            before.operation, after.operation
+        )
     })?;
 
     let has_moved = before.commit != after.commit;
-    let followed = if has_moved { checkout.list_differences(&before.commit, &after.commit) } else { BTreeSet::new() };
+    let followed = if has_moved {
+        checkout.list_differences(&before.commit, &after.commit)
+    } else {
+        BTreeSet::new()
+    };
 
     for path in before.files.keys().chain(after.files.keys()) {
         let may_change = followed.contains(path) && !before.unsaved.contains(path);
         let is_same = before.files.get(path) == after.files.get(path);
-        require(is_same || may_change, || format!("a file in a checkout was changed, {name}: {path:?}"))?;
+        require(is_same || may_change, || {
+            format!("a file in a checkout was changed, {name}: {path:?}")
+        })?;
     }
 
     require(after.unsaved.is_subset(&before.unsaved), || {

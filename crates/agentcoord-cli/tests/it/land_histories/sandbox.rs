@@ -93,7 +93,14 @@ impl Sandbox {
         fs::write(root.join("check.sh"), CHECK_SCRIPT).unwrap();
         write_program(&root.join("bin/git"), GIT_WRAPPER);
         write_program(&root.join("gpg"), FAKE_GPG);
-        assert!(Command::new("mkfifo").args(["events", "resume"]).current_dir(&root).status().unwrap().success());
+        assert!(
+            Command::new("mkfifo")
+                .args(["events", "resume"])
+                .current_dir(&root)
+                .status()
+                .unwrap()
+                .success()
+        );
 
         let mut config = PLAIN_CONFIG.to_owned();
         if project.settings.iter().any(|(key, _)| *key == "log.showSignature") {
@@ -103,22 +110,33 @@ impl Sandbox {
 
         for (key, value) in &project.settings {
             let (section, name) = key.rsplit_once('.').unwrap();
-            let section =
-                section.split_once('.').map_or(section.to_owned(), |(outer, inner)| format!("{outer} {inner:?}"));
+            let section = section
+                .split_once('.')
+                .map_or(section.to_owned(), |(outer, inner)| format!("{outer} {inner:?}"));
             config += &format!("[{section}]\n{name} = {value}\n");
         }
         fs::write(root.join("home/.gitconfig"), config).unwrap();
 
-        Self { root, project: project.clone() }
+        Self {
+            root,
+            project: project.clone(),
+        }
     }
 
     pub(super) fn repo(&self, name: &str) -> Repo {
-        Repo { dir: self.root.join(name), config: self.root.join("gitconfig") }
+        Repo {
+            dir: self.root.join(name),
+            config: self.root.join("gitconfig"),
+        }
     }
 
     /// Adds a line to the steps that a failure prints.
     pub(super) fn record(&self, line: &str) {
-        let mut journal = File::options().create(true).append(true).open(self.root.join("journal")).unwrap();
+        let mut journal = File::options()
+            .create(true)
+            .append(true)
+            .open(self.root.join("journal"))
+            .unwrap();
         journal.write_all(format!("  {line}\n").as_bytes()).unwrap();
     }
 
@@ -130,7 +148,13 @@ impl Sandbox {
     pub(super) fn passes_check(&self, checkout: &Repo) -> bool {
         let setup = if self.project.has_setup { SETUP } else { "true" };
         let script = format!("{setup} && {}", self.check_command());
-        checkout.command("sh").args(["-c", &script]).output().unwrap().status.success()
+        checkout
+            .command("sh")
+            .args(["-c", &script])
+            .output()
+            .unwrap()
+            .status
+            .success()
     }
 
     fn check_command(&self) -> String {
@@ -170,7 +194,9 @@ impl Sandbox {
         };
 
         if !args.contains(&"--cancel") {
-            let output = String::from_utf8_lossy(&fs::read(log_path).unwrap()).trim_end().replace('\n', "\n      | ");
+            let output = String::from_utf8_lossy(&fs::read(log_path).unwrap())
+                .trim_end()
+                .replace('\n', "\n      | ");
             self.record(&format!("  {agent}: land {args:?} -> {exit:?}\n      | {output}"));
         }
         exit
@@ -180,12 +206,17 @@ impl Sandbox {
         let program = std::env::var_os("AGENTCOORD_TEST_PROGRAM").unwrap_or(env!("CARGO_BIN_EXE_agentcoord").into());
 
         let mut command = checkout.command("sh");
-        command.args(["-c", r#"umask "$0" && exec "$@""#, self.project.umask]).arg(program).arg("land");
+        command
+            .args(["-c", r#"umask "$0" && exec "$@""#, self.project.umask])
+            .arg(program)
+            .arg("land");
         command
             .env_remove("GIT_CONFIG_GLOBAL")
             .env("HOME", self.root.join("home"))
             .env("TMPDIR", self.root.join("tmp"));
-        command.env("AGENTCOORD_BACKEND", "files").env("AGENTCOORD_AGENT", agent);
+        command
+            .env("AGENTCOORD_BACKEND", "files")
+            .env("AGENTCOORD_AGENT", agent);
         command.env("AGENTCOORD_CHECK", self.check_command());
 
         if self.project.has_setup {
@@ -195,7 +226,10 @@ impl Sandbox {
             command.env("AGENTCOORD_LAND_REMOTE", "origin");
         }
         if self.root.join("fuse").exists() {
-            command.env("PATH", format!("{}/bin:{}", self.root.display(), std::env::var("PATH").unwrap()));
+            command.env(
+                "PATH",
+                format!("{}/bin:{}", self.root.display(), std::env::var("PATH").unwrap()),
+            );
         }
         command
     }
@@ -203,7 +237,13 @@ impl Sandbox {
     /// Runs `land`, and calls `act` while its check is paused. If no check runs, `act` isn't called.
     pub(super) fn land_with_pause(&self, checkout: &Repo, args: &[&str], act: impl FnOnce()) -> Exit {
         // Opening a FIFO for both reading and writing never blocks.
-        let open_fifo = |name| File::options().read(true).write(true).open(self.root.join(name)).unwrap();
+        let open_fifo = |name| {
+            File::options()
+                .read(true)
+                .write(true)
+                .open(self.root.join(name))
+                .unwrap()
+        };
         let events = open_fifo("events");
         fs::write(self.root.join("pause"), "").unwrap();
 

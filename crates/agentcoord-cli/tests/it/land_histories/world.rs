@@ -76,7 +76,8 @@ impl World {
         let pending = parent.map(|parent| parent.pending.clone()).unwrap_or_default();
 
         let checkout = self.sandbox.repo(&branch);
-        self.person.run(&["worktree", "add", "-b", &branch, &format!("../{branch}"), start]);
+        self.person
+            .run(&["worktree", "add", "-b", &branch, &format!("../{branch}"), start]);
         checkout.update_submodule();
 
         // Every other agent has built the project, which the check must neither see nor overwrite.
@@ -85,20 +86,30 @@ impl World {
             fs::write(checkout.dir.join("build/output"), "built by the agent").unwrap();
         }
 
-        self.agents.push(Agent { branch, checkout, pending });
+        self.agents.push(Agent {
+            branch,
+            checkout,
+            pending,
+        });
     }
 
     /// Commits what's staged. The message has the features that git's cleanup and autosquash would alter.
     fn commit(&mut self, repo: &Repo) -> Change {
         self.commits += 1;
         let number = self.commits;
-        let subject =
-            if number.is_multiple_of(5) { format!("fixup! Change {}", number - 1) } else { format!("Change {number}") };
+        let subject = if number.is_multiple_of(5) {
+            format!("fixup! Change {}", number - 1)
+        } else {
+            format!("Change {number}")
+        };
         let message = format!("{subject}\n\n#{number} is the issue.\n");
 
         let before = model::read_facts(repo, "HEAD");
         repo.run(&["commit", "-m", &message]);
-        Change { message, updates: model::diff_facts(&before, &model::read_facts(repo, "HEAD")) }
+        Change {
+            message,
+            updates: model::diff_facts(&before, &model::read_facts(repo, "HEAD")),
+        }
     }
 
     pub(super) fn commit_on_branch(&mut self, agent: usize, edit: Edit) {
@@ -128,7 +139,16 @@ impl World {
     /// Makes the last commit look as if it had been made on a side branch and merged.
     pub(super) fn merge_side_branch(&self, agent: usize) {
         let checkout = &self.agents[agent].checkout;
-        let merge = checkout.run(&["commit-tree", "-p", "HEAD~", "-p", "HEAD", "-m", "Merge side", "HEAD^{tree}"]);
+        let merge = checkout.run(&[
+            "commit-tree",
+            "-p",
+            "HEAD~",
+            "-p",
+            "HEAD",
+            "-m",
+            "Merge side",
+            "HEAD^{tree}",
+        ]);
         checkout.run(&["update-ref", "HEAD", &merge]);
     }
 
@@ -177,12 +197,16 @@ impl World {
 
     /// Reverts the latest landed commit that added or rewrote one thing, provided that main still has its version.
     pub(super) fn revert_on_main(&mut self) {
-        let candidate = self.landed.iter().rev().find_map(|(change, old_main)| match change.updates.as_slice() {
-            [update] if update.after.is_some() && self.main.get(&update.key) == update.after.as_ref() => {
-                Some((update.key.clone(), old_main))
-            }
-            _ => None,
-        });
+        let candidate = self
+            .landed
+            .iter()
+            .rev()
+            .find_map(|(change, old_main)| match change.updates.as_slice() {
+                [update] if update.after.is_some() && self.main.get(&update.key) == update.after.as_ref() => {
+                    Some((update.key.clone(), old_main))
+                }
+                _ => None,
+            });
 
         match candidate {
             Some((Key::Line(path, line), _)) => {
@@ -204,10 +228,13 @@ impl World {
     /// Records that these changes have landed, for every branch that contains them.
     pub(super) fn record_landing(&mut self, changes: &[Change], old_main: &str) {
         self.main = model::apply_changes(&self.main, changes);
-        self.landed.extend(changes.iter().map(|change| (change.clone(), old_main.to_owned())));
+        self.landed
+            .extend(changes.iter().map(|change| (change.clone(), old_main.to_owned())));
 
         for agent in &mut self.agents {
-            agent.pending.retain(|pending| changes.iter().all(|change| change.message != pending.message));
+            agent
+                .pending
+                .retain(|pending| changes.iter().all(|change| change.message != pending.message));
         }
     }
 

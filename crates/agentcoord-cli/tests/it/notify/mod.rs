@@ -31,7 +31,10 @@ fn approval_is_decided_with_a_button_on_the_phone() {
     let _notify = terminal.start(&["notify", "--server", &ntfy.url()]);
     let approved = asking(&terminal, "version 7", &[]);
     let message = ntfy.message("version 7");
-    assert_eq!((&message["title"], labels(&message)), (&"ann asks: deploy (repo)".into(), vec!["Approve", "Reject"]));
+    assert_eq!(
+        (&message["title"], labels(&message)),
+        (&"ann asks: deploy (repo)".into(), vec!["Approve", "Reject"])
+    );
     ntfy.press(&message, "Approve");
     assert_eq!(approved.finish().exit, 0);
     ntfy.press(&message, "Reject");
@@ -47,8 +50,18 @@ fn question_rings_the_phone_with_the_name_of_the_repository() {
     let (repository, ntfy) = (Repository::new(), Ntfy::start("127.0.0.1:0"));
     let terminal = repository.terminal();
     let _notify = terminal.start(&["notify", "--server", &ntfy.url()]);
-    terminal.agent("ann").data(&["board", "post", "Which key?", "The old one or the new one?", "--to", "@human"]);
-    assert_eq!(ntfy.message("The old one or the new one?")["title"], "ann: question (repo)");
+    terminal.agent("ann").data(&[
+        "board",
+        "post",
+        "Which key?",
+        "The old one or the new one?",
+        "--to",
+        "@human",
+    ]);
+    assert_eq!(
+        ntfy.message("The old one or the new one?")["title"],
+        "ann: question (repo)"
+    );
 }
 
 #[test]
@@ -61,13 +74,22 @@ fn commands_and_prompts_are_sent_only_with_details() {
     idle.edit("a.rs");
     idle.fire("Stop");
     Conversation::new(&repository, "claude-code", "asking").shell("PermissionRequest", "curl -u SECRET-2");
-    terminal.agent("ann").run(&["approvals", "request", "permission", "Bash: curl -u SECRET-3"]);
+    terminal
+        .agent("ann")
+        .run(&["approvals", "request", "permission", "Bash: curl -u SECRET-3"]);
 
     let brief = Ntfy::start("127.0.0.1:0");
     let _brief = terminal.start(&["notify", "--server", &brief.url()]);
-    for summary in ["has finished its turn", "is waiting for your answer", "is asking for permission"] {
+    for summary in [
+        "has finished its turn",
+        "is waiting for your answer",
+        "is asking for permission",
+    ] {
         let message = brief.message(summary);
-        assert!(!message.to_string().contains("SECRET") && !message.to_string().contains("\"Approve\""), "{message}");
+        assert!(
+            !message.to_string().contains("SECRET") && !message.to_string().contains("\"Approve\""),
+            "{message}"
+        );
     }
 
     let detailed = Ntfy::start("127.0.0.1:0");
@@ -84,7 +106,9 @@ fn message_about_a_failed_task_has_its_title() {
     let _notify = terminal.start(&["notify", "--server", &ntfy.url()]);
     let id = terminal.run(&["-o", "id", "tasks", "add", "Rotate the keys"]).stdout;
     terminal.agent("ann").data(&["tasks", "claim", id.trim()]);
-    terminal.agent("ann").data(&["tasks", "fail", id.trim(), "--no-retry", "--reason", "no key"]);
+    terminal
+        .agent("ann")
+        .data(&["tasks", "fail", id.trim(), "--no-retry", "--reason", "no key"]);
     assert_eq!(ntfy.message("no key")["title"], "Rotate the keys: failed (repo)");
 }
 
@@ -94,12 +118,19 @@ fn button_approves_only_what_the_message_shows_in_full() {
     let terminal = repository.terminal();
     let long = "a very long plan ".repeat(1_000);
     let _long = asking(&terminal, "too long", &["--payload", &long]);
-    let _diff = asking(&terminal, "with a diff", &["--diff", "--- a\n+++ b\n@@ -1 +1 @@\n-yes\n+no\n"]);
+    let _diff = asking(
+        &terminal,
+        "with a diff",
+        &["--diff", "--- a\n+++ b\n@@ -1 +1 @@\n-yes\n+no\n"],
+    );
     let brief = terminal.start(&["notify", "--server", &ntfy.url()]);
     let message = ntfy.message("with a diff");
     assert_eq!(labels(&message), ["Reject"]);
     let text = message["message"].as_str().unwrap();
-    assert!(text.contains("has a diff: read it on the computer") && text.contains("agentcoord approve "), "{text}");
+    assert!(
+        text.contains("has a diff: read it on the computer") && text.contains("agentcoord approve "),
+        "{text}"
+    );
     drop(brief);
 
     let server = Ntfy::start("127.0.0.1:0");
@@ -117,22 +148,36 @@ fn no_text_that_is_cut_on_its_way_to_a_phone_has_a_button_that_approves() {
     let (repository, ntfy) = (Repository::new(), Ntfy::start("127.0.0.1:0"));
     let terminal = repository.terminal();
     let _notify = terminal.start(&["notify", "--server", &ntfy.url(), "--details"]);
-    for (kind, sign) in
-        [("letters", "a"), ("umlauts", "ü"), ("quotes", "\""), ("markup", "<"), ("lines", "\n"), ("emoji", "🚀")]
-    {
+    for (kind, sign) in [
+        ("letters", "a"),
+        ("umlauts", "ü"),
+        ("quotes", "\""),
+        ("markup", "<"),
+        ("lines", "\n"),
+        ("emoji", "🚀"),
+    ] {
         let mut approved = Vec::new();
         for size in (50..=1_250).step_by(150) {
             let (name, last) = (format!("{kind} {size}"), format!("last word of {kind} {size}"));
             let payload = format!("plan {}{last}", sign.repeat(size / sign.len()));
-            let asked = terminal.agent("ann").run(&["approvals", "request", "deploy", &name, "--payload", &payload]);
+            let asked = terminal
+                .agent("ann")
+                .run(&["approvals", "request", "deploy", &name, "--payload", &payload]);
             assert_eq!(asked.exit, 6, "{}", asked.stderr);
             let message = ntfy.message(&name);
             let (shown, may_approve) = (on_a_phone(&message), labels(&message) == ["Approve", "Reject"]);
-            let expected = if may_approve { &last } else { "agentcoord approvals show " };
+            let expected = if may_approve {
+                &last
+            } else {
+                "agentcoord approvals show "
+            };
             assert!(shown.contains(expected), "{name}: {shown}");
             approved.push(may_approve);
         }
-        assert!(approved.is_sorted_by(|short, long| short >= long), "{kind}: {approved:?}");
+        assert!(
+            approved.is_sorted_by(|short, long| short >= long),
+            "{kind}: {approved:?}"
+        );
         assert!(approved[0] && !approved[8], "{kind}: {approved:?}");
     }
 }
@@ -143,14 +188,28 @@ fn approval_that_is_deleted_before_its_message_ends_nothing() {
     let proxy = FaultProxy::start(server.port());
     let ann = repository.on_redis(&server.url()).agent("ann");
     let ids = ["first", "second", "third"].map(|what| {
-        let asked = ann.run(&["-o", "id", "approvals", "request", "deploy", what, "--payload", "all of it"]);
+        let asked = ann.run(&[
+            "-o",
+            "id",
+            "approvals",
+            "request",
+            "deploy",
+            what,
+            "--payload",
+            "all of it",
+        ]);
         asked.stdout.trim().to_owned()
     });
     // The inbox names all of them by now, and the details of the first are on their way.
     proxy.hold_requests(Requests::containing("/payload").times(1));
-    let _notify = repository.on_redis(&proxy.url()).start(&["notify", "--server", &ntfy.url()]);
+    let _notify = repository
+        .on_redis(&proxy.url())
+        .start(&["notify", "--server", &ntfy.url()]);
     assert!(proxy.wait_held(1, PATIENCE));
-    assert_eq!(server.command(&["DEL", &format!("ac:{{shared}}:1:approval:{}", ids[1])]), ":1");
+    assert_eq!(
+        server.command(&["DEL", &format!("ac:{{shared}}:1:approval:{}", ids[1])]),
+        ":1"
+    );
     proxy.release_requests();
     ntfy.message("third");
 }
@@ -172,7 +231,11 @@ fn topics_are_secret_and_stay_until_they_are_replaced() {
     let (repository, ntfy) = (Repository::new(), Ntfy::start("127.0.0.1:0"));
     let terminal = repository.terminal();
     let refused = terminal.agent("ann").run(&["notify", "--server", &ntfy.url()]);
-    assert!(refused.exit == 5 && refused.stdout.is_empty(), "an agent's shell: {}", refused.stderr);
+    assert!(
+        refused.exit == 5 && refused.stdout.is_empty(),
+        "an agent's shell: {}",
+        refused.stderr
+    );
     let _asking = asking(&terminal, "version 7", &[]);
     let mut topics = Vec::new();
     for more in [&[][..], &[], &["--new-topics"]] {
@@ -181,7 +244,10 @@ fn topics_are_secret_and_stay_until_they_are_replaced() {
         topics.push(server.message("version 7")["topic"].clone());
     }
     assert!(topics[0] == topics[1] && topics[1] != topics[2], "{topics:?}");
-    let file = repository.root().with_file_name("home").join(".local/state/agentcoord/notify");
+    let file = repository
+        .root()
+        .with_file_name("home")
+        .join(".local/state/agentcoord/notify");
     assert_eq!(std::fs::metadata(file).unwrap().permissions().mode() & 0o777, 0o600);
 }
 
@@ -197,8 +263,15 @@ fn server_with_users_gets_the_token_from_the_command_and_from_the_buttons() {
     let _notify = known.start(&["notify", "--server", &ntfy.url()]);
     ntfy.press(&ntfy.message("version 7"), "Approve");
     assert_eq!(asking.finish().exit, 0);
-    let wrong = terminal.variable("AGENTCOORD_NTFY_TOKEN", "tk 1").run(&["notify", "--server", &ntfy.url()]);
-    assert!(wrong.exit == 2 && wrong.stderr.contains("AGENTCOORD_NTFY_TOKEN"), "{}: {}", wrong.exit, wrong.stderr);
+    let wrong = terminal
+        .variable("AGENTCOORD_NTFY_TOKEN", "tk 1")
+        .run(&["notify", "--server", &ntfy.url()]);
+    assert!(
+        wrong.exit == 2 && wrong.stderr.contains("AGENTCOORD_NTFY_TOKEN"),
+        "{}: {}",
+        wrong.exit,
+        wrong.stderr
+    );
 }
 
 #[test]
@@ -226,7 +299,10 @@ fn chat_services_show_a_command_as_it_is_and_notify_only_the_channel() {
     assert_eq!(message["text"], shown);
     let message = discord.message("asks");
     let shown = "```\nann asks: deploy (repo)\n@everyone <https://example.org|ls> `\u{200b}``*.log* && :b:\n```";
-    assert_eq!((&message["content"], &message["allowed_mentions"]["parse"]), (&shown.into(), &serde_json::json!([])));
+    assert_eq!(
+        (&message["content"], &message["allowed_mentions"]["parse"]),
+        (&shown.into(), &serde_json::json!([]))
+    );
 }
 
 #[test]
@@ -235,13 +311,20 @@ fn message_that_is_too_long_for_a_webhook_arrives_shorter() {
     let terminal = repository.terminal();
     let _asking = asking(&terminal, "a long plan", &["--payload", &"step ".repeat(1_000)]);
     let (discord, short) = (Ntfy::start("127.0.0.1:0"), Ntfy::taking(700));
-    let _discord =
-        terminal.start(&["notify", "--details", "--webhook", &format!("{}/api/webhooks/1/x", discord.url())]);
+    let _discord = terminal.start(&[
+        "notify",
+        "--details",
+        "--webhook",
+        &format!("{}/api/webhooks/1/x", discord.url()),
+    ]);
     let _short = terminal.start(&["notify", "--details", "--webhook", &short.url()]);
     for (server, range) in [(&discord, 1_900..=2_000), (&short, 100..=350)] {
         let message = server.message("a long plan");
         let text = message["content"].as_str().unwrap();
-        assert!(range.contains(&text.chars().count()) && text.contains("agentcoord approvals show "), "{text}");
+        assert!(
+            range.contains(&text.chars().count()) && text.contains("agentcoord approvals show "),
+            "{text}"
+        );
     }
     let none = Ntfy::taking(0);
     let mut refused = terminal.start(&["notify", "--webhook", &none.url()]);
@@ -269,10 +352,21 @@ fn desktop_shows_messages_as_plain_text() {
     let (bin, shown) = (repository.neighbour("bin"), repository.neighbour("shown").join("shown"));
     let path = format!("{}:/usr/bin:/bin", bin.display());
     let terminal = repository.terminal().variable("PATH", &path);
-    let without = repository.terminal().variable("PATH", "/nowhere").run(&["notify", "--desktop"]);
-    assert!(without.exit == 3 && without.stderr.contains("libnotify-bin"), "{}", without.stderr);
+    let without = repository
+        .terminal()
+        .variable("PATH", "/nowhere")
+        .run(&["notify", "--desktop"]);
+    assert!(
+        without.exit == 3 && without.stderr.contains("libnotify-bin"),
+        "{}",
+        without.stderr
+    );
     let program = bin.join("notify-send");
-    std::fs::write(&program, format!("#!/bin/sh\nprintf '%s\\n' \"$@\" >> {}\n", shown.display())).unwrap();
+    std::fs::write(
+        &program,
+        format!("#!/bin/sh\nprintf '%s\\n' \"$@\" >> {}\n", shown.display()),
+    )
+    .unwrap();
     std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
     let _notify = terminal.start(&["notify", "--desktop"]);
     let _asking = asking(&terminal, "<b>version</b> 9", &[]);
@@ -283,6 +377,9 @@ fn desktop_shows_messages_as_plain_text() {
         }
         std::thread::sleep(std::time::Duration::from_millis(20));
     };
-    assert!(text.contains("ann asks: deploy (repo)\n&lt;b&gt;version&lt;/b&gt; 9"), "{text}");
+    assert!(
+        text.contains("ann asks: deploy (repo)\n&lt;b&gt;version&lt;/b&gt; 9"),
+        "{text}"
+    );
     assert!(text.contains("to approve it: agentcoord approve "), "{text}");
 }

@@ -31,7 +31,11 @@ impl Topics {
         let deadline = Instant::now() + PATIENCE;
         let mut messages = self.messages.lock().unwrap();
         loop {
-            let found = messages.iter().enumerate().skip(seen).find(|(_, (topic, message))| fits(topic, message));
+            let found = messages
+                .iter()
+                .enumerate()
+                .skip(seen)
+                .find(|(_, (topic, message))| fits(topic, message));
             if let Some((place, (_, message))) = found {
                 return Some((place, message.clone()));
             }
@@ -54,12 +58,24 @@ impl Ntfy {
 
     /// Starts a server that refuses longer bodies.
     pub(super) fn taking(longest: usize) -> Self {
-        Self::with("127.0.0.1:0", Topics { longest: Some(longest), ..Topics::default() })
+        Self::with(
+            "127.0.0.1:0",
+            Topics {
+                longest: Some(longest),
+                ..Topics::default()
+            },
+        )
     }
 
     /// Starts a server that has users.
     pub(super) fn with_token(token: &'static str) -> Self {
-        Self::with("127.0.0.1:0", Topics { token: Some(token), ..Topics::default() })
+        Self::with(
+            "127.0.0.1:0",
+            Topics {
+                token: Some(token),
+                ..Topics::default()
+            },
+        )
     }
 
     fn with(address: &str, topics: Topics) -> Self {
@@ -77,7 +93,11 @@ impl Ntfy {
 
     /// Returns an address at which nothing listens.
     pub(super) fn free_address() -> String {
-        TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+        TcpListener::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap()
+            .to_string()
     }
 
     pub(super) fn url(&self) -> String {
@@ -87,7 +107,10 @@ impl Ntfy {
     /// Waits for a message to the phone with this text.
     pub(super) fn message(&self, text: &str) -> Value {
         let fits = |_: &str, message: &Value| message.to_string().contains(text);
-        self.topics.wait(0, fits).unwrap_or_else(|| panic!("no message with `{text}`")).1
+        self.topics
+            .wait(0, fits)
+            .unwrap_or_else(|| panic!("no message with `{text}`"))
+            .1
     }
 
     /// Presses a button of a message, as the app does.
@@ -97,9 +120,16 @@ impl Ntfy {
         let (url, body) = (button["url"].as_str().unwrap(), button["body"].as_str().unwrap());
         let path = url.strip_prefix(&self.url()).unwrap();
         let headers = button["headers"].as_object().unwrap().iter();
-        let headers: String = headers.map(|(name, value)| format!("{name}: {}\r\n", value.as_str().unwrap())).collect();
+        let headers: String = headers
+            .map(|(name, value)| format!("{name}: {}\r\n", value.as_str().unwrap()))
+            .collect();
         let mut stream = TcpStream::connect(self.address).unwrap();
-        write!(stream, "POST {path} HTTP/1.1\r\n{headers}Content-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+        write!(
+            stream,
+            "POST {path} HTTP/1.1\r\n{headers}Content-Length: {}\r\n\r\n{body}",
+            body.len()
+        )
+        .unwrap();
         stream.read_to_string(&mut String::new()).unwrap();
     }
 }
@@ -114,17 +144,29 @@ fn serve(mut stream: TcpStream, topics: &Topics) {
         }
         lines.push(line);
     }
-    let Some(path) = lines.first().and_then(|line| line.split(' ').nth(1)) else { return };
-    let is_known =
-        |token| lines.iter().any(|line| line.eq_ignore_ascii_case(&format!("authorization: Bearer {token}")));
+    let Some(path) = lines.first().and_then(|line| line.split(' ').nth(1)) else {
+        return;
+    };
+    let is_known = |token| {
+        lines
+            .iter()
+            .any(|line| line.eq_ignore_ascii_case(&format!("authorization: Bearer {token}")))
+    };
     if !topics.token.is_none_or(is_known) {
         return refuse(stream, "403 Forbidden");
     }
     if lines[0].starts_with("GET") {
-        let topic = path.trim_start_matches('/').split('/').next().unwrap_or_default().to_owned();
+        let topic = path
+            .trim_start_matches('/')
+            .split('/')
+            .next()
+            .unwrap_or_default()
+            .to_owned();
         return subscribe(stream, topics, &topic);
     }
-    let length = lines.iter().find_map(|line| line.to_ascii_lowercase().strip_prefix("content-length: ")?.parse().ok());
+    let length = lines
+        .iter()
+        .find_map(|line| line.to_ascii_lowercase().strip_prefix("content-length: ")?.parse().ok());
     let mut body = vec![0; length.unwrap_or(0)];
     if reader.read_exact(&mut body).is_ok() {
         if topics.longest.is_some_and(|longest| body.len() > longest) {
@@ -134,14 +176,23 @@ fn serve(mut stream: TcpStream, topics: &Topics) {
             Ok(message @ Value::Object(_)) => {
                 topics.publish(message["topic"].as_str().unwrap_or_default(), message.clone());
             }
-            _ => topics.publish(path.trim_start_matches('/'), json!({"message": String::from_utf8(body).unwrap()})),
+            _ => topics.publish(
+                path.trim_start_matches('/'),
+                json!({"message": String::from_utf8(body).unwrap()}),
+            ),
         }
-        stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{}").unwrap_or_default();
+        stream
+            .write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{}")
+            .unwrap_or_default();
     }
 }
 
 fn refuse(mut stream: TcpStream, status: &str) {
-    write!(stream, "HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n").unwrap_or_default();
+    write!(
+        stream,
+        "HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+    )
+    .unwrap_or_default();
 }
 
 /// Streams the messages of a topic, one a line.
@@ -188,5 +239,9 @@ pub(super) fn on_a_phone(message: &Value) -> String {
 
 /// Returns JSON as the server writes it, without characters that are markup in HTML.
 fn escaped(value: &Value) -> String {
-    value.to_string().replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026")
+    value
+        .to_string()
+        .replace('<', "\\u003c")
+        .replace('>', "\\u003e")
+        .replace('&', "\\u0026")
 }

@@ -14,25 +14,45 @@ struct Answers(BTreeSet<String>);
 impl Answers {
     /// Runs a command, notes its answer, and returns it.
     fn of(&mut self, terminal: &Terminal, command: &str, rest: &[&str]) -> Value {
-        let words = Vec::from_iter(["--json"].into_iter().chain(command.split(' ')).chain(rest.iter().copied()));
+        let words = Vec::from_iter(
+            ["--json"]
+                .into_iter()
+                .chain(command.split(' '))
+                .chain(rest.iter().copied()),
+        );
         let said = terminal.run(&words);
-        let text = if said.stdout.is_empty() { &said.stderr } else { &said.stdout };
+        let text = if said.stdout.is_empty() {
+            &said.stderr
+        } else {
+            &said.stdout
+        };
         // Notes for people may come before it.
         let answer = text.lines().last().and_then(|line| serde_json::from_str(line).ok());
         let answer: Value = answer.unwrap_or_else(|| panic!("{words:?}: {text}"));
         self.0.insert(format!("{command}: exit {}", said.exit));
-        self.0.extend(released::fields(&answer).into_iter().map(|field| match field.strip_prefix("data.") {
-            Some(field) => format!("{command}: {field}"),
-            None => format!("every answer: {field}"),
-        }));
+        self.0.extend(
+            released::fields(&answer)
+                .into_iter()
+                .map(|field| match field.strip_prefix("data.") {
+                    Some(field) => format!("{command}: {field}"),
+                    None => format!("every answer: {field}"),
+                }),
+        );
         answer
     }
 
     /// The same, for a command that answers with an id somewhere below `data`.
     fn id(&mut self, terminal: &Terminal, command: &str, rest: &[&str]) -> String {
         let answer = self.of(terminal, command, rest);
-        let record = answer["data"].as_object().unwrap().values().find(|value| value["id"].is_string());
-        record.unwrap_or_else(|| panic!("{answer}"))["id"].as_str().unwrap().to_owned()
+        let record = answer["data"]
+            .as_object()
+            .unwrap()
+            .values()
+            .find(|value| value["id"].is_string());
+        record.unwrap_or_else(|| panic!("{answer}"))["id"]
+            .as_str()
+            .unwrap()
+            .to_owned()
     }
 }
 
@@ -44,8 +64,16 @@ fn fields_of_answers_and_exit_codes_stay() {
     let (ann, bob) = (person.agent("ann"), person.agent("bob"));
     let mut all = Answers::default();
 
-    all.of(&ann, "agents register", &["--role", "Engineer", "--capability", "rust", "--working-on", "keys"]);
-    all.of(&bob, "agents register", &["--watch-pid", &std::process::id().to_string()]);
+    all.of(
+        &ann,
+        "agents register",
+        &["--role", "Engineer", "--capability", "rust", "--working-on", "keys"],
+    );
+    all.of(
+        &bob,
+        "agents register",
+        &["--watch-pid", &std::process::id().to_string()],
+    );
     let handle = all.of(&ann, "locks acquire", &["a.rs", "--intent", "edit"])["data"]["handle"].to_string();
     all.of(&bob, "locks acquire", &["a.rs"]);
     all.of(&bob, "locks acquire", &["--any", "a.rs", "c.rs"]);
@@ -60,7 +88,11 @@ fn fields_of_answers_and_exit_codes_stay() {
     all.of(&ann, "locks acquire", &["b.rs"]);
     all.of(&ann, "locks release", &["--all"]);
 
-    let first = all.id(&ann, "tasks add", &["Build", "--max-attempts", "2", "--backoff", "0", "--payload", "{}"]);
+    let first = all.id(
+        &ann,
+        "tasks add",
+        &["Build", "--max-attempts", "2", "--backoff", "0", "--payload", "{}"],
+    );
     let second = all.id(&ann, "tasks add", &["Deploy", "--depends-on", &first]);
     all.of(&ann, "tasks", &["--limit", "1"]);
     all.of(&bob, "tasks claim", &[]);
@@ -81,7 +113,11 @@ fn fields_of_answers_and_exit_codes_stay() {
     std::fs::write(repository.root().join("plan.jsonl"), "{\"title\": \"Later\"}\n").unwrap();
     all.of(&ann, "tasks import", &["plan.jsonl"]);
 
-    let thread = all.id(&ann, "board post", &["Plan", "Which?", "--to", "@bob", "--link", "a.rs"]);
+    let thread = all.id(
+        &ann,
+        "board post",
+        &["Plan", "Which?", "--to", "@bob", "--link", "a.rs"],
+    );
     all.of(&bob, "board read", &[]);
     all.of(&bob, "board read", &["--wait", "0"]);
     all.of(&bob, "board reply", &[&thread, "This"]);
@@ -92,9 +128,19 @@ fn fields_of_answers_and_exit_codes_stay() {
     all.of(&ann, "board resolve", &[&thread]);
     all.of(&ann, "board reopen", &[&thread]);
 
-    let request = |number: &str| vec!["deploy".to_owned(), format!("Deploy {number}"), "--payload=2".to_owned()];
+    let request = |number: &str| {
+        vec![
+            "deploy".to_owned(),
+            format!("Deploy {number}"),
+            "--payload=2".to_owned(),
+        ]
+    };
     let ask = |all: &mut Answers, number: &str| {
-        all.id(&ann, "approvals request", &Vec::from_iter(request(number).iter().map(String::as_str)))
+        all.id(
+            &ann,
+            "approvals request",
+            &Vec::from_iter(request(number).iter().map(String::as_str)),
+        )
     };
     let (good, bad, old) = (ask(&mut all, "1"), ask(&mut all, "2"), ask(&mut all, "3"));
     all.of(&person, "inbox", &[]);
@@ -146,11 +192,18 @@ fn tools_and_their_arguments_stay() {
         r#"{"jsonrpc":"2.0","method":"notifications/initialized"}"#,
         r#"{"jsonrpc":"2.0","id":2,"method":"tools/list"}"#,
     ];
-    let said = hook(&Repository::new().terminal(), &["mcp"], (lines.join("\n") + "\n").as_bytes());
+    let said = hook(
+        &Repository::new().terminal(),
+        &["mcp"],
+        (lines.join("\n") + "\n").as_bytes(),
+    );
     let answer: Value = serde_json::from_str(said.stdout.lines().last().unwrap()).unwrap();
     let mut all = BTreeSet::new();
     for tool in answer["result"]["tools"].as_array().unwrap() {
-        let (name, arguments) = (tool["name"].as_str().unwrap(), tool["inputSchema"]["properties"].as_object());
+        let (name, arguments) = (
+            tool["name"].as_str().unwrap(),
+            tool["inputSchema"]["properties"].as_object(),
+        );
         all.insert(name.to_owned());
         for (argument, schema) in arguments.into_iter().flatten() {
             all.insert(format!("{name} {argument} {}", schema["type"].as_str().unwrap()));

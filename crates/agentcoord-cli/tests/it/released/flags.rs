@@ -9,9 +9,17 @@ fn tasks_are_listed_by_their_claimer_under_both_names_of_the_flag() {
     let task = terminal.run(&["-o", "id", "tasks", "add", "Sell"]).stdout;
     terminal.run(&["tasks", "add", "Buy"]);
     assert_eq!(terminal.agent("amber").run(&["tasks", "claim", task.trim()]).exit, 0);
-    for words in [&["tasks", "--claimed-by"][..], &["tasks", "list", "--claimed-by"], &["tasks", "--by"]] {
+    for words in [
+        &["tasks", "--claimed-by"][..],
+        &["tasks", "list", "--claimed-by"],
+        &["tasks", "--by"],
+    ] {
         let listed = |name| terminal.run(&[&["-o", "id"], words, &[name]].concat()).stdout;
-        assert_eq!((listed("amber"), listed("heron")), (task.clone(), String::new()), "{words:?}");
+        assert_eq!(
+            (listed("amber"), listed("heron")),
+            (task.clone(), String::new()),
+            "{words:?}"
+        );
     }
 }
 
@@ -21,7 +29,10 @@ fn agent_is_also_named_after_the_verb_that_starts_it() {
     let terminal = repository.terminal();
     let said = terminal.run(&["run", "--as", "amber", "--", "sh", "-c", "echo $AGENTCOORD_AGENT"]);
     assert_eq!(said.stdout, "amber\n", "{}", said.stderr);
-    assert_eq!(terminal.data(&["agents", "register", "--as", "heron"])["agent"]["name"], "heron");
+    assert_eq!(
+        terminal.data(&["agents", "register", "--as", "heron"])["agent"]["name"],
+        "heron"
+    );
 }
 
 #[test]
@@ -37,9 +48,23 @@ fn demo_says_which_flags_have_no_effect() {
     let repository = Repository::new();
     let scratch = repository.neighbour("scratch");
     let terminal = repository.bare().variable("TMPDIR", scratch.to_str().unwrap());
-    let said = terminal.run(&["demo", "--agents", "2", "--tasks", "2", "--kill-one", "--chaos", "--repo", "."]);
+    let said = terminal.run(&[
+        "demo",
+        "--agents",
+        "2",
+        "--tasks",
+        "2",
+        "--kill-one",
+        "--chaos",
+        "--repo",
+        ".",
+    ]);
     assert_eq!(said.exit, 0, "{}", said.stderr);
-    assert!(said.stderr.contains("--chaos, --kill-one and --repo have no effect"), "{}", said.stderr);
+    assert!(
+        said.stderr.contains("--chaos, --kill-one and --repo have no effect"),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]
@@ -48,13 +73,30 @@ fn lock_is_also_named_by_its_token_and_namespace() {
     let terminal = repository.terminal().flag("--namespace").flag("shop");
     let below = |token: &str, namespace: &str| {
         let terminal = terminal.clone().variable("AGENTCOORD_FENCE", token);
-        terminal.variable("AGENTCOORD_FENCE_NAMESPACE", namespace).run(&["tasks", "add", "x"]).exit
+        terminal
+            .variable("AGENTCOORD_FENCE_NAMESPACE", namespace)
+            .run(&["tasks", "add", "x"])
+            .exit
     };
-    let held = terminal.agent("amber").run(&["-o", "id", "locks", "acquire", "a.rs"]).stdout;
-    assert_eq!([below(held.trim(), "shop"), below("5", "shop"), below("5", "elsewhere")], [0, 9, 0]);
+    let held = terminal
+        .agent("amber")
+        .run(&["-o", "id", "locks", "acquire", "a.rs"])
+        .stdout;
+    assert_eq!(
+        [below(held.trim(), "shop"), below("5", "shop"), below("5", "elsewhere")],
+        [0, 9, 0]
+    );
     // Without a namespace it is the token of a claim, or for a resource outside.
     assert_eq!(below("5", ""), 0);
-    let words = ["locks", "run", "b.rs", "--", "sh", "-c", "echo $AGENTCOORD_FENCE_NAMESPACE"];
+    let words = [
+        "locks",
+        "run",
+        "b.rs",
+        "--",
+        "sh",
+        "-c",
+        "echo $AGENTCOORD_FENCE_NAMESPACE",
+    ];
     assert_eq!(terminal.agent("amber").run(&words).stdout, "shop\n");
 }
 
@@ -66,7 +108,11 @@ fn renamed_options_work_in_both_spellings_and_only_the_new_one_is_listed() {
     ann.run(&["locks", "acquire", "held"]);
     ann.run(&["board", "post", "title", "text"]);
     bob.run(&["board", "post", "other", "text"]);
-    ann.run(&["tasks", "claim", ann.run(&["-o", "id", "tasks", "add", "claimed"]).stdout.trim()]);
+    ann.run(&[
+        "tasks",
+        "claim",
+        ann.run(&["-o", "id", "tasks", "add", "claimed"]).stdout.trim(),
+    ]);
     let approval = ann.run(&["-o", "id", "approvals", "request", "deploy", "v1"]).stdout;
 
     let assert_renamed = |command: &[&str], [new, old]: [&str; 2], check: &dyn Fn(&[&str])| {
@@ -87,13 +133,21 @@ fn renamed_options_work_in_both_spellings_and_only_the_new_one_is_listed() {
     assert_renamed(&["locks", "wait", "held"], ["--wait", "--timeout"], &|words| {
         assert_eq!(bob.run(&[words, &["0"]].concat()).exit, 4);
     });
-    assert_renamed(&["approvals", "wait", approval.trim()], ["--wait", "--timeout"], &|words| {
-        assert_eq!(ann.run(&[words, &["0"]].concat()).exit, 6);
-    });
+    assert_renamed(
+        &["approvals", "wait", approval.trim()],
+        ["--wait", "--timeout"],
+        &|words| {
+            assert_eq!(ann.run(&[words, &["0"]].concat()).exit, 6);
+        },
+    );
 
-    assert_renamed(&["approvals", "request", "deploy", "v2"], ["--ttl", "--timeout"], &|words| {
-        assert_eq!(ann.run(&[words, &["1ms", "--wait", "1h"]].concat()).exit, 11);
-    });
+    assert_renamed(
+        &["approvals", "request", "deploy", "v2"],
+        ["--ttl", "--timeout"],
+        &|words| {
+            assert_eq!(ann.run(&[words, &["1ms", "--wait", "1h"]].concat()).exit, 11);
+        },
+    );
     assert_renamed(&["tasks", "add", "leased"], ["--ttl", "--lease"], &|words| {
         let id = ann.run(&[words, &["7h", "-o", "id"]].concat()).stdout;
         let claimed = ann.run(&["tasks", "claim", id.trim()]).stdout;
@@ -105,21 +159,32 @@ fn renamed_options_work_in_both_spellings_and_only_the_new_one_is_listed() {
         assert!(claimed.contains("7h"), "{claimed}");
     });
     assert_renamed(&["tasks", "work"], ["--ttl", "--lease"], &|words| {
-        assert_eq!(ann.run(&[words, &["7h", "--until-empty", "--", "true"]].concat()).exit, 0);
+        assert_eq!(
+            ann.run(&[words, &["7h", "--until-empty", "--", "true"]].concat()).exit,
+            0
+        );
     });
 }
 
 #[test]
 fn sqlite_is_another_name_for_files() {
     let repository = Repository::new();
-    let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1");
+    let terminal = repository
+        .bare()
+        .variable("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1");
 
     for name in ["sqlite", "files"] {
-        for terminal in
-            [terminal.clone().flag("--backend").flag(name), terminal.clone().variable("AGENTCOORD_BACKEND", name)]
-        {
+        for terminal in [
+            terminal.clone().flag("--backend").flag(name),
+            terminal.clone().variable("AGENTCOORD_BACKEND", name),
+        ] {
             let settings = terminal.data(&["config"]);
-            let backend = settings["items"].as_array().unwrap().iter().find(|item| item["key"] == "backend").unwrap();
+            let backend = settings["items"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .find(|item| item["key"] == "backend")
+                .unwrap();
             assert_eq!(backend["value"], "files");
             assert_eq!(terminal.data(&["store"])["engine"], "files");
             assert_eq!(terminal.data(&["store", "use", name])["engine"], "files");

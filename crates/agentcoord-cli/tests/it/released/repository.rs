@@ -37,7 +37,11 @@ impl Shop {
         let repository = Repository::new();
         let check_log = repository.root().with_file_name("checks");
         let terminal = repository.terminal().variable("CHECK_LOG", check_log.to_str().unwrap());
-        let shop = Self { repository, terminal, check_log };
+        let shop = Self {
+            repository,
+            terminal,
+            check_log,
+        };
 
         let fixture = data(RELEASE, "repository");
         shop.restore_history(&fixture.join("history"));
@@ -52,7 +56,11 @@ impl Shop {
         self.git(&["config", "user.email", "ada@example.com"]);
 
         let mut import = self.terminal.program("git");
-        let imported = import.arg("fast-import").stdin(File::open(stream).unwrap()).output().unwrap();
+        let imported = import
+            .arg("fast-import")
+            .stdin(File::open(stream).unwrap())
+            .output()
+            .unwrap();
         assert!(imported.status.success(), "{imported:?}");
     }
 
@@ -69,7 +77,10 @@ impl Shop {
         let root = self.repository.root();
         copy(&recorded.join("worktrees"), &root.join(".git/worktrees"));
         for file in WalkDir::new(recorded).into_iter().map(Result::unwrap) {
-            relocate_paths(&root.join(".git").join(file.path().strip_prefix(recorded).unwrap()), &root);
+            relocate_paths(
+                &root.join(".git").join(file.path().strip_prefix(recorded).unwrap()),
+                &root,
+            );
         }
     }
 
@@ -80,7 +91,11 @@ impl Shop {
         copy(recorded, &trust);
 
         // Finding the recorded file by its name also proves that `approval_name` matches the release.
-        fs::rename(trust.join(approval_name(Path::new(RECORDED_ROOT))), trust.join(approval_name(&root))).unwrap();
+        fs::rename(
+            trust.join(approval_name(Path::new(RECORDED_ROOT))),
+            trust.join(approval_name(&root)),
+        )
+        .unwrap();
     }
 
     fn git(&self, args: &[&str]) -> String {
@@ -97,7 +112,13 @@ impl Shop {
     /// Returns a Claude Code conversation in the main checkout.
     fn conversation(&self, id: &'static str) -> Conversation {
         let terminal = self.terminal.clone();
-        Conversation { terminal, root: self.repository.root(), program: "claude-code", session: id, subagent: None }
+        Conversation {
+            terminal,
+            root: self.repository.root(),
+            program: "claude-code",
+            session: id,
+            subagent: None,
+        }
     }
 
     /// Changes a file in the main checkout and runs `try` on it.
@@ -138,7 +159,10 @@ fn approval_name(root: &Path) -> String {
 
 #[track_caller]
 fn assert_allowed(response: &Value) {
-    assert_ne!(response["hookSpecificOutput"]["permissionDecision"], "deny", "{response}");
+    assert_ne!(
+        response["hookSpecificOutput"]["permissionDecision"], "deny",
+        "{response}"
+    );
 }
 
 #[track_caller]
@@ -186,9 +210,18 @@ fn a_waiting_branch_is_still_queued_and_lands_only_its_new_commit() {
     assert_eq!(totals.data(&["land", "--wait", "5m"])["state"], "landed");
 
     // Only the stored entry knows that the branch's first two commits are on main already, squashed into one.
-    assert_eq!(shop.git(&["log", "--format=%s", &format!("{}..main", old_main.trim())]), "Round the total\n");
-    assert_eq!(shop.git(&["show", "main:src/total.rs"]), "fn total() { round(sum()) }\n");
-    assert!(shop.has_run_check(), "the release stored a pass for this tree, which `land` must not trust");
+    assert_eq!(
+        shop.git(&["log", "--format=%s", &format!("{}..main", old_main.trim())]),
+        "Round the total\n"
+    );
+    assert_eq!(
+        shop.git(&["show", "main:src/total.rs"]),
+        "fn total() { round(sum()) }\n"
+    );
+    assert!(
+        shop.has_run_check(),
+        "the release stored a pass for this tree, which `land` must not trust"
+    );
 }
 
 #[test]
@@ -199,7 +232,11 @@ fn an_unread_success_is_reported_once() {
 
     let landed = search.data(&["land"]);
     assert_eq!(landed["state"], "landed");
-    assert!(shop.git(&["rev-parse", "search"]).starts_with(landed["commit"].as_str().unwrap()), "{landed}");
+    assert!(
+        shop.git(&["rev-parse", "search"])
+            .starts_with(landed["commit"].as_str().unwrap()),
+        "{landed}"
+    );
 
     assert_eq!(search.data(&["land"])["state"], "nothing");
 }
@@ -254,6 +291,9 @@ fn a_commit_made_by_a_conversation_is_still_protected_from_others() {
     let shop = Shop::restore();
     let command = "git reset --soft HEAD~3";
 
-    assert_contains(refused(&shop.conversation("waiter").shell("PreToolUse", command)), "claude-dove");
+    assert_contains(
+        refused(&shop.conversation("waiter").shell("PreToolUse", command)),
+        "claude-dove",
+    );
     assert_allowed(&shop.conversation("holder").shell("PreToolUse", command));
 }

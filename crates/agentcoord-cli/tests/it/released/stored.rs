@@ -17,7 +17,10 @@ const RELEASES: [&str; 3] = ["9d94254", "1863788", "45eb191e"];
 const COMPUTED: [&str; 4] = ["deadline", "last_heartbeat", "last_progress", "branch"];
 
 pub(super) fn data(release: &str, store: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/data").join(release).join(store)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../compat/data")
+        .join(release)
+        .join(store)
 }
 
 /// Copies a state directory to the place of a repository's own. If it has an id, it keeps it, as a directory does that
@@ -76,11 +79,16 @@ fn lost(before: &Value, now: &Value, at: &str) -> Vec<String> {
                 let today = if name == "setbacks" { "failed_attempts" } else { name };
                 lost(value, now.get(today).unwrap_or(&Value::Null), &format!("{at}.{name}"))
             };
-            before.iter().filter(|(name, _)| !COMPUTED.contains(&name.as_str())).flat_map(known).collect()
+            before
+                .iter()
+                .filter(|(name, _)| !COMPUTED.contains(&name.as_str()))
+                .flat_map(known)
+                .collect()
         }
         (Value::Array(before), Value::Array(now)) if before.len() == now.len() => {
             let each = before.iter().zip(now).enumerate();
-            each.flat_map(|(index, (before, now))| lost(before, now, &format!("{at}[{index}]"))).collect()
+            each.flat_map(|(index, (before, now))| lost(before, now, &format!("{at}[{index}]")))
+                .collect()
         }
         // The first release has counted what later ones list.
         (Value::Number(before), Value::Array(now)) if before.as_u64() == Some(now.len() as u64) => Vec::new(),
@@ -99,17 +107,37 @@ fn go_on(terminal: &Terminal, release: &str) {
     heron.data(&["locks", "acquire", "src/token.rs", "--wait", "1m"]);
     assert!(token(terminal) > before, "{:?} {before:?}", token(terminal));
     let named = |title: &str, tasks: &Value| {
-        tasks["items"].as_array().unwrap().iter().find(|task| task["title"] == title).unwrap().clone()
+        tasks["items"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|task| task["title"] == title)
+            .unwrap()
+            .clone()
     };
     let tasks = terminal.data(&["tasks", "list"]);
-    amber.data(&["tasks", "done", named("Build the release", &tasks)["id"].as_str().unwrap()]);
-    assert_eq!(named("Deploy the release", &terminal.data(&["tasks", "list"]))["status"], "pending");
+    amber.data(&[
+        "tasks",
+        "done",
+        named("Build the release", &tasks)["id"].as_str().unwrap(),
+    ]);
+    assert_eq!(
+        named("Deploy the release", &terminal.data(&["tasks", "list"]))["status"],
+        "pending"
+    );
     let approval = terminal.data(&["approvals"])["items"][0]["id"].take();
     terminal.data(&["approve", approval.as_str().unwrap(), "--by", "ben"]);
-    assert_eq!(terminal.data(&["approvals", "show", approval.as_str().unwrap()])["approval"]["status"], "approved");
+    assert_eq!(
+        terminal.data(&["approvals", "show", approval.as_str().unwrap()])["approval"]["status"],
+        "approved"
+    );
     assert_eq!(terminal.run(&["audit", "verify"]).exit, 0);
     for has_copy in [release == "9d94254", false] {
-        assert_eq!(terminal.data(&["store", "prune", "--older-than", "1000d"])["earlier_copy"], has_copy, "{release}");
+        assert_eq!(
+            terminal.data(&["store", "prune", "--older-than", "1000d"])["earlier_copy"],
+            has_copy,
+            "{release}"
+        );
         assert_eq!(terminal.data(&["tasks", "list"])["total"], tasks["total"]);
     }
 }
@@ -140,13 +168,19 @@ fn conversion_without_space_changes_nothing_and_happens_later() {
     bring(&store.join("state"), &repository);
     begin_epoch(&repository);
     let directory = repository.root().join(".git/agentcoord/namespaces/shop");
-    let (database, files) = (directory.join("agentcoord.db"), || fs::read_dir(&directory).unwrap().count());
+    let (database, files) = (directory.join("agentcoord.db"), || {
+        fs::read_dir(&directory).unwrap().count()
+    });
     let terminal = repository.terminal().variable("AGENTCOORD_NAMESPACE", "shop");
     let half = fs::metadata(&database).unwrap().len() / 2;
     let limited = format!("trap '' XFSZ; ulimit -f {}; exec \"$0\" locks", half / 1024);
     let mut known = None;
     for _ in 0..2 {
-        let said = terminal.program("sh").args(["-c", &limited, env!("CARGO_BIN_EXE_agentcoord")]).output().unwrap();
+        let said = terminal
+            .program("sh")
+            .args(["-c", &limited, env!("CARGO_BIN_EXE_agentcoord")])
+            .output()
+            .unwrap();
         let text = String::from_utf8(said.stderr).unwrap();
         assert!(
             said.status.code() == Some(7) && text.contains("cannot copy the database before its conversion"),
@@ -165,7 +199,11 @@ fn shared_redis_of_every_release_opens_whole() {
         let terminal = in_redis(&repository, &server).variable("AGENTCOORD_BACKEND", "redis");
         assert_whole(&terminal, &store);
         go_on(&terminal, release);
-        assert_eq!(server.command(&["KEYS", "ac:{shop}:*:index"]), "*1", "only the valid state is left");
+        assert_eq!(
+            server.command(&["KEYS", "ac:{shop}:*:index"]),
+            "*1",
+            "only the valid state is left"
+        );
     }
 }
 

@@ -56,7 +56,11 @@ fn stored_tasks_still_follow_their_issues() {
         let renamed = issue(42, "Parse all numbers", "OPEN");
         let reopened = issue(9, "Parse dates", "OPEN");
         let closed = issue(7, "Parse times", "CLOSED");
-        fs::write(terminal.cwd().join("issues.json"), json!([renamed, reopened, closed]).to_string()).unwrap();
+        fs::write(
+            terminal.cwd().join("issues.json"),
+            json!([renamed, reopened, closed]).to_string(),
+        )
+        .unwrap();
         let imported = terminal.data(&["tasks", "import", "issues.json"]);
 
         assert_eq!(imported["created"], 0, "{imported}");

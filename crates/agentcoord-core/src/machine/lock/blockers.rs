@@ -42,7 +42,10 @@ pub(super) fn blockers(
         first.extend(blocker(step, asked, &met, &mut above)?);
     }
     // A search that was cut short proves nothing: a lock that it has not reached may conflict.
-    Ok(Blockers { none: first.is_empty() && !walk.cut, first })
+    Ok(Blockers {
+        none: first.is_empty() && !walk.cut,
+        first,
+    })
 }
 
 /// Reads what an index entry stands for, if that blocks a request. `above` are the owners of the request.
@@ -122,14 +125,20 @@ impl<'a> Above<'a> {
     /// Finds the newest confirmed lock of the owner itself with exactly these paths in this mode and for the same
     /// checkout.
     pub(super) fn same_lock(&mut self, step: &mut Step<'_>, asked: &LockTicketRecord) -> Ruled<Option<LockRecord>> {
-        let Some(first) = asked.paths.first() else { return Ok(None) };
+        let Some(first) = asked.paths.first() else {
+            return Ok(None);
+        };
         let owner = self.owner;
         // The owner itself comes last, if it holds anything.
         if self.holding(step)?.last().is_none_or(|(last, _)| *last != owner) {
             return Ok(None);
         }
         let parts = ["held", owner, first.as_str(), asked.mode.holding()];
-        for entry in step.scan(&Range::under(&parts), limits::WORK_PER_STEP)?.into_iter().rev() {
+        for entry in step
+            .scan(&Range::under(&parts), limits::WORK_PER_STEP)?
+            .into_iter()
+            .rev()
+        {
             let lock = step.get::<LockRecord>(entry.key())?;
             let is_same = |lock: &LockRecord| lock.paths == asked.paths && lock.checkout == asked.checkout;
             if let Some(lock) = lock.filter(|lock| lock.offer.is_none() && is_same(lock)) {
@@ -144,8 +153,11 @@ impl<'a> Above<'a> {
     ///
     /// A resource that checks tokens so sees one holder, and accepts each of the owners in turn.
     pub(super) fn token(&mut self, step: &mut Step<'_>, paths: &[LockPath]) -> Ruled<Option<Token>> {
-        let covers =
-            |lock: &LockRecord| paths.iter().all(|path| path.covering().iter().any(|p| lock.paths.contains(p)));
+        let covers = |lock: &LockRecord| {
+            paths
+                .iter()
+                .all(|path| path.covering().iter().any(|p| lock.paths.contains(p)))
+        };
         let mut token = None;
         for (owner, _) in self.holding(step)?.to_vec() {
             // A lock that covers all paths also covers the first one, so the others need no search.
@@ -171,7 +183,10 @@ fn holds(step: &mut Step<'_>, owner: &str, paths: &[LockPath], kinds: &'static [
 pub(in crate::machine) fn is_held_by_others(step: &mut Step<'_>, owner: &str, paths: &[LockPath]) -> Ruled<bool> {
     let mut walk = Walk::new(step, &["path"], paths, holders(LockMode::Exclusive), 0).at_most(limits::LOCKS_COMPARED);
     while let Some(met) = walk.next(step)? {
-        if step.get::<LockRecord>(&met.key)?.is_some_and(|lock| !owner.starts_with(&lock.owner)) {
+        if step
+            .get::<LockRecord>(&met.key)?
+            .is_some_and(|lock| !owner.starts_with(&lock.owner))
+        {
             return Ok(true);
         }
     }

@@ -69,7 +69,13 @@ pub(super) fn find_cycle(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicke
         reached: None,
     };
     let (known, done) = (BTreeSet::new(), BTreeMap::new());
-    let mut search = Search { asked, nodes: vec![first], known, done, left: limits::LOCK_EDGES };
+    let mut search = Search {
+        asked,
+        nodes: vec![first],
+        known,
+        done,
+        left: limits::LOCK_EDGES,
+    };
     // The newest waiter comes first: the older ones that it finds need not be looked for again.
     let (mut to_holders, mut to_waiters) = (VecDeque::from([0]), Vec::new());
     loop {
@@ -107,7 +113,11 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord)
         waits.retain(|entry| entry.key() != ticket.as_str());
         if waits.len() <= WAITING {
             for entry in &waits {
-                paths.extend(step.get::<LockTicketRecord>(entry.key())?.map(|w| w.paths).unwrap_or_default());
+                paths.extend(
+                    step.get::<LockTicketRecord>(entry.key())?
+                        .map(|w| w.paths)
+                        .unwrap_or_default(),
+                );
             }
         }
     }
@@ -128,7 +138,12 @@ impl Search<'_> {
     fn follow(&mut self, step: &mut Step<'_>, at: usize, edges: Edges) -> Ruled<Option<Vec<Waits>>> {
         for waiter in self.waits(step, at)? {
             let mut above = Above::new(&waiter.owner);
-            for path in waiter.paths.iter().filter(|path| !self.is_done(&waiter, path, edges)).collect::<Vec<_>>() {
+            for path in waiter
+                .paths
+                .iter()
+                .filter(|path| !self.is_done(&waiter, path, edges))
+                .collect::<Vec<_>>()
+            {
                 let kinds = match edges {
                     Edges::ToHolders => holders(waiter.mode),
                     Edges::ToWaiters => waiters(waiter.mode),
@@ -159,7 +174,12 @@ impl Search<'_> {
                     // The search would otherwise go round in a cycle without the requester until it has to give up.
                     if self.known.insert(lane.to_owned()) {
                         let reached = Some((at, path.clone(), waiter.intent.clone()));
-                        self.nodes.push(Node { lane: lane.to_owned(), agent, name, reached });
+                        self.nodes.push(Node {
+                            lane: lane.to_owned(),
+                            agent,
+                            name,
+                            reached,
+                        });
                     }
                 }
                 // The lock that closes a cycle may be one that was not reached.
@@ -192,7 +212,9 @@ impl Search<'_> {
         let mut waits = Vec::new();
         for entry in step.scan(&index::below("waits", &self.nodes[at].lane), self.left)? {
             self.spend()?;
-            let Some(waiter) = step.get::<LockTicketRecord>(entry.key())? else { continue };
+            let Some(waiter) = step.get::<LockTicketRecord>(entry.key())? else {
+                continue;
+            };
             if step.live_session(&waiter.session)?.is_some() {
                 waits.push(waiter);
             }
@@ -210,8 +232,15 @@ impl Search<'_> {
         let mut cycle = Vec::new();
         let mut edge = Some((at, path.clone(), waiter.intent.clone()));
         while let Some((at, path, intent)) = edge {
-            let Node { agent, name, reached, .. } = &self.nodes[at];
-            cycle.push(Waits { agent: agent.clone(), name: name.clone(), path: path.to_string(), intent });
+            let Node {
+                agent, name, reached, ..
+            } = &self.nodes[at];
+            cycle.push(Waits {
+                agent: agent.clone(),
+                name: name.clone(),
+                path: path.to_string(),
+                intent,
+            });
             edge = reached.clone();
         }
         cycle.reverse();

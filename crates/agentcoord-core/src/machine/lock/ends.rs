@@ -12,7 +12,10 @@ use crate::table::{Range, index};
 
 /// Notes paths that a holder or a waiter has left.
 pub(super) fn free(step: &mut Step<'_>, paths: &[LockPath]) {
-    step.work.freed.extend(paths.iter().map(|path| Freed { path: path.clone(), from: Vec::new() }));
+    step.work.freed.extend(paths.iter().map(|path| Freed {
+        path: path.clone(),
+        from: Vec::new(),
+    }));
 }
 
 /// Ends a wait that has reached its deadline.
@@ -23,7 +26,9 @@ pub(in crate::machine) fn give_up(step: &mut Step<'_>, key: &str) -> Ruled<()> {
 
 /// Ends a lock. The step passes its paths on before it commits.
 pub(in crate::machine) fn drop_lock(step: &mut Step<'_>, key: &str) -> Ruled<()> {
-    let Some(lock) = step.get::<LockRecord>(key)? else { return Ok(()) };
+    let Some(lock) = step.get::<LockRecord>(key)? else {
+        return Ok(());
+    };
     step.delete::<LockRecord>(key)?;
     free(step, &lock.paths);
     Ok(())
@@ -31,7 +36,9 @@ pub(in crate::machine) fn drop_lock(step: &mut Step<'_>, key: &str) -> Ruled<()>
 
 /// Removes a waiter. The waiters behind it are let through by the end of the step.
 pub(in crate::machine) fn drop_ticket(step: &mut Step<'_>, key: &str) -> Ruled<()> {
-    let Some(waiter) = step.get::<LockTicketRecord>(key)? else { return Ok(()) };
+    let Some(waiter) = step.get::<LockTicketRecord>(key)? else {
+        return Ok(());
+    };
     step.delete::<LockTicketRecord>(key)?;
     leave(step, &waiter);
     Ok(())
@@ -44,7 +51,10 @@ pub(in crate::machine) fn end_claim(step: &mut Step<'_>, session: &Id, task: &st
         return Ok(());
     }
     match step.get::<SessionRecord>(session.as_str())? {
-        Some(record) => end_owner(step, record.owner(session.as_str()) + Lane::of_claim(task, token).as_str()),
+        Some(record) => end_owner(
+            step,
+            record.owner(session.as_str()) + Lane::of_claim(task, token).as_str(),
+        ),
         None => Ok(()),
     }
 }
@@ -61,7 +71,13 @@ pub(super) fn end_owner(step: &mut Step<'_>, owner: String) -> Ruled<()> {
     }
     if waits.len().max(held.len()) == limits::WORK_PER_STEP {
         let key = step.next_seq().to_string();
-        step.put(&key, &HandoverRecord { owner: Some(owner), ..HandoverRecord::default() })?;
+        step.put(
+            &key,
+            &HandoverRecord {
+                owner: Some(owner),
+                ..HandoverRecord::default()
+            },
+        )?;
     }
     Ok(())
 }
@@ -91,7 +107,9 @@ pub(super) fn take_path(step: &mut Step<'_>, path: &LockPath, last: Token, news:
     for mode in [LockMode::Exclusive, LockMode::Shared] {
         let most = limits::WORK_PER_STEP - revoked.len();
         for entry in step.scan(&Range::under(&["path", path.as_str(), mode.holding()]), most)? {
-            let Some(lock) = step.get::<LockRecord>(entry.key())?.filter(|lock| lock.number <= last) else { continue };
+            let Some(lock) = step.get::<LockRecord>(entry.key())?.filter(|lock| lock.number <= last) else {
+                continue;
+            };
             let is_offer = lock.offer.is_some();
             if is_offer {
                 step.delete::<LockTicketRecord>(lock.ticket.as_str())?;
@@ -102,13 +120,26 @@ pub(super) fn take_path(step: &mut Step<'_>, path: &LockPath, last: Token, news:
             step.wake(lock.ticket.as_str());
             let (token, agent, name) = (lock.token, lock.agent.clone(), lock.name.clone());
             let paths = take_away(step, lock, |held| is_offer || held == path)?;
-            revoked.push(RevokedGrant { token, agent, name, paths });
+            revoked.push(RevokedGrant {
+                token,
+                agent,
+                name,
+                paths,
+            });
         }
     }
     if revoked.len() == limits::WORK_PER_STEP {
         let (paths, news) = (vec![path.clone()], Some(news.to_owned()));
         let key = step.next_seq().to_string();
-        step.put(&key, &HandoverRecord { paths, news, last: Some(last), ..HandoverRecord::default() })?;
+        step.put(
+            &key,
+            &HandoverRecord {
+                paths,
+                news,
+                last: Some(last),
+                ..HandoverRecord::default()
+            },
+        )?;
     }
     Ok(revoked)
 }
@@ -118,7 +149,9 @@ const NEWS: usize = 8;
 
 /// Keeps a notice for the next call of a shell agent. A process gets wake-ups instead.
 pub(in crate::machine) fn notify(step: &mut Step<'_>, session: &Id, news: String) -> Ruled<()> {
-    let Some(mut record) = step.get::<SessionRecord>(session.as_str())? else { return Ok(()) };
+    let Some(mut record) = step.get::<SessionRecord>(session.as_str())? else {
+        return Ok(());
+    };
     if record.kind == SessionKind::Process || record.ended_at.is_some() {
         return Ok(());
     }

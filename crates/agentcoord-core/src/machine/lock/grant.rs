@@ -29,7 +29,11 @@ pub(super) fn grant(
         ticket: ticket.clone(),
         intent: asked.intent.clone(),
         // An offer has an end of its own. The time to live begins when the waiter confirms.
-        deadline: if offer.is_some() { None } else { deadline(step, asked.ttl) },
+        deadline: if offer.is_some() {
+            None
+        } else {
+            deadline(step, asked.ttl)
+        },
         offer,
         checkout: asked.checkout.clone(),
     };

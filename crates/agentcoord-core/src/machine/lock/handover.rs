@@ -20,7 +20,9 @@ const PATHS_PER_STEP: usize = 4 * limits::WORK_PER_STEP;
 
 /// Continues what an earlier step has left.
 pub(in crate::machine) fn resume(step: &mut Step<'_>, key: &str) -> Ruled<()> {
-    let Some(record) = step.get::<HandoverRecord>(key)? else { return Ok(()) };
+    let Some(record) = step.get::<HandoverRecord>(key)? else {
+        return Ok(());
+    };
     // What is still left after this step gets a new record.
     step.delete::<HandoverRecord>(key)?;
     if let Some(owner) = record.owner {
@@ -31,7 +33,10 @@ pub(in crate::machine) fn resume(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     }
     let mut from = record.from.unwrap_or_default().into_bytes();
     for path in record.paths {
-        step.work.freed.push_back(Freed { path, from: std::mem::take(&mut from) });
+        step.work.freed.push_back(Freed {
+            path,
+            from: std::mem::take(&mut from),
+        });
     }
     Ok(())
 }
@@ -43,7 +48,11 @@ pub(in crate::machine) fn hand_over(step: &mut Step<'_>) -> Ruled<()> {
     }
     let mut paths = PATHS_PER_STEP;
     while let Some(freed) = step.work.freed.pop_front() {
-        let reached = if paths == 0 { Some(freed.from) } else { pass_on(step, &freed.path, freed.from)? };
+        let reached = if paths == 0 {
+            Some(freed.from)
+        } else {
+            pass_on(step, &freed.path, freed.from)?
+        };
         paths = paths.saturating_sub(1);
         if let Some(from) = reached {
             step.work.freed.push_front(Freed { path: freed.path, from });
@@ -57,7 +66,11 @@ pub(in crate::machine) fn hand_over(step: &mut Step<'_>) -> Ruled<()> {
         let key = step.next_seq().to_string();
         step.put(
             &key,
-            &HandoverRecord { paths, from: Some(from).filter(|from| !from.is_empty()), ..HandoverRecord::default() },
+            &HandoverRecord {
+                paths,
+                from: Some(from).filter(|from| !from.is_empty()),
+                ..HandoverRecord::default()
+            },
         )?;
     }
     Ok(())
@@ -103,7 +116,13 @@ fn pass_on(step: &mut Step<'_>, path: &LockPath, from: Vec<u8>) -> Ruled<Option<
 fn pass_to_first(step: &mut Step<'_>, path: &str, from: &[u8]) -> Ruled<Option<Vec<u8>>> {
     let onlookers = Range::under(&["path", path, ONLOOKING]);
     let taking = onlookers.to.clone();
-    let reached = pass_to_all(step, Range { from: onlookers.from.max(from.to_vec()), to: onlookers.to })?;
+    let reached = pass_to_all(
+        step,
+        Range {
+            from: onlookers.from.max(from.to_vec()),
+            to: onlookers.to,
+        },
+    )?;
     if reached.is_some() {
         return Ok(reached);
     }
@@ -119,7 +138,13 @@ fn pass_to_first(step: &mut Step<'_>, path: &str, from: &[u8]) -> Ruled<Option<V
         pass_to(step, first.key(), true)?;
     }
     let start = Range::under(&["path", path, "ws"]).from;
-    pass_to_all(step, Range { from: start.max(from.to_vec()), to: Entry::of(&["path", path, "ws", &before]).0 })
+    pass_to_all(
+        step,
+        Range {
+            from: start.max(from.to_vec()),
+            to: Entry::of(&["path", path, "ws", &before]).0,
+        },
+    )
 }
 
 /// Checks the waiters of a range in order. Returns where it stopped when the step has done enough.
@@ -142,7 +167,9 @@ fn pass_to_all(step: &mut Step<'_>, mut range: Range) -> Ruled<Option<Vec<u8>>> 
 /// it waits for them. A waiter that is passed over here is found when it asks again.
 fn pass_to(step: &mut Step<'_>, key: &str, chase: bool) -> Ruled<()> {
     step.work.checks_left = step.work.checks_left.saturating_sub(1);
-    let Some(mut waiter) = step.get::<LockTicketRecord>(key)?.filter(LockTicketRecord::waits) else { return Ok(()) };
+    let Some(mut waiter) = step.get::<LockTicketRecord>(key)?.filter(LockTicketRecord::waits) else {
+        return Ok(());
+    };
     if step.live_session(&waiter.session)?.is_none() {
         step.delete::<LockTicketRecord>(key)?;
         // Other waiters may have been blocked by this one alone.

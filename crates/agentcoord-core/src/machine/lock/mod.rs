@@ -87,10 +87,18 @@ fn take_or_wait(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>) -> R
 pub(super) fn owner(step: &mut Step<'_>, session: &Id, record: &SessionRecord, lane: &Lane) -> Ruled<String> {
     // The end of a claim has ended its locks. One that comes later would stay until the session ends.
     if let Some((key, token)) = lane.claim() {
-        let task = step.get::<TaskRecord>(key)?.filter(|task| task.session.as_ref() == Some(session));
+        let task = step
+            .get::<TaskRecord>(key)?
+            .filter(|task| task.session.as_ref() == Some(session));
         let current = task.and_then(|task| task.token);
         if current != Some(token) {
-            return Err(Refusal::Stale { noun: Noun::Task, id: key.to_owned(), owner: None, current }.into());
+            return Err(Refusal::Stale {
+                noun: Noun::Task,
+                id: key.to_owned(),
+                owner: None,
+                current,
+            }
+            .into());
         }
     }
     let owner = record.owner(session.as_str()) + lane.as_str();
@@ -134,11 +142,19 @@ fn queued(step: &mut Step<'_>, ticket: Ticket, asked: &LockTicketRecord, in_the_
     let mut tick_at = asked.deadline;
     for blocker in in_the_way {
         if let Blocker::Holder(_, lock) = blocker {
-            let session_due = step.get::<SessionRecord>(lock.session.as_str())?.map(|session| session.due);
-            tick_at = [tick_at, lock.offer.or(lock.deadline), session_due].into_iter().flatten().min();
+            let session_due = step
+                .get::<SessionRecord>(lock.session.as_str())?
+                .map(|session| session.due);
+            tick_at = [tick_at, lock.offer.or(lock.deadline), session_due]
+                .into_iter()
+                .flatten()
+                .min();
         }
     }
-    Ok(Acquire::Queued { ticket, tick_in: tick_at.map(|at| at.saturating_sub(step.now)) })
+    Ok(Acquire::Queued {
+        ticket,
+        tick_in: tick_at.map(|at| at.saturating_sub(step.now)),
+    })
 }
 
 fn conflict(step: &Step<'_>, blocker: Blocker) -> Conflict {
@@ -180,7 +196,10 @@ fn granted(step: &Step<'_>, lock: &LockRecord, reacquired: bool) -> Grant {
 pub(super) fn confirm(step: &mut Step<'_>, body: ConfirmLock) -> Ruled<Acquire> {
     let acting = step.acting()?;
     let ticket = body.ticket;
-    let Some(waiter) = step.get::<LockTicketRecord>(ticket.as_str())?.filter(|w| w.session == acting.id) else {
+    let Some(waiter) = step
+        .get::<LockTicketRecord>(ticket.as_str())?
+        .filter(|w| w.session == acting.id)
+    else {
         return Ok(Acquire::Lapsed { ticket });
     };
     if waiter.look == Some(Look::Free) {
@@ -188,9 +207,13 @@ pub(super) fn confirm(step: &mut Step<'_>, body: ConfirmLock) -> Ruled<Acquire> 
         return Ok(Acquire::Free);
     }
     // Without an offer, the waiter is checked anew: a wake-up may have been lost, or a cycle may have closed.
-    let Some(id) = waiter.offered else { return recheck(step, ticket, &waiter) };
+    let Some(id) = waiter.offered else {
+        return recheck(step, ticket, &waiter);
+    };
     step.delete::<LockTicketRecord>(ticket.as_str())?;
-    let Some(mut lock) = step.get::<LockRecord>(&id.to_string())? else { return Ok(Acquire::Lapsed { ticket }) };
+    let Some(mut lock) = step.get::<LockRecord>(&id.to_string())? else {
+        return Ok(Acquire::Lapsed { ticket });
+    };
     lock.offer = None;
     lock.deadline = deadline(step, waiter.ttl);
     lock.since = step.wall;
@@ -228,12 +251,23 @@ pub(super) fn check_fence(step: &mut Step<'_>) -> Ruled<()> {
     {
         return Ok(());
     }
-    Err(Refusal::Stale { noun: Noun::Lock, id: id.to_string(), owner: None, current: None }.into())
+    Err(Refusal::Stale {
+        noun: Noun::Lock,
+        id: id.to_string(),
+        owner: None,
+        current: None,
+    }
+    .into())
 }
 
 /// Finds a lock by its id. One that another session holds is refused as stale.
 fn owned(step: &mut Step<'_>, acting: &Acting, id: Token) -> Ruled<LockRecord> {
-    let stale = |owner: Option<String>| Refusal::Stale { noun: Noun::Lock, id: id.to_string(), owner, current: None };
+    let stale = |owner: Option<String>| Refusal::Stale {
+        noun: Noun::Lock,
+        id: id.to_string(),
+        owner,
+        current: None,
+    };
     let lock = step.get::<LockRecord>(&id.to_string())?.ok_or_else(|| stale(None))?;
     if lock.session != acting.id {
         return Err(stale(Some(lock.name)).into());
@@ -263,7 +297,9 @@ pub(super) fn withdraw(step: &mut Step<'_>, body: WithdrawLock) -> Ruled<Release
     // when it arrives.
     for request in body.confirm.into_iter().chain([body.request]) {
         if let Some(id) = lock_of(step, request)?
-            && let Some(lock) = step.get::<LockRecord>(&id.to_string())?.filter(|lock| lock.ticket == ticket)
+            && let Some(lock) = step
+                .get::<LockRecord>(&id.to_string())?
+                .filter(|lock| lock.ticket == ticket)
         {
             drop_lock(step, &id.to_string())?;
             paths = lock.paths;
@@ -284,21 +320,32 @@ pub(super) fn withdraw(step: &mut Step<'_>, body: WithdrawLock) -> Ruled<Release
 
 /// Finds the lock that an acquire or a confirm was answered with.
 fn lock_of(step: &mut Step<'_>, request: RequestNo) -> Ruled<Option<Token>> {
-    let Some(answer) = step.answer_or_void(request)? else { return Ok(None) };
+    let Some(answer) = step.answer_or_void(request)? else {
+        return Ok(None);
+    };
     // The answer of another verb cannot be read as this one's, and names no lock.
     Ok(match decode::<Answer<Acquire>>(&answer, "replay slot") {
         // A lock that was only acquired again belongs to an earlier request, and stays.
-        Ok(Answer::Done { reply: Acquire::Granted(lock), .. }) if !lock.reacquired => Some(lock.number),
+        Ok(Answer::Done {
+            reply: Acquire::Granted(lock),
+            ..
+        }) if !lock.reacquired => Some(lock.number),
         _ => None,
     })
 }
 
 pub(super) fn revoke(step: &mut Step<'_>, body: RevokeLock) -> Ruled<Revoked> {
-    let Actor::Human(person) = &step.call.actor else { return Err(Policy::RevokeHumansOnly.into()) };
+    let Actor::Human(person) = &step.call.actor else {
+        return Err(Policy::RevokeHumansOnly.into());
+    };
     let news = format!("human:{person} revoked the lock on {}: {}", body.path, body.reason);
     let grants = take_path(step, &body.path, step.state.token, &news)?;
     if grants.is_empty() {
-        return Err(Refusal::NotFound { noun: Noun::Lock, id: body.path.to_string() }.into());
+        return Err(Refusal::NotFound {
+            noun: Noun::Lock,
+            id: body.path.to_string(),
+        }
+        .into());
     }
     audit::record(step, body.audit)?;
     Ok(Revoked { grants })
@@ -306,7 +353,9 @@ pub(super) fn revoke(step: &mut Step<'_>, body: RevokeLock) -> Ruled<Revoked> {
 
 /// Ends a lock after its deadline, or an offer that was not confirmed in time.
 pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
-    let Some(mut lock) = step.get::<LockRecord>(key)? else { return Ok(()) };
+    let Some(mut lock) = step.get::<LockRecord>(key)? else {
+        return Ok(());
+    };
     // After a switch of the engine, the waiter may still be reconnecting.
     if let Some(until) = step.prolonged(lock.offer) {
         lock.offer = Some(until);
@@ -314,7 +363,11 @@ pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     }
     drop_lock(step, key)?;
     if lock.offer.is_none() {
-        let more = if lock.paths.len() > 1 { format!(" and {} more", lock.paths.len() - 1) } else { String::new() };
+        let more = if lock.paths.len() > 1 {
+            format!(" and {} more", lock.paths.len() - 1)
+        } else {
+            String::new()
+        };
         let first = lock.paths.first().map(LockPath::as_str).unwrap_or_default();
         notify(step, &lock.session, format!("the lock on {first}{more} has expired"))?;
     } else if let Some(mut waiter) = step.get::<LockTicketRecord>(lock.ticket.as_str())? {
@@ -328,18 +381,30 @@ pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
 
 /// Lists the index ranges of everything that may conflict with a path.
 pub(crate) fn overlapping(path: &LockPath) -> Vec<Range> {
-    overlap::Spot::of(path, true).iter().map(|spot| spot.range(&["path"])).collect()
+    overlap::Spot::of(path, true)
+        .iter()
+        .map(|spot| spot.range(&["path"]))
+        .collect()
 }
 
 /// Lists index ranges that have all holders of [`overlapping`], and leave out the queue of the path itself.
 pub(crate) fn overlapping_holders(path: &LockPath) -> Vec<Range> {
     let at = |path: &str| {
         let [alone, shared] = ["h", "hs"].map(|kind| Range::under(&["path", path, kind]));
-        Range { from: alone.from, to: shared.to }
+        Range {
+            from: alone.from,
+            to: shared.to,
+        }
     };
     let ranges = |spot: &overlap::Spot| match spot {
         overlap::Spot::At(path) => vec![at(path)],
-        overlap::Spot::Below(dir) => vec![at(dir), Range { from: index::at_path(dir).to, ..spot.range(&["path"]) }],
+        overlap::Spot::Below(dir) => vec![
+            at(dir),
+            Range {
+                from: index::at_path(dir).to,
+                ..spot.range(&["path"])
+            },
+        ],
     };
     overlap::Spot::of(path, true).iter().flat_map(ranges).collect()
 }

@@ -33,10 +33,17 @@ impl Spot {
         if !subtrees && !path.is_subtree() {
             return vec![Self::At(file.to_owned())];
         }
-        let mut spots: Vec<Self> = file.match_indices('/').map(|(at, _)| Self::At(file[..=at].to_owned())).collect();
+        let mut spots: Vec<Self> = file
+            .match_indices('/')
+            .map(|(at, _)| Self::At(file[..=at].to_owned()))
+            .collect();
         spots.push(Self::At(file.to_owned()));
         let subtree = format!("{file}/");
-        spots.push(if path.is_subtree() { Self::Below(subtree) } else { Self::At(subtree) });
+        spots.push(if path.is_subtree() {
+            Self::Below(subtree)
+        } else {
+            Self::At(subtree)
+        });
         spots
     }
 
@@ -109,10 +116,21 @@ impl Walk {
     ) -> Self {
         let mut seen = BTreeSet::new();
         let subtrees = step.state.counts.subtrees > 0;
-        let spots = paths.iter().flat_map(|path| Spot::of(path, subtrees)).map(|spot| spot.range(prefix));
+        let spots = paths
+            .iter()
+            .flat_map(|path| Spot::of(path, subtrees))
+            .map(|spot| spot.range(prefix));
         // Paths of one request can lie in the same subtrees, which are searched once.
         let ranges = spots.filter(|r| seen.insert((r.from.clone(), r.to.clone()))).collect();
-        Self { before: prefix.len(), ranges, kinds, seq, page: VecDeque::new(), left: limits::LOCK_ENTRIES, cut: false }
+        Self {
+            before: prefix.len(),
+            ranges,
+            kinds,
+            seq,
+            page: VecDeque::new(),
+            left: limits::LOCK_ENTRIES,
+            cut: false,
+        }
     }
 
     pub(super) fn at_most(self, left: usize) -> Self {
@@ -123,7 +141,9 @@ impl Walk {
     pub(super) fn next(&mut self, step: &mut Step<'_>) -> Ruled<Option<Met>> {
         loop {
             let Some(entry) = self.page.pop_front() else {
-                let Some(range) = self.ranges.front_mut() else { return Ok(None) };
+                let Some(range) = self.ranges.front_mut() else {
+                    return Ok(None);
+                };
                 if self.left == 0 {
                     self.cut = true;
                     return Ok(None);
@@ -142,7 +162,11 @@ impl Walk {
             let (path, kind, number) = (parts[self.before], parts[self.before + 1], parts[self.before + 2]);
             let holds = kind.starts_with('h');
             if self.kinds.contains(&kind) && (holds || number < pad(self.seq).as_str()) {
-                return Ok(Some(Met { path: path.to_owned(), holds, key: entry.key().to_owned() }));
+                return Ok(Some(Met {
+                    path: path.to_owned(),
+                    holds,
+                    key: entry.key().to_owned(),
+                }));
             }
             // Nothing of this kind counts any more at this path: on to the next.
             let beyond = Range::under(&parts[..self.before + 2]).to;

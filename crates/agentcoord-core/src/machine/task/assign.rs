@@ -11,13 +11,19 @@ use crate::record::TaskRecord;
 use crate::task::{AssignTask, TaskChanged, TaskStatus};
 
 pub(in crate::machine) fn assign(step: &mut Step<'_>, body: AssignTask) -> Ruled<TaskChanged> {
-    let Actor::Human(person) = &step.call.actor else { return Err(Policy::HumansOnly.into()) };
+    let Actor::Human(person) = &step.call.actor else {
+        return Err(Policy::HumansOnly.into());
+    };
     let person = format!("human:{person}");
     let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
     // A pending task is in the queue already.
     let may = matches!(task.status, TaskStatus::Claimed | TaskStatus::InProgress);
     if !may && (task.status != TaskStatus::Pending || body.to.is_none()) {
-        let expected = if body.to.is_some() { "pending, claimed or in_progress" } else { "claimed or in_progress" };
+        let expected = if body.to.is_some() {
+            "pending, claimed or in_progress"
+        } else {
+            "claimed or in_progress"
+        };
         return Err(wrong_state(&key, task.status, expected));
     }
     let to = match &body.to {
@@ -27,12 +33,21 @@ pub(in crate::machine) fn assign(step: &mut Step<'_>, body: AssignTask) -> Ruled
     let is_offer = task.offer.is_some();
     if body.to.is_some() && task.session == body.to && !is_offer {
         let holder = holder(&task).unwrap_or_default();
-        return Err(Refusal::Held { noun: Noun::Task, id: key, holder }.into());
+        return Err(Refusal::Held {
+            noun: Noun::Task,
+            id: key,
+            holder,
+        }
+        .into());
     }
     if let Some(session) = task.session.clone() {
         tell(step, task.ticket.clone(), is_offer)?;
         if !is_offer {
-            notify(step, &session, format!("{person} has taken the task {key} from you: {}", task.title))?;
+            notify(
+                step,
+                &session,
+                format!("{person} has taken the task {key} from you: {}", task.title),
+            )?;
         }
         free(step, &key, &mut task)?;
         // The agent has not failed, so the attempt does not count.
@@ -46,6 +61,10 @@ pub(in crate::machine) fn assign(step: &mut Step<'_>, body: AssignTask) -> Ruled
     take(step, &mut task, id, &session.agent, &session.name, ticket)?;
     task.deadline = task.lease.or(body.fallback).map(|lease| step.now + lease);
     step.put(&key, &task)?;
-    notify(step, id, format!("{person} has given you the task {key}: {}", task.title))?;
+    notify(
+        step,
+        id,
+        format!("{person} has given you the task {key}: {}", task.title),
+    )?;
     Ok(changed(key, TaskStatus::Claimed))
 }

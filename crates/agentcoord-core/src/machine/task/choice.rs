@@ -34,7 +34,9 @@ pub(super) fn choose(
     let mut priority = None;
     let mut at = 0;
     while at < keys.len().min(limits::TASKS_COMPARED) && free.len() < most {
-        let Some(task) = step.get::<TaskRecord>(&keys[at])? else { break };
+        let Some(task) = step.get::<TaskRecord>(&keys[at])? else {
+            break;
+        };
         // Free files are no reason to begin with less urgent work.
         if *priority.get_or_insert(task.priority) != task.priority {
             break;
@@ -46,7 +48,10 @@ pub(super) fn choose(
                 // Most claims take the first task. Only one that passes it over reads more. The longer list begins with
                 // the same tasks, so the places in it stay right.
                 keys = match best(step, tags, capabilities, most.max(limits::TASKS_COMPARED)) {
-                    Err(Stop::Refused(Refusal::Policy { policy: Policy::TooComplex, .. })) => keys,
+                    Err(Stop::Refused(Refusal::Policy {
+                        policy: Policy::TooComplex,
+                        ..
+                    })) => keys,
                     more => more?,
                 };
             }
@@ -67,7 +72,9 @@ pub(super) fn choose(
 
 /// Counts that a claim has preferred a younger task.
 fn pass_over(step: &mut Step<'_>, key: &str) -> Ruled<()> {
-    let Some(mut task) = step.get::<TaskRecord>(key)? else { return Ok(()) };
+    let Some(mut task) = step.get::<TaskRecord>(key)? else {
+        return Ok(());
+    };
     task.passed_over = Some(task.passed_over.unwrap_or(0) + 1);
     step.put(key, &task)
 }
@@ -148,12 +155,18 @@ fn best(step: &mut Step<'_>, tags: &[String], capabilities: &[String], most: usi
     for tag in if tags.is_empty() { &any } else { tags } {
         let mut range = Range::under(&["ready", tag]);
         while let Some(entry) = step.scan(&range, 1)?.pop() {
-            let [_, _, required, _, _] = entry.parts()[..] else { break };
+            let [_, _, required, _, _] = entry.parts()[..] else {
+                break;
+            };
             let words = unwords(required);
             let beyond = match words.iter().position(|w| !contains(capabilities, w)) {
                 None => {
                     let alike = Range::under(&["ready", tag, required]).after(&entry);
-                    let rest = if most > 1 { step.scan(&alike, most - 1)? } else { Vec::new() };
+                    let rest = if most > 1 {
+                        step.scan(&alike, most - 1)?
+                    } else {
+                        Vec::new()
+                    };
                     seeks = seeks.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
                     found.extend(rest.iter().chain([&entry]).filter_map(place));
                     // No other combination can fit, so the search for one is spared.
@@ -172,7 +185,9 @@ fn best(step: &mut Step<'_>, tags: &[String], capabilities: &[String], most: usi
 }
 
 fn place(entry: &Entry) -> Option<(String, String)> {
-    let [_, _, _, order, key] = entry.parts()[..] else { return None };
+    let [_, _, _, order, key] = entry.parts()[..] else {
+        return None;
+    };
     Some((order.to_owned(), key.to_owned()))
 }
 

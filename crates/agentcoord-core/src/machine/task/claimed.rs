@@ -32,7 +32,13 @@ pub(super) fn owned_by(step: &mut Step<'_>, acting: &Acting, typed: &str, token:
     let (key, task) = step.resolve::<TaskRecord>(Noun::Task, typed, |t| &t.id)?;
     // The session alone proves nothing: it may have lost the task and claimed it again.
     if task.token != Some(token) || task.session.as_ref() != Some(&acting.id) {
-        return Err(Refusal::Stale { noun: Noun::Task, id: key, owner: holder(&task), current: task.token }.into());
+        return Err(Refusal::Stale {
+            noun: Noun::Task,
+            id: key,
+            owner: holder(&task),
+            current: task.token,
+        }
+        .into());
     }
     Ok((key, task))
 }
@@ -51,7 +57,13 @@ pub(super) fn expect(key: &str, actual: TaskStatus, expected: TaskStatus) -> Rul
 
 pub(super) fn wrong_state(key: &str, actual: TaskStatus, expected: &str) -> Stop {
     let (actual, expected) = (actual.word().to_owned(), expected.to_owned());
-    Refusal::WrongState { noun: Noun::Task, id: key.to_owned(), actual, expected }.into()
+    Refusal::WrongState {
+        noun: Noun::Task,
+        id: key.to_owned(),
+        actual,
+        expected,
+    }
+    .into()
 }
 
 pub(super) fn changed(key: String, status: TaskStatus) -> TaskChanged {

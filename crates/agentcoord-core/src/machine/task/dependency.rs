@@ -21,7 +21,14 @@ pub(super) fn link(step: &mut Step<'_>, key: &str, task: &mut TaskRecord, depend
         // The list may name a task by ids of several lengths.
         if step.get::<DependencyRecord>(&edge)?.is_none() {
             let state = DependencyState::of(found.status);
-            step.put(&edge, &DependencyRecord { dependency, dependent: key.to_owned(), state })?;
+            step.put(
+                &edge,
+                &DependencyRecord {
+                    dependency,
+                    dependent: key.to_owned(),
+                    state,
+                },
+            )?;
             count(task, state, 1);
         }
     }
@@ -32,7 +39,9 @@ pub(super) fn link(step: &mut Step<'_>, key: &str, task: &mut TaskRecord, depend
 ///
 /// A task can have any number of dependents. When one step cannot update all of them, the task is due again at once.
 pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> Ruled<()> {
-    let Some(mut task) = step.get::<TaskRecord>(key)? else { return Ok(()) };
+    let Some(mut task) = step.get::<TaskRecord>(key)? else {
+        return Ok(());
+    };
     // Every end of a task comes here. Where no task waits for another one, it costs no search.
     if step.state.counts.dependencies == 0 && task.dependents_due.is_none() {
         return Ok(());
@@ -40,7 +49,10 @@ pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> R
     let to = DependencyState::of(task.status);
     let mut due = None;
     // A completed task is never redriven, so nothing leaves `Done`.
-    for from in [DependencyState::Open, DependencyState::Lost].into_iter().filter(|from| *from != to) {
+    for from in [DependencyState::Open, DependencyState::Lost]
+        .into_iter()
+        .filter(|from| *from != to)
+    {
         // One more than a step can update shows whether anything is left.
         for entry in step.scan(&index::dependents(key, from.word()), limits::WORK_PER_STEP + 1)? {
             if step.is_full() {
@@ -64,11 +76,15 @@ pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> R
 
 /// Changes the state of a dependency, and updates its dependent.
 fn change(step: &mut Step<'_>, edge: &str, to: DependencyState) -> Ruled<()> {
-    let Some(mut dependency) = step.get::<DependencyRecord>(edge)? else { return Ok(()) };
+    let Some(mut dependency) = step.get::<DependencyRecord>(edge)? else {
+        return Ok(());
+    };
     let from = std::mem::replace(&mut dependency.state, to);
     step.put(edge, &dependency)?;
     let key = dependency.dependent;
-    let Some(mut task) = step.get::<TaskRecord>(&key)? else { return Ok(()) };
+    let Some(mut task) = step.get::<TaskRecord>(&key)? else {
+        return Ok(());
+    };
     count(&mut task, from, -1);
     count(&mut task, to, 1);
     // A dependent that was cancelled meanwhile stays cancelled.
@@ -82,7 +98,9 @@ fn change(step: &mut Step<'_>, edge: &str, to: DependencyState) -> Ruled<()> {
 fn count(task: &mut TaskRecord, state: DependencyState, by: i64) {
     // A number that is zero is absent.
     let adjust = |number: &mut Option<u32>| {
-        *number = u32::try_from(i64::from(number.unwrap_or(0)) + by).ok().filter(|n| *n > 0);
+        *number = u32::try_from(i64::from(number.unwrap_or(0)) + by)
+            .ok()
+            .filter(|n| *n > 0);
     };
     if state != DependencyState::Done {
         adjust(&mut task.waits_for);

@@ -36,7 +36,12 @@ fn claim_named(step: &mut Step<'_>, acting: &Acting, typed: &str, wish: &ClaimTa
     let (key, task) = step.resolve::<TaskRecord>(Noun::Task, typed, |t| &t.id)?;
     // Before the state is checked, so that the caller learns which agent has the task.
     if let Some(holder) = holder(&task) {
-        return Err(Refusal::Held { noun: Noun::Task, id: key, holder }.into());
+        return Err(Refusal::Held {
+            noun: Noun::Task,
+            id: key,
+            holder,
+        }
+        .into());
     }
     expect(&key, task.status, TaskStatus::Pending)?;
     let capabilities = acting.capabilities();
@@ -53,7 +58,9 @@ fn next(step: &mut Step<'_>, acting: Acting, wish: ClaimTask) -> Ruled<Claim> {
         return assign(step, &acting, key, task, wish.lease, wish.fallback).map(Claim::Claimed);
     }
     if wish.wait == Some(0) {
-        return Ok(Claim::Nothing { pending: u64::try_from(step.state.counts.pending).unwrap_or(0) });
+        return Ok(Claim::Nothing {
+            pending: u64::try_from(step.state.counts.pending).unwrap_or(0),
+        });
     }
     let ticket = Ticket::of(&step.call.client, step.call.request);
     let waiter = TaskTicketRecord {
@@ -78,17 +85,30 @@ fn next(step: &mut Step<'_>, acting: Acting, wish: ClaimTask) -> Ruled<Claim> {
 /// the ends of this turn.
 pub(super) fn claim_best(step: &mut Step<'_>, acting: &Acting, wish: &NextTasks) -> Ruled<Vec<ClaimRef>> {
     let tasks = match choose(step, acting, &wish.tags, &acting.capabilities(), wish.most) {
-        Err(Stop::Refused(Refusal::Policy { policy: Policy::TooComplex, .. })) => Vec::new(),
+        Err(Stop::Refused(Refusal::Policy {
+            policy: Policy::TooComplex,
+            ..
+        })) => Vec::new(),
         tasks => tasks?,
     };
-    tasks.into_iter().map(|(key, task)| assign(step, acting, key, task, wish.lease, None)).collect()
+    tasks
+        .into_iter()
+        .map(|(key, task)| assign(step, acting, key, task, wish.lease, None))
+        .collect()
 }
 
 /// Answers a claim that waits. An overdue claim may free a task that matches.
 fn queued(step: &Step<'_>, ticket: Ticket, waiter: &TaskTicketRecord) -> Claim {
     let pause = u64::try_from(step.state.counts.task_waiters).unwrap_or(0) * CHECKS_APART;
-    let at = step.state.next_due.max(step.now + pause).min(waiter.deadline.unwrap_or(u64::MAX));
-    Claim::Queued { ticket, tick_in: (at < crate::time::NEVER).then(|| at.saturating_sub(step.now)) }
+    let at = step
+        .state
+        .next_due
+        .max(step.now + pause)
+        .min(waiter.deadline.unwrap_or(u64::MAX));
+    Claim::Queued {
+        ticket,
+        tick_in: (at < crate::time::NEVER).then(|| at.saturating_sub(step.now)),
+    }
 }
 
 fn assign(
@@ -100,7 +120,14 @@ fn assign(
     fallback: Option<u64>,
 ) -> Ruled<ClaimRef> {
     let ticket = Ticket::of(&step.call.client, step.call.request);
-    take(step, &mut task, &acting.id, &acting.session.agent, &acting.session.name, ticket)?;
+    take(
+        step,
+        &mut task,
+        &acting.id,
+        &acting.session.agent,
+        &acting.session.name,
+        ticket,
+    )?;
     claimed(step, key, task, lease, fallback)
 }
 
@@ -140,7 +167,12 @@ fn claimed(
     step.put(&key, &task)?;
     step.claimed_tasks.push(key.clone());
     let token = task.token.unwrap_or_default();
-    Ok(ClaimRef { key, attempt: task.attempt, token, claimed_task: None })
+    Ok(ClaimRef {
+        key,
+        attempt: task.attempt,
+        token,
+        claimed_task: None,
+    })
 }
 
 /// Makes a task ready. The longest-waiting claim that matches gets it at once, else it waits in its queues.
@@ -159,9 +191,17 @@ struct Part {
 
 impl Part {
     fn of(step: &mut Step<'_>, range: Range) -> Ruled<Option<Self>> {
-        let Some(first) = step.scan(&range, 1)?.pop() else { return Ok(None) };
-        let [_, _, _, seq, ticket] = first.parts()[..] else { return Ok(None) };
-        Ok(Some(Self { seq: seq.to_owned(), ticket: ticket.to_owned(), range }))
+        let Some(first) = step.scan(&range, 1)?.pop() else {
+            return Ok(None);
+        };
+        let [_, _, _, seq, ticket] = first.parts()[..] else {
+            return Ok(None);
+        };
+        Ok(Some(Self {
+            seq: seq.to_owned(),
+            ticket: ticket.to_owned(),
+            range,
+        }))
     }
 }
 
@@ -212,7 +252,10 @@ fn parts_of_lines(step: &mut Step<'_>, task: &TaskRecord, from: &str) -> Ruled<(
         let all_claims = Range::under(&["want", tag, ""]);
         let mut range = all_claims.clone();
         if !task.requires.is_empty() {
-            range = Range { from: range.to, to: Range::under(&["want", tag]).to };
+            range = Range {
+                from: range.to,
+                to: Range::under(&["want", tag]).to,
+            };
         }
         range.from = range.from.max(from.as_bytes().to_vec());
         while range.from < range.to {
@@ -226,13 +269,19 @@ fn parts_of_lines(step: &mut Step<'_>, task: &TaskRecord, from: &str) -> Ruled<(
                 }
                 break;
             };
-            let [_, _, capabilities, seq, ticket] = first.parts()[..] else { break };
+            let [_, _, capabilities, seq, ticket] = first.parts()[..] else {
+                break;
+            };
             let part = Range::under(&["want", tag, capabilities]);
             // The first claim of a part has waited longest and can do the same as the others, so these need no look.
             range.from.clone_from(&part.to);
             let words = unwords(capabilities);
             if task.requires.iter().all(|r| words.contains(&r.as_str())) {
-                parts.push(Part { seq: seq.to_owned(), ticket: ticket.to_owned(), range: part });
+                parts.push(Part {
+                    seq: seq.to_owned(),
+                    ticket: ticket.to_owned(),
+                    range: part,
+                });
             }
         }
     }
@@ -247,7 +296,14 @@ fn offer(
     mut waiter: TaskTicketRecord,
 ) -> Ruled<()> {
     // An offered task leaves its queues, so that no other claim takes it before the waiter confirms.
-    take(step, task, &waiter.session, &waiter.agent, &waiter.name, Ticket::from(ticket.clone()))?;
+    take(
+        step,
+        task,
+        &waiter.session,
+        &waiter.agent,
+        &waiter.name,
+        Ticket::from(ticket.clone()),
+    )?;
     task.offer = Some(step.state.clock.offer_until());
     waiter.offered = Some(key.to_owned());
     step.put(&ticket, &waiter)?;
@@ -258,7 +314,9 @@ fn offer(
 /// Takes a claim that has not confirmed its task in time out of its lines. It joins them at the end when it asks again:
 /// a waiter that sleeps keeps no task from others.
 pub(super) fn miss(step: &mut Step<'_>, ticket: &str) -> Ruled<()> {
-    let Some(mut waiter) = step.get::<TaskTicketRecord>(ticket)? else { return Ok(()) };
+    let Some(mut waiter) = step.get::<TaskTicketRecord>(ticket)? else {
+        return Ok(());
+    };
     waiter.offered = None;
     waiter.away = Some(true);
     waiter.seq = step.next_seq();
@@ -268,7 +326,10 @@ pub(super) fn miss(step: &mut Step<'_>, ticket: &str) -> Ruled<()> {
 pub(in crate::machine) fn confirm(step: &mut Step<'_>, body: ConfirmTask) -> Ruled<Claim> {
     let acting = step.acting()?;
     let ticket = body.ticket;
-    let Some(mut waiter) = step.get::<TaskTicketRecord>(ticket.as_str())?.filter(|w| w.session == acting.id) else {
+    let Some(mut waiter) = step
+        .get::<TaskTicketRecord>(ticket.as_str())?
+        .filter(|w| w.session == acting.id)
+    else {
         return Ok(Claim::Lapsed { ticket });
     };
     if waiter.is_in_line() {
@@ -284,7 +345,14 @@ pub(in crate::machine) fn confirm(step: &mut Step<'_>, body: ConfirmTask) -> Rul
         // The offered task has gone elsewhere. Tasks that became ready meanwhile were not offered to this claim.
         None => match choose(step, &acting, &waiter.tags, &waiter.capabilities, 1)?.pop() {
             Some((key, mut task)) => {
-                take(step, &mut task, &waiter.session, &waiter.agent, &waiter.name, ticket.clone())?;
+                take(
+                    step,
+                    &mut task,
+                    &waiter.session,
+                    &waiter.agent,
+                    &waiter.name,
+                    ticket.clone(),
+                )?;
                 (key, task)
             }
             None => {
@@ -323,7 +391,10 @@ pub(in crate::machine) fn withdraw(step: &mut Step<'_>, body: WithdrawTask) -> R
 /// Puts a task that was claimed under this ticket back into its queue, as if it had not been claimed.
 fn give_back(step: &mut Step<'_>, key: &str, ticket: &Ticket) -> Ruled<Option<String>> {
     // The task may have gone to another claim since.
-    let Some(mut task) = step.get::<TaskRecord>(key)?.filter(|t| t.ticket.as_ref() == Some(ticket)) else {
+    let Some(mut task) = step
+        .get::<TaskRecord>(key)?
+        .filter(|t| t.ticket.as_ref() == Some(ticket))
+    else {
         return Ok(None);
     };
     free(step, key, &mut task)?;
@@ -334,9 +405,14 @@ fn give_back(step: &mut Step<'_>, key: &str, ticket: &Ticket) -> Ruled<Option<St
 
 /// Finds the task that a request was answered with. Answers of other verbs cannot be read as those of claims.
 fn key_of(step: &mut Step<'_>, request: RequestNo) -> Ruled<Option<String>> {
-    let answer = step.answer_or_void(request)?.map(|answer| decode::<Answer<Claim>>(&answer, "replay slot"));
+    let answer = step
+        .answer_or_void(request)?
+        .map(|answer| decode::<Answer<Claim>>(&answer, "replay slot"));
     Ok(match answer {
-        Some(Ok(Answer::Done { reply: Claim::Claimed(claim), .. })) => Some(claim.key),
+        Some(Ok(Answer::Done {
+            reply: Claim::Claimed(claim),
+            ..
+        })) => Some(claim.key),
         _ => None,
     })
 }

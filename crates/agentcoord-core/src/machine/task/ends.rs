@@ -67,7 +67,11 @@ fn task_to_end(step: &mut Step<'_>, acting: &Acting, end: &EndTask) -> Ruled<(St
             let (key, task) = owned_by(step, acting, &body.key, body.token)?;
             // The result is stored under the id.
             if task.id != body.id {
-                return Err(Refusal::NotFound { noun: Noun::Task, id: body.id.as_str().to_owned() }.into());
+                return Err(Refusal::NotFound {
+                    noun: Noun::Task,
+                    id: body.id.as_str().to_owned(),
+                }
+                .into());
             }
             Ok((key, task))
         }
@@ -91,7 +95,11 @@ fn fail_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, body: FailTas
         task.retry_at = Some(step.now + pause);
         return enqueue(step, key, task);
     }
-    let status = if body.retry { TaskStatus::Dead } else { TaskStatus::Failed };
+    let status = if body.retry {
+        TaskStatus::Dead
+    } else {
+        TaskStatus::Failed
+    };
     finish(step, key, task, status)?;
     audit::record(step, body.audit)?;
     Ok(status)

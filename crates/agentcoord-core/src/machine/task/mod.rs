@@ -39,12 +39,20 @@ pub(super) fn create(step: &mut Step<'_>, body: CreateTasks) -> Ruled<Created> {
 fn create_one(step: &mut Step<'_>, new: NewTask, created_by: &str) -> Ruled<CreatedTask> {
     let idempotency = new.key.as_deref().map(KeyRecord::of_task);
     if let Some(known) = step.known_under(idempotency.as_deref(), &new.digest)? {
-        return Ok(CreatedTask { key: known.key, duplicate: true });
+        return Ok(CreatedTask {
+            key: known.key,
+            duplicate: true,
+        });
     }
     let key = step.free_key::<TaskRecord>(&new.id, |t| &t.id)?;
     let (digest, depends_on) = (new.digest.clone(), new.depends_on.clone());
     let created_by = created_by.to_owned();
-    let mut task = TaskRecord { seq: step.next_seq(), created_by, created_at: step.wall, ..new.into() };
+    let mut task = TaskRecord {
+        seq: step.next_seq(),
+        created_by,
+        created_at: step.wall,
+        ..new.into()
+    };
     step.remember_key(idempotency, key.clone(), digest, limits::KEY_TTL)?;
     // Before the task is stored, so that it cannot name itself: dependencies form no cycle.
     dependency::link(step, &key, &mut task, &depends_on)?;
@@ -57,7 +65,11 @@ pub(super) fn update(step: &mut Step<'_>, body: UpdateTask) -> Ruled<TaskChanged
     let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
     // The description is stored under the id.
     if task.id != body.id {
-        return Err(Refusal::NotFound { noun: Noun::Task, id: body.id.to_string() }.into());
+        return Err(Refusal::NotFound {
+            noun: Noun::Task,
+            id: body.id.to_string(),
+        }
+        .into());
     }
     // The step deletes texts after it has stored the new ones, so an unchanged text must not be deleted.
     if task.has_description == Some(true) && task.text != body.text {
@@ -105,7 +117,10 @@ pub(super) fn settle(step: &mut Step<'_>, body: SettleTask) -> Ruled<TaskChanged
     step.principal()?;
     let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
     // A claimed task belongs to its agent, which completes it itself.
-    if !matches!(task.status, TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending) {
+    if !matches!(
+        task.status,
+        TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending
+    ) {
         return Err(wrong_state(&key, task.status, "blocked, scheduled or pending"));
     }
     task.note = body.note.or(task.note);
@@ -146,7 +161,9 @@ pub(super) fn release(step: &mut Step<'_>, body: ReleaseTask) -> Ruled<TaskChang
 /// Handles a task that is due: the deadline of its claim or offer has passed, its start time has come, or it is still
 /// to be offered to further waiting claims.
 pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
-    let Some(mut task) = step.get::<TaskRecord>(key)? else { return Ok(()) };
+    let Some(mut task) = step.get::<TaskRecord>(key)? else {
+        return Ok(());
+    };
     if task.search.is_some() {
         return hand_over(step, key, task);
     }

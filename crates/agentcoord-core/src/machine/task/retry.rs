@@ -36,7 +36,9 @@ pub(super) fn record_failure(
 /// An offered task that was not confirmed has lost no worker, so this does not count as a crash. Neither does an
 /// eviction by a person, which says nothing about the task.
 pub(in crate::machine) fn crash(step: &mut Step<'_>, key: &str, why: &str, evicted: bool) -> Ruled<()> {
-    let Some(mut task) = step.get::<TaskRecord>(key)? else { return Ok(()) };
+    let Some(mut task) = step.get::<TaskRecord>(key)? else {
+        return Ok(());
+    };
     if task.offer.is_none() {
         record_failure(step, key, &mut task, why, true)?;
         task.crashes += u32::from(!evicted);
@@ -55,7 +57,10 @@ pub(in crate::machine) fn crash(step: &mut Step<'_>, key: &str, why: &str, evict
 pub(in crate::machine) fn redrive(step: &mut Step<'_>, body: RedriveTask) -> Ruled<TaskChanged> {
     step.principal()?;
     let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
-    if !matches!(task.status, TaskStatus::Failed | TaskStatus::Cancelled | TaskStatus::Dead) {
+    if !matches!(
+        task.status,
+        TaskStatus::Failed | TaskStatus::Cancelled | TaskStatus::Dead
+    ) {
         return Err(wrong_state(&key, task.status, "failed, cancelled or dead"));
     }
     // An ended task has no claim any more, but keeps the name of its last holder.

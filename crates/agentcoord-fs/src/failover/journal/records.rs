@@ -14,10 +14,19 @@ const LONGEST: usize = 1 << 30;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Record {
     /// A request is about to be sent.
-    Intent { epoch: Epoch, client: Id, request: RequestNo, blobs: Vec<Blob> },
+    Intent {
+        epoch: Epoch,
+        client: Id,
+        request: RequestNo,
+        blobs: Vec<Blob>,
+    },
     /// Redis has returned an answer or events.
     #[serde(alias = "Told")]
-    Reply { epoch: Epoch, answered: Option<Answered>, events: Vec<Logged> },
+    Reply {
+        epoch: Epoch,
+        answered: Option<Answered>,
+        events: Vec<Logged>,
+    },
 }
 
 /// A request without an answer that no caller waits for: its process has ended, or its caller has given up.
@@ -57,11 +66,15 @@ pub(super) fn decode_all(bytes: &[u8]) -> (Vec<Record>, u64) {
     while let Some(head) = bytes.get(at..at + HEAD) {
         let number = |from: usize| head[from..from + 4].try_into().map(u32::from_le_bytes).unwrap_or(0);
         let (length, sum) = (number(0) as usize, number(4));
-        let Some(body) = bytes.get(at + HEAD..at + HEAD + length.min(LONGEST)) else { break };
+        let Some(body) = bytes.get(at + HEAD..at + HEAD + length.min(LONGEST)) else {
+            break;
+        };
         if crc32fast::hash(body) != sum {
             break;
         }
-        let Ok(record) = agentcoord_core::op::decode(body, "journal") else { break };
+        let Ok(record) = agentcoord_core::op::decode(body, "journal") else {
+            break;
+        };
         records.push(record);
         at += HEAD + length;
     }
@@ -74,8 +87,15 @@ mod tests {
 
     #[test]
     fn unfinished_and_damaged_records_end_the_journal() {
-        let record = |n| Record::Reply { epoch: Epoch(n), answered: None, events: Vec::new() };
-        let (one, two) = (record(1).encode().expect("encodes"), record(2).encode().expect("encodes"));
+        let record = |n| Record::Reply {
+            epoch: Epoch(n),
+            answered: None,
+            events: Vec::new(),
+        };
+        let (one, two) = (
+            record(1).encode().expect("encodes"),
+            record(2).encode().expect("encodes"),
+        );
         let both = [one.clone(), two.clone()].concat();
         assert_eq!(decode_all(&both), (vec![record(1), record(2)], both.len() as u64));
         assert_eq!(decode_all(&both[..both.len() - 1]), (vec![record(1)], one.len() as u64));

@@ -57,17 +57,27 @@ impl Slot {
     /// Locks the slots of processes that have ended, and returns them.
     pub(super) fn ended(files: &Files, own: usize) -> Vec<Self> {
         let taken = numbers(files).into_iter().filter(|number| *number != own);
-        taken.filter_map(|number| Self::take(files, number).ok().flatten()).collect()
+        taken
+            .filter_map(|number| Self::take(files, number).ok().flatten())
+            .collect()
     }
 
     fn take(files: &Files, number: usize) -> Result<Option<Self>> {
         let paths = files.journal(number);
-        let Some(first) = file_lock::lock_if_free(&paths[0])? else { return Ok(None) };
+        let Some(first) = file_lock::lock_if_free(&paths[0])? else {
+            return Ok(None);
+        };
         let second = open::file(&paths[1])?;
         let [one, two] = paths;
         let ((one, some), (two, others)) = (Half::load(first, one)?, Half::load(second, two)?);
         let active = usize::from(two.end > 0 && two.end < one.end);
-        let mut slot = Self { number, halves: [one, two], active, appended: 0, in_doubt: HashSet::new() };
+        let mut slot = Self {
+            number,
+            halves: [one, two],
+            active,
+            appended: 0,
+            in_doubt: HashSet::new(),
+        };
         // An answer can be in the other file than its request.
         for answered in some.iter().chain(&others) {
             slot.answered(answered);
@@ -97,10 +107,16 @@ impl Slot {
 
     pub(super) fn in_doubt(&self, epoch: Epoch) -> Vec<InDoubtRequest> {
         let of_epoch = self.halves.iter().filter(|half| half.epoch == epoch);
-        let open: HashSet<_> = of_epoch.flat_map(|half| &half.open).filter(|r| self.in_doubt.contains(r)).collect();
+        let open: HashSet<_> = of_epoch
+            .flat_map(|half| &half.open)
+            .filter(|r| self.in_doubt.contains(r))
+            .collect();
         let mut in_doubt: Vec<InDoubtRequest> = open
             .into_iter()
-            .map(|(client, request)| InDoubtRequest { client: client.clone(), request: *request })
+            .map(|(client, request)| InDoubtRequest {
+                client: client.clone(),
+                request: *request,
+            })
             .collect();
         in_doubt.sort_by_key(|request| request.request);
         in_doubt
@@ -116,8 +132,19 @@ impl Slot {
     /// Records that requests in doubt are settled, and that the log went as far as `csn` then.
     pub(super) fn settle(&mut self, epoch: Epoch, in_doubt: &[InDoubtRequest], csn: Csn) -> Result<()> {
         in_doubt.iter().try_for_each(|request| {
-            let answered = Answered { client: request.client.clone(), request: request.request, last: csn };
-            self.append(&Record::Reply { epoch, answered: Some(answered), events: Vec::new() }, || None)
+            let answered = Answered {
+                client: request.client.clone(),
+                request: request.request,
+                last: csn,
+            };
+            self.append(
+                &Record::Reply {
+                    epoch,
+                    answered: Some(answered),
+                    events: Vec::new(),
+                },
+                || None,
+            )
         })
     }
 
@@ -127,7 +154,8 @@ impl Slot {
             half.empty();
         }
         let halves = &self.halves;
-        self.in_doubt.retain(|request| halves.iter().any(|half| half.open.contains(request)));
+        self.in_doubt
+            .retain(|request| halves.iter().any(|half| half.open.contains(request)));
     }
 
     /// Empties a file when the replica has all its events.
@@ -147,7 +175,11 @@ impl Slot {
         let half = &mut self.halves[self.active];
         half.append(record).map_err(Fault::io("write", &half.path))?;
         self.appended += 1;
-        if let Record::Reply { answered: Some(answered), .. } = record {
+        if let Record::Reply {
+            answered: Some(answered),
+            ..
+        } = record
+        {
             self.answered(answered);
         }
         Ok(())
@@ -170,7 +202,14 @@ impl Half {
     /// Loads a file, and returns the answers in it.
     fn load(file: File, path: PathBuf) -> Result<(Self, Vec<Answered>)> {
         let (records, end) = read(&file).map_err(Fault::io("read", &path))?;
-        let mut half = Self { file, path, end, epoch: Epoch(0), covers: Csn(0), open: HashSet::new() };
+        let mut half = Self {
+            file,
+            path,
+            end,
+            epoch: Epoch(0),
+            covers: Csn(0),
+            open: HashSet::new(),
+        };
         for record in &records {
             half.count(record);
         }
@@ -242,7 +281,11 @@ pub(super) fn size(files: &Files) -> (u64, usize) {
     let (mut bytes, mut living) = (0, 0);
     for number in numbers(files) {
         let paths = files.journal(number);
-        bytes += paths.iter().filter_map(|path| path.metadata().ok()).map(|meta| meta.len()).sum::<u64>();
+        bytes += paths
+            .iter()
+            .filter_map(|path| path.metadata().ok())
+            .map(|meta| meta.len())
+            .sum::<u64>();
         living += usize::from(file_lock::is_locked(&paths[0]) == Some(true));
     }
     (bytes, living)

@@ -32,15 +32,29 @@ fn journal(namespace: &Namespace, epoch: Epoch) -> Journal {
 fn events_of_other_journals_do_not_count_after_a_take_over_has_begun() {
     let (_dir, namespace) = stage();
     let (one, two) = (journal(&namespace, EPOCH), journal(&namespace, EPOCH));
-    publish(&namespace, &ModeRow { phase: Phase::Preparing, ..ModeRow::serving(Epoch(8), ModeEngine::Files) });
+    publish(
+        &namespace,
+        &ModeRow {
+            phase: Phase::Preparing,
+            ..ModeRow::serving(Epoch(8), ModeEngine::Files)
+        },
+    );
     // The failover may have read this journal already, and the event is not acknowledged.
     one.note(EPOCH, None, with_log(0, 1)).expect("written");
     assert_eq!(two.known(EPOCH), Csn(0));
 }
 
 fn with_log(after: u64, to: u64) -> WithLog<()> {
-    let logged = |csn| Logged { csn: Csn(csn), event: vec![1; 10], state: vec![2; 10] };
-    WithLog { answer: (), after: Csn(after), events: (after + 1..=to).map(logged).collect() }
+    let logged = |csn| Logged {
+        csn: Csn(csn),
+        event: vec![1; 10],
+        state: vec![2; 10],
+    };
+    WithLog {
+        answer: (),
+        after: Csn(after),
+        events: (after + 1..=to).map(logged).collect(),
+    }
 }
 
 fn numbers(found: &Found) -> Vec<u64> {
@@ -57,14 +71,20 @@ fn journaled_events_are_found_by_other_processes_and_known_to_them() {
     assert_eq!(two.known(EPOCH), Csn(6));
     assert_eq!(two.note(EPOCH, None, with_log(6, 7)).expect("written"), Noted::Kept);
     assert_eq!(numbers(&read_all(&namespace, EPOCH).expect("readable")), [5, 6, 7]);
-    assert!(read_all(&namespace, Epoch(8)).expect("readable").events.is_empty(), "records belong to their epoch");
+    assert!(
+        read_all(&namespace, Epoch(8)).expect("readable").events.is_empty(),
+        "records belong to their epoch"
+    );
 }
 
 #[test]
 fn early_events_are_journaled_after_the_missing_ones() {
     let (_dir, namespace) = stage();
     let journal = journal(&namespace, EPOCH);
-    assert_eq!(journal.note(EPOCH, None, with_log(2, 3)).expect("kept back"), Noted::Early(Csn(1)));
+    assert_eq!(
+        journal.note(EPOCH, None, with_log(2, 3)).expect("kept back"),
+        Noted::Early(Csn(1))
+    );
     assert!(read_all(&namespace, EPOCH).expect("readable").events.is_empty());
     assert_eq!(journal.note(EPOCH, None, with_log(0, 2)).expect("written"), Noted::Kept);
     assert_eq!(journal.known(EPOCH), Csn(3));
@@ -75,7 +95,10 @@ fn early_events_are_journaled_after_the_missing_ones() {
 fn events_of_an_epoch_that_is_over_are_not_written() {
     let (_dir, namespace) = stage();
     let journal = journal(&namespace, Epoch(9));
-    assert_eq!(journal.note(EPOCH, None, with_log(0, 1)).expect("no error"), Noted::Over);
+    assert_eq!(
+        journal.note(EPOCH, None, with_log(0, 1)).expect("no error"),
+        Noted::Over
+    );
     assert!(read_all(&namespace, EPOCH).expect("readable").events.is_empty());
 }
 
@@ -83,20 +106,31 @@ fn events_of_an_epoch_that_is_over_are_not_written() {
 fn requests_and_texts_of_an_ended_process_are_found() {
     let (_dir, namespace) = stage();
     let (client, own, dead) = (Id::random(), journal(&namespace, EPOCH), journal(&namespace, EPOCH));
-    let blob = Blob { name: "task/x/payload".into(), bytes: vec![7; 3] };
+    let blob = Blob {
+        name: "task/x/payload".into(),
+        bytes: vec![7; 3],
+    };
     for number in 1..=3 {
-        dead.intend(EPOCH, &client, RequestNo(number), std::slice::from_ref(&blob)).expect("written");
+        dead.intend(EPOCH, &client, RequestNo(number), std::slice::from_ref(&blob))
+            .expect("written");
     }
-    dead.note(EPOCH, Some((&client, RequestNo(2))), with_log(0, 1)).expect("written");
+    dead.note(EPOCH, Some((&client, RequestNo(2))), with_log(0, 1))
+        .expect("written");
     assert!(own.orphaned(EPOCH).is_empty(), "its process lives");
     drop(dead);
     let mut orphaned = own.orphaned(EPOCH).pop().expect("a slot without a process");
     let requests = orphaned.requests();
     assert_eq!(requests.iter().map(|o| o.request.0).collect::<Vec<_>>(), [1, 3]);
-    assert_eq!(read_all(&namespace, EPOCH).expect("readable").blobs["task/x/payload"], [7; 3]);
+    assert_eq!(
+        read_all(&namespace, EPOCH).expect("readable").blobs["task/x/payload"],
+        [7; 3]
+    );
     orphaned.settled(&requests, Csn(2)).expect("written");
     orphaned.tidy(Csn(1));
-    assert!(!read_all(&namespace, EPOCH).expect("readable").events.is_empty(), "the replica lacks something");
+    assert!(
+        !read_all(&namespace, EPOCH).expect("readable").events.is_empty(),
+        "the replica lacks something"
+    );
     let orphaned = own.orphaned(EPOCH).pop().expect("still there");
     assert_eq!(orphaned.requests(), [], "they are not settled twice");
     orphaned.tidy(Csn(2));
@@ -107,11 +141,18 @@ fn requests_and_texts_of_an_ended_process_are_found() {
 fn texts_stay_until_the_replica_has_their_event() {
     let (_dir, namespace) = stage();
     let (one, two) = (journal(&namespace, EPOCH), journal(&namespace, EPOCH));
-    let (client, blob) = (Id::random(), Blob { name: "task/x/payload".into(), bytes: vec![7; 3] });
+    let (client, blob) = (
+        Id::random(),
+        Blob {
+            name: "task/x/payload".into(),
+            bytes: vec![7; 3],
+        },
+    );
     one.intend(EPOCH, &client, RequestNo(1), &[blob]).expect("written");
     two.note(EPOCH, None, with_log(0, 1)).expect("written");
     assert_eq!(one.known(EPOCH), Csn(1));
-    one.note(EPOCH, Some((&client, RequestNo(1))), with_log(0, 1)).expect("written");
+    one.note(EPOCH, Some((&client, RequestNo(1))), with_log(0, 1))
+        .expect("written");
     let texts = || read_all(&namespace, EPOCH).expect("readable").blobs.len();
     one.begin(EPOCH, Csn(0));
     assert_eq!(texts(), 1);
@@ -140,7 +181,10 @@ fn a_request_that_is_given_up_keeps_its_file_until_it_is_settled() {
     journal.settled(&in_doubt, Csn(10)).expect("written");
     assert_eq!(journal.in_doubt(), []);
     journal.begin(EPOCH, Csn(9));
-    assert!(size(&namespace).0 > 0, "it may have happened in an event that the replica lacks");
+    assert!(
+        size(&namespace).0 > 0,
+        "it may have happened in an event that the replica lacks"
+    );
     journal.begin(EPOCH, Csn(10));
     assert_eq!(size(&namespace).0, 0);
 }
@@ -150,7 +194,10 @@ fn a_request_of_an_epoch_that_is_over_is_not_written() {
     let (_dir, namespace) = stage();
     let journal = journal(&namespace, Epoch(9));
     let refused = journal.intend(EPOCH, &Id::random(), RequestNo(1), &[]);
-    assert!(matches!(refused, Err(Error::Fenced { epoch: EPOCH, .. })), "{refused:?}");
+    assert!(
+        matches!(refused, Err(Error::Fenced { epoch: EPOCH, .. })),
+        "{refused:?}"
+    );
     assert_eq!(size(&namespace).0, 0);
 }
 
@@ -161,7 +208,10 @@ fn known_events_are_not_written_again() {
     journal.begin(EPOCH, Csn(0));
     journal.note(EPOCH, None, with_log(0, 2)).expect("written");
     let bytes = size(&namespace).0;
-    assert_eq!(journal.note(EPOCH, None, with_log(1, 2)).expect("no error"), Noted::Kept);
+    assert_eq!(
+        journal.note(EPOCH, None, with_log(1, 2)).expect("no error"),
+        Noted::Kept
+    );
     assert_eq!(size(&namespace).0, bytes);
 }
 

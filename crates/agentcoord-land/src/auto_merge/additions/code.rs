@@ -8,9 +8,14 @@ use super::names::{name_definition, name_import, name_routes};
 use super::order::{self, ListStyle, Usual};
 use super::scan::{Scan, skip_attributes};
 
-const STYLE: ListStyle = ListStyle { is_item: looks_like_import, is_positional: false, is_prose: false };
-const IMPORT_PREFIXES: [&str; 9] =
-    ["import ", "from ", "use ", "using ", "mod ", "pub ", "#include", "require", "export "];
+const STYLE: ListStyle = ListStyle {
+    is_item: looks_like_import,
+    is_positional: false,
+    is_prose: false,
+};
+const IMPORT_PREFIXES: [&str; 9] = [
+    "import ", "from ", "use ", "using ", "mod ", "pub ", "#include", "require", "export ",
+];
 /// An unindented line that starts with one of these tokens still belongs to the statement above.
 const CONTINUATIONS: &str = "{ . ? : = => | & + where else elif elsif except finally catch rescue ensure end END";
 /// Comments that apply to the next statement, whatever kind it is.
@@ -29,7 +34,14 @@ pub(super) fn join<'a>(
     scans: &[Scan<'a>; 2],
     usual: Usual<'_>,
 ) -> Option<Vec<&'a str>> {
-    order::join([split(language, sides[0], &scans[0])?, split(language, sides[1], &scans[1])?], STYLE, usual)
+    order::join(
+        [
+            split(language, sides[0], &scans[0])?,
+            split(language, sides[1], &scans[1])?,
+        ],
+        STYLE,
+        usual,
+    )
 }
 
 fn split<'s, 'a>(language: Language, side: Side<'s, 'a>, scan: &Scan<'a>) -> Option<Addition<'s, 'a>> {
@@ -52,7 +64,9 @@ fn split<'s, 'a>(language: Language, side: Side<'s, 'a>, scan: &Scan<'a>) -> Opt
                 taken.insert((*variable).to_owned());
             }
         } else if let Some(names) = import {
-            let head = (start..end).find(|at| looks_like_import(side.lines[*at])).filter(|_| start >= side.start);
+            let head = (start..end)
+                .find(|at| looks_like_import(side.lines[*at]))
+                .filter(|_| start >= side.start);
             addition.push_item(head.unwrap_or(start), end, names)?;
         } else if language == Language::Make && !follows_definition {
             // The first target is the default goal.
@@ -71,7 +85,9 @@ fn split<'s, 'a>(language: Language, side: Side<'s, 'a>, scan: &Scan<'a>) -> Opt
 /// Returns whether an existing comment describes whatever comes first in the hunk.
 fn takes_comment_above(addition: &Addition<'_, '_>, scan: &Scan<'_>) -> bool {
     let Side { lines, start, .. } = addition.side;
-    let Some(above) = (0..start).rfind(|at| !is_blank(lines[*at])) else { return false };
+    let Some(above) = (0..start).rfind(|at| !is_blank(lines[*at])) else {
+        return false;
+    };
     let comment = lines[above];
     let is_comment =
         scan.tokens_in(above, start).is_empty() && (scan.lines[above].is_top_level() || comment.contains("*/"));
@@ -101,7 +117,11 @@ fn list_statements<'t, 'a>(language: Language, lines: &[&str], scan: &'t Scan<'a
         let may_start = is_outermost && !CONTINUATIONS.split(' ').any(|word| tokens.first() == Some(&word));
         match statements.last_mut() {
             Some(last) if !may_start || !is_finished(language, scan.tokens_in(last.start, at)) => last.end = at + 1,
-            _ => statements.push(Statement { start: at, end: at + 1, tokens }),
+            _ => statements.push(Statement {
+                start: at,
+                end: at + 1,
+                tokens,
+            }),
         }
     }
 
@@ -119,9 +139,10 @@ fn is_finished(language: Language, tokens: &[&str]) -> bool {
         // Preprocessor lines, Rust's `#![...]` and `<?php` have no terminator.
         (C | CSharp | Rust | Php, ["#" | "<", ..]) => true,
         (C | CSharp | Java | Php | Rust | Sql, [.., last]) => matches!(*last, ";" | "}"),
-        (Go | JavaScript | Kotlin, [.., last]) => {
-            !matches!(*last, "=" | "=>" | "," | "." | "?" | ":" | "+" | "|" | "&" | "export" | "default")
-        }
+        (Go | JavaScript | Kotlin, [.., last]) => !matches!(
+            *last,
+            "=" | "=>" | "," | "." | "?" | ":" | "+" | "|" | "&" | "export" | "default"
+        ),
         _ => true,
     }
 }

@@ -27,7 +27,9 @@ pub(super) fn join<'a>(
     usual: Usual<'_>,
 ) -> Option<Vec<&'a str>> {
     let opener = scans[0].lines[sides[0].start].opener?;
-    let header = scans[0].tokens[..opener].rsplit(|token| matches!(*token, ";" | "{" | "}" | "=")).next()?;
+    let header = scans[0].tokens[..opener]
+        .rsplit(|token| matches!(*token, ";" | "{" | "}" | "="))
+        .next()?;
     let container = match (language, &scans[0].tokens[..=opener]) {
         (Language::Shell, _) => return None,
         (Language::Go, [.., "import", "("]) => Container::GoImports,
@@ -81,7 +83,9 @@ fn split<'s, 'a>(
         if tokens.is_empty() {
             head = end;
         } else if is_between_elements(end) {
-            let names = name_elements(language, container, tokens).into_iter().collect::<Option<Vec<_>>>()?;
+            let names = name_elements(language, container, tokens)
+                .into_iter()
+                .collect::<Option<Vec<_>>>()?;
             addition.push_item(head, end, names.concat())?;
             head = end;
         }
@@ -119,7 +123,11 @@ fn name_elements(language: Language, container: Container, tokens: &[&str]) -> V
             ">" => open_generics = open_generics.saturating_sub(1),
             "," if open_generics == 0 || at == tokens.len() => {
                 if start < at {
-                    names.push(name_element(language, container, skip_attributes(language, &tokens[start..at])));
+                    names.push(name_element(
+                        language,
+                        container,
+                        skip_attributes(language, &tokens[start..at]),
+                    ));
                 }
                 start = at + 1;
             }
@@ -156,7 +164,11 @@ fn name_element(language: Language, container: Container, tokens: &[&str]) -> Op
         }
         Some((at @ 1.., token)) if container == Container::Map || !matches!(token, "(" | "{") => {
             let is_computed = tokens[at - 1] == "]";
-            vec![if is_computed { tokens[..at].concat() } else { unquote(tokens[at - 1]).to_owned() }]
+            vec![if is_computed {
+                tokens[..at].concat()
+            } else {
+                unquote(tokens[at - 1]).to_owned()
+            }]
         }
         _ => vec![name_value(tokens)],
     };
@@ -166,9 +178,17 @@ fn name_element(language: Language, container: Container, tokens: &[&str]) -> Op
 /// A value is known by its first string, as in `route("/login", login)`, or else by its whole text.
 fn name_value(tokens: &[&str]) -> String {
     let is_key = |at: usize| tokens.get(at + 1) == Some(&":");
-    let Some(at) = (0..tokens.len()).find(|at| is_string(tokens[*at]) && !is_key(*at)) else { return tokens.concat() };
+    let Some(at) = (0..tokens.len()).find(|at| is_string(tokens[*at]) && !is_key(*at)) else {
+        return tokens.concat();
+    };
 
     let text = unquote(tokens[at]);
-    let is_requirement = ["==", ">=", "<=", "~=", "!="].iter().any(|operator| text.contains(operator));
-    if is_requirement { parse_package_name(text) } else { text.to_owned() }
+    let is_requirement = ["==", ">=", "<=", "~=", "!="]
+        .iter()
+        .any(|operator| text.contains(operator));
+    if is_requirement {
+        parse_package_name(text)
+    } else {
+        text.to_owned()
+    }
 }

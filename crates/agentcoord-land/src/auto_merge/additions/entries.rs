@@ -24,7 +24,9 @@ impl<'s, 'a> Side<'s, 'a> {
 
     /// Returns the non-blank added lines with their indexes.
     pub(super) fn added_lines(self) -> impl Iterator<Item = (usize, &'a str)> {
-        (self.start..self.end).map(move |at| (at, self.lines[at])).filter(|(_, line)| !is_blank(line))
+        (self.start..self.end)
+            .map(move |at| (at, self.lines[at]))
+            .filter(|(_, line)| !is_blank(line))
     }
 
     /// Returns the index of the first non-blank line below the addition.
@@ -62,7 +64,12 @@ pub(super) struct Addition<'s, 'a> {
 
 impl<'s, 'a> Addition<'s, 'a> {
     pub(super) fn new(side: Side<'s, 'a>) -> Self {
-        Self { side, items: Vec::new(), blocks: Vec::new(), cursor: side.start }
+        Self {
+            side,
+            items: Vec::new(),
+            blocks: Vec::new(),
+            cursor: side.start,
+        }
     }
 
     /// Makes an item of all remaining lines above `end`. Fails below a block, where it would belong to that block.
@@ -88,12 +95,20 @@ impl<'s, 'a> Addition<'s, 'a> {
         let start = (self.cursor..end).find(|at| !is_blank(self.side.lines[*at]))?;
         let end = end - self.side.blanks_above(end).len();
         self.cursor = end;
-        Some(Entry { start, end, head, lines: self.side.lines[start..end].to_vec(), names })
+        Some(Entry {
+            start,
+            end,
+            head,
+            lines: self.side.lines[start..end].to_vec(),
+            names,
+        })
     }
 
     /// Fails if an added line belongs to no entry, or if the rest of the file already has one of the names.
     pub(super) fn finish(self, taken: &HashSet<String>) -> Option<Self> {
-        let is_complete = self.side.lines[self.cursor..self.side.end].iter().all(|line| is_blank(line));
+        let is_complete = self.side.lines[self.cursor..self.side.end]
+            .iter()
+            .all(|line| is_blank(line));
         (self.cursor > self.side.start && is_complete && !self.clashes_with(taken)).then_some(self)
     }
 
@@ -139,6 +154,8 @@ pub(super) fn normalize(text: &str) -> String {
 
 /// Returns the package that a Python requirement such as `Foo_Bar[extra]>=2` names.
 pub(super) fn parse_package_name(requirement: &str) -> String {
-    let name = requirement.chars().take_while(|letter| letter.is_alphanumeric() || "-_.".contains(*letter));
+    let name = requirement
+        .chars()
+        .take_while(|letter| letter.is_alphanumeric() || "-_.".contains(*letter));
     name.collect::<String>().to_lowercase().replace(['_', '.'], "-")
 }

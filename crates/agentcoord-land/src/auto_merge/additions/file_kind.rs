@@ -4,14 +4,41 @@ use super::language::Language;
 use super::outline::Markup;
 
 /// Parts of the names of files that a program writes. The program has to run again instead.
-const GENERATED: [&str; 10] =
-    [".lock.", "-lock.", "shrinkwrap.", ".generated.", "_generated.", ".gen.", ".min.", ".pb.", "_pb2.", ".designer."];
+const GENERATED: [&str; 10] = [
+    ".lock.",
+    "-lock.",
+    "shrinkwrap.",
+    ".generated.",
+    "_generated.",
+    ".gen.",
+    ".min.",
+    ".pb.",
+    "_pb2.",
+    ".designer.",
+];
 /// Text files that usually have no extension.
-const PROSE_NAMES: [&str; 10] =
-    ["readme", "news", "changelog", "changes", "history", "todo", "notes", "thanks", "credits", "contributing"];
+const PROSE_NAMES: [&str; 10] = [
+    "readme",
+    "news",
+    "changelog",
+    "changes",
+    "history",
+    "todo",
+    "notes",
+    "thanks",
+    "credits",
+    "contributing",
+];
 /// Files that end in `.txt`, but that a program reads.
-const NOT_PROSE: [&str; 7] =
-    ["cmakelists", "cmakecache", "robots", "conanfile", "meson_options", "runtime", "compile_flags"];
+const NOT_PROSE: [&str; 7] = [
+    "cmakelists",
+    "cmakecache",
+    "robots",
+    "conanfile",
+    "meson_options",
+    "runtime",
+    "compile_flags",
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FileKind {

@@ -17,7 +17,10 @@ pub(super) struct Hunk<'a> {
 /// Returns `None` if a conflict replaces existing lines, or if its markers are incomplete.
 pub(super) fn parse_additions(diff3: &str, marker_size: usize) -> Option<Conflicts<'_>> {
     let mut lines = diff3.split_inclusive('\n');
-    let mut conflicts = Conflicts { common: Vec::new(), hunks: Vec::new() };
+    let mut conflicts = Conflicts {
+        common: Vec::new(),
+        hunks: Vec::new(),
+    };
 
     while let Some(line) = lines.next() {
         if !is_marker(line, '<', marker_size) {
@@ -31,7 +34,10 @@ pub(super) fn parse_additions(diff3: &str, marker_size: usize) -> Option<Conflic
         if !base.is_empty() {
             return None;
         }
-        conflicts.hunks.push(Hunk { position: conflicts.common.len(), sides: [main, branch] });
+        conflicts.hunks.push(Hunk {
+            position: conflicts.common.len(),
+            sides: [main, branch],
+        });
     }
     Some(conflicts)
 }

@@ -30,15 +30,30 @@ pub(super) struct Quote {
 
 impl Quote {
     const fn short(mark: &'static str) -> Self {
-        Self { open: mark, close: mark, has_escapes: true, spans_lines: false }
+        Self {
+            open: mark,
+            close: mark,
+            has_escapes: true,
+            spans_lines: false,
+        }
     }
 
     const fn long(mark: &'static str) -> Self {
-        Self { open: mark, close: mark, has_escapes: true, spans_lines: true }
+        Self {
+            open: mark,
+            close: mark,
+            has_escapes: true,
+            spans_lines: true,
+        }
     }
 
     const fn raw(open: &'static str, close: &'static str) -> Self {
-        Self { open, close, has_escapes: false, spans_lines: true }
+        Self {
+            open,
+            close,
+            has_escapes: false,
+            spans_lines: true,
+        }
     }
 }
 
@@ -46,8 +61,12 @@ const DOUBLE: Quote = Quote::short("\"");
 const SINGLE: Quote = Quote::short("'");
 const LONG_DOUBLE: Quote = Quote::long("\"");
 const TRIPLE: Quote = Quote::long("\"\"\"");
-const RUST_STRINGS: [Quote; 4] =
-    [Quote::raw("r##\"", "\"##"), Quote::raw("r#\"", "\"#"), Quote::raw("r\"", "\""), LONG_DOUBLE];
+const RUST_STRINGS: [Quote; 4] = [
+    Quote::raw("r##\"", "\"##"),
+    Quote::raw("r#\"", "\"#"),
+    Quote::raw("r\"", "\""),
+    LONG_DOUBLE,
+];
 
 impl Language {
     pub(super) fn from_extension(extension: &str) -> Option<Self> {
@@ -136,12 +155,16 @@ impl Language {
                 "class interface enum record struct trait object typealias fun function val",
             ),
             Self::Go => ("", "func type const var"),
-            Self::JavaScript => ("export default declare abstract async", "function class interface type enum const"),
+            Self::JavaScript => (
+                "export default declare abstract async",
+                "function class interface type enum const",
+            ),
             Self::Python => ("async", "def class"),
             Self::Ruby => ("", "def class module"),
-            Self::Rust => {
-                ("pub async unsafe extern mut", "fn struct enum union trait type const static mod macro_rules")
-            }
+            Self::Rust => (
+                "pub async unsafe extern mut",
+                "fn struct enum union trait type const static mod macro_rules",
+            ),
             Self::C | Self::Json | Self::Make | Self::Shell | Self::Sql | Self::Toml => ("", ""),
         }
     }

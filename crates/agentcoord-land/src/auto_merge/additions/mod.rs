@@ -79,7 +79,10 @@ pub(crate) fn keep_both(
     }
     merged.extend(&common[copied..]);
 
-    Some(Joined { text: merged.concat(), added })
+    Some(Joined {
+        text: merged.concat(),
+        added,
+    })
 }
 
 /// Returns how many lines the hunk had to move up (at most `room`), and the lines to insert there.
@@ -95,7 +98,11 @@ fn resolve_hunk<'a>(
     usual: Usual<'_>,
 ) -> Option<(usize, Vec<&'a str>)> {
     let files = hunk.sides.each_ref().map(|added| [before, added, after].concat());
-    let mut sides = files.each_ref().map(|lines| Side { lines, start: before.len(), end: lines.len() - after.len() });
+    let mut sides = files.each_ref().map(|lines| Side {
+        lines,
+        start: before.len(),
+        end: lines.len() - after.len(),
+    });
 
     for rotation in 0..=room.min(MAX_ROTATION) {
         if let Some(lines) = join_sides(kind, sides, usual) {
@@ -116,7 +123,10 @@ fn join_sides<'a>(kind: FileKind, sides: [Side<'_, 'a>; 2], usual: Usual<'_>) ->
         FileKind::Requirements => line_lists::join_requirements(sides, usual),
         FileKind::Yaml => yaml::join(sides, usual),
         FileKind::Code(language) => {
-            let scans = [scan::scan_file(language, sides[0].lines)?, scan::scan_file(language, sides[1].lines)?];
+            let scans = [
+                scan::scan_file(language, sides[0].lines)?,
+                scan::scan_file(language, sides[1].lines)?,
+            ];
             if scans[0].lines[sides[0].start].opener.is_some() {
                 elements::join(language, sides, &scans, usual)
             } else if language == Language::Toml {

@@ -34,9 +34,10 @@ pub(super) fn name_import(language: Language, tokens: &[&str]) -> Option<Vec<Str
         (JavaScript, ["import", module]) | (JavaScript, ["export", .., "*", "from", module]) => {
             vec![unquote(module).into()]
         }
-        (JavaScript, ["export", rest @ .., "from", _]) => {
-            list_bound_names(rest).iter().map(|name| format!("export {name}")).collect()
-        }
+        (JavaScript, ["export", rest @ .., "from", _]) => list_bound_names(rest)
+            .iter()
+            .map(|name| format!("export {name}"))
+            .collect(),
         (JavaScript, ["const" | "let" | "var", rest @ .., "=", "require", "(", _, ")"]) => list_bound_names(rest),
         (CSharp, ["using", alias, "=", ..]) => vec![(*alias).to_owned()],
         (CSharp, ["using", ..] | ["global", "using", ..]) if !tokens.contains(&"=") => vec![tokens.concat()],
@@ -79,9 +80,15 @@ fn name_python_module(tokens: &[&str]) -> Vec<String> {
 
 /// Returns the name that a line such as `"net/http"` or `log "example.com/log"` binds.
 pub(super) fn name_go_import(tokens: &[&str]) -> Option<String> {
-    let is_version = |part: &str| part.strip_prefix('v').is_some_and(|number| number.parse::<u32>().is_ok());
+    let is_version = |part: &str| {
+        part.strip_prefix('v')
+            .is_some_and(|number| number.parse::<u32>().is_ok())
+    };
     match tokens {
-        [path] if is_string(path) => unquote(path).rsplit('/').find(|part| !is_version(part)).map(str::to_owned),
+        [path] if is_string(path) => unquote(path)
+            .rsplit('/')
+            .find(|part| !is_version(part))
+            .map(str::to_owned),
         ["_", path] => Some((*path).to_owned()),
         [alias, path] if is_word(alias) && is_string(path) => Some((*alias).to_owned()),
         _ => None,
@@ -116,11 +123,14 @@ pub(super) fn name_definition(language: Language, tokens: &[&str]) -> Option<Vec
 
 /// Returns a name for each decorator or attribute that starts with a path, such as `@app.get("/health")`.
 pub(super) fn name_routes(attributes: &[&str]) -> Vec<String> {
-    let routes = attributes.split(|token| matches!(*token, "@" | "#")).filter_map(|attribute| {
-        let open = attribute.iter().position(|token| *token == "(")?;
-        let path = unquote(attribute.get(open + 1)?);
-        path.starts_with('/').then(|| format!("{} {path}", attribute[..open].concat()))
-    });
+    let routes = attributes
+        .split(|token| matches!(*token, "@" | "#"))
+        .filter_map(|attribute| {
+            let open = attribute.iter().position(|token| *token == "(")?;
+            let path = unquote(attribute.get(open + 1)?);
+            path.starts_with('/')
+                .then(|| format!("{} {path}", attribute[..open].concat()))
+        });
     routes.collect()
 }
 
@@ -160,7 +170,9 @@ fn name_by_keyword(language: Language, tokens: &[&str]) -> Option<Vec<String>> {
 
 /// Returns the right-hand side of an assignment.
 fn read_value<'t, 'a>(tokens: &'t [&'a str]) -> Option<&'t [&'a str]> {
-    outer_tokens(tokens).find(|(_, token)| *token == "=").map(|(equals, _)| &tokens[equals + 1..])
+    outer_tokens(tokens)
+        .find(|(_, token)| *token == "=")
+        .map(|(equals, _)| &tokens[equals + 1..])
 }
 
 /// Returns whether a value consists only of strings, numbers and punctuation, so it can't depend on other code.
@@ -180,7 +192,10 @@ fn is_constant(value: &[&str]) -> bool {
 /// Reads a name such as `a`, `a.b` or `a::b`.
 fn read_path(tokens: &[&str]) -> Option<String> {
     let mut path = unquote(tokens.first().filter(|first| is_word(first) || is_string(first))?).to_owned();
-    for pair in tokens[1..].chunks_exact(2).take_while(|pair| matches!(pair[0], "." | "::")) {
+    for pair in tokens[1..]
+        .chunks_exact(2)
+        .take_while(|pair| matches!(pair[0], "." | "::"))
+    {
         path.push('.');
         path.push_str(unquote(pair[1]));
     }
@@ -194,7 +209,9 @@ fn name_rust_impl(tokens: &[&str]) -> Option<Vec<String>> {
     if header.contains(&"for") {
         return Some(vec![title]);
     }
-    let members = body.windows(2).filter(|pair| matches!(pair[0], "fn" | "const") && pair[1] != "fn");
+    let members = body
+        .windows(2)
+        .filter(|pair| matches!(pair[0], "fn" | "const") && pair[1] != "fn");
     Some(members.map(|pair| format!("{title}::{}", pair[1])).collect())
 }
 
@@ -215,7 +232,11 @@ fn name_c_definition(tokens: &[&str]) -> Option<String> {
         // A macro such as `TEST(Suite, Name) { ... }`.
         [_, "("] if has_body => Some(tokens[..tokens.len() - skip_brackets(&tokens[open..]).len()].concat()),
         // A prototype doesn't clash with its function.
-        [_, .., name, "("] if is_word(name) => Some(if has_body { (*name).to_owned() } else { format!("{name};") }),
+        [_, .., name, "("] if is_word(name) => Some(if has_body {
+            (*name).to_owned()
+        } else {
+            format!("{name};")
+        }),
         _ => None,
     }
 }
@@ -223,9 +244,14 @@ fn name_c_definition(tokens: &[&str]) -> Option<String> {
 fn name_sql_object(tokens: &[&str]) -> Option<String> {
     let lowercase: Vec<_> = tokens.iter().map(|token| token.to_lowercase()).collect();
     let words: Vec<_> = lowercase.iter().map(String::as_str).collect();
-    let ["create", rest @ .., ";"] = words.as_slice() else { return None };
+    let ["create", rest @ .., ";"] = words.as_slice() else {
+        return None;
+    };
 
-    let object = rest.iter().take(4).position(|word| SQL_OBJECTS.split(' ').any(|object| object == *word))?;
+    let object = rest
+        .iter()
+        .take(4)
+        .position(|word| SQL_OBJECTS.split(' ').any(|object| object == *word))?;
     let rest = &rest[object + 1..];
     let rest = rest.strip_prefix(&["concurrently"]).unwrap_or(rest);
     read_path(rest.strip_prefix(&["if", "not", "exists"]).unwrap_or(rest))

@@ -38,7 +38,11 @@ type Placed<'p, 's, 'a> = (&'p Addition<'s, 'a>, &'p Entry<'a>);
 /// Joins the additions of main and the branch, unless they share a name. All items go above all blocks.
 pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual: Usual<'_>) -> Option<Vec<&'a str>> {
     let [main, mut branch] = additions;
-    let is_identical = main.items.iter().map(|item| &item.lines).eq(branch.items.iter().map(|item| &item.lines));
+    let is_identical = main
+        .items
+        .iter()
+        .map(|item| &item.lines)
+        .eq(branch.items.iter().map(|item| &item.lines));
     if is_identical || !style.is_positional {
         remove_equal_items(&main, &mut branch);
     }
@@ -64,7 +68,11 @@ pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual
             } else if index >= item_count {
                 choose_block_gap(previous, (addition, entry), style)
             } else if style.is_prose {
-                if neighbours.is_spaced { make_blank_line(entry) } else { Vec::new() }
+                if neighbours.is_spaced {
+                    make_blank_line(entry)
+                } else {
+                    Vec::new()
+                }
             } else {
                 choose_item_gap(previous, (addition, entry))
             };
@@ -91,7 +99,9 @@ fn order_items<'p, 's, 'a>(
 ) -> Vec<Placed<'p, 's, 'a>> {
     let list_items = |placement| {
         let additions = arrange(main, branch, placement).into_iter();
-        additions.flat_map(|addition| addition.items.iter().map(move |item| (addition, item))).collect::<Vec<_>>()
+        additions
+            .flat_map(|addition| addition.items.iter().map(move |item| (addition, item)))
+            .collect::<Vec<_>>()
     };
     if main.items.is_empty() || branch.items.is_empty() {
         return list_items(Placement::End);
@@ -103,7 +113,11 @@ fn order_items<'p, 's, 'a>(
         i8::from(!addition.leading_blanks().is_empty()) - i8::from(has_gap_below)
     });
     if main_pull != branch_pull && !style.is_prose {
-        return list_items(if main_pull < branch_pull { Placement::End } else { Placement::Top });
+        return list_items(if main_pull < branch_pull {
+            Placement::End
+        } else {
+            Placement::Top
+        });
     }
 
     if neighbours.stay_sorted_with(main) && neighbours.stay_sorted_with(branch) {
@@ -132,7 +146,11 @@ fn is_next(previous: &Entry<'_>, entry: &Entry<'_>, side: Side<'_, '_>) -> bool 
 /// Keeps the blank lines that a block has on its own side, or that the other side left below its last entry.
 fn choose_block_gap<'a>(above: Placed<'_, '_, 'a>, below: Placed<'_, '_, 'a>, style: ListStyle) -> Vec<&'a str> {
     let gap = pick_longer(find_trailing_gap(above), below.0.side.blanks_above(below.1.start));
-    if gap.is_empty() && style.is_prose { make_blank_line(below.1) } else { gap }
+    if gap.is_empty() && style.is_prose {
+        make_blank_line(below.1)
+    } else {
+        gap
+    }
 }
 
 fn choose_item_gap<'a>(above: Placed<'_, '_, 'a>, below: Placed<'_, '_, 'a>) -> Vec<&'a str> {
@@ -148,19 +166,33 @@ fn choose_item_gap<'a>(above: Placed<'_, '_, 'a>, below: Placed<'_, '_, 'a>) -> 
 /// Returns the added blank lines below an entry, if it's the last one of its side.
 fn find_trailing_gap<'s, 'a>((addition, entry): Placed<'_, 's, 'a>) -> &'s [&'a str] {
     let blanks = addition.trailing_blanks();
-    if entry.end + blanks.len() == addition.side.end { blanks } else { &[] }
+    if entry.end + blanks.len() == addition.side.end {
+        blanks
+    } else {
+        &[]
+    }
 }
 
 fn pick_longer<'a>(one: &[&'a str], other: &[&'a str]) -> Vec<&'a str> {
-    if one.len() > other.len() { one.to_vec() } else { other.to_vec() }
+    if one.len() > other.len() {
+        one.to_vec()
+    } else {
+        other.to_vec()
+    }
 }
 
 fn make_blank_line(beside: &Entry<'_>) -> Vec<&'static str> {
-    vec![if beside.lines.iter().any(|line| line.ends_with("\r\n")) { "\r\n" } else { "\n" }]
+    vec![if beside.lines.iter().any(|line| line.ends_with("\r\n")) {
+        "\r\n"
+    } else {
+        "\n"
+    }]
 }
 
 fn make_sort_key(line: &str) -> String {
-    let letters = line.chars().filter(|letter| letter.is_alphanumeric() || "_/:. -".contains(*letter));
+    let letters = line
+        .chars()
+        .filter(|letter| letter.is_alphanumeric() || "_/:. -".contains(*letter));
     letters.collect::<String>().trim().to_lowercase()
 }
 
@@ -178,7 +210,10 @@ struct Neighbours {
 impl Neighbours {
     fn find(addition: &Addition<'_, '_>, style: ListStyle) -> Self {
         let Side { lines, start, end } = addition.side;
-        let indent = addition.items.first().map_or(0, |item| measure_indent(lines[item.head]));
+        let indent = addition
+            .items
+            .first()
+            .map_or(0, |item| measure_indent(lines[item.head]));
         let is_sibling =
             |at: &usize| !is_blank(lines[*at]) && measure_indent(lines[*at]) == indent && (style.is_item)(lines[*at]);
         let is_in_list = |at: &usize| {
@@ -192,7 +227,13 @@ impl Neighbours {
         let below: Vec<_> = (end..lines.len()).take(CONTEXT_LINES).take_while(is_in_list).collect();
 
         let own = addition.items.iter().map(|item| item.head);
-        let heads = above.iter().rev().copied().chain(own).chain(below.iter().copied()).filter(is_sibling);
+        let heads = above
+            .iter()
+            .rev()
+            .copied()
+            .chain(own)
+            .chain(below.iter().copied())
+            .filter(is_sibling);
         let gaps: Vec<_> = heads.skip(1).map(|at| is_blank(lines[at - 1])).collect();
         let is_at_top = !above.iter().any(is_sibling) && below.iter().any(is_sibling);
 
@@ -209,8 +250,15 @@ impl Neighbours {
     }
 
     fn stay_sorted_with(&self, addition: &Addition<'_, '_>) -> bool {
-        let added: Vec<_> = addition.items.iter().map(|item| make_sort_key(addition.side.lines[item.head])).collect();
-        let is_one_group = addition.items.iter().all(|item| addition.added_blanks_above(item.start).is_empty());
+        let added: Vec<_> = addition
+            .items
+            .iter()
+            .map(|item| make_sort_key(addition.side.lines[item.head]))
+            .collect();
+        let is_one_group = addition
+            .items
+            .iter()
+            .all(|item| addition.added_blanks_above(item.start).is_empty());
 
         is_one_group
             && self.above.len() + self.below.len() >= MIN_SORTED_NEIGHBOURS

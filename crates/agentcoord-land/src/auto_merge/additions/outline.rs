@@ -103,7 +103,12 @@ fn parse_heading(markup: Markup, lines: &[&str], at: usize, styles: &mut Vec<(ch
     let text = line.trim_start_matches(mark);
     let level = line.len() - text.len();
     if (1..=6).contains(&level) && text.starts_with([' ', '\t']) && markup != Markup::Rst {
-        return Some(Heading { level, mark, title: at, body: at + 1 });
+        return Some(Heading {
+            level,
+            mark,
+            title: at,
+            body: at + 1,
+        });
     }
 
     let has_overline = markup != Markup::Markdown && parse_rule(line).is_some();
@@ -124,7 +129,12 @@ fn parse_heading(markup: Markup, lines: &[&str], at: usize, styles: &mut Vec<(ch
             styles.iter().position(|style| *style == (mark, has_overline))? + 1
         }
     };
-    Some(Heading { level, mark, title, body: title + 2 })
+    Some(Heading {
+        level,
+        mark,
+        title,
+        body: title + 2,
+    })
 }
 
 /// Returns the character that a line such as `=====` repeats.
@@ -185,7 +195,10 @@ pub(super) fn starts_with_release(line: &str) -> bool {
 
 fn split_words(text: &str) -> Vec<String> {
     let words = text.split(|letter: char| !letter.is_alphanumeric() && !".-".contains(letter));
-    words.map(|word| word.trim_matches(['.', '-']).to_lowercase()).filter(|word| !word.is_empty()).collect()
+    words
+        .map(|word| word.trim_matches(['.', '-']).to_lowercase())
+        .filter(|word| !word.is_empty())
+        .collect()
 }
 
 fn is_release(words: &[String]) -> bool {
@@ -195,8 +208,11 @@ fn is_release(words: &[String]) -> bool {
             starts_with_digit(number.trim_start_matches('v'))
         }
         [word, ..] => {
-            let numbers: Vec<_> =
-                word.trim_start_matches('v').split(['.', '-']).take_while(|part| is_number(part)).collect();
+            let numbers: Vec<_> = word
+                .trim_start_matches('v')
+                .split(['.', '-'])
+                .take_while(|part| is_number(part))
+                .collect();
             match numbers.as_slice() {
                 [] => false,
                 // Versions such as `v2` and `1.0rc1` count, but the `2.5x` of "2.5x faster" doesn't.

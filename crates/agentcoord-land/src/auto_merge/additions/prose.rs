@@ -6,7 +6,11 @@ use super::entries::{Addition, Entry, Side, is_blank, measure_indent, normalize}
 use super::order::{self, ListStyle, Placement, Usual};
 use super::outline::{self, Heading, Markup, Role};
 
-const STYLE: ListStyle = ListStyle { is_item: outline::is_item, is_positional: false, is_prose: true };
+const STYLE: ListStyle = ListStyle {
+    is_item: outline::is_item,
+    is_positional: false,
+    is_prose: true,
+};
 /// Shorter items, such as names, often differ in only a few letters.
 const MIN_COMPARED_CHARS: usize = 12;
 const MAX_COMPARED_CHARS: usize = 300;
@@ -17,7 +21,11 @@ const MAX_COMPARISON_STEPS: usize = 200_000_000;
 
 pub(super) fn join<'a>(markup: Markup, sides: [Side<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a str>> {
     let roles = sides.map(|side| outline::assign_roles(markup, side.lines));
-    let texts = [0, 1].map(|index| Text { markup, side: sides[index], roles: &roles[index] });
+    let texts = [0, 1].map(|index| Text {
+        markup,
+        side: sides[index],
+        roles: &roles[index],
+    });
     if texts.iter().any(|text| text.is_cut_off() || text.adds_release()) {
         return None;
     }
@@ -65,7 +73,11 @@ fn merge_common_sections<'a>(
     branch: &mut Addition<'_, 'a>,
     usual: Usual<'_>,
 ) -> Option<()> {
-    let titles = main.blocks.iter().enumerate().map(|(index, section)| (texts[0].side.lines[section.head], index));
+    let titles = main
+        .blocks
+        .iter()
+        .enumerate()
+        .map(|(index, section)| (texts[0].side.lines[section.head], index));
     let mut titles: HashMap<_, _> = titles.collect();
 
     for section in std::mem::take(&mut branch.blocks) {
@@ -95,7 +107,9 @@ struct Text<'s, 'a> {
 impl<'s, 'a> Text<'s, 'a> {
     /// Returns whether the addition starts or ends in the middle of a heading or a code block.
     fn is_cut_off(self) -> bool {
-        [self.side.start, self.side.end].iter().any(|at| self.roles[*at] == Role::Attached)
+        [self.side.start, self.side.end]
+            .iter()
+            .any(|at| self.roles[*at] == Role::Attached)
     }
 
     fn adds_release(self) -> bool {
@@ -130,8 +144,17 @@ impl<'s, 'a> Text<'s, 'a> {
     }
 
     fn narrow_to_body(self, section: &Entry<'_>) -> Option<Self> {
-        let Role::Heading(heading) = self.roles[section.start] else { return None };
-        Some(Self { side: Side { start: heading.body, end: section.end, ..self.side }, ..self })
+        let Role::Heading(heading) = self.roles[section.start] else {
+            return None;
+        };
+        Some(Self {
+            side: Side {
+                start: heading.body,
+                end: section.end,
+                ..self.side
+            },
+            ..self
+        })
     }
 
     fn split(self, needs_items: bool) -> Option<Addition<'s, 'a>> {
@@ -140,7 +163,11 @@ impl<'s, 'a> Text<'s, 'a> {
         let end = first_heading.map_or(self.side.end, |(at, _)| at);
 
         if needs_items {
-            Self { side: Side { end, ..self.side }, ..self }.push_items(&mut addition)?;
+            Self {
+                side: Side { end, ..self.side },
+                ..self
+            }
+            .push_items(&mut addition)?;
         } else if self.find_continuation().is_some() {
             addition.push_item(self.side.start, end, Vec::new())?;
         }
@@ -160,7 +187,10 @@ impl<'s, 'a> Text<'s, 'a> {
             return None;
         }
 
-        let headings: Vec<_> = self.list_headings().filter(|(_, heading)| heading.level <= level).collect();
+        let headings: Vec<_> = self
+            .list_headings()
+            .filter(|(_, heading)| heading.level <= level)
+            .collect();
         for (index, (_, heading)) in headings.iter().enumerate() {
             if heading.level < level {
                 return None;
@@ -168,7 +198,11 @@ impl<'s, 'a> Text<'s, 'a> {
             let title = self.side.lines[heading.title].trim().trim_matches(heading.mark);
             let names = [Some(title), outline::parse_ordinal(title)].into_iter().flatten();
             let end = headings.get(index + 1).map_or(self.side.end, |(at, _)| *at);
-            addition.push_block(heading.title, end, names.map(|name| format!("# {}", normalize(name))).collect())?;
+            addition.push_block(
+                heading.title,
+                end,
+                names.map(|name| format!("# {}", normalize(name))).collect(),
+            )?;
         }
         Some(())
     }
@@ -217,7 +251,9 @@ impl<'s, 'a> Text<'s, 'a> {
     fn is_indented_code(self, at: usize) -> bool {
         let indent = measure_indent(self.side.lines[at]);
         let mut above = self.side.lines[..at].iter().rev();
-        let parent = above.find(|line| !is_blank(line) && measure_indent(line) < indent).map_or("", |line| line.trim());
+        let parent = above
+            .find(|line| !is_blank(line) && measure_indent(line) < indent)
+            .map_or("", |line| line.trim());
 
         parent.ends_with("::")
             || parent.starts_with(".. code")
@@ -229,12 +265,17 @@ impl<'s, 'a> Text<'s, 'a> {
         let Side { lines, start, end } = self.side;
         let is_delimiter =
             |line: &str| line.contains('-') && line.trim().chars().all(|letter| "|-:+ ".contains(letter));
-        let follows_row = lines[..start].last().is_some_and(|line| line.trim_start().starts_with('|'));
+        let follows_row = lines[..start]
+            .last()
+            .is_some_and(|line| line.trim_start().starts_with('|'));
         let mut rows = lines[start..end].iter().skip_while(|line| !is_blank(line));
 
         follows_row
             && rows.all(|line| is_blank(line))
-            && !lines[start..].iter().take(end - start + 1).any(|line| is_delimiter(line))
+            && !lines[start..]
+                .iter()
+                .take(end - start + 1)
+                .any(|line| is_delimiter(line))
     }
 }
 
@@ -247,27 +288,39 @@ fn describe_item(line: &str) -> Option<(usize, bool)> {
 fn name_item(lines: &[&str]) -> Vec<String> {
     let head = lines.first().copied().unwrap_or_default();
     let title = outline::strip_bullet(head).or_else(|| outline::parse_label(head));
-    let mut names: Vec<_> = [title, outline::parse_ordinal(head)].into_iter().flatten().map(normalize).collect();
+    let mut names: Vec<_> = [title, outline::parse_ordinal(head)]
+        .into_iter()
+        .flatten()
+        .map(normalize)
+        .collect();
 
     names.extend(list_issues(lines));
     names
 }
 
 fn list_issues(lines: &[&str]) -> impl Iterator<Item = String> {
-    lines.iter().flat_map(|line| line.split('#').skip(1)).filter_map(|text| {
-        let number: String = text.chars().take_while(char::is_ascii_digit).collect();
-        (!number.is_empty()).then(|| format!("#{number}"))
-    })
+    lines
+        .iter()
+        .flat_map(|line| line.split('#').skip(1))
+        .filter_map(|text| {
+            let number: String = text.chars().take_while(char::is_ascii_digit).collect();
+            (!number.is_empty()).then(|| format!("#{number}"))
+        })
 }
 
 /// Returns whether two items look like two wordings of one. Only their authors know which is right.
 fn may_repeat_an_item(main: &[Entry<'_>], branch: &[Entry<'_>]) -> bool {
     let [main, branch] = [main, branch].map(|items| {
         let texts = items.iter().map(|item| {
-            let text: Vec<char> = normalize(&item.lines.concat()).chars().take(MAX_COMPARED_CHARS).collect();
+            let text: Vec<char> = normalize(&item.lines.concat())
+                .chars()
+                .take(MAX_COMPARED_CHARS)
+                .collect();
             (text, list_issues(&item.lines).next().is_some())
         });
-        texts.filter(|(text, _)| text.len() >= MIN_COMPARED_CHARS).collect::<Vec<_>>()
+        texts
+            .filter(|(text, _)| text.len() >= MIN_COMPARED_CHARS)
+            .collect::<Vec<_>>()
     });
     let [main_size, branch_size] =
         [&main, &branch].map(|texts| texts.iter().map(|(text, _)| text.len()).sum::<usize>());
@@ -277,7 +330,9 @@ fn may_repeat_an_item(main: &[Entry<'_>], branch: &[Entry<'_>]) -> bool {
 
     // When both items name an issue, the numbers decide.
     main.iter().any(|(one, has_issue)| {
-        let mut others = branch.iter().filter(|(_, other_has_issue)| !(*has_issue && *other_has_issue));
+        let mut others = branch
+            .iter()
+            .filter(|(_, other_has_issue)| !(*has_issue && *other_has_issue));
         others.any(|(other, _)| {
             strsim::generic_levenshtein(one, other) * 100 < one.len().max(other.len()) * MIN_DIFFERENCE_PERCENT
         })

@@ -34,18 +34,31 @@ impl<'a> Scan<'a> {
 
 /// Returns `None` if brackets or quotes don't pair up, which usually means that the file uses syntax we don't know.
 pub(super) fn scan_file<'a>(language: Language, lines: &[&'a str]) -> Option<Scan<'a>> {
-    let mut scanner = Scanner { language, tokens: Vec::new(), openers: Vec::new(), quote: None, heredoc: None };
+    let mut scanner = Scanner {
+        language,
+        tokens: Vec::new(),
+        openers: Vec::new(),
+        quote: None,
+        heredoc: None,
+    };
     let mut starts = Vec::with_capacity(lines.len() + 1);
     let mut follows_backslash = false;
 
     for line in lines.iter().map(|line| line.trim_end()).chain([""]) {
         let is_continued = follows_backslash || scanner.quote.is_some() || scanner.heredoc.is_some();
-        starts.push(LineStart { token: scanner.tokens.len(), opener: scanner.openers.last().copied(), is_continued });
+        starts.push(LineStart {
+            token: scanner.tokens.len(),
+            opener: scanner.openers.last().copied(),
+            is_continued,
+        });
 
         scanner.read_line(line)?;
         follows_backslash = line.ends_with('\\');
     }
-    starts.last()?.is_top_level().then_some(Scan { tokens: scanner.tokens, lines: starts })
+    starts.last()?.is_top_level().then_some(Scan {
+        tokens: scanner.tokens,
+        lines: starts,
+    })
 }
 
 struct Scanner<'a> {
@@ -81,7 +94,11 @@ impl<'a> Scanner<'a> {
                 return Some(());
             }
 
-            if let Some(comment) = self.language.block_comment().filter(|comment| rest.starts_with(comment.open)) {
+            if let Some(comment) = self
+                .language
+                .block_comment()
+                .filter(|comment| rest.starts_with(comment.open))
+            {
                 rest = self.skip_quoted(comment, &rest[comment.open.len()..]);
                 continue;
             }
@@ -95,7 +112,11 @@ impl<'a> Scanner<'a> {
     /// Returns what follows the first token of `text`.
     fn skip_token(&mut self, text: &'a str, starts_line: bool) -> Option<&'a str> {
         let may_be_string = starts_line || self.language != Language::Make;
-        if let Some(quote) = self.language.strings().iter().find(|quote| may_be_string && text.starts_with(quote.open))
+        if let Some(quote) = self
+            .language
+            .strings()
+            .iter()
+            .find(|quote| may_be_string && text.starts_with(quote.open))
         {
             let inside = &text[quote.open.len()..];
             // A quote without a partner is an apostrophe, for example in JSX.
@@ -115,7 +136,10 @@ impl<'a> Scanner<'a> {
         if !word.is_empty() {
             return Some(after_word);
         }
-        ["::", "=>"].iter().find_map(|pair| text.strip_prefix(pair)).or_else(|| skip_char(text))
+        ["::", "=>"]
+            .iter()
+            .find_map(|pair| text.strip_prefix(pair))
+            .or_else(|| skip_char(text))
     }
 
     /// Skips the literals that have no fixed delimiters: characters, regular expressions and here-documents.
@@ -125,10 +149,21 @@ impl<'a> Scanner<'a> {
             (Language::Rust, '\'') => skip_char(text[1..].strip_prefix('\\').unwrap_or(&text[1..]))?.strip_prefix('\''),
             (Language::Shell, '\\') => skip_char(&text[1..]),
             (Language::JavaScript | Language::Ruby, '/') => {
-                let expects_value =
-                    self.tokens.last().is_none_or(|last| *last == "return" || "(,=>:[!&|?~".contains(last));
-                let slash = Quote { open: "/", close: "/", has_escapes: true, spans_lines: false };
-                if expects_value { find_close(slash, &text[1..]) } else { None }
+                let expects_value = self
+                    .tokens
+                    .last()
+                    .is_none_or(|last| *last == "return" || "(,=>:[!&|?~".contains(last));
+                let slash = Quote {
+                    open: "/",
+                    close: "/",
+                    has_escapes: true,
+                    spans_lines: false,
+                };
+                if expects_value {
+                    find_close(slash, &text[1..])
+                } else {
+                    None
+                }
             }
             (Language::Shell, '<') if text.starts_with("<<<") => Some(&text[3..]),
             (Language::Shell | Language::Ruby | Language::Php, '<') => {
@@ -206,7 +241,9 @@ pub(super) fn outer_tokens<'a>(tokens: &[&'a str]) -> impl Iterator<Item = (usiz
 
 /// Returns what follows the pair of brackets that `tokens` starts with.
 pub(super) fn skip_brackets<'t, 'a>(tokens: &'t [&'a str]) -> &'t [&'a str] {
-    outer_tokens(tokens).nth(1).map_or(&[], |(close, _)| &tokens[close + 1..])
+    outer_tokens(tokens)
+        .nth(1)
+        .map_or(&[], |(close, _)| &tokens[close + 1..])
 }
 
 /// Returns what follows any leading attributes, decorators and annotations.
@@ -220,7 +257,11 @@ pub(super) fn skip_attributes<'t, 'a>(language: Language, mut tokens: &'t [&'a s
                 while let ["." | ":", _, after @ ..] = rest {
                     rest = after;
                 }
-                if rest.first() == Some(&"(") { skip_brackets(rest) } else { rest }
+                if rest.first() == Some(&"(") {
+                    skip_brackets(rest)
+                } else {
+                    rest
+                }
             }
             _ => return tokens,
         };

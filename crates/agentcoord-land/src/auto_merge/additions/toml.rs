@@ -34,7 +34,11 @@ struct Key {
 
 impl Table {
     fn name(&self) -> String {
-        if self.is_repeated { format!("{} {}", self.path, self.label) } else { self.path.clone() }
+        if self.is_repeated {
+            format!("{} {}", self.path, self.label)
+        } else {
+            self.path.clone()
+        }
     }
 }
 
@@ -49,15 +53,28 @@ fn split<'s, 'a>(side: Side<'s, 'a>, scan: &Scan<'a>) -> Option<Addition<'s, 'a>
     let current = above.last()?;
 
     // `[a.b]` belongs to the last `[[a]]` above it, and that could change.
-    let repeated: HashSet<_> =
-        tables.iter().filter(|table| table.is_repeated).map(|table| table.path.as_str()).collect();
-    let is_nested = |table: &Table| table.path.match_indices('.').any(|(dot, _)| repeated.contains(&table.path[..dot]));
+    let repeated: HashSet<_> = tables
+        .iter()
+        .filter(|table| table.is_repeated)
+        .map(|table| table.path.as_str())
+        .collect();
+    let is_nested = |table: &Table| {
+        table
+            .path
+            .match_indices('.')
+            .any(|(dot, _)| repeated.contains(&table.path[..dot]))
+    };
     if !added.is_empty() && added.iter().chain(below.first()).any(is_nested) {
         return None;
     }
 
     let mut addition = Addition::new(side);
-    let mut taken: HashSet<_> = above.iter().chain(below).filter(|table| !table.is_repeated).map(Table::name).collect();
+    let mut taken: HashSet<_> = above
+        .iter()
+        .chain(below)
+        .filter(|table| !table.is_repeated)
+        .map(Table::name)
+        .collect();
     for key in &current.keys {
         if key.end <= side.start || key.start >= side.end {
             taken.insert(key.path.clone());
@@ -72,7 +89,9 @@ fn split<'s, 'a>(side: Side<'s, 'a>, scan: &Scan<'a>) -> Option<Addition<'s, 'a>
 }
 
 fn list_tables(scan: &Scan<'_>) -> Option<Vec<Table>> {
-    let boundaries: Vec<_> = (0..scan.lines.len()).filter(|at| scan.lines[*at].is_top_level()).collect();
+    let boundaries: Vec<_> = (0..scan.lines.len())
+        .filter(|at| scan.lines[*at].is_top_level())
+        .collect();
     let mut tables = vec![Table::default()];
 
     for pair in boundaries.windows(2) {
@@ -93,7 +112,9 @@ fn list_tables(scan: &Scan<'_>) -> Option<Vec<Table>> {
             }
             [key, "=" | ".", value @ ..] => {
                 let table = tables.last_mut()?;
-                let path = format!("{}.{}", table.path, unquote(key)).trim_start_matches('.').to_owned();
+                let path = format!("{}.{}", table.path, unquote(key))
+                    .trim_start_matches('.')
+                    .to_owned();
                 table.keys.push(Key { start, end, path });
                 table.end = end;
                 if *key == "name" {

@@ -15,7 +15,10 @@ struct Shape {
 
 impl Shape {
     fn read(line: &str) -> Self {
-        Self { indent: measure_indent(line), is_sequence: strip_dash(line).is_some() }
+        Self {
+            indent: measure_indent(line),
+            is_sequence: strip_dash(line).is_some(),
+        }
     }
 
     /// Returns whether a line is part of the entry above it. A key's sequence doesn't have to be indented.
@@ -32,7 +35,11 @@ pub(super) fn join<'a>(sides: [Side<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec
         return None;
     }
 
-    let style = ListStyle { is_item: has_content, is_positional: shape.is_sequence, is_prose: false };
+    let style = ListStyle {
+        is_item: has_content,
+        is_positional: shape.is_sequence,
+        is_prose: false,
+    };
     order::join([split(sides[0], shape)?, split(sides[1], shape)?], style, usual)
 }
 
@@ -60,7 +67,11 @@ fn is_in_collection(above: &[&str], shape: Shape) -> bool {
 fn split<'s, 'a>(side: Side<'s, 'a>, shape: Shape) -> Option<Addition<'s, 'a>> {
     let is_relevant = |line: &str| has_content(line) || (!is_blank(line) && shape.is_continued_by(line));
     let below = &side.lines[side.end..];
-    if below.iter().find(|line| is_relevant(line)).is_some_and(|line| shape.is_continued_by(line)) {
+    if below
+        .iter()
+        .find(|line| is_relevant(line))
+        .is_some_and(|line| shape.is_continued_by(line))
+    {
         return None;
     }
 
@@ -92,7 +103,9 @@ fn split<'s, 'a>(side: Side<'s, 'a>, shape: Shape) -> Option<Addition<'s, 'a>> {
 fn list_keys<'l>(lines: impl Iterator<Item = &'l &'l str>, shape: Shape) -> Vec<String> {
     let lines = lines.filter(|line| has_content(line));
     let inside = lines.take_while(|line| measure_indent(line) >= shape.indent && !line.starts_with("---"));
-    let keys = inside.filter(|line| Shape::read(line) == shape).filter_map(|line| split_key(line.trim()));
+    let keys = inside
+        .filter(|line| Shape::read(line) == shape)
+        .filter_map(|line| split_key(line.trim()));
     keys.map(|(key, _)| key.to_owned()).collect()
 }
 
@@ -104,12 +117,23 @@ fn name_entry(lines: &[&str]) -> Option<Vec<String>> {
     };
 
     let column = head.trim_end().len() - text.len();
-    let fields = body.iter().filter(|line| measure_indent(line) == column).map(|line| line.trim());
-    let labels = fields.chain([text]).filter_map(split_key).filter(|(key, _)| matches!(*key, "name" | "id"));
-    let mut names: Vec<_> = labels.map(|(key, value)| format!("{key}: {}", unquote(value))).collect();
+    let fields = body
+        .iter()
+        .filter(|line| measure_indent(line) == column)
+        .map(|line| line.trim());
+    let labels = fields
+        .chain([text])
+        .filter_map(split_key)
+        .filter(|(key, _)| matches!(*key, "name" | "id"));
+    let mut names: Vec<_> = labels
+        .map(|(key, value)| format!("{key}: {}", unquote(value)))
+        .collect();
 
     // `- KEY=value` sets a variable.
-    let variable = text.split_once('=').map(|(name, _)| name).filter(|name| !name.contains(' '));
+    let variable = text
+        .split_once('=')
+        .map(|(name, _)| name)
+        .filter(|name| !name.contains(' '));
     names.push(unquote(variable.unwrap_or(text)).to_owned());
     Some(names)
 }

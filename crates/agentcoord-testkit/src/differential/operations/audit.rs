@@ -10,7 +10,11 @@ use super::{Asked, Generator};
 
 impl Generator {
     pub(super) fn audit(&mut self) -> Asked {
-        if self.random.one_in(2) { self.seal() } else { self.append() }
+        if self.random.one_in(2) {
+            self.seal()
+        } else {
+            self.append()
+        }
     }
 
     fn append(&mut self) -> Asked {
@@ -20,10 +24,22 @@ impl Generator {
     }
 
     fn seal(&mut self) -> Asked {
-        let actor = if self.random.one_in(8) { self.actor() } else { Actor::System };
-        let after = if self.random.one_in(8) { self.random.number() % 300 } else { self.known.sealed };
+        let actor = if self.random.one_in(8) {
+            self.actor()
+        } else {
+            Actor::System
+        };
+        let after = if self.random.one_in(8) {
+            self.random.number() % 300
+        } else {
+            self.known.sealed
+        };
         let open = self.known.entries.saturating_sub(after).max(1);
-        let wanted = if self.random.one_in(8) { 1 + self.random.number() % 40 } else { open };
+        let wanted = if self.random.one_in(8) {
+            1 + self.random.number() % 40
+        } else {
+            open
+        };
         let count = wanted.min(SEAL_RUN - after % SEAL_RUN);
         let mut digits = |length| (0..count).map(|_| self.one(&["a", "0", "7"]).repeat(length)).collect();
         let (hashes, labels) = (digits(HASH_DIGITS), digits(LABEL_DIGITS));

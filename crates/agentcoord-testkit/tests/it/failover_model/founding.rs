@@ -84,7 +84,12 @@ impl State {
     }
 
     fn known(&self, decision: &Decision) -> Known {
-        let found = || Probed::There(Found { run_id: RUN.to_owned(), meta: decision.meta.clone() });
+        let found = || {
+            Probed::There(Found {
+                run_id: RUN.to_owned(),
+                meta: decision.meta.clone(),
+            })
+        };
         Known {
             row: self.row.clone(),
             last: self.row.as_ref().map(ModeRow::word),
@@ -119,7 +124,10 @@ impl Founding {
             state.decision = Some(Decision::default());
             return;
         };
-        let goal = state.row.as_ref().map_or(Goal::Serve, |row| Goal::CheckRedis(row.epoch));
+        let goal = state
+            .row
+            .as_ref()
+            .map_or(Goal::Serve, |row| Goal::CheckRedis(row.epoch));
         match decide(&goal, &state.known(&decision)) {
             Next::Serve => return,
             Next::Refuse(_) => {
@@ -155,7 +163,11 @@ impl Founding {
             }
             Question::Raise(epoch, _) => {
                 // The script compares the record with the one that the process has seen.
-                if let Some(meta) = state.meta.as_mut().filter(|meta| Some(&**meta) == decision.meta.as_ref()) {
+                if let Some(meta) = state
+                    .meta
+                    .as_mut()
+                    .filter(|meta| Some(&**meta) == decision.meta.as_ref())
+                {
                     meta.epoch = *epoch;
                 }
             }
@@ -181,7 +193,12 @@ impl Model for Founding {
         };
         // Redis has lost the data that were not copied yet.
         let row = self.is_cold.then_some(row);
-        vec![State { row, kills: self.kills, losses: self.losses, ..State::default() }]
+        vec![State {
+            row,
+            kills: self.kills,
+            losses: self.losses,
+            ..State::default()
+        }]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
@@ -231,7 +248,12 @@ impl Model for Founding {
 const NOTHING_LOST: &str = "what was acknowledged in a namespace that this host has founded is in its files too";
 const NOT_REFUSED: &str = "a host takes up a namespace that it has founded";
 
-const FIRST: Founding = Founding { is_cold: false, kills: 2, losses: 2, without: None };
+const FIRST: Founding = Founding {
+    is_cold: false,
+    kills: 2,
+    losses: 2,
+    without: None,
+};
 const ANEW: Founding = Founding { is_cold: true, ..FIRST };
 
 #[test]
@@ -243,9 +265,22 @@ fn a_namespace_is_protected_from_its_first_change_on_whichever_process_has_found
 
 #[test]
 fn each_guard_of_a_founding_is_needed() {
-    for (guard, founding, broken) in [(Guard::Unused, FIRST, NOTHING_LOST), (Guard::LaterEpoch, ANEW, NOT_REFUSED)] {
+    for (guard, founding, broken) in [
+        (Guard::Unused, FIRST, NOTHING_LOST),
+        (Guard::LaterEpoch, ANEW, NOT_REFUSED),
+    ] {
         let found = HasDiscoveries::AnyOf([broken].into());
-        let checker = Founding { without: Some(guard), ..founding }.checker().finish_when(found).spawn_bfs().join();
-        assert!(checker.discovery(broken).is_some(), "without {guard:?} this still holds: {broken}");
+        let checker = Founding {
+            without: Some(guard),
+            ..founding
+        }
+        .checker()
+        .finish_when(found)
+        .spawn_bfs()
+        .join();
+        assert!(
+            checker.discovery(broken).is_some(),
+            "without {guard:?} this still holds: {broken}"
+        );
     }
 }

@@ -16,12 +16,23 @@ use super::{Faults, Guard, Loss, NONE, PLAIN, QUICK_STATES, Scenario};
 fn is_noticed(guard: Guard, broken: &'static str, scenario: Scenario) {
     let began = Instant::now();
     let all_guards = scenario.clone().checker();
-    let all_guards = if size::is_full() { all_guards } else { all_guards.target_state_count(QUICK_STATES) };
+    let all_guards = if size::is_full() {
+        all_guards
+    } else {
+        all_guards.target_state_count(QUICK_STATES)
+    };
     let whole = all_guards.spawn_bfs().join();
-    for property in scenario.properties().iter().filter(|p| p.expectation == Expectation::Always) {
+    for property in scenario
+        .properties()
+        .iter()
+        .filter(|p| p.expectation == Expectation::Always)
+    {
         whole.assert_no_discovery(property.name);
     }
-    let without = Scenario { without: Some(guard), ..scenario };
+    let without = Scenario {
+        without: Some(guard),
+        ..scenario
+    };
     let finish = HasDiscoveries::AnyOf([broken].into());
     let checker = without.checker().finish_when(finish).spawn_bfs().join();
     let seconds = began.elapsed().as_secs_f32();
@@ -32,21 +43,35 @@ fn is_noticed(guard: Guard, broken: &'static str, scenario: Scenario) {
         "without {guard:?}: {steps:?} steps, {states} states with it, {seconds:.1} s: {found:?}"
     )
     .expect("a stream");
-    assert!(found.is_some(), "without {guard:?} the model does not find that this can fail: {broken}");
+    assert!(
+        found.is_some(),
+        "without {guard:?} the model does not find that this can fail: {broken}"
+    );
 }
 
 /// Redis is killed and loses all data.
-const LOSS: Scenario = Scenario { faults: Faults { crashes: 1, ..NONE }, losses: &[Loss::Everything], ..PLAIN };
+const LOSS: Scenario = Scenario {
+    faults: Faults { crashes: 1, ..NONE },
+    losses: &[Loss::Everything],
+    ..PLAIN
+};
 
 #[test]
 fn without_the_phase_gate_what_was_acknowledged_is_lost() {
-    let scenario = Scenario { scripts: &[&[Create, Create], &[Create]], ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Create, Create], &[Create]],
+        ..LOSS
+    };
     is_noticed(Guard::PhaseGate, NOTHING_LOST, scenario);
 }
 
 #[test]
 fn without_the_row_in_file_transactions_what_was_acknowledged_is_lost() {
-    let scenario = Scenario { scripts: &[&[Create], &[Create, Read]], returns: 1, ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Create], &[Create, Read]],
+        returns: 1,
+        ..LOSS
+    };
     is_noticed(Guard::RowInFileTransactions, NOTHING_LOST, scenario);
 }
 
@@ -54,7 +79,12 @@ fn without_the_row_in_file_transactions_what_was_acknowledged_is_lost() {
 fn without_the_row_in_the_replicator_what_was_acknowledged_is_lost() {
     let scenario = Scenario {
         scripts: &[&[Create], &[Create]],
-        faults: Faults { crashes: 1, cuts: 1, fetches: 1, ..NONE },
+        faults: Faults {
+            crashes: 1,
+            cuts: 1,
+            fetches: 1,
+            ..NONE
+        },
         returns: 1,
         ..LOSS
     };
@@ -63,25 +93,38 @@ fn without_the_row_in_the_replicator_what_was_acknowledged_is_lost() {
 
 #[test]
 fn without_the_ring_in_events_a_request_takes_effect_twice() {
-    let scenario = Scenario { scripts: &[&[Create], &[Create]], ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Create], &[Create]],
+        ..LOSS
+    };
     is_noticed(Guard::RingInEvents, ONCE, scenario);
 }
 
 #[test]
 fn without_admission_to_a_run_what_was_acknowledged_is_lost() {
-    let scenario = Scenario { scripts: &[&[Create], &[Create]], losses: &[Loss::Tail], ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Create], &[Create]],
+        losses: &[Loss::Tail],
+        ..LOSS
+    };
     is_noticed(Guard::RunAdmission, NOTHING_LOST, scenario);
 }
 
 #[test]
 fn without_the_prefix_of_writes_a_failover_finds_a_gap() {
-    let scenario = Scenario { scripts: &[&[Complete], &[Claim]], ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Complete], &[Claim]],
+        ..LOSS
+    };
     is_noticed(Guard::PrefixOfWrites, NO_GAP, scenario);
 }
 
 #[test]
 fn without_the_prefix_of_reads_what_was_read_is_lost() {
-    let scenario = Scenario { scripts: &[&[Complete], &[Read]], ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Complete], &[Read]],
+        ..LOSS
+    };
     is_noticed(Guard::PrefixOfReads, NOTHING_LOST, scenario);
 }
 
@@ -89,7 +132,11 @@ fn without_the_prefix_of_reads_what_was_read_is_lost() {
 fn without_the_epoch_in_the_journal_a_dead_branch_is_installed() {
     let scenario = Scenario {
         scripts: &[&[Create], &[Create]],
-        faults: Faults { crashes: 1, cuts: 1, ..NONE },
+        faults: Faults {
+            crashes: 1,
+            cuts: 1,
+            ..NONE
+        },
         returns: 1,
         ..LOSS
     };
@@ -98,8 +145,12 @@ fn without_the_epoch_in_the_journal_a_dead_branch_is_installed() {
 
 #[test]
 fn without_closing_first_a_straggler_runs_while_the_state_is_written_back() {
-    let scenario =
-        Scenario { scripts: &[&[Acquire], &[Acquire]], faults: Faults { cuts: 1, ..NONE }, returns: 1, ..PLAIN };
+    let scenario = Scenario {
+        scripts: &[&[Acquire], &[Acquire]],
+        faults: Faults { cuts: 1, ..NONE },
+        returns: 1,
+        ..PLAIN
+    };
     is_noticed(Guard::CloseFirst, ONE_HOLDER, scenario);
 }
 
@@ -107,7 +158,11 @@ fn without_closing_first_a_straggler_runs_while_the_state_is_written_back() {
 fn without_the_attempt_in_what_is_written_back_a_dead_return_writes_over_a_live_one() {
     let scenario = Scenario {
         scripts: &[&[Create], &[Create, Create]],
-        faults: Faults { cuts: 1, kills: 1, ..NONE },
+        faults: Faults {
+            cuts: 1,
+            kills: 1,
+            ..NONE
+        },
         returns: 2,
         ..PLAIN
     };
@@ -116,7 +171,10 @@ fn without_the_attempt_in_what_is_written_back_a_dead_return_writes_over_a_live_
 
 #[test]
 fn without_a_watermark_that_waits_for_the_journal_a_failover_finds_a_gap() {
-    let scenario = Scenario { scripts: &[&[Create], &[Create]], ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Create], &[Create]],
+        ..LOSS
+    };
     is_noticed(Guard::WatermarkAfterAppend, NO_GAP, scenario);
 }
 
@@ -133,32 +191,54 @@ fn without_the_install_before_a_record_is_dropped_what_was_acknowledged_is_lost(
 
 #[test]
 fn without_a_tombstone_a_voided_request_takes_effect() {
-    let scenario = Scenario { scripts: &[&[Create], &[Void(0)]], faults: Faults { kills: 1, ..NONE }, ..PLAIN };
+    let scenario = Scenario {
+        scripts: &[&[Create], &[Void(0)]],
+        faults: Faults { kills: 1, ..NONE },
+        ..PLAIN
+    };
     is_noticed(Guard::Tombstone, VOID_STAYS_VOID, scenario);
 }
 
 #[test]
 fn without_the_journal_before_the_last_look_what_was_acknowledged_is_lost() {
-    let scenario = Scenario { scripts: &[&[Create], &[Create]], ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Create], &[Create]],
+        ..LOSS
+    };
     is_noticed(Guard::AppendFirst, NOTHING_LOST, scenario);
 }
 
 #[test]
 fn without_the_last_look_what_was_acknowledged_is_lost() {
-    let scenario = Scenario { scripts: &[&[Create], &[Create]], ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Create], &[Create]],
+        ..LOSS
+    };
     is_noticed(Guard::LastLook, NOTHING_LOST, scenario);
 }
 
 #[test]
 fn without_the_demand_for_a_complete_replica_what_was_acknowledged_is_lost() {
-    let scenario = Scenario { scripts: &[&[Create]], is_cold: true, ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Create]],
+        is_cold: true,
+        ..LOSS
+    };
     is_noticed(Guard::CompleteReplica, NOTHING_LOST, scenario);
 }
 
 #[test]
 fn without_a_look_at_the_instance_another_hosts_namespace_is_written_over() {
-    let scenario =
-        Scenario { scripts: &[&[Create]], faults: Faults { crashes: 1, foundings: 1, ..NONE }, returns: 1, ..LOSS };
+    let scenario = Scenario {
+        scripts: &[&[Create]],
+        faults: Faults {
+            crashes: 1,
+            foundings: 1,
+            ..NONE
+        },
+        returns: 1,
+        ..LOSS
+    };
     is_noticed(Guard::Instance, NOTHING_FOREIGN, scenario);
 }
 
@@ -166,7 +246,11 @@ fn without_a_look_at_the_instance_another_hosts_namespace_is_written_over() {
 fn without_the_epoch_of_the_watermark_what_was_acknowledged_is_lost() {
     let scenario = Scenario {
         scripts: &[&[Create], &[Create]],
-        faults: Faults { crashes: 1, cuts: 1, ..NONE },
+        faults: Faults {
+            crashes: 1,
+            cuts: 1,
+            ..NONE
+        },
         returns: 1,
         ..LOSS
     };
@@ -198,7 +282,10 @@ fn without_the_same_instance_an_old_dump_looks_foreign() {
 
 #[test]
 fn without_final_refusals_a_refused_request_gets_the_lock() {
-    let scenario =
-        Scenario { scripts: &[&[Acquire, Release], &[Acquire]], faults: Faults { delays: 1, ..NONE }, ..PLAIN };
+    let scenario = Scenario {
+        scripts: &[&[Acquire, Release], &[Acquire]],
+        faults: Faults { delays: 1, ..NONE },
+        ..PLAIN
+    };
     is_noticed(Guard::FinalRefusals, REFUSED_STAYS_REFUSED, scenario);
 }

@@ -108,7 +108,15 @@ struct Scenario {
 }
 
 /// No faults.
-const NONE: Faults = Faults { kills: 0, lost_answers: 0, delays: 0, crashes: 0, cuts: 0, foundings: 0, fetches: 0 };
+const NONE: Faults = Faults {
+    kills: 0,
+    lost_answers: 0,
+    delays: 0,
+    crashes: 0,
+    cuts: 0,
+    foundings: 0,
+    fetches: 0,
+};
 
 const PLAIN: Scenario = Scenario {
     scripts: &[],
@@ -154,11 +162,17 @@ impl Scenario {
 
     /// Returns the current request of a process.
     fn verb(&self, state: &State, process: usize) -> Option<Verb> {
-        self.scripts[process].get(usize::from(state.processes[process].over)).copied()
+        self.scripts[process]
+            .get(usize::from(state.processes[process].over))
+            .copied()
     }
 
     fn others(&self, state: &State) -> Others {
-        let mut others = Others { dead: 0, numbers: [1; 3], tombstones: self.has(Guard::Tombstone) };
+        let mut others = Others {
+            dead: 0,
+            numbers: [1; 3],
+            tombstones: self.has(Guard::Tombstone),
+        };
         for (n, process) in state.processes.iter().enumerate() {
             others.dead |= u8::from(process.at == At::Dead) << n;
             others.numbers[n] = process.over + 1;
@@ -172,7 +186,11 @@ impl Scenario {
         let (row, csn) = (state.row.clone(), state.files.csn);
         if !self.is_trimmed && self.has(Guard::EpochInJournal) {
             let is_on_redis = row.engine == ModeEngine::Redis;
-            let epoch = if is_on_redis { Some(row.epoch) } else { row.epoch_taken_over() };
+            let epoch = if is_on_redis {
+                Some(row.epoch)
+            } else {
+                row.epoch_taken_over()
+            };
             if self.has(Guard::PhaseGate) {
                 for process in &mut state.processes {
                     process
@@ -192,7 +210,10 @@ impl Scenario {
 
     /// Returns whether every process has finished, failed or died.
     fn is_over(state: &State) -> bool {
-        state.processes.iter().all(|process| matches!(process.at, At::Done | At::Dead | At::Unavailable))
+        state
+            .processes
+            .iter()
+            .all(|process| matches!(process.at, At::Done | At::Dead | At::Unavailable))
     }
 }
 
@@ -209,22 +230,47 @@ impl Model for Scenario {
             owner: Some(HOSTS[0].clone()),
             ..ModeRow::serving(Epoch(1), ModeEngine::Redis)
         };
-        let process =
-            Process { at: At::Start, over: 0, begun: None, admitted: Some(0), holds: None, journal: Vec::new() };
-        let base = if self.is_cold { World::with_history() } else { World::default() };
-        let meta = Meta { epoch: 1, instance: 0, is_ours: true, is_closed: false, attempt: 0 };
+        let process = Process {
+            at: At::Start,
+            over: 0,
+            begun: None,
+            admitted: Some(0),
+            holds: None,
+            journal: Vec::new(),
+        };
+        let base = if self.is_cold {
+            World::with_history()
+        } else {
+            World::default()
+        };
+        let meta = Meta {
+            epoch: 1,
+            instance: 0,
+            is_ours: true,
+            is_closed: false,
+            attempt: 0,
+        };
         vec![State {
             word: row.word(),
             row: Arc::new(row),
             files: World::default(),
-            redis: Redis { is_up: true, run: 0, meta: Some(meta), base, log: Vec::new() },
+            redis: Redis {
+                is_up: true,
+                run: 0,
+                meta: Some(meta),
+                base,
+                log: Vec::new(),
+            },
             processes: vec![process; self.scripts.len()],
             late: Vec::new(),
             batch: None,
             watermark: (1, base.csn),
             cut: 0,
             faults: self.faults,
-            ghost: Ghost { observed: base.applied, ..Ghost::default() },
+            ghost: Ghost {
+                observed: base.applied,
+                ..Ghost::default()
+            },
         }]
     }
 

@@ -55,7 +55,11 @@ impl Scenario {
         match state.processes[n].at.clone() {
             At::Start => self.start(state, n),
             At::Intended { epoch, known } => {
-                let known = if self.has(Guard::KnownBeforeWord) { known } else { self.known(state, epoch) };
+                let known = if self.has(Guard::KnownBeforeWord) {
+                    known
+                } else {
+                    self.known(state, epoch)
+                };
                 state.processes[n].at = self.send(state, n, epoch, known);
             }
             At::Answered { epoch, answer, events } if self.has(Guard::AppendFirst) => {
@@ -68,7 +72,11 @@ impl Scenario {
             }
             At::Answered { epoch, answer, events } => {
                 let serves = state.word.epoch.0 == u64::from(epoch) && state.word.phase == Phase::Serving;
-                state.processes[n].at = if serves { At::Looked { epoch, answer, events } } else { At::Start };
+                state.processes[n].at = if serves {
+                    At::Looked { epoch, answer, events }
+                } else {
+                    At::Start
+                };
             }
             At::Looked { epoch, answer, events } => {
                 self.append(state, n, epoch, &events);
@@ -95,7 +103,11 @@ impl Scenario {
         let ghost = state.ghost;
         let process = &mut state.processes[n];
         if process.begun.is_none() {
-            process.begun = Some(Begun { observed: ghost.observed, fence: ghost.fence, was_sent: false });
+            process.begun = Some(Begun {
+                observed: ghost.observed,
+                fence: ghost.fence,
+                was_sent: false,
+            });
         }
         if verb == Verb::Release {
             process.holds = None;
@@ -135,14 +147,25 @@ impl Scenario {
         process.admitted = Some(run);
         let begun = process.begun.as_mut().expect("begun");
         let again = std::mem::replace(&mut begun.was_sent, true);
-        At::Waiting(Packet { client: number(n), number: process.over + 1, epoch, known, run, again })
+        At::Waiting(Packet {
+            client: number(n),
+            number: process.over + 1,
+            epoch,
+            known,
+            run,
+            again,
+        })
     }
 
     /// Returns up to which number the events of an epoch are on this host, in a journal or in the replica.
     fn known(&self, state: &State, epoch: u8) -> u8 {
         let (of, marked) = state.watermark;
         let counts = of == epoch || !self.has(Guard::EpochOfWatermark);
-        if counts { state.files.csn.max(marked) } else { state.files.csn }
+        if counts {
+            state.files.csn.max(marked)
+        } else {
+            state.files.csn
+        }
     }
 
     /// Returns whether a connection to Redis may be used.
@@ -157,7 +180,10 @@ impl Scenario {
     /// Executes a request in Redis. Returns its answer and the events that come with it, or none when Redis refuses the
     /// request.
     pub(super) fn execute(&self, state: &mut State, packet: Packet) -> Option<(Answer, Vec<Event>)> {
-        let meta = state.redis.meta.filter(|meta| meta.is_ours && !meta.is_closed && meta.epoch == packet.epoch);
+        let meta = state
+            .redis
+            .meta
+            .filter(|meta| meta.is_ours && !meta.is_closed && meta.epoch == packet.epoch);
         meta?;
         state.redis.events_after(packet.known)?;
         let verb = self.scripts[usize::from(packet.client)][usize::from(packet.number) - 1];
@@ -182,7 +208,9 @@ impl Scenario {
     }
 
     pub(super) fn executed(&self, state: &mut State, n: usize) {
-        let At::Waiting(packet) = state.processes[n].at else { return };
+        let At::Waiting(packet) = state.processes[n].at else {
+            return;
+        };
         let epoch = packet.epoch;
         state.processes[n].at = match self.execute(state, packet) {
             Some((answer, events)) => {
@@ -225,7 +253,9 @@ impl Scenario {
     /// Checks the word for the last time. An answer counts only when the word still names its epoch; otherwise the
     /// request is repeated.
     fn look(&self, state: &mut State, n: usize, epoch: u8, answer: Answer) {
-        let serves = state.word.serves(agentcoord_core::ids::Epoch(epoch.into()), ModeEngine::Redis);
+        let serves = state
+            .word
+            .serves(agentcoord_core::ids::Epoch(epoch.into()), ModeEngine::Redis);
         if serves || !self.has(Guard::LastLook) {
             self.acknowledge(state, n, answer);
         } else {
@@ -235,7 +265,10 @@ impl Scenario {
 
     /// Runs one transaction on the files: the check of the row, the ring, and the operation.
     fn commit(&self, state: &mut State, n: usize, epoch: u8) {
-        let serves = state.row.word().serves(agentcoord_core::ids::Epoch(epoch.into()), ModeEngine::Files);
+        let serves = state
+            .row
+            .word()
+            .serves(agentcoord_core::ids::Epoch(epoch.into()), ModeEngine::Files);
         if !serves && self.has(Guard::RowInFileTransactions) {
             state.processes[n].at = At::Slow { epoch: None };
             return;
@@ -243,7 +276,13 @@ impl Scenario {
         let process = &state.processes[n];
         let again = process.begun.is_some_and(|begun| begun.was_sent) && self.has(Guard::FinalRefusals);
         let verb = self.verb(state, n).expect("a request");
-        let call = Call { client: number(n), number: process.over + 1, verb, epoch, again };
+        let call = Call {
+            client: number(n),
+            number: process.over + 1,
+            verb,
+            epoch,
+            again,
+        };
         let others = self.others(state);
         let (answer, _) = state.files.execute(&call, others);
         self.acknowledge(state, n, answer);

@@ -30,12 +30,17 @@ pub(super) fn of(scenario: &Scenario) -> Vec<Property<Scenario>> {
             state.ghost.voided == 0 || state.live().is_none_or(|world| world.applied & state.ghost.voided == 0)
         }),
         Property::always(REFUSED_STAYS_REFUSED, |_, state: &State| {
-            state.ghost.refused == 0 || state.live().is_none_or(|world| world.applied & state.ghost.refused == 0)
+            state.ghost.refused == 0
+                || state
+                    .live()
+                    .is_none_or(|world| world.applied & state.ghost.refused == 0)
         }),
         Property::always(NO_GAP, |_, state: &State| !state.ghost.gap),
         Property::always(NOTHING_FOREIGN, |_, state: &State| !state.ghost.trespass),
         Property::always(NONE_STUCK, is_going_on),
-        Property::sometimes("everybody is done", |_, state: &State| state.processes.iter().all(|p| p.at == At::Done)),
+        Property::sometimes("everybody is done", |_, state: &State| {
+            state.processes.iter().all(|p| p.at == At::Done)
+        }),
     ];
     let is_shaken = scenario.faults.crashes + scenario.faults.cuts > 0;
     if is_shaken && !scenario.is_cold {
@@ -44,9 +49,10 @@ pub(super) fn of(scenario: &Scenario) -> Vec<Property<Scenario>> {
         }));
     }
     if scenario.returns > 0 {
-        properties.push(Property::sometimes("Redis acknowledges after a failback", |_, state: &State| {
-            state.ghost.acked_after_return
-        }));
+        properties.push(Property::sometimes(
+            "Redis acknowledges after a failback",
+            |_, state: &State| state.ghost.acked_after_return,
+        ));
     }
     properties
 }

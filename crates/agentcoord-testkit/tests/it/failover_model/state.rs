@@ -110,7 +110,10 @@ impl Redis {
             run: self.run.to_string(),
             generation: 1,
         });
-        Found { run_id: self.run.to_string(), meta }
+        Found {
+            run_id: self.run.to_string(),
+            meta,
+        }
     }
 
     /// Returns the events after a number, if the log still has all of them.
@@ -240,7 +243,10 @@ impl Ghost {
 impl At {
     /// Returns whether an answer from Redis, present or future, may still be appended to the journal.
     pub(super) fn may_append(&self) -> bool {
-        matches!(self, Self::Intended { .. } | Self::Waiting(_) | Self::Answered { .. } | Self::Looked { .. })
+        matches!(
+            self,
+            Self::Intended { .. } | Self::Waiting(_) | Self::Answered { .. } | Self::Looked { .. }
+        )
     }
 }
 
@@ -298,7 +304,8 @@ impl State {
             meta.is_ours && !meta.is_closed && meta.epoch == self.epoch() && row.engine == ModeEngine::Redis
         });
         let is_bound = row.run_id.as_ref().and_then(|run| run.parse().ok()) == Some(self.redis.run);
-        meta.filter(|_| self.redis.is_up && is_bound).map(|_| self.redis.world())
+        meta.filter(|_| self.redis.is_up && is_bound)
+            .map(|_| self.redis.world())
     }
 }
 

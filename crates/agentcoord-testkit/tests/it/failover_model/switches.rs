@@ -40,7 +40,10 @@ impl Scenario {
                 state.processes[n].at = At::Locked(Step::Publish(Then::AsTheRowSays));
             }
             Next::Write(row) => {
-                state.row = Arc::new(ModeRow { phase: Phase::Serving, ..row });
+                state.row = Arc::new(ModeRow {
+                    phase: Phase::Serving,
+                    ..row
+                });
                 state.processes[n].at = At::Locked(Step::Publish(Then::Install));
             }
             Next::Ask(_) | Next::Refuse(_) => state.processes[n].at = At::Unavailable,
@@ -50,12 +53,28 @@ impl Scenario {
     /// Writes the row with which a failback ends. `run` is that of the server that has opened the copy; none when
     /// the failback has failed.
     fn end_return(&self, state: &mut State, run: Option<u8>) -> Step {
-        let found = Found { run_id: run.unwrap_or_default().to_string(), ..state.redis.found() };
+        let found = Found {
+            run_id: run.unwrap_or_default().to_string(),
+            ..state.redis.found()
+        };
         let answered = vec![Question::Close, Question::CopyRest, Question::Open];
-        let known = Known { answered, has_failed: run.is_none(), ..known(state, Some(found)) };
-        let Next::Write(row) = decide(&Goal::UseRedis(Epoch(0), 1), &known) else { panic!("no failback") };
-        let instance = state.redis.meta.filter(|_| run.is_some()).map(|meta| meta.instance.to_string());
-        state.row = Arc::new(ModeRow { instance: instance.or(row.instance.clone()), ..row });
+        let known = Known {
+            answered,
+            has_failed: run.is_none(),
+            ..known(state, Some(found))
+        };
+        let Next::Write(row) = decide(&Goal::UseRedis(Epoch(0), 1), &known) else {
+            panic!("no failback")
+        };
+        let instance = state
+            .redis
+            .meta
+            .filter(|_| run.is_some())
+            .map(|meta| meta.instance.to_string());
+        state.row = Arc::new(ModeRow {
+            instance: instance.or(row.instance.clone()),
+            ..row
+        });
         Step::Publish(Then::AsTheRowSays)
     }
 
@@ -63,10 +82,17 @@ impl Scenario {
         let next = match step {
             Step::Publish(then) => {
                 state.word = state.row.word();
-                let read = Step::Read { journal: 0, found: Vec::new() };
+                let read = Step::Read {
+                    journal: 0,
+                    found: Vec::new(),
+                };
                 match (then, state.row.phase) {
                     (Then::Return, _) => {
-                        let part = if self.has(Guard::CloseFirst) { Part::Close } else { Part::Rings };
+                        let part = if self.has(Guard::CloseFirst) {
+                            Part::Close
+                        } else {
+                            Part::Rings
+                        };
                         Some(self.begin_writing(state, part))
                     }
                     (Then::Install, _) | (Then::AsTheRowSays, Phase::Preparing) => Some(read),
@@ -104,10 +130,17 @@ impl Scenario {
             let Some(process) = state.processes.get(usize::from(journal)) else {
                 return Step::Install { found };
             };
-            let of_epoch = process.journal.iter().filter(|r| r.epoch == taken_over || !self.has(Guard::EpochInJournal));
+            let of_epoch = process
+                .journal
+                .iter()
+                .filter(|r| r.epoch == taken_over || !self.has(Guard::EpochInJournal));
             found.extend(of_epoch.map(|record| record.event));
             journal += 1;
-            if state.processes.get(usize::from(journal)).is_some_and(|next| next.at.may_append()) {
+            if state
+                .processes
+                .get(usize::from(journal))
+                .is_some_and(|next| next.at.may_append())
+            {
                 return Step::Read { journal, found };
             }
         }
@@ -147,7 +180,9 @@ impl Scenario {
         let row = match decide(&Goal::UseRedis(state.row.epoch, 1), &known) {
             Next::Write(row) => Some(row),
             // Without the guard, what Redis has does not matter.
-            _ => state.row.begin_failback(state.redis.meta.map(|meta| Epoch(meta.epoch.into())), ""),
+            _ => state
+                .row
+                .begin_failback(state.redis.meta.map(|meta| Epoch(meta.epoch.into())), ""),
         };
         state.row = Arc::new(row.expect("files that serve"));
         state.processes[n].at = At::Locked(Step::Publish(Then::Return));
@@ -155,7 +190,12 @@ impl Scenario {
 
     /// Returns the first part of a failback, addressed to the current run of Redis.
     fn begin_writing(&self, state: &State, part: Part) -> Step {
-        let known = state.row.instance.as_ref().and_then(|instance| instance.parse().ok()).expect("an instance");
+        let known = state
+            .row
+            .instance
+            .as_ref()
+            .and_then(|instance| instance.parse().ok())
+            .expect("an instance");
         let is_new = state.redis.meta.is_none() && !self.has(Guard::SameInstance);
         Step::WriteBack(WriteBack {
             part,
@@ -171,7 +211,13 @@ impl Scenario {
     /// part Redis refuses all other requests. The state is written in two pieces.
     fn write_back(&self, state: &mut State, part: &WriteBack) -> bool {
         let (epoch, instance, attempt) = (part.epoch, part.instance, part.attempt);
-        let closed = Meta { epoch, instance, is_ours: true, is_closed: true, attempt };
+        let closed = Meta {
+            epoch,
+            instance,
+            is_ours: true,
+            is_closed: true,
+            attempt,
+        };
         let meta = state.redis.meta;
         if !state.redis.is_up || state.redis.run != part.run {
             return false;
@@ -191,7 +237,12 @@ impl Scenario {
             Part::Rings => state.redis.restart_log(before.with_ring_of(&part.world)),
             Part::Records => state.redis.restart_log(part.world.with_ring_of(&before)),
             Part::Open if !is_of_attempt => return false,
-            Part::Open => state.redis.meta = Some(Meta { is_closed: false, ..closed }),
+            Part::Open => {
+                state.redis.meta = Some(Meta {
+                    is_closed: false,
+                    ..closed
+                })
+            }
         }
         true
     }
@@ -289,7 +340,13 @@ impl Scenario {
                     Loss::Tail => drop(state.redis.log.pop()),
                     Loss::Everything | Loss::Flushed => state.redis.meta = None,
                     Loss::OldDump => {
-                        let first = Meta { epoch: 1, instance: 0, is_ours: true, is_closed: false, attempt: 0 };
+                        let first = Meta {
+                            epoch: 1,
+                            instance: 0,
+                            is_ours: true,
+                            is_closed: false,
+                            attempt: 0,
+                        };
                         state.redis.meta = Some(first);
                     }
                 }
@@ -309,7 +366,13 @@ impl Scenario {
             Action::Heal => state.cut = 0,
             Action::Found => {
                 state.faults.foundings -= 1;
-                state.redis.meta = Some(Meta { epoch: 1, instance: 99, is_ours: false, is_closed: false, attempt: 0 });
+                state.redis.meta = Some(Meta {
+                    epoch: 1,
+                    instance: 99,
+                    is_ours: false,
+                    is_closed: false,
+                    attempt: 0,
+                });
             }
             Action::Fetch => {
                 state.faults.fetches -= 1;
@@ -323,7 +386,9 @@ impl Scenario {
 
     /// Runs one transaction that applies the batch, if the row still has its epoch and the batch continues the replica.
     fn replicate(&self, state: &mut State) {
-        let Some((epoch, events)) = state.batch.take() else { return };
+        let Some((epoch, events)) = state.batch.take() else {
+            return;
+        };
         let serves = state.row.word().serves(Epoch(epoch.into()), ModeEngine::Redis);
         if !serves && self.has(Guard::RowInReplicator) {
             return;

@@ -135,13 +135,22 @@ impl World {
             return (Answer::default(), None);
         }
         let Some((reply, touched)) = self.rule(call, others) else {
-            let answer = Answer { reply: Reply::Refused, seen: self.applied };
+            let answer = Answer {
+                reply: Reply::Refused,
+                seen: self.applied,
+            };
             // A refusal is recorded when an earlier copy of the request may still arrive.
             let event = call.again.then(|| self.commit(call, answer.reply, Touched::Nothing));
             return (answer, event);
         };
         if touched == Touched::Nothing {
-            return (Answer { reply, seen: self.applied }, None);
+            return (
+                Answer {
+                    reply,
+                    seen: self.applied,
+                },
+                None,
+            );
         }
         let event = self.commit(call, reply, touched);
         (self.ring[usize::from(call.client)].answer, Some(event))
@@ -181,7 +190,10 @@ impl World {
                 if slot.number >= number {
                     (Reply::Settled, Touched::Nothing)
                 } else if others.tombstones {
-                    *slot = Slot { number, answer: Answer::default() };
+                    *slot = Slot {
+                        number,
+                        answer: Answer::default(),
+                    };
                     (Reply::Voided, Touched::SlotOf(whose))
                 } else {
                     (Reply::Voided, Touched::Nothing)
@@ -193,9 +205,20 @@ impl World {
     fn commit(&mut self, call: &Call, reply: Reply, touched: Touched) -> Event {
         self.csn += 1;
         self.mark(call.client, call.number, touched);
-        let answer = Answer { reply, seen: self.applied };
-        self.ring[usize::from(call.client)] = Slot { number: call.number, answer };
-        Event { client: call.client, number: call.number, touched, after: *self }
+        let answer = Answer {
+            reply,
+            seen: self.applied,
+        };
+        self.ring[usize::from(call.client)] = Slot {
+            number: call.number,
+            answer,
+        };
+        Event {
+            client: call.client,
+            number: call.number,
+            touched,
+            after: *self,
+        }
     }
 
     fn mark(&mut self, client: u8, number: u8, touched: Touched) {
@@ -226,7 +249,11 @@ impl World {
 
     /// Returns a state with one earlier effect.
     pub(super) fn with_history() -> Self {
-        Self { csn: 1, applied: Self::HISTORY, ..Self::default() }
+        Self {
+            csn: 1,
+            applied: Self::HISTORY,
+            ..Self::default()
+        }
     }
 
     /// The earlier effect of [`World::with_history`].
@@ -234,6 +261,9 @@ impl World {
 
     /// Returns the same state with the ring of another one.
     pub(super) fn with_ring_of(&self, other: &Self) -> Self {
-        Self { ring: other.ring, ..*self }
+        Self {
+            ring: other.ring,
+            ..*self
+        }
     }
 }

@@ -41,7 +41,16 @@ impl StateCopy {
         // Read before the first page: the events after it have every change that a page may lack.
         let csn = files.state()?.csn;
         let (changed, texts) = (BTreeSet::new(), BTreeSet::new());
-        Ok(Self { files, writer, generation, csn, records: 0, is_whole: false, changed, texts })
+        Ok(Self {
+            files,
+            writer,
+            generation,
+            csn,
+            records: 0,
+            is_whole: false,
+            changed,
+            texts,
+        })
     }
 
     /// Deletes an unfinished copy, so that it does not fill Redis.
@@ -84,7 +93,8 @@ impl StateCopy {
             let events = self.next_events()?;
             self.writer.log(&events).await?;
             for event in &events {
-                self.changed.extend(event.images.iter().map(|image| (image.table, image.key.clone())));
+                self.changed
+                    .extend(event.images.iter().map(|image| (image.table, image.key.clone())));
             }
             self.note_texts(&events);
             self.csn = events.last().map_or(self.csn, |event| event.csn);
@@ -106,7 +116,12 @@ impl StateCopy {
     }
 
     fn note_texts(&mut self, events: &[Event]) {
-        self.texts.extend(events.iter().flat_map(|event| event.texts.iter().chain(&event.gone)).cloned());
+        self.texts.extend(
+            events
+                .iter()
+                .flat_map(|event| event.texts.iter().chain(&event.gone))
+                .cloned(),
+        );
     }
 
     /// Copies the noted texts as the files have them. What the events say is not enough: a text can be deleted, and then
@@ -126,7 +141,9 @@ impl StateCopy {
     fn next_events(&self) -> Result<Vec<Event>> {
         let events = self.files.events(self.csn, PAGE)?;
         if events.first().is_some_and(|first| first.csn.0 != self.csn.0 + 1) {
-            return Err(Error::unavailable("the event log no longer contains all changes since the copy began"));
+            return Err(Error::unavailable(
+                "the event log no longer contains all changes since the copy began",
+            ));
         }
         Ok(events)
     }
@@ -135,7 +152,9 @@ impl StateCopy {
     #[boxed]
     pub(super) async fn catch_up(&mut self) -> Result<usize> {
         let events = self.next_events()?;
-        let Some(last) = events.last().map(|event| event.csn) else { return Ok(0) };
+        let Some(last) = events.last().map(|event| event.csn) else {
+            return Ok(0);
+        };
         let changes: Vec<Change> = events
             .iter()
             .flat_map(|event| &event.images)
@@ -159,7 +178,9 @@ impl StateCopy {
         self.table(Table::Pulse).await?;
         let state = self.files.state()?;
         if state.csn != self.csn {
-            return Err(Error::unavailable("the local files have changed although they are closed"));
+            return Err(Error::unavailable(
+                "the local files have changed although they are closed",
+            ));
         }
         self.writer.state(&encode_compact(&state)?).await?;
         failpoint::reached("failback/written");

@@ -51,7 +51,12 @@ pub(crate) async fn fail_back(host: &Host) -> Result<Switched> {
     };
     sweep(host, &copy.writer, arrived.epoch).await;
     let (from, to) = (EngineKind::Files, EngineKind::Redis);
-    Ok(Switched { from, to, epoch: arrived.epoch, records: copy.records })
+    Ok(Switched {
+        from,
+        to,
+        epoch: arrived.epoch,
+        records: copy.records,
+    })
 }
 
 /// Copies everything while the files serve, and the last changes while no engine does.

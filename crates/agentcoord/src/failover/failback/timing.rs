@@ -73,8 +73,12 @@ impl FailbackTimer {
 /// When the mode cannot be read.
 pub(crate) async fn is_due_for_command(host: &Host) -> Result<Option<LeaderLock>> {
     let (namespace, now) = (host.namespace(), host.clock().read());
-    let Some(row) = waits_for_redis(host)? else { return Ok(None) };
-    let Some(hold_off) = hold_off(host, &row) else { return Ok(None) };
+    let Some(row) = waits_for_redis(host)? else {
+        return Ok(None);
+    };
+    let Some(hold_off) = hold_off(host, &row) else {
+        return Ok(None);
+    };
     let before = RedisHealth::read(namespace, &now);
     let pause = millis(probe_interval(host.config().return_after));
     // Commands can follow each other quickly, and each probe costs a round trip.
@@ -82,10 +86,16 @@ pub(crate) async fn is_due_for_command(host: &Host) -> Result<Option<LeaderLock>
         return Ok(None);
     }
     // A leader returns the workspace itself.
-    let Some(leadership) = LeaderLock::take_if_free(namespace) else { return Ok(None) };
+    let Some(leadership) = LeaderLock::take_if_free(namespace) else {
+        return Ok(None);
+    };
     let healthy = is_ready(host, &row).await?;
     let since = healthy.then(|| before.and_then(|before| before.since).unwrap_or(now.boot));
-    RedisHealth { looked: now.boot, since }.write(namespace, &now)?;
+    RedisHealth {
+        looked: now.boot,
+        since,
+    }
+    .write(namespace, &now)?;
     let is_time = since.is_some_and(|since| now.boot - since >= millis(hold_off));
     Ok((is_time && namespace.size() <= SMALL).then_some(leadership))
 }
@@ -97,11 +107,15 @@ pub(crate) async fn is_due_for_command(host: &Host) -> Result<Option<LeaderLock>
 #[boxed]
 pub(crate) async fn withdraw_outage_report(host: &Host) -> Result<()> {
     let is_own = |row: &ModeRow| row.reported_by.as_deref() == Some(host.reporter());
-    let Some(row) = waits_for_redis(host)?.filter(is_own) else { return Ok(()) };
+    let Some(row) = waits_for_redis(host)?.filter(is_own) else {
+        return Ok(());
+    };
     if !is_ready(host, &row).await? {
         return Ok(());
     }
-    mode::reach(host, Goal::Withdraw(host.reporter().to_owned())).await.map(drop)
+    mode::reach(host, Goal::Withdraw(host.reporter().to_owned()))
+        .await
+        .map(drop)
 }
 
 /// Returns the row when files serve in place of a Redis that this host uses alone.
@@ -109,7 +123,9 @@ pub(crate) async fn withdraw_outage_report(host: &Host) -> Result<()> {
 /// # Errors
 /// When the row cannot be read.
 fn waits_for_redis(host: &Host) -> Result<Option<ModeRow>> {
-    let Some(row) = host.namespace().row()? else { return Ok(None) };
+    let Some(row) = host.namespace().row()? else {
+        return Ok(None);
+    };
     let serves = row.engine == ModeEngine::Files && row.phase == Phase::Serving;
     Ok((serves && host.choice() == BackendChoice::Fallback).then_some(row))
 }
@@ -118,7 +134,9 @@ fn waits_for_redis(host: &Host) -> Result<Option<ModeRow>> {
 /// reverts. Waits longer while the process that reported the outage is alive and has not confirmed the recovery.
 fn hold_off(host: &Host, row: &ModeRow) -> Option<Duration> {
     let usual = host.config().return_after;
-    let Some(who) = row.reported_by.as_deref() else { return Some(usual) };
+    let Some(who) = row.reported_by.as_deref() else {
+        return Some(usual);
+    };
     let process = reporting_process(who)?;
     let has_recovered = who == host.reporter() || has_ended(&process);
     Some(if has_recovered { usual } else { usual * PATIENCE })

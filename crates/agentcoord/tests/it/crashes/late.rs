@@ -29,11 +29,19 @@ impl Network {
         proxy.hold_requests(Requests::containing(TITLE));
         // No outage is part of these tests: a Redis that is slow on a busy machine must not look like one.
         let orders = Orders::new(1, place.dir.path(), &proxy.url());
-        let orders = Orders { only: Some(TITLE.to_owned()), ..orders };
+        let orders = Orders {
+            only: Some(TITLE.to_owned()),
+            ..orders
+        };
         std::fs::create_dir_all(histories(place.dir.path())).unwrap();
         let mut dies = orders.start();
         dies.ready().await;
-        Self { _server: server, proxy, place, dies }
+        Self {
+            _server: server,
+            proxy,
+            place,
+            dies,
+        }
     }
 
     /// Kills the process after it has sent its request, which stays on its way.
@@ -57,8 +65,16 @@ impl Network {
 }
 
 async fn tasks(client: &CoordinationClient) -> usize {
-    let filter = TaskFilter { text: Some(TITLE.to_owned()), limit: 10, ..TaskFilter::default() };
-    TaskQueue::list(&client.store().await.unwrap(), &filter).await.unwrap().items.len()
+    let filter = TaskFilter {
+        text: Some(TITLE.to_owned()),
+        limit: 10,
+        ..TaskFilter::default()
+    };
+    TaskQueue::list(&client.store().await.unwrap(), &filter)
+        .await
+        .unwrap()
+        .items
+        .len()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -26,13 +26,24 @@ pub(super) struct Case {
 }
 
 const fn at(place: &'static str, nth: u32, after: &'static str, is_leader: bool) -> Case {
-    Case { place, nth, after, is_leader }
+    Case {
+        place,
+        nth,
+        after,
+        is_leader,
+    }
 }
 
 impl Case {
     pub(super) fn end(&self) -> End {
         let (place, after) = (self.place.to_owned(), self.after.to_owned());
-        End { place, nth: self.nth, after, fall: Fall::Killed, kills_redis: false }
+        End {
+            place,
+            nth: self.nth,
+            after,
+            fall: Fall::Killed,
+            kills_redis: false,
+        }
     }
 }
 
@@ -97,7 +108,9 @@ pub(super) async fn each<C: Debug + Clone, F: Future<Output = ()> + Send + 'stat
         let played = tokio::spawn(play(case.clone()));
         async move { played.await.unwrap_or_else(|failure| panic!("{case:?}: {failure}")) }
     });
-    futures_util::stream::iter(played).for_each_concurrent(AT_ONCE, |played| played).await;
+    futures_util::stream::iter(played)
+        .for_each_concurrent(AT_ONCE, |played| played)
+        .await;
 }
 
 /// Kills in the first decision of a workspace: when the namespace exists in Redis, and when the row exists too.
@@ -263,7 +276,11 @@ async fn founding(case: Case) {
 async fn a_process_that_is_killed_while_it_founds_a_lost_namespace_anew_is_survived() {
     let mut scene = Scene::new(false);
     let tasks = vec![NewTask::titled("lost")];
-    scene.watch.run(&Actor::Human("eve".into()), CreateTasks { tasks }).await.unwrap();
+    scene
+        .watch
+        .run(&Actor::Human("eve".into()), CreateTasks { tasks })
+        .await
+        .unwrap();
     scene.loses_its_files();
     scene.watch.run(&Actor::System, Tick { most: 1 }).await.unwrap();
     assert!(!scene.condition().await.protected, "no process has copied the data");
@@ -304,7 +321,11 @@ async fn filling_files(case: Case) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_process_that_is_killed_in_a_move_by_hand_is_survived() {
-    each(["mode/row", "failover/preparing", "failover/read", "failover/installed"], moving_by_hand).await;
+    each(
+        ["mode/row", "failover/preparing", "failover/read", "failover/installed"],
+        moving_by_hand,
+    )
+    .await;
 }
 
 /// Checks a kill during a failover by hand while Redis is healthy. The other processes are not notified, and the
@@ -329,7 +350,10 @@ async fn moving_by_hand(place: &'static str) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_is_killed_while_it_gives_up_a_failback_is_survived() {
     let mut scene = Scene::new(false);
-    let end = End { kills_redis: true, ..at("mode/row", 1, "failback/closed", true).end() };
+    let end = End {
+        kills_redis: true,
+        ..at("mode/row", 1, "failback/closed", true).end()
+    };
     scene.both_work(end, true, false).await;
     scene.redis_goes().await;
     scene.redis_comes();

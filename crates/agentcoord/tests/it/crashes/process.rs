@@ -28,7 +28,10 @@ const ERRORS: &str = "errors";
 /// Sets the times of a session. Files take over only from a Redis that is gone, never from one that a busy machine makes
 /// slow.
 pub(super) fn quick(session: SessionBuilder) -> SessionBuilder {
-    session.detection(PATIENCE).return_after(Duration::from_millis(100)).patience(PATIENCE)
+    session
+        .detection(PATIENCE)
+        .return_after(Duration::from_millis(100))
+        .patience(PATIENCE)
 }
 
 /// What happens to a process at its place.
@@ -71,16 +74,36 @@ pub(super) struct Orders {
 impl Orders {
     pub(super) fn new(process: u32, dir: &Path, redis_url: &str) -> Self {
         let (dir, redis_url) = (dir.to_owned(), redis_url.to_owned());
-        Self { process, dir, redis_url, end: None, moves_by_hand: false, only: None }
+        Self {
+            process,
+            dir,
+            redis_url,
+            end: None,
+            moves_by_hand: false,
+            only: None,
+        }
     }
 
     pub(super) fn start(&self) -> Process {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["crashes::worker::works_as_it_is_told", "--exact", "--nocapture", "--test-threads=1"]);
+        command.args([
+            "crashes::worker::works_as_it_is_told",
+            "--exact",
+            "--nocapture",
+            "--test-threads=1",
+        ]);
         command.env(ORDERS, serde_json::to_string(self).unwrap());
         let errors = fs::File::create(file(self, ERRORS)).unwrap();
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(errors).spawn().unwrap();
-        Process { orders: self.clone(), child }
+        let child = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(errors)
+            .spawn()
+            .unwrap();
+        Process {
+            orders: self.clone(),
+            child,
+        }
     }
 }
 
@@ -149,7 +172,12 @@ impl Process {
     /// Returns the titles of the tasks that it has requested, and those that were acknowledged.
     pub(super) fn tasks(&self) -> (Vec<String>, Vec<String>) {
         let text = fs::read_to_string(self.file("diary")).unwrap_or_default();
-        let titles = |what| text.lines().filter_map(|line| line.strip_prefix(what)).map(str::to_owned).collect();
+        let titles = |what| {
+            text.lines()
+                .filter_map(|line| line.strip_prefix(what))
+                .map(str::to_owned)
+                .collect()
+        };
         (titles("asked "), titles("acknowledged "))
     }
 
@@ -172,14 +200,20 @@ impl Process {
 
     /// Waits until the process has ended.
     pub(super) async fn ended(&mut self) -> ExitStatus {
-        self.wait("its end", |process| process.child.try_wait().unwrap().is_some()).await;
+        self.wait("its end", |process| process.child.try_wait().unwrap().is_some())
+            .await;
         self.child.wait().unwrap()
     }
 
     /// Waits until the process has ended without an error.
     pub(super) async fn succeeds(&mut self) {
         let status = self.ended().await;
-        assert!(status.success(), "process {}: {status}\n{}", self.orders.process, self.errors());
+        assert!(
+            status.success(),
+            "process {}: {status}\n{}",
+            self.orders.process,
+            self.errors()
+        );
     }
 
     fn errors(&self) -> String {
@@ -195,10 +229,14 @@ impl Process {
             Fall::Stopped => {
                 let pid = Pid::from_child(&self.child);
                 let stopped = || waitpid(Some(pid), WaitOptions::UNTRACED | WaitOptions::NOHANG).unwrap();
-                self.wait("its stop", |_| stopped().is_some_and(|(_, status)| status.stopped())).await;
+                self.wait("its stop", |_| stopped().is_some_and(|(_, status)| status.stopped()))
+                    .await;
             }
             Fall::HeldUp => {
-                self.wait("its place", |_| fs::read_to_string(&reached).is_ok_and(|text| text == end.place)).await;
+                self.wait("its place", |_| {
+                    fs::read_to_string(&reached).is_ok_and(|text| text == end.place)
+                })
+                .await;
             }
         }
         assert_eq!(fs::read_to_string(reached).ok(), Some(end.place.clone()), "{end:?}");
@@ -212,14 +250,19 @@ impl Process {
 
     /// Waits until a number of its tasks are acknowledged.
     pub(super) async fn has_done(&mut self, tasks: usize) {
-        self.wait("its next tasks", |process| process.tasks().1.len() >= tasks).await;
+        self.wait("its next tasks", |process| process.tasks().1.len() >= tasks)
+            .await;
     }
 
     async fn wait(&mut self, what: &str, has_come: impl Fn(&mut Self) -> bool) {
         let give_up = Instant::now() + PATIENCE;
         while !has_come(self) {
             let process = self.orders.process;
-            assert!(Instant::now() < give_up, "process {process}: {what} did not come\n{}", self.errors());
+            assert!(
+                Instant::now() < give_up,
+                "process {process}: {what} did not come\n{}",
+                self.errors()
+            );
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }

@@ -56,7 +56,16 @@ impl Scene {
         fs::create_dir_all(histories(place.dir.path())).unwrap();
         let (watch, recorder) = (watch(&place), Recorder::create(&histories(place.dir.path()), TEST));
         let (falls, goes_on, gone) = (None, None, Vec::new());
-        let scene = Self { server, place, watch, falls, goes_on, gone, session: None, recorder };
+        let scene = Self {
+            server,
+            place,
+            watch,
+            falls,
+            goes_on,
+            gone,
+            session: None,
+            recorder,
+        };
         name_redis(scene.place.dir.path(), scene.server.pid());
         scene
     }
@@ -67,7 +76,11 @@ impl Scene {
 
     /// Starts the process that falls.
     pub(super) fn start_falling(&mut self, end: End, moves_by_hand: bool) {
-        let orders = Orders { end: Some(end), moves_by_hand, ..self.orders(FALLS) };
+        let orders = Orders {
+            end: Some(end),
+            moves_by_hand,
+            ..self.orders(FALLS)
+        };
         self.falls = Some(orders.start());
     }
 
@@ -138,7 +151,10 @@ impl Scene {
         let give_up = Instant::now() + PATIENCE;
         loop {
             let now = self.watch.condition().await.unwrap();
-            if now.as_ref().is_some_and(|now| now.engine == engine && now.phase == "serving") {
+            if now
+                .as_ref()
+                .is_some_and(|now| now.engine == engine && now.phase == "serving")
+            {
                 return;
             }
             assert!(Instant::now() < give_up, "{engine} did not come to serve: {now:?}");
@@ -186,7 +202,12 @@ impl Scene {
 
     async fn tasks_are_there(&mut self) {
         let told = |scene: &Self| {
-            let all = scene.gone.iter().chain(&scene.falls).chain(&scene.goes_on).map(Process::tasks);
+            let all = scene
+                .gone
+                .iter()
+                .chain(&scene.falls)
+                .chain(&scene.goes_on)
+                .map(Process::tasks);
             all.fold((Vec::new(), Vec::new()), |(mut asked, mut acknowledged), (a, b)| {
                 asked.extend(a);
                 acknowledged.extend(b);
@@ -210,7 +231,11 @@ impl Scene {
         let mut found: BTreeMap<String, String> = BTreeMap::new();
         let mut cursor = None;
         loop {
-            let filter = TaskFilter { limit: 100, cursor, ..TaskFilter::default() };
+            let filter = TaskFilter {
+                limit: 100,
+                cursor,
+                ..TaskFilter::default()
+            };
             let page = TaskQueue::list(&store, &filter).await.unwrap();
             // A task may move between two pages.
             found.extend(page.items.into_iter().map(|task| (task.key, task.record.title)));

@@ -14,12 +14,25 @@ use super::process::{End, Fall, READY};
 use super::scene::Scene;
 
 fn stop_at(place: &'static str) -> End {
-    End { fall: Fall::Stopped, ..Case { place, nth: 1, after: READY, is_leader: true }.end() }
+    End {
+        fall: Fall::Stopped,
+        ..Case {
+            place,
+            nth: 1,
+            after: READY,
+            is_leader: true,
+        }
+        .end()
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_process_that_is_stopped_in_a_failover_is_waited_for() {
-    each(["failover/preparing", "failover/read", "failover/installed"], failing_over).await;
+    each(
+        ["failover/preparing", "failover/read", "failover/installed"],
+        failing_over,
+    )
+    .await;
 }
 
 /// Checks that no process is served while another is stopped in a failover, even when Redis is back.
@@ -43,7 +56,10 @@ async fn error_names_the_stopped_process_that_holds_the_mode_lock() {
     config.patience = Duration::from_millis(100);
     let refused = Connection::open(config, Style::OneShot).await.unwrap_err();
     assert!(matches!(refused, Error::Unavailable { .. }), "{refused:?}");
-    assert!(refused.to_string().contains(&scene.falling().pid().to_string()), "{refused}");
+    assert!(
+        refused.to_string().contains(&scene.falling().pid().to_string()),
+        "{refused}"
+    );
     scene.falling().go_on();
     scene.all_is_well(false).await;
     scene.redis_comes();
@@ -65,7 +81,16 @@ async fn stopped_in_a_failover(place: &'static str) -> Scene {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_is_stopped_in_a_failback_is_waited_for_and_redis_dies_meanwhile() {
-    each(["failback/leaving", "failback/closed", "failback/written", "failback/opened"], failing_back).await;
+    each(
+        [
+            "failback/leaving",
+            "failback/closed",
+            "failback/written",
+            "failback/opened",
+        ],
+        failing_back,
+    )
+    .await;
 }
 
 async fn failing_back(place: &'static str) {
@@ -96,7 +121,11 @@ async fn flushed_in_a_failback(place: &'static str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_redis_that_stops_to_answer_in_the_middle_of_a_failback_leaves_the_files_in_charge() {
-    each(["failback/closed", "failback/written"], stopping_to_answer_in_a_failback).await;
+    each(
+        ["failback/closed", "failback/written"],
+        stopping_to_answer_in_a_failback,
+    )
+    .await;
 }
 
 async fn stopping_to_answer_in_a_failback(place: &'static str) {
@@ -153,7 +182,14 @@ async fn a_leader_that_is_stopped_at_the_end_of_a_failback_removes_nothing_that_
 async fn a_leader_that_is_stopped_while_it_fills_files_that_were_lost_is_waited_for() {
     let mut scene = Scene::that_has_lost_its_files().await;
     // The events after the copy are applied twice: before the lock is taken, and while it is held.
-    scene.start_falling(End { after: String::new(), nth: 2, ..stop_at("replica/applied") }, false);
+    scene.start_falling(
+        End {
+            after: String::new(),
+            nth: 2,
+            ..stop_at("replica/applied")
+        },
+        false,
+    );
     scene.falling().falls().await;
     scene.start_other();
     scene.no_request_is_answered().await;
@@ -166,7 +202,11 @@ async fn a_leader_that_is_stopped_while_it_fills_files_that_were_lost_is_waited_
 /// Checks that neither the leader's other work nor any other process waits while a state is copied.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_ends_the_sessions_of_the_dead_while_it_copies_a_state() {
-    let mut scene = in_a_failback(End { fall: Fall::HeldUp, ..stop_at("failback/copied") }).await;
+    let mut scene = in_a_failback(End {
+        fall: Fall::HeldUp,
+        ..stop_at("failback/copied")
+    })
+    .await;
     scene.other().is_killed().await;
     let give_up = Instant::now() + PATIENCE;
     while scene.watch.store().await.unwrap().now().await.unwrap().0.sessions > 1 {
@@ -182,16 +222,37 @@ async fn a_leader_ends_the_sessions_of_the_dead_while_it_copies_a_state() {
 async fn a_text_that_is_deleted_and_written_again_during_a_failback_arrives() {
     let mut scene = stopped_in_a_failback("failback/copied").await;
     let person = Actor::Human("eve".into());
-    let task = NewTask { requires: vec!["rare".into()], ..NewTask::titled("no worker can claim it") };
+    let task = NewTask {
+        requires: vec!["rare".into()],
+        ..NewTask::titled("no worker can claim it")
+    };
     let key = task.id.as_str()[..8].to_owned();
-    scene.watch.run(&person, CreateTasks::new(vec![task.clone()])).await.unwrap();
+    scene
+        .watch
+        .run(&person, CreateTasks::new(vec![task.clone()]))
+        .await
+        .unwrap();
     for text in ["first", "second", "first"] {
-        let edited = NewTask { description: Some(text.into()), ..task.clone() };
-        scene.watch.run(&person, UpdateTask::new(key.clone(), edited)).await.unwrap();
+        let edited = NewTask {
+            description: Some(text.into()),
+            ..task.clone()
+        };
+        scene
+            .watch
+            .run(&person, UpdateTask::new(key.clone(), edited))
+            .await
+            .unwrap();
     }
     scene.falling().go_on();
     scene.served_by("redis").await;
-    let shown = scene.watch.store().await.unwrap().show(&(&task.id).into()).await.unwrap();
+    let shown = scene
+        .watch
+        .store()
+        .await
+        .unwrap()
+        .show(&(&task.id).into())
+        .await
+        .unwrap();
     assert_eq!(shown.description.as_deref(), Some("first"));
 }
 

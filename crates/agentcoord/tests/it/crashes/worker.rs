@@ -34,10 +34,21 @@ struct Watch {
 static WATCH: OnceLock<Watch> = OnceLock::new();
 
 fn reached(place: &'static str) {
-    let Some(Watch { orders, end, counts, count }) = WATCH.get() else { return };
+    let Some(Watch {
+        orders,
+        end,
+        counts,
+        count,
+    }) = WATCH.get()
+    else {
+        return;
+    };
     if place == end.after && !counts.load(Ordering::SeqCst) {
         if end.kills_redis {
-            let pid = fs::read_to_string(orders.dir.join("redis.pid")).unwrap().parse().unwrap();
+            let pid = fs::read_to_string(orders.dir.join("redis.pid"))
+                .unwrap()
+                .parse()
+                .unwrap();
             kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
         }
         counts.store(true, Ordering::SeqCst);
@@ -57,7 +68,9 @@ fn reached(place: &'static str) {
         }
         return;
     }
-    Recorder::create(&histories(&orders.dir), ENDS + orders.process).invoke(Call::End { process: orders.process });
+    Recorder::create(&histories(&orders.dir), ENDS + orders.process).invoke(Call::End {
+        process: orders.process,
+    });
     kill_process(getpid(), Signal::KILL).unwrap();
 }
 
@@ -68,16 +81,39 @@ async fn works_as_it_is_told() {
     let orders: Orders = serde_json::from_str(&orders).unwrap();
     if let Some(end) = orders.end.clone() {
         let counts = AtomicBool::new(end.after.is_empty());
-        assert!(WATCH.set(Watch { orders: orders.clone(), end, counts, count: AtomicU32::new(0) }).is_ok());
+        assert!(
+            WATCH
+                .set(Watch {
+                    orders: orders.clone(),
+                    end,
+                    counts,
+                    count: AtomicU32::new(0)
+                })
+                .is_ok()
+        );
         failpoint::hook(reached);
     }
-    let diary = OpenOptions::new().create(true).append(true).open(file(&orders, "diary")).unwrap();
+    let diary = OpenOptions::new()
+        .create(true)
+        .append(true)
+        .open(file(&orders, "diary"))
+        .unwrap();
     let recorder = Recorder::create(&histories(&orders.dir), orders.process);
     let session = CoordinationClient::session(format!("process-{}", orders.process)).role("Engineer");
-    let session = session.dir(&orders.dir).state_dir(orders.dir.join("state")).redis_url(&orders.redis_url);
+    let session = session
+        .dir(&orders.dir)
+        .state_dir(orders.dir.join("state"))
+        .redis_url(&orders.redis_url);
     let session = quick(session).await.unwrap();
     fs::write(file(&orders, "client"), session.connection().client().as_str()).unwrap();
-    Worker { orders, session, diary, recorder }.work().await;
+    Worker {
+        orders,
+        session,
+        diary,
+        recorder,
+    }
+    .work()
+    .await;
 }
 
 struct Worker {
@@ -92,7 +128,11 @@ impl Worker {
         let number = self.orders.process;
         let kept = self.lock(kept_by(number)).await;
         let tag = format!("of-{number}");
-        self.create(NewTask { tags: vec![tag.clone()], ..NewTask::titled(format!("claimed by {number}")) }).await;
+        self.create(NewTask {
+            tags: vec![tag.clone()],
+            ..NewTask::titled(format!("claimed by {number}"))
+        })
+        .await;
         let claimed = self.session.claim_task(tag).await.unwrap().unwrap();
         fs::write(file(&self.orders, READY), "").unwrap();
         while !self.orders.dir.join("go").exists() {
@@ -100,7 +140,11 @@ impl Worker {
         }
         reached(READY);
         if self.orders.moves_by_hand {
-            self.session.connection().switch(EngineKind::Files, "human:eve").await.unwrap();
+            self.session
+                .connection()
+                .switch(EngineKind::Files, "human:eve")
+                .await
+                .unwrap();
         }
         if let Some(title) = self.orders.only.clone() {
             self.create(NewTask::titled(title)).await;
@@ -133,7 +177,9 @@ impl Worker {
         let title = task.title.clone();
         self.diary.write_all(format!("asked {title}\n").as_bytes()).unwrap();
         self.session.create_task(task).await.unwrap();
-        self.diary.write_all(format!("acknowledged {title}\n").as_bytes()).unwrap();
+        self.diary
+            .write_all(format!("acknowledged {title}\n").as_bytes())
+            .unwrap();
     }
 
     async fn lock(&mut self, path: LockPath) -> FileLock {
@@ -146,7 +192,11 @@ impl Worker {
 }
 
 pub(super) async fn lock(session: &CoordinationClient, recorder: &mut Recorder, path: LockPath) -> FileLock {
-    let call = Call::Acquire { paths: vec![path.clone()], mode: LockMode::Exclusive, owner: String::new() };
+    let call = Call::Acquire {
+        paths: vec![path.clone()],
+        mode: LockMode::Exclusive,
+        owner: String::new(),
+    };
     let asked = recorder.invoke(call);
     let held = session.lock_file(path.as_str()).wait(PATIENCE).await.unwrap();
     recorder.complete(asked, Outcome::Granted(held.token()));
@@ -154,7 +204,10 @@ pub(super) async fn lock(session: &CoordinationClient, recorder: &mut Recorder, 
 }
 
 pub(super) async fn release(recorder: &mut Recorder, held: FileLock, path: LockPath) {
-    let asked = recorder.invoke(Call::Release { paths: vec![path], token: held.token() });
+    let asked = recorder.invoke(Call::Release {
+        paths: vec![path],
+        token: held.token(),
+    });
     held.release().await.unwrap();
     recorder.complete(asked, Outcome::Released);
 }

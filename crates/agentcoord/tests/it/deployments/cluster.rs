@@ -14,7 +14,10 @@ fn cluster(replicas: usize) -> Vec<RedisServer> {
     let nodes: Vec<RedisServer> = (0..3 + 3 * replicas).map(|_| RedisServer::start_node()).collect();
     let addresses = nodes.iter().map(|node| format!("127.0.0.1:{}", node.port()));
     let mut create = Command::new("redis-cli");
-    create.args(["--cluster", "create"]).args(addresses).args(["--cluster-yes", "--cluster-replicas"]);
+    create
+        .args(["--cluster", "create"])
+        .args(addresses)
+        .args(["--cluster-yes", "--cluster-replicas"]);
     let joined = create.arg(replicas.to_string()).output();
     let joined = joined.expect("redis-cli must be installed to run this test");
     assert!(joined.status.success(), "{}", String::from_utf8_lossy(&joined.stdout));
@@ -48,7 +51,11 @@ fn move_slot(nodes: &mut [RedisServer]) {
     loop {
         let keys: Vec<String> = ask(from, &["CLUSTER", "GETKEYSINSLOT", &slot, "1"]).unwrap();
         let Some(key) = keys.first() else { break };
-        ask::<()>(from, &["MIGRATE", "127.0.0.1", &to.port().to_string(), key, "0", "60000"]).unwrap();
+        ask::<()>(
+            from,
+            &["MIGRATE", "127.0.0.1", &to.port().to_string(), key, "0", "60000"],
+        )
+        .unwrap();
     }
     for node in [to, from].into_iter().chain(&*nodes) {
         ask::<()>(node, &["CLUSTER", "SETSLOT", &slot, "NODE", &id(to)]).unwrap();
@@ -60,10 +67,15 @@ fn promote_replica(nodes: &mut [RedisServer]) {
     let owner = owner(nodes);
     let fact = |node: &RedisServer, name: &str| {
         let info = ask::<String>(node, &["INFO", "replication"]).unwrap();
-        info.lines().find_map(|line| line.strip_prefix(name)).and_then(|number| number.parse::<u64>().ok())
+        info.lines()
+            .find_map(|line| line.strip_prefix(name))
+            .and_then(|number| number.parse::<u64>().ok())
     };
     let follows = |node: &&RedisServer| fact(node, "master_port:") == Some(nodes[owner].port().into());
-    let replica = nodes.iter().position(|node| follows(&node)).expect("each node has a replica");
+    let replica = nodes
+        .iter()
+        .position(|node| follows(&node))
+        .expect("each node has a replica");
     let sent = fact(&nodes[owner], "master_repl_offset:");
     while fact(&nodes[replica], "slave_repl_offset:") < sent {
         std::thread::sleep(Duration::from_millis(5));
@@ -76,8 +88,12 @@ fn promote_replica(nodes: &mut [RedisServer]) {
 async fn moves(mut nodes: Vec<RedisServer>, change: impl FnOnce(&mut [RedisServer])) {
     let owner = owner(&nodes);
     // The other nodes refer to the one that has the workspace.
-    let urls: Vec<String> =
-        nodes.iter().enumerate().filter(|(place, _)| *place != owner).map(|(_, node)| node.url()).collect();
+    let urls: Vec<String> = nodes
+        .iter()
+        .enumerate()
+        .filter(|(place, _)| *place != owner)
+        .map(|(_, node)| node.url())
+        .collect();
     survive([&urls[0], &urls[1], &urls[0]], true, async || change(&mut nodes)).await;
 }
 

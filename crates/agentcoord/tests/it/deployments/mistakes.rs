@@ -28,7 +28,11 @@ pub(super) async fn refused(url: &str, reason: &str) {
 async fn wrong_password_is_no_outage() {
     let server = RedisServer::start();
     drop(server.command(&["ACL", "SETUSER", "bob", "on", ">right", "~*", "&*", "+@all"]));
-    refused(&format!("redis://bob:wrong@127.0.0.1:{}", server.port()), "does not accept the user and password").await;
+    refused(
+        &format!("redis://bob:wrong@127.0.0.1:{}", server.port()),
+        "does not accept the user and password",
+    )
+    .await;
     drop(server.command(&["CONFIG", "SET", "requirepass", "secret"]));
     refused(&server.url(), "needs a password").await;
 }
@@ -38,13 +42,32 @@ async fn password_that_has_changed_is_no_outage() {
     let server = RedisServer::start();
     let url = format!("redis://bob:right@127.0.0.1:{}", server.port());
     for backend in [BackendChoice::Fallback, BackendChoice::Redis] {
-        drop(server.command(&["ACL", "SETUSER", "bob", "on", "resetpass", ">right", "~*", "&*", "+@all"]));
+        drop(server.command(&[
+            "ACL",
+            "SETUSER",
+            "bob",
+            "on",
+            "resetpass",
+            ">right",
+            "~*",
+            "&*",
+            "+@all",
+        ]));
         let mut place = Place::on(&url);
         place.backend = backend;
         place.session("one").await.unwrap().close().await.unwrap();
         drop(server.command(&["ACL", "SETUSER", "bob", "resetpass", ">new"]));
         let refused = place.session("one").patience(PATIENCE).await.map(drop);
-        assert!(matches!(&refused, Err(Error::Refused { policy: "redis_login", .. })), "{refused:?}");
+        assert!(
+            matches!(
+                &refused,
+                Err(Error::Refused {
+                    policy: "redis_login",
+                    ..
+                })
+            ),
+            "{refused:?}"
+        );
     }
 }
 
@@ -52,7 +75,11 @@ async fn password_that_has_changed_is_no_outage() {
 async fn user_that_may_not_write_is_no_outage() {
     let server = RedisServer::start();
     drop(server.command(&["ACL", "SETUSER", "bob", "on", ">right", "~*", "&*", "+@all", "-@write"]));
-    refused(&format!("redis://bob:right@127.0.0.1:{}", server.port()), "needs the permissions").await;
+    refused(
+        &format!("redis://bob:right@127.0.0.1:{}", server.port()),
+        "needs the permissions",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -76,7 +103,11 @@ async fn old_server_is_named_with_its_version() {
 #[tokio::test]
 async fn server_without_functions_is_named_with_its_version() {
     let server = RedisServer::start_with(&RedisServer::binaries()[0], &["--rename-command", "FCALL", ""]);
-    refused(&server.url(), " without functions; Redis 7.0, Valkey, or newer is needed").await;
+    refused(
+        &server.url(),
+        " without functions; Redis 7.0, Valkey, or newer is needed",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -85,13 +116,21 @@ async fn database_that_speaks_only_resp2_is_named_with_the_setting_to_change() {
     let proxy = FaultProxy::start(server.port());
     // A protocol that the server does not speak either.
     proxy.edit_requests("HELLO\r\n$1\r\n3", "HELLO\r\n$1\r\n9");
-    refused(&proxy.url(), "speaks only RESP2, and agentcoord needs RESP3: choose RESP3 in the settings").await;
+    refused(
+        &proxy.url(),
+        "speaks only RESP2, and agentcoord needs RESP3: choose RESP3 in the settings",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn url_with_tls_for_a_server_without_it_is_no_outage() {
     let server = RedisServer::start();
-    refused(&format!("rediss://127.0.0.1:{}", server.port()), "begin the URL with `redis`, not `rediss`").await;
+    refused(
+        &format!("rediss://127.0.0.1:{}", server.port()),
+        "begin the URL with `redis`, not `rediss`",
+    )
+    .await;
 }
 
 #[tokio::test]

@@ -39,7 +39,9 @@ async fn ten_hosts_complete_every_task_once_when_the_primary_is_killed() {
     let url = format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port());
     let hosts: Vec<_> = (0..10).map(|_| host_at(&url)).collect();
     let lead = session(&hosts[0], "lead").await;
-    lead.create_tasks((0..TASKS).map(|n| NewTask::titled(format!("task {n}"))).collect()).await.unwrap();
+    lead.create_tasks((0..TASKS).map(|n| NewTask::titled(format!("task {n}"))).collect())
+        .await
+        .unwrap();
     let (over, ends) = tokio::sync::watch::channel(false);
     let mut workers = tokio::task::JoinSet::new();
     for (number, host) in hosts.iter().enumerate() {
@@ -71,7 +73,11 @@ async fn ten_hosts_complete_every_task_once_when_the_primary_is_killed() {
 
 /// Counts how often each task was completed. Returns the number of the last event.
 fn note_ends(events: &[Event], ends: &mut BTreeMap<String, u32>) -> Option<Csn> {
-    for image in events.iter().flat_map(|event| &event.images).filter(|image| image.table == Table::Task) {
+    for image in events
+        .iter()
+        .flat_map(|event| &event.images)
+        .filter(|image| image.table == Table::Task)
+    {
         let task: TaskRecord = decode(&image.record, "task").unwrap();
         *ends.entry(image.key.clone()).or_default() += u32::from(task.status == TaskStatus::Completed);
     }
@@ -97,8 +103,16 @@ async fn wrong_addresses_of_sentinels_are_no_outage() {
     let primary = RedisServer::start();
     let sentinel = RedisServer::start_sentinel("main", &primary);
     let (server, port) = (primary.port(), sentinel.port());
-    refused(&format!("redis+sentinel://127.0.0.1:{port}/other"), "knows no primary named other").await;
-    refused(&format!("redis+sentinel://127.0.0.1:{server}/main"), "is not a sentinel").await;
+    refused(
+        &format!("redis+sentinel://127.0.0.1:{port}/other"),
+        "knows no primary named other",
+    )
+    .await;
+    refused(
+        &format!("redis+sentinel://127.0.0.1:{server}/main"),
+        "is not a sentinel",
+    )
+    .await;
     refused(&sentinel.url(), "is a sentinel: use redis+sentinel://").await;
 }
 
@@ -110,6 +124,16 @@ async fn sentinels_may_ask_for_the_password_of_the_servers() {
         drop(server.command(&["ACL", "SETUSER", "bob", "on", ">secret", "~*", "&*", "+@all"]));
         drop(server.command(&["ACL", "SETUSER", "default", "off"]));
     }
-    let place = host_at(&format!("redis+sentinel://bob:secret@127.0.0.1:{}/main", sentinel.port()));
-    session(&place, "one").await.lock_file("a.rs").await.unwrap().release().await.unwrap();
+    let place = host_at(&format!(
+        "redis+sentinel://bob:secret@127.0.0.1:{}/main",
+        sentinel.port()
+    ));
+    session(&place, "one")
+        .await
+        .lock_file("a.rs")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
 }

@@ -36,7 +36,10 @@ async fn user_that_may_not_ask_for_facts_can_lock() {
     let server = RedisServer::start();
     let rights = "+@read +@write +@pubsub +@connection +fcall +function|load +eval +time +script|load +script|exists";
     let user = ["ACL", "SETUSER", "bob", "on", ">pw", "~ac:*", "&ac:*"];
-    assert_eq!(server.command(&user.into_iter().chain(rights.split(' ')).collect::<Vec<_>>()), "+OK");
+    assert_eq!(
+        server.command(&user.into_iter().chain(rights.split(' ')).collect::<Vec<_>>()),
+        "+OK"
+    );
     let place = host_at(&format!("redis://bob:pw@127.0.0.1:{}", server.port()));
     let (one, two) = (session(&place, "one").await, session(&place, "two").await);
     let held = one.lock_file("a.rs").await.unwrap();

@@ -11,7 +11,11 @@ use crate::place::Place;
 /// Returns the URL of a server, with the files that a client needs there.
 fn url(server: &RedisServer, authority: &Authority) -> String {
     let (cert, key) = authority.issue("client");
-    format!("rediss://localhost:{}/?cacert={}&cert={cert}&key={key}", server.port(), authority.certificate())
+    format!(
+        "rediss://localhost:{}/?cacert={}&cert={cert}&key={key}",
+        server.port(),
+        authority.certificate()
+    )
 }
 
 #[tokio::test]
@@ -31,7 +35,16 @@ async fn locks_and_wake_ups_work_with_certificates_of_a_private_authority() {
     wait.await.unwrap().unwrap().release().await.unwrap();
     // The remembered URL names the files too.
     place.redis_url = None;
-    place.session("three").await.unwrap().lock_file("b.rs").await.unwrap().release().await.unwrap();
+    place
+        .session("three")
+        .await
+        .unwrap()
+        .lock_file("b.rs")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
@@ -39,16 +52,32 @@ async fn certificates_that_do_not_fit_are_no_outage() {
     let authority = Authority::found();
     let server = RedisServer::start_with_tls(&authority, "localhost");
     let (port, trusted) = (server.port(), authority.certificate());
-    refused(&format!("rediss://localhost:{port}"), "unknown issuer: name the file of its authority").await;
+    refused(
+        &format!("rediss://localhost:{port}"),
+        "unknown issuer: name the file of its authority",
+    )
+    .await;
     let stranger = Authority::found();
     let url = format!("rediss://localhost:{port}/?cacert={}", stranger.certificate());
     refused(&url, "has an invalid certificate").await;
     drop(stranger);
     refused(&url, "cannot be read: No such file").await;
-    refused(&format!("rediss://127.0.0.1:{port}/?cacert={trusted}"), "not valid for name").await;
-    refused(&format!("rediss://localhost:{port}/?cacert={trusted}"), "name a client certificate").await;
+    refused(
+        &format!("rediss://127.0.0.1:{port}/?cacert={trusted}"),
+        "not valid for name",
+    )
+    .await;
+    refused(
+        &format!("rediss://localhost:{port}/?cacert={trusted}"),
+        "name a client certificate",
+    )
+    .await;
     let (cert, _) = authority.issue("client");
-    refused(&format!("rediss://localhost:{port}/?cacert={trusted}&cert={cert}&key={cert}"), "none in PEM").await;
+    refused(
+        &format!("rediss://localhost:{port}/?cacert={trusted}&cert={cert}&key={cert}"),
+        "none in PEM",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -58,8 +87,21 @@ async fn self_signed_certificate_is_accepted_where_the_url_names_it() {
     let (port, own) = (server.port(), authority.certificate());
     let mut place = Place::on(&format!("rediss://127.0.0.1:{port}/?cacert={own}"));
     place.backend = BackendChoice::Redis;
-    place.session("one").await.unwrap().lock_file("a.rs").await.unwrap().release().await.unwrap();
-    refused(&format!("rediss://127.0.0.1:{port}"), "self-signed certificate: name the file of this certificate").await;
+    place
+        .session("one")
+        .await
+        .unwrap()
+        .lock_file("a.rs")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
+    refused(
+        &format!("rediss://127.0.0.1:{port}"),
+        "self-signed certificate: name the file of this certificate",
+    )
+    .await;
     let stranger = Authority::found();
     let url = format!("rediss://127.0.0.1:{port}/?cacert={}", stranger.certificate());
     refused(&url, "name the file of this certificate").await;
@@ -69,7 +111,11 @@ async fn self_signed_certificate_is_accepted_where_the_url_names_it() {
 async fn certificate_without_names_is_refused_with_the_way_to_a_better_one() {
     let authority = Authority::found();
     let server = RedisServer::start_with_own_certificate(&authority.issue_version_1());
-    let url = format!("rediss://localhost:{}/?cacert={}", server.port(), authority.certificate());
+    let url = format!(
+        "rediss://localhost:{}/?cacert={}",
+        server.port(),
+        authority.certificate()
+    );
     refused(&url, "X.509 version 1, which names no server").await;
 }
 
@@ -80,6 +126,10 @@ async fn url_without_tls_for_a_server_that_expects_it_is_no_outage() {
         RedisServer::start_with_own_certificate(&authority.own()),
         RedisServer::start_with_tls(&authority, "localhost"),
     ] {
-        refused(&format!("redis://localhost:{}", server.port()), "begin the URL with `rediss`, not `redis`").await;
+        refused(
+            &format!("redis://localhost:{}", server.port()),
+            "begin the URL with `rediss`, not `redis`",
+        )
+        .await;
     }
 }

@@ -48,14 +48,30 @@ impl AfterAPowerCut {
         let last = in_redis(&server, &namespace).await;
         leader_has_ended(&namespace).await;
         let row = namespace.row().unwrap().unwrap();
-        let taking_over = row.begin_failover("process 1 1 boot 1 x", "Redis was restarted").unwrap();
+        let taking_over = row
+            .begin_failover("process 1 1 boot 1 x", "Redis was restarted")
+            .unwrap();
         ModeLock::take(&namespace).unwrap().write(&taking_over).unwrap();
         namespace.write_snapshot(on_disk).unwrap();
         std::fs::remove_dir_all(namespace.directory().join("journals")).unwrap();
         let journal = Journal::open(&namespace, Durability::Process).unwrap();
         journal.begin(row.epoch, Csn(last.0 - 1));
-        let events = vec![Logged { csn: last, event: Vec::new(), state: Vec::new() }];
-        journal.note(row.epoch, None, WithLog { answer: (), after: Csn(last.0 - 1), events }).unwrap();
+        let events = vec![Logged {
+            csn: last,
+            event: Vec::new(),
+            state: Vec::new(),
+        }];
+        journal
+            .note(
+                row.epoch,
+                None,
+                WithLog {
+                    answer: (),
+                    after: Csn(last.0 - 1),
+                    events,
+                },
+            )
+            .unwrap();
         Self { server, place, held }
     }
 
@@ -63,7 +79,10 @@ impl AfterAPowerCut {
     async fn titles(&self) -> Vec<String> {
         let client = quick(self.place.session("three")).await.unwrap();
         let titles = titles(&client).await;
-        assert_eq!(client.connection().opened().await.unwrap().serving.by_hand.as_deref(), Some(EVE));
+        assert_eq!(
+            client.connection().opened().await.unwrap().serving.by_hand.as_deref(),
+            Some(EVE)
+        );
         client.close().await.unwrap();
         titles
     }
@@ -73,13 +92,20 @@ impl AfterAPowerCut {
 async fn moved_to_files(place: &Place) -> Result<Switched, Error> {
     let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
     config.redis_url.clone_from(&place.redis_url);
-    Connection::unopened(config, Style::OneShot).unwrap().switch(EngineKind::Files, EVE).await
+    Connection::unopened(config, Style::OneShot)
+        .unwrap()
+        .switch(EngineKind::Files, EVE)
+        .await
 }
 
 async fn in_redis(server: &RedisServer, namespace: &Namespace) -> Csn {
     let generation = namespace.row().unwrap().unwrap().generation.to_string();
     let url = RedisUrl::parse(&server.url()).unwrap();
-    read_snapshot(&url, namespace.name(), &generation, Deadlines::default()).await.unwrap().state.csn
+    read_snapshot(&url, namespace.name(), &generation, Deadlines::default())
+        .await
+        .unwrap()
+        .state
+        .csn
 }
 
 /// Waits until the files have the changes up to a number.
@@ -105,9 +131,16 @@ async fn files_are_not_set_back_by_an_older_redis_and_go_on_with_what_they_have(
     moved_to_files(&stage.place).await.unwrap();
     assert_eq!(stage.titles().await, ["first"]);
     let client = quick(stage.place.session("four")).await.unwrap();
-    let log = AuditLog::read(&client.store().await.unwrap(), 0, 100).await.unwrap().items;
+    let log = AuditLog::read(&client.store().await.unwrap(), 0, 100)
+        .await
+        .unwrap()
+        .items;
     let first = stage.held.0 + 1;
-    assert!(log.iter().any(|entry| entry.entry.contains(&format!("changes {first} to"))), "{log:?}");
+    assert!(
+        log.iter()
+            .any(|entry| entry.entry.contains(&format!("changes {first} to"))),
+        "{log:?}"
+    );
     client.close().await.unwrap();
 }
 
@@ -122,7 +155,13 @@ async fn files_that_lag_behind_a_lost_redis_are_kept_and_can_be_restored() {
     one.close().await.unwrap();
     leader_has_ended(&namespace).await;
     let row = namespace.row().unwrap().unwrap();
-    ModeLock::take(&namespace).unwrap().write(&ModeRow { replica_complete: false, ..row }).unwrap();
+    ModeLock::take(&namespace)
+        .unwrap()
+        .write(&ModeRow {
+            replica_complete: false,
+            ..row
+        })
+        .unwrap();
     drop(server.command(&["FLUSHALL"]));
     let two = quick(place.session("two")).await.unwrap();
     assert_eq!(titles(&two).await, Vec::<String>::new());
@@ -149,12 +188,21 @@ async fn a_workspace_that_is_not_mirrored_stays_where_it_was_moved_by_hand() {
     let namespace = namespace(&place, one.connection());
     one.close().await.unwrap();
     let row = namespace.row().unwrap().unwrap();
-    ModeLock::take(&namespace).unwrap().write(&ModeRow { replica_complete: false, ..row }).unwrap();
+    ModeLock::take(&namespace)
+        .unwrap()
+        .write(&ModeRow {
+            replica_complete: false,
+            ..row
+        })
+        .unwrap();
     moved_to_files(&place).await.unwrap();
     let two = quick(place.session("two")).await.unwrap();
     tokio::time::sleep(3 * RETURN_AFTER).await;
     let serving = two.connection().opened().await.unwrap().serving.clone();
-    assert_eq!((serving.engine, serving.by_hand.as_deref()), (EngineKind::Files, Some(EVE)));
+    assert_eq!(
+        (serving.engine, serving.by_hand.as_deref()),
+        (EngineKind::Files, Some(EVE))
+    );
     assert_eq!(titles(&two).await, ["kept"]);
     two.close().await.unwrap();
 }
@@ -167,7 +215,10 @@ async fn call_that_is_overtaken_by_a_failover_and_a_failback_goes_on_in_redis() 
     let proxy = FaultProxy::start(server.port());
     let place = Place::on(&server.url());
     let moves = Connection::open(place.config(), Style::LongRunning).await.unwrap();
-    let late = Config { redis_url: Some(proxy.url()), ..place.config() };
+    let late = Config {
+        redis_url: Some(proxy.url()),
+        ..place.config()
+    };
     let late = Connection::unopened(late, Style::LongRunning).unwrap();
     proxy.hold_requests(Requests::all().times(1));
     let opening = tokio::spawn(async move { late.opened().await.map(|opened| opened.serving.epoch) });

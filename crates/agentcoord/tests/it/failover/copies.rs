@@ -34,12 +34,26 @@ async fn work(client: &CoordinationClient, round: u64) {
     let kept = client.lock_file(format!("kept {round}")).await.unwrap();
     std::mem::forget(kept);
     lock.release().await.unwrap();
-    let thread = client.post_thread(format!("hello {round}"), "first").await.unwrap().thread;
+    let thread = client
+        .post_thread(format!("hello {round}"), "first")
+        .await
+        .unwrap()
+        .thread;
     client.reply(thread.as_str(), "second").await.unwrap();
     client.log_decision("design", "engines", "because").await.unwrap();
-    std::mem::forget(client.request_approval("deploy", format!("it {round}")).diff("+ a").await.unwrap());
+    std::mem::forget(
+        client
+            .request_approval("deploy", format!("it {round}"))
+            .diff("+ a")
+            .await
+            .unwrap(),
+    );
     let eve = Actor::Human("eve".into());
-    client.connection().run(&eve, PruneHistory { older_than: 0, keep: 1 }).await.unwrap();
+    client
+        .connection()
+        .run(&eve, PruneHistory { older_than: 0, keep: 1 })
+        .await
+        .unwrap();
 }
 
 /// Removes heartbeats, which are in no log, and sorts the rest.
@@ -99,8 +113,14 @@ async fn same(server: &RedisServer, namespace: &Namespace) {
     loop {
         let row = namespace.row().unwrap().unwrap();
         let url = RedisUrl::parse(&server.url()).unwrap();
-        let redis =
-            read_snapshot(&url, namespace.name(), &row.generation.to_string(), Deadlines::default()).await.unwrap();
+        let redis = read_snapshot(
+            &url,
+            namespace.name(),
+            &row.generation.to_string(),
+            Deadlines::default(),
+        )
+        .await
+        .unwrap();
         let files = namespace.read_snapshot().unwrap();
         let is_now = redis.state.csn == files.state.csn;
         let (mut redis, mut files) = (comparable(redis), comparable(files));
@@ -111,7 +131,12 @@ async fn same(server: &RedisServer, namespace: &Namespace) {
             assert!(redis.state.token >= files.state.token);
             return;
         }
-        assert!(Instant::now() < give_up, "{:?} and {:?}", redis.state.csn, files.state.csn);
+        assert!(
+            Instant::now() < give_up,
+            "{:?} and {:?}",
+            redis.state.csn,
+            files.state.csn
+        );
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

@@ -33,11 +33,17 @@ async fn files_that_lack_something_do_not_take_over_and_are_filled() {
     one.create_task(task).await.unwrap();
     let namespace = namespace(&place, one.connection());
     // As if the state directory had been restored from a backup: its content is not reliable.
-    namespace.write_snapshot(agentcoord::core::snapshot::Snapshot::default()).unwrap();
+    namespace
+        .write_snapshot(agentcoord::core::snapshot::Snapshot::default())
+        .unwrap();
     let row = namespace.row().unwrap().unwrap();
     let lock = ModeLock::take(&namespace).unwrap();
-    lock.write(&ModeRow { replica_complete: false, epoch: agentcoord::core::ids::Epoch(row.epoch.0), ..row.clone() })
-        .unwrap();
+    lock.write(&ModeRow {
+        replica_complete: false,
+        epoch: agentcoord::core::ids::Epoch(row.epoch.0),
+        ..row.clone()
+    })
+    .unwrap();
     drop(lock);
     one.close().await.unwrap();
     server.pause();
@@ -59,7 +65,13 @@ async fn files_that_cannot_be_filled_leave_redis_in_its_epoch() {
     let place = Place::on(&server.url());
     let namespace = left_on_redis(&place).await;
     let row = namespace.row().unwrap().unwrap();
-    ModeLock::take(&namespace).unwrap().write(&ModeRow { replica_complete: false, ..row.clone() }).unwrap();
+    ModeLock::take(&namespace)
+        .unwrap()
+        .write(&ModeRow {
+            replica_complete: false,
+            ..row.clone()
+        })
+        .unwrap();
     let unreadable = format!("ac:{{{}}}:{}:task:unreadable", namespace.name(), row.generation);
     drop(server.command(&["SET", &unreadable, "?"]));
     let two = quick(place.session("two")).await.unwrap();
@@ -67,7 +79,11 @@ async fn files_that_cannot_be_filled_leave_redis_in_its_epoch() {
     tokio::time::sleep(Duration::from_millis(500)).await;
     drop(server.command(&["DEL", &unreadable]));
     is_protected(&two).await;
-    assert_eq!(namespace.row().unwrap().unwrap().epoch.0, row.epoch.0 + 1, "one for the files that hold everything");
+    assert_eq!(
+        namespace.row().unwrap().unwrap().epoch.0,
+        row.epoch.0 + 1,
+        "one for the files that hold everything"
+    );
     two.close().await.unwrap();
 }
 
@@ -81,10 +97,16 @@ async fn files_that_cannot_be_continued_are_filled_anew() {
     one.close().await.unwrap();
     leader_has_ended(&namespace).await;
     // As if all but the row had been restored from a backup that is older than the first event in the log of Redis.
-    namespace.write_snapshot(agentcoord::core::snapshot::Snapshot::default()).unwrap();
+    namespace
+        .write_snapshot(agentcoord::core::snapshot::Snapshot::default())
+        .unwrap();
     std::fs::remove_dir_all(namespace.directory().join("journals")).unwrap();
     std::fs::remove_file(namespace.directory().join("watermarks")).unwrap();
-    let events = format!("ac:{{{}}}:{}:events", namespace.name(), namespace.row().unwrap().unwrap().generation);
+    let events = format!(
+        "ac:{{{}}}:{}:events",
+        namespace.name(),
+        namespace.row().unwrap().unwrap().generation
+    );
     drop(server.command(&["XTRIM", &events, "MAXLEN", "1"]));
     let two = quick(place.session("two")).await.unwrap();
     two.create_task(NewTask::titled("second")).await.unwrap();
@@ -149,7 +171,10 @@ async fn a_failback_for_which_redis_is_too_small_leaves_nothing_behind() {
     let one = quick(place.session("one")).await.unwrap();
     server.kill9();
     for _ in 0..9 {
-        let large = NewTask { description: Some("x".repeat(500_000)), ..NewTask::titled("large") };
+        let large = NewTask {
+            description: Some("x".repeat(500_000)),
+            ..NewTask::titled("large")
+        };
         one.create_task(large).await.unwrap();
     }
     one.connection().switch(EngineKind::Files, "human:eve").await.unwrap();
@@ -169,7 +194,13 @@ async fn a_workspace_whose_purge_was_cut_off_says_so() {
     let namespace = left_on_redis(&place).await;
     let row = namespace.row().unwrap().unwrap();
     // The state after the first steps of a purge.
-    ModeLock::take(&namespace).unwrap().write(&ModeRow { right_to_take_over: false, ..row.clone() }).unwrap();
+    ModeLock::take(&namespace)
+        .unwrap()
+        .write(&ModeRow {
+            right_to_take_over: false,
+            ..row.clone()
+        })
+        .unwrap();
     let meta = format!("ac:{{{}}}:meta", namespace.name());
     drop(server.command(&["HSET", &meta, "closed", "1", "leaving", "1"]));
     let refused = quick(place.session("two")).patience(Duration::from_millis(100)).await;
@@ -186,8 +217,12 @@ async fn commands_go_back(because_of: &str) -> Duration {
     let server = RedisServer::start();
     let place = Place::on(&server.url());
     let namespace = left_on_redis(&place).await;
-    let taken =
-        namespace.row().unwrap().unwrap().begin_failover(because_of, "gone").and_then(|row| row.finish_failover());
+    let taken = namespace
+        .row()
+        .unwrap()
+        .unwrap()
+        .begin_failover(because_of, "gone")
+        .and_then(|row| row.finish_failover());
     ModeLock::take(&namespace).unwrap().write(&taken.unwrap()).unwrap();
     let begun = Instant::now();
     while namespace.row().unwrap().unwrap().engine != ModeEngine::Redis {
@@ -208,7 +243,12 @@ async fn outage_report_from_before_the_last_boot_is_not_waited_for() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_wait_for_a_living_reporter_but_not_for_ever() {
-    let ProcessIdentity { pid, started, boot_id, pid_namespace } = process::own_identity();
+    let ProcessIdentity {
+        pid,
+        started,
+        boot_id,
+        pid_namespace,
+    } = process::own_identity();
     let waited = commands_go_back(&format!("process {pid} {started} {boot_id} {pid_namespace} x")).await;
     assert!(waited >= 6 * RETURN_AFTER, "{waited:?}");
 }
@@ -226,7 +266,16 @@ async fn a_later_state_in_redis_is_not_written_over_by_an_old_copy() {
     let meta = format!("ac:{{{}}}:meta", namespace.name());
     drop(server.command(&["HSET", &meta, "epoch", &(row.epoch.0 + 9).to_string()]));
     let refused = quick(place.session("two")).await;
-    assert!(matches!(refused, Err(Error::Refused { policy: "newer_in_redis", .. })), "{refused:?}");
+    assert!(
+        matches!(
+            refused,
+            Err(Error::Refused {
+                policy: "newer_in_redis",
+                ..
+            })
+        ),
+        "{refused:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -251,7 +300,10 @@ async fn a_log_that_lacks_what_redis_has_counted_is_a_loss() {
     assert!(proxy.wait_cuts(1, PATIENCE));
     asked.abort();
     let generation = namespace(&place, &near).row().unwrap().unwrap().generation;
-    assert_eq!(server.command(&["DEL", &format!("ac:{{{}}}:{generation}:events", near.namespace())]), ":1");
+    assert_eq!(
+        server.command(&["DEL", &format!("ac:{{{}}}:{generation}:events", near.namespace())]),
+        ":1"
+    );
     let created = tokio::time::timeout(PATIENCE, near.run(&eve, create("second"))).await;
     created.expect("it does not read the log for ever").unwrap();
     assert_eq!(near.opened().await.unwrap().serving.engine, EngineKind::Files);
@@ -262,7 +314,11 @@ async fn workspace_does_not_begin_on_files_because_redis_is_slow() {
     let server = RedisServer::start();
     let place = Place::on(&server.url());
     server.pause();
-    let refused = place.session("one").detection(PATIENCE).patience(Duration::from_millis(100)).await;
+    let refused = place
+        .session("one")
+        .detection(PATIENCE)
+        .patience(Duration::from_millis(100))
+        .await;
     assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
     server.resume();
     let one = place.session("one").detection(PATIENCE).await.unwrap();

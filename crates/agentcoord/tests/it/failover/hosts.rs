@@ -27,7 +27,11 @@ pub(crate) fn host_at(url: &str) -> Place {
 }
 
 pub(crate) async fn session(host: &Place, name: &str) -> CoordinationClient {
-    host.session(name).ttl(TTL).patience(Duration::from_secs(60)).await.unwrap()
+    host.session(name)
+        .ttl(TTL)
+        .patience(Duration::from_secs(60))
+        .await
+        .unwrap()
 }
 
 /// Returns the epoch in which the next call of a client is answered.
@@ -39,12 +43,23 @@ pub(crate) async fn epoch(client: &CoordinationClient) -> Epoch {
 /// Returns the reasons of all entries about new epochs.
 pub(crate) async fn restarts(client: &CoordinationClient) -> Vec<String> {
     let page = AuditLog::read(&client.store().await.unwrap(), 0, 100).await.unwrap();
-    let restarts = page.items.into_iter().filter(|entry| entry.entry.contains("engine_restart"));
+    let restarts = page
+        .items
+        .into_iter()
+        .filter(|entry| entry.entry.contains("engine_restart"));
     restarts.map(|entry| entry.entry).collect()
 }
 
 pub(crate) async fn is_current(client: &CoordinationClient, lock: &FileLock) -> bool {
-    client.store().await.unwrap().locks().verify(&lock.paths()[0], lock.token()).await.unwrap().current
+    client
+        .store()
+        .await
+        .unwrap()
+        .locks()
+        .verify(&lock.paths()[0], lock.token())
+        .await
+        .unwrap()
+        .current
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -90,7 +105,12 @@ pub(crate) async fn survive(urls: [&str; 3], in_new_epoch: bool, change: impl As
     assert!(is_current(&newcomer, &passed_on).await, "the wait has kept its place");
     assert!(one.lock_file("b.rs").await.unwrap().token() > passed_on.token());
     assert_eq!((epoch(&two).await, epoch(&newcomer).await), (after, after));
-    assert_eq!(restarts(&two).await.len(), usize::from(in_new_epoch), "{:?}", restarts(&two).await);
+    assert_eq!(
+        restarts(&two).await.len(),
+        usize::from(in_new_epoch),
+        "{:?}",
+        restarts(&two).await
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -128,7 +148,9 @@ async fn tokens_rise_when_a_new_host_finds_redis_empty() {
     let two = session(&there, "two").await;
     assert!(two.lock_file("a.rs").await.unwrap().token() > lost.token());
     assert!(!is_current(&two, &lost).await);
-    tokio::time::timeout(PATIENCE, lost.lost()).await.expect("the holder is told");
+    tokio::time::timeout(PATIENCE, lost.lost())
+        .await
+        .expect("the holder is told");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -152,5 +174,8 @@ async fn server_that_has_lost_changes_without_a_visible_restart_begins_a_new_epo
     assert!(after > before);
     assert_eq!(epoch(&two).await, after);
     let restarts = restarts(&two).await;
-    assert!(matches!(&restarts[..], [one] if one.contains("has lost changes")), "{restarts:?}");
+    assert!(
+        matches!(&restarts[..], [one] if one.contains("has lost changes")),
+        "{restarts:?}"
+    );
 }

@@ -33,7 +33,10 @@ fn quick(builder: SessionBuilder) -> SessionBuilder {
 
 /// Returns the engine that answers a heartbeat.
 async fn engine(client: &CoordinationClient) -> EngineKind {
-    client.run(agentcoord::core::agent::Heartbeat { progress: false }).await.unwrap();
+    client
+        .run(agentcoord::core::agent::Heartbeat { progress: false })
+        .await
+        .unwrap();
     client.connection().opened().await.unwrap().serving.engine
 }
 
@@ -57,7 +60,9 @@ pub(crate) async fn settled(session: &CoordinationClient, since: Csn, client: &s
         let store = session.store().await.unwrap();
         let events = store.engine().events(since, 500).await.unwrap();
         let voids = events.iter().filter(|event| event.verb == VoidRequest::NAME);
-        let mut slots = voids.flat_map(|event| &event.images).filter(|image| image.table == Table::Ring);
+        let mut slots = voids
+            .flat_map(|event| &event.images)
+            .filter(|image| image.table == Table::Ring);
         if slots.any(|slot| slot.key.starts_with(client)) {
             return;
         }
@@ -83,8 +88,14 @@ async fn leader_has_ended(namespace: &Namespace) {
 
 /// Returns the titles of all tasks, sorted.
 async fn titles(client: &CoordinationClient) -> Vec<String> {
-    let page =
-        TaskQueue::list(&client.store().await.unwrap(), &TaskFilter { limit: 100, ..TaskFilter::default() }).await;
+    let page = TaskQueue::list(
+        &client.store().await.unwrap(),
+        &TaskFilter {
+            limit: 100,
+            ..TaskFilter::default()
+        },
+    )
+    .await;
     let mut titles: Vec<String> = page.unwrap().items.into_iter().map(|task| task.record.title).collect();
     titles.sort();
     titles

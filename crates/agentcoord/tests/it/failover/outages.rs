@@ -27,14 +27,27 @@ impl Stage {
     async fn set(args: &[&str]) -> Self {
         let server = RedisServer::start_with("redis-server", args);
         let place = Place::on(&server.url());
-        let (one, two) = (quick(place.session("one")).await.unwrap(), quick(place.session("two")).await.unwrap());
+        let (one, two) = (
+            quick(place.session("one")).await.unwrap(),
+            quick(place.session("two")).await.unwrap(),
+        );
         assert!(one.connection().opened().await.unwrap().serving.protected);
-        Self { server, place, one, two }
+        Self {
+            server,
+            place,
+            one,
+            two,
+        }
     }
 
     /// Loses Redis with `lose` and restores it with `heal`. Checks the workspace after each.
     async fn survives(self, lose: impl FnOnce(&mut RedisServer), heal: impl FnOnce(&mut RedisServer)) {
-        let Self { mut server, place, one: first, two: second } = self;
+        let Self {
+            mut server,
+            place,
+            one: first,
+            two: second,
+        } = self;
         let (one, two) = (&first, &second);
         let lock = one.lock_file("a").await.unwrap();
         let mut task = NewTask::titled("first");
@@ -52,21 +65,34 @@ impl Stage {
         let taken = one.lock_file("b").await.unwrap();
         assert!(taken.token() > lock.token());
         let fresh = quick(place.session("three")).await.unwrap();
-        assert_eq!(engine(&fresh).await, EngineKind::Files, "who comes in the middle lands where all are");
+        assert_eq!(
+            engine(&fresh).await,
+            EngineKind::Files,
+            "who comes in the middle lands where all are"
+        );
 
         heal(&mut server);
         served_by(one, EngineKind::Redis).await;
         assert!(one.connection().opened().await.unwrap().serving.protected);
         assert_eq!(titles(two).await, ["first", "second"]);
         let store = two.store().await.unwrap();
-        let detail = TaskQueue::show(&store, &IdPrefix::parse("id", &key).unwrap()).await.unwrap();
+        let detail = TaskQueue::show(&store, &IdPrefix::parse("id", &key).unwrap())
+            .await
+            .unwrap();
         assert_eq!(detail.description.as_deref(), Some("a text"));
         let refused = fresh.lock_file("a").await;
         assert!(matches!(refused, Err(Error::Held { .. })), "{refused:?}");
         lock.release().await.unwrap();
         let passed_on = two.lock_file("a").await.unwrap();
         assert!(passed_on.token() > taken.token());
-        let pending = two.store().await.unwrap().approvals().list(Some(ApprovalStatus::Pending)).await.unwrap();
+        let pending = two
+            .store()
+            .await
+            .unwrap()
+            .approvals()
+            .list(Some(ApprovalStatus::Pending))
+            .await
+            .unwrap();
         assert_eq!(pending.len(), 1, "it is still asked for");
         approval.cancel().await.unwrap();
         let give_up = Instant::now() + PATIENCE;
@@ -88,17 +114,26 @@ impl Stage {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_is_killed() {
-    Stage::set(&[]).await.survives(RedisServer::kill9, RedisServer::restart).await;
+    Stage::set(&[])
+        .await
+        .survives(RedisServer::kill9, RedisServer::restart)
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_stops_to_answer() {
-    Stage::set(&[]).await.survives(|server| server.pause(), |server| server.resume()).await;
+    Stage::set(&[])
+        .await
+        .survives(|server| server.pause(), |server| server.resume())
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_is_flushed() {
-    Stage::set(&[]).await.survives(|server| drop(server.command(&["FLUSHALL"])), |_| {}).await;
+    Stage::set(&[])
+        .await
+        .survives(|server| drop(server.command(&["FLUSHALL"])), |_| {})
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -118,11 +153,29 @@ async fn agents_go_on_when_redis_comes_back_from_an_old_dump() {
     stage.server.keep_copy();
     let task = stage.one.claim_task(["none"]).await.unwrap();
     assert!(task.is_none());
-    stage.one.claim_task([]).await.unwrap().unwrap().complete(()).await.unwrap();
-    let Stage { mut server, place, one, two } = stage;
+    stage
+        .one
+        .claim_task([])
+        .await
+        .unwrap()
+        .unwrap()
+        .complete(())
+        .await
+        .unwrap();
+    let Stage {
+        mut server,
+        place,
+        one,
+        two,
+    } = stage;
     server.restart_from_copy();
     two.create_task(NewTask::titled("more")).await.unwrap();
-    assert!(one.claim_task([]).await.unwrap().is_some_and(|task| task.title() == "more"));
+    assert!(
+        one.claim_task([])
+            .await
+            .unwrap()
+            .is_some_and(|task| task.title() == "more")
+    );
     served_by(&one, EngineKind::Redis).await;
     assert_eq!(titles(&two).await, ["after", "more"]);
     drop(place);
@@ -131,14 +184,22 @@ async fn agents_go_on_when_redis_comes_back_from_an_old_dump() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_is_full() {
     let set = |server: &mut RedisServer, bytes: &str| drop(server.command(&["CONFIG", "SET", "maxmemory", bytes]));
-    Stage::set(&[]).await.survives(|server| set(server, "1"), |server| set(server, "0")).await;
+    Stage::set(&[])
+        .await
+        .survives(|server| set(server, "1"), |server| set(server, "0"))
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_has_become_a_replica() {
     let follow = |server: &mut RedisServer, host: &str, port: &str| drop(server.command(&["REPLICAOF", host, port]));
     let stage = Stage::set(&[]).await;
-    stage.survives(|server| follow(server, "127.0.0.1", "1"), |server| follow(server, "NO", "ONE")).await;
+    stage
+        .survives(
+            |server| follow(server, "127.0.0.1", "1"),
+            |server| follow(server, "NO", "ONE"),
+        )
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -148,7 +209,10 @@ async fn agents_go_on_when_redis_cannot_save() {
         save(server, "1 1");
         drop(server.command(&["BGSAVE"]));
         let give_up = Instant::now() + PATIENCE;
-        while !server.command(&["SET", "somebody:elses", "refused"]).starts_with("-MISCONF") {
+        while !server
+            .command(&["SET", "somebody:elses", "refused"])
+            .starts_with("-MISCONF")
+        {
             assert!(Instant::now() < give_up, "Redis saves although it cannot");
             std::thread::sleep(Duration::from_millis(20));
         }
@@ -160,7 +224,12 @@ async fn agents_go_on_when_redis_cannot_save() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiters_go_along_in_both_directions() {
-    let Stage { mut server, place: _place, one, two } = Stage::set(&[]).await;
+    let Stage {
+        mut server,
+        place: _place,
+        one,
+        two,
+    } = Stage::set(&[]).await;
     let lock = one.lock_file("a").await.unwrap();
     let asked = lock.token();
     let waiter = two.lock_file("a").wait(PATIENCE).into_future();

@@ -147,12 +147,18 @@ async fn a_request_whose_caller_has_gone_is_settled_and_no_journal_waits_for_it(
     let condition = far.connection().condition().await.unwrap().unwrap();
     assert_eq!(condition.engine, "redis");
     let all = (TASKS * TEXT) as u64;
-    assert!(condition.journal_bytes < all / 2, "{} of {all} bytes", condition.journal_bytes);
+    assert!(
+        condition.journal_bytes < all / 2,
+        "{} of {all} bytes",
+        condition.journal_bytes
+    );
 }
 
 /// Restricts a client to Redis, and lets it wait for Redis during the whole test.
 fn only_redis(far: SessionBuilder) -> SessionBuilder {
-    far.backend(BackendChoice::Redis).detection(Duration::from_secs(60)).patience(Duration::from_secs(60))
+    far.backend(BackendChoice::Redis)
+        .detection(Duration::from_secs(60))
+        .patience(Duration::from_secs(60))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -164,7 +170,11 @@ async fn request_without_an_answer_stays_unknown_after_later_failures() {
         (far, lock)
     });
     assert!(proxy.wait_cuts(1, PATIENCE));
-    direct.connection().switch(EngineKind::Files, "human:eve").await.unwrap();
+    direct
+        .connection()
+        .switch(EngineKind::Files, "human:eve")
+        .await
+        .unwrap();
     let (_far, lock) = asked.await.unwrap();
     assert!(matches!(lock, Err(Error::OutcomeUnknown { .. })), "{lock:?}");
 }
@@ -178,20 +188,39 @@ async fn a_claim_whose_answer_was_lost_goes_back_once_its_engine_is_back() {
     proxy.cut_replies(Requests::containing("task_turn"));
     let asked = tokio::spawn(async move { first.complete_and_claim((), []).await.map(drop) });
     assert!(proxy.wait_cuts(1, PATIENCE));
-    direct.connection().switch(EngineKind::Files, "human:eve").await.unwrap();
+    direct
+        .connection()
+        .switch(EngineKind::Files, "human:eve")
+        .await
+        .unwrap();
     let claimed = asked.await.unwrap();
     assert!(matches!(claimed, Err(Error::OutcomeUnknown { .. })), "{claimed:?}");
     proxy.heal();
-    direct.connection().switch(EngineKind::Redis, "human:eve").await.unwrap();
+    direct
+        .connection()
+        .switch(EngineKind::Redis, "human:eve")
+        .await
+        .unwrap();
     let give_up = Instant::now() + PATIENCE;
     let mut task = find(&direct, &second).await;
     while task.status != TaskStatus::Pending {
         assert!(Instant::now() < give_up, "it stays claimed: {task:?}");
         task = find(&direct, &second).await;
     }
-    assert_eq!((task.attempt, task.crashes), (0, 0), "withdrawn, and not lost with its session");
+    assert_eq!(
+        (task.attempt, task.crashes),
+        (0, 0),
+        "withdrawn, and not lost with its session"
+    );
 }
 
 async fn find(client: &CoordinationClient, key: &str) -> Task {
-    client.store().await.unwrap().tasks().find(&IdPrefix::parse("id", key).unwrap()).await.unwrap()
+    client
+        .store()
+        .await
+        .unwrap()
+        .tasks()
+        .find(&IdPrefix::parse("id", key).unwrap())
+        .await
+        .unwrap()
 }

@@ -29,7 +29,10 @@ fn one_of_many(server: &RedisServer) -> Place {
 }
 
 async fn session(place: &Place) -> Result<CoordinationClient, Error> {
-    quick(place.session("one")).namespace("shop").patience(Duration::from_millis(500)).await
+    quick(place.session("one"))
+        .namespace("shop")
+        .patience(Duration::from_millis(500))
+        .await
 }
 
 /// Creates a task in a session of its own.
@@ -68,7 +71,10 @@ async fn shared_namespace_moves_to_the_files_of_one_host_and_back() {
     moves.close().await.unwrap();
     connection.switch(EngineKind::Files, EVE).await.unwrap();
     let refused = session(&there).await;
-    assert!(matches!(&refused, Err(Error::Unavailable { reason, .. }) if reason.contains("closed")), "{refused:?}");
+    assert!(
+        matches!(&refused, Err(Error::Unavailable { reason, .. }) if reason.contains("closed")),
+        "{refused:?}"
+    );
     here.backend = BackendChoice::Auto;
     create(&here, "meanwhile").await;
     connection.switch(EngineKind::Redis, EVE).await.unwrap();
@@ -103,7 +109,12 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
     let (mut here, there) = (Place::on(&proxy.url()), one_of_many(&server));
     here.backend = BackendChoice::Redis;
     let mut log = Log::open();
-    let agent = here.session("agent").patience(Duration::from_millis(300)).ttl(PATIENCE).await.unwrap();
+    let agent = here
+        .session("agent")
+        .patience(Duration::from_millis(300))
+        .ttl(PATIENCE)
+        .await
+        .unwrap();
     let lead = there.session("lead").await.unwrap();
     let held = lead.lock_file("a").await.unwrap();
     let approval = agent.request_approval("deployment", "ship 2.0").await.unwrap();
@@ -112,7 +123,9 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
             agent.lock_file("a").wait(PATIENCE).into_future(),
             agent.claim_task(["early"]).wait(PATIENCE).into_future(),
             approval.decision_within(PATIENCE),
-            agent.connection().inbox("agent:agent", 10, Some(Instant::now() + PATIENCE)),
+            agent
+                .connection()
+                .inbox("agent:agent", 10, Some(Instant::now() + PATIENCE)),
         )
     };
     let outage = async {
@@ -121,7 +134,10 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
         while store.state().await.unwrap().counts.task_waiters == 0 {}
         proxy.refuse();
         let refused = agent.lock_file("b").await;
-        assert!(matches!(refused, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. })), "{refused:?}");
+        assert!(
+            matches!(refused, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. })),
+            "{refused:?}"
+        );
         let late = async {
             tokio::join!(
                 agent.lock_file("b").wait(PATIENCE).into_future(),
@@ -135,7 +151,12 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
             proxy.heal();
             held.release().await.unwrap();
             for tag in ["early", "late"] {
-                lead.create_task(NewTask { tags: vec![tag.into()], ..NewTask::titled(tag) }).await.unwrap();
+                lead.create_task(NewTask {
+                    tags: vec![tag.into()],
+                    ..NewTask::titled(tag)
+                })
+                .await
+                .unwrap();
             }
             let asked = lead.approval(approval.id()).look().await.unwrap();
             lead.connection().vote("ada", &asked, Ballot::approve()).await.unwrap();
@@ -146,7 +167,10 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
     let ((lock, task, decision, inbox), (late_lock, late_task)) = tokio::join!(waits, outage);
     assert_eq!(lock.unwrap().paths()[0].as_str(), "a");
     assert_eq!(late_lock.unwrap().paths()[0].as_str(), "b");
-    assert_eq!([task, late_task].map(|task| task.unwrap().unwrap().title().to_owned()), ["early", "late"]);
+    assert_eq!(
+        [task, late_task].map(|task| task.unwrap().unwrap().title().to_owned()),
+        ["early", "late"]
+    );
     assert_eq!(decision.unwrap(), Decision::Approved);
     assert_eq!(inbox.unwrap().items.len(), 1);
 }
@@ -157,7 +181,10 @@ async fn worker_whose_session_was_in_doubt_records_its_result() {
     let proxy = Arc::new(FaultProxy::start(server.port()));
     let place = one_of_many(&server);
     // Each heartbeat without an answer is followed by another one, so the session lives on in the store.
-    let agent = place.session("agent").redis_url(proxy.url()).patience(Duration::from_millis(100));
+    let agent = place
+        .session("agent")
+        .redis_url(proxy.url())
+        .patience(Duration::from_millis(100));
     let agent = agent.ttl(Duration::from_secs(5)).await.unwrap();
     let key = agent.create_task(NewTask::titled("long")).await.unwrap().key;
     let (client, network) = (agent.clone(), Arc::clone(&proxy));
@@ -178,7 +205,13 @@ async fn worker_whose_session_was_in_doubt_records_its_result() {
             Ok("done")
         }
     });
-    assert_eq!(worker.await.unwrap(), Worked { completed: 1, ..Worked::default() });
+    assert_eq!(
+        worker.await.unwrap(),
+        Worked {
+            completed: 1,
+            ..Worked::default()
+        }
+    );
     let store = agent.store().await.unwrap();
     let detail = store.tasks().show(&IdPrefix::parse("id", &key).unwrap()).await.unwrap();
     assert_eq!(detail.result.as_deref(), Some("\"done\""));
@@ -191,15 +224,23 @@ async fn worker_that_is_stopped_in_an_outage_ends_and_its_result_follows() {
     let proxy = Arc::new(FaultProxy::start(server.port()));
     let place = one_of_many(&server);
     let mut log = Log::open();
-    let agent = place.session("agent").redis_url(proxy.url()).patience(Duration::from_millis(300)).ttl(PATIENCE);
+    let agent = place
+        .session("agent")
+        .redis_url(proxy.url())
+        .patience(Duration::from_millis(300))
+        .ttl(PATIENCE);
     let agent = agent.await.unwrap();
     let key = agent.create_task(NewTask::titled("done")).await.unwrap().key;
     let (stop, stopped) = oneshot::channel::<()>();
     let network = Arc::clone(&proxy);
-    let worker = agent.worker([]).until(async { drop(stopped.await) }).grace(Duration::ZERO).run(move |_| {
-        network.refuse();
-        async { Ok(()) }
-    });
+    let worker = agent
+        .worker([])
+        .until(async { drop(stopped.await) })
+        .grace(Duration::ZERO)
+        .run(move |_| {
+            network.refuse();
+            async { Ok(()) }
+        });
     let stopping = async {
         log.line("still waiting").await;
         stop.send(()).unwrap();
@@ -208,7 +249,14 @@ async fn worker_that_is_stopped_in_an_outage_ends_and_its_result_follows() {
     assert_eq!(worked.unwrap(), Worked::default());
     proxy.heal();
     // A lock is acquired only after everything that was dropped is settled.
-    agent.lock_file("a").wait(PATIENCE).await.unwrap().release().await.unwrap();
+    agent
+        .lock_file("a")
+        .wait(PATIENCE)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     let store = agent.store().await.unwrap();
     let task = store.tasks().find(&IdPrefix::parse("id", &key).unwrap()).await.unwrap();
     assert_eq!(task.status, TaskStatus::Completed);

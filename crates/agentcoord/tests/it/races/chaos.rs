@@ -41,7 +41,9 @@ const CYCLES_AN_EPISODE: u64 = 10;
 pub(super) fn episodes(usual: u64) -> impl Iterator<Item = (u64, u64)> {
     let (cycles, seed) = (setting(CYCLES, usual), setting(SEED, 1));
     let begun = (0..cycles).step_by(usize::try_from(CYCLES_AN_EPISODE).unwrap());
-    begun.zip(seed..).map(move |(begun, seed)| (seed, CYCLES_AN_EPISODE.min(cycles - begun)))
+    begun
+        .zip(seed..)
+        .map(move |(begun, seed)| (seed, CYCLES_AN_EPISODE.min(cycles - begun)))
 }
 
 pub(super) fn quick_config(config: &mut Config) {
@@ -51,7 +53,9 @@ pub(super) fn quick_config(config: &mut Config) {
 }
 
 /// The faults of Redis.
-const FAULTS: [&str; 8] = ["killed", "stopped", "flushed", "emptied", "set back", "replica", "full", "hiccup"];
+const FAULTS: [&str; 8] = [
+    "killed", "stopped", "flushed", "emptied", "set back", "replica", "full", "hiccup",
+];
 
 /// The faults in which Redis loses no data. Hosts that share it have no other copy.
 const WITHOUT_LOSS: [&str; 5] = ["killed", "stopped", "replica", "full", "hiccup"];
@@ -87,14 +91,23 @@ impl Chaos {
     pub(super) fn new(server: RedisServer, place: &Place, seed: u64, cycles: u64) -> Self {
         let mut config = place.config();
         quick_config(&mut config);
-        Self { server, config, random: Random::new(seed ^ 0x000c_4a05), cycles, awaited: Arc::default() }
+        Self {
+            server,
+            config,
+            random: Random::new(seed ^ 0x000c_4a05),
+            cycles,
+            awaited: Arc::default(),
+        }
     }
 
     pub(super) fn begin(self) -> Running {
         let over = Arc::new(AtomicBool::new(false));
         let (told, awaited) = (Arc::clone(&over), Arc::clone(&self.awaited));
         let thread = std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .unwrap();
             let outages = runtime.block_on(self.run());
             told.store(true, Ordering::Release);
             outages
@@ -156,7 +169,12 @@ impl Chaos {
             taken_over += u64::from(now.epoch > epoch);
             longest = longest.max(u64::try_from(begun.elapsed().as_millis()).unwrap());
         }
-        Outages { _server: self.server, counts, taken_over, longest }
+        Outages {
+            _server: self.server,
+            counts,
+            taken_over,
+            longest,
+        }
     }
 }
 
@@ -169,7 +187,10 @@ async fn served_by_redis(connection: &Connection) {
     let give_up = Instant::now() + PATIENCE;
     loop {
         let now = connection.condition().await.unwrap();
-        if now.as_ref().is_some_and(|now| now.engine == "redis" && now.phase == "serving") {
+        if now
+            .as_ref()
+            .is_some_and(|now| now.engine == "redis" && now.phase == "serving")
+        {
             return;
         }
         assert!(Instant::now() < give_up, "Redis did not come to serve: {now:?}");
@@ -206,7 +227,11 @@ impl Outages {
             ("taken over", self.taken_over),
             ("longest ms", self.longest),
         ];
-        cells.extend(FAULTS.into_iter().map(|fault| (fault, self.counts.get(fault).copied().unwrap_or(0))));
+        cells.extend(
+            FAULTS
+                .into_iter()
+                .map(|fault| (fault, self.counts.get(fault).copied().unwrap_or(0))),
+        );
         row(&cells, is_first);
     }
 }

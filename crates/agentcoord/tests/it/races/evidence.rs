@@ -25,7 +25,11 @@ pub(super) fn save(test: &str, worker: &Worker, running: &[(Worker, Child)]) -> 
     let store =
         std::thread::spawn(move || looker.work(async |worker| tokio::time::timeout(LOOK, stored(worker)).await));
     fs::write(dir.join("store.txt"), store.join().unwrap().unwrap_or_default()).unwrap();
-    let copied = Command::new("cp").arg("-a").arg(&worker.dir).arg(dir.join("race")).status();
+    let copied = Command::new("cp")
+        .arg("-a")
+        .arg(&worker.dir)
+        .arg(dir.join("race"))
+        .status();
     assert!(copied.unwrap().success());
     dir
 }
@@ -40,15 +44,20 @@ async fn stored(worker: Worker) -> String {
 /// Returns the stacks of the threads of a process from gdb if it is installed, else what the kernel reports about the
 /// threads.
 fn stacks(pid: u32) -> String {
-    let by_gdb =
-        Command::new("gdb").args(["-p", &pid.to_string(), "-batch", "-ex", "thread apply all backtrace"]).output();
+    let by_gdb = Command::new("gdb")
+        .args(["-p", &pid.to_string(), "-batch", "-ex", "thread apply all backtrace"])
+        .output();
     if let Ok(output) = by_gdb
         && output.status.success()
     {
         return String::from_utf8_lossy(&output.stdout).into_owned();
     }
     let mut told = String::new();
-    for thread in fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
+    for thread in fs::read_dir(format!("/proc/{pid}/task"))
+        .into_iter()
+        .flatten()
+        .flatten()
+    {
         for file in ["comm", "wchan", "syscall", "stack"] {
             let text = fs::read_to_string(thread.path().join(file)).unwrap_or_default();
             told.push_str(&format!("{file}: {}\n", text.trim()));
@@ -78,7 +87,11 @@ fn what_is_saved_names_the_locks_and_the_histories() {
         lock.release().await.unwrap();
         kept
     });
-    assert!(fs::read_to_string(kept.join("store.txt")).unwrap().contains("src/held.rs"));
+    assert!(
+        fs::read_to_string(kept.join("store.txt"))
+            .unwrap()
+            .contains("src/held.rs")
+    );
     assert_eq!(fs::read_to_string(kept.join("race/histories/1")).unwrap(), "a history");
     assert!(!fs::read_to_string(kept.join("process-1.txt")).unwrap().is_empty());
     fs::remove_dir_all(kept).unwrap();

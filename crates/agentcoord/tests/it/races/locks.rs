@@ -53,7 +53,10 @@ fn locks_survive_outages_of_redis() {
 
 #[test]
 fn locks_of_several_hosts_survive_outages_of_redis() {
-    race_through_outages("races::locks::locks_of_several_hosts_survive_outages_of_redis", BackendChoice::Redis);
+    race_through_outages(
+        "races::locks::locks_of_several_hosts_survive_outages_of_redis",
+        BackendChoice::Redis,
+    );
 }
 
 fn race_through_outages(test: &'static str, backend: BackendChoice) {
@@ -67,7 +70,9 @@ fn race_through_outages(test: &'static str, backend: BackendChoice) {
         place.backend = backend;
         let chaos = Chaos::new(server, &place, seed, cycles);
         let (killed, report, outages) = episode_of(test, &place, seed, processes, None, Some(chaos));
-        outages.unwrap().print(seed, processes, killed, report.calls, report.granted, at == 0);
+        outages
+            .unwrap()
+            .print(seed, processes, killed, report.calls, report.granted, at == 0);
     }
 }
 
@@ -137,10 +142,17 @@ fn episode_of(
     fs::write(first.stop(), "").unwrap();
     let killed = crowd.wait();
     let outages = outages.take().map(Running::end);
-    let last = Worker { until: history::now(), ..first };
+    let last = Worker {
+        until: history::now(),
+        ..first
+    };
     last.work(|last| all_is_free(last, judge));
     let judged = check(&history::read(&histories(dir)));
-    (killed, judged.unwrap_or_else(|what| panic!("seed {seed} with {processes} processes: {what}")), outages)
+    (
+        killed,
+        judged.unwrap_or_else(|what| panic!("seed {seed} with {processes} processes: {what}")),
+        outages,
+    )
 }
 
 /// Checks that after all kills and drops every path can be locked, and that no lock is left.
@@ -149,11 +161,18 @@ async fn all_is_free(worker: Worker, mut judge: Recorder) {
     for round in 0..=(worker.until - worker.begun) / ROUND {
         for object in 0..OBJECTS {
             let paths = vec![LockPath::parse(&format!("{round}-{object}/")).unwrap()];
-            let call = Call::Acquire { paths: paths.clone(), mode: LockMode::Exclusive, owner: String::new() };
+            let call = Call::Acquire {
+                paths: paths.clone(),
+                mode: LockMode::Exclusive,
+                owner: String::new(),
+            };
             let asked = judge.invoke(call);
             let lock = session.lock_file(paths[0].as_str()).wait(PATIENCE).await.unwrap();
             judge.complete(asked, Outcome::Granted(lock.token()));
-            let released = judge.invoke(Call::Release { paths, token: lock.token() });
+            let released = judge.invoke(Call::Release {
+                paths,
+                token: lock.token(),
+            });
             lock.release().await.unwrap();
             judge.complete(released, Outcome::Released);
         }
@@ -165,11 +184,19 @@ async fn all_is_free(worker: Worker, mut judge: Recorder) {
 
 async fn work(worker: Worker) {
     let session = worker.session().await;
-    let mut racer = Racer { random: worker.random(), recorder: worker.recorder(), worker, session, guards: 0 };
+    let mut racer = Racer {
+        random: worker.random(),
+        recorder: worker.recorder(),
+        worker,
+        session,
+        guards: 0,
+    };
     while !racer.worker.is_over() {
         racer.turn(None).await;
     }
-    let ended = racer.recorder.invoke(Call::End { process: racer.worker.process });
+    let ended = racer.recorder.invoke(Call::End {
+        process: racer.worker.process,
+    });
     racer.session.close().await.unwrap();
     racer.recorder.complete(ended, Outcome::Ended);
 }
@@ -193,12 +220,24 @@ impl Racer {
         let (paths, mode) = self.wish(&object);
         self.guards += 1;
         let owner = format!("{}{}/", outer.map_or("", |(_, owner)| owner), self.guards);
-        let Some(lock) = self.acquire(&paths, mode, outer.map(|(lock, _)| lock), &owner).await else { return };
+        let Some(lock) = self.acquire(&paths, mode, outer.map(|(lock, _)| lock), &owner).await else {
+            return;
+        };
         // A lock that the outer one covers has its token, which stays valid when the inner lock ends.
         if lock.token() == lock.number() {
-            let verify = Call::Verify { path: paths[0].clone(), token: lock.token() };
+            let verify = Call::Verify {
+                path: paths[0].clone(),
+                token: lock.token(),
+            };
             let asked = self.recorder.invoke(verify);
-            let verified = self.session.store().await.unwrap().verify(&paths[0], lock.token()).await.unwrap();
+            let verified = self
+                .session
+                .store()
+                .await
+                .unwrap()
+                .verify(&paths[0], lock.token())
+                .await
+                .unwrap();
             self.recorder.complete(asked, Outcome::Current(verified.current));
         }
         let is_counted = paths.iter().any(|p| p.is_subtree() || p.as_str().ends_with("/a"));
@@ -208,7 +247,10 @@ impl Racer {
         if outer.is_none() && self.random.one_in(6) {
             Box::pin(self.turn(Some((&lock, &owner)))).await;
         }
-        let released = self.recorder.invoke(Call::Release { paths, token: lock.number() });
+        let released = self.recorder.invoke(Call::Release {
+            paths,
+            token: lock.number(),
+        });
         if self.random.one_in(4) {
             drop(lock);
             return;
@@ -233,7 +275,11 @@ impl Racer {
         };
         names.sort();
         names.dedup();
-        let mode = if self.random.one_in(3) { LockMode::Shared } else { LockMode::Exclusive };
+        let mode = if self.random.one_in(3) {
+            LockMode::Shared
+        } else {
+            LockMode::Exclusive
+        };
         (names.iter().map(|name| LockPath::parse(name).unwrap()).collect(), mode)
     }
 
@@ -258,7 +304,11 @@ impl Racer {
             _ => Duration::MAX,
         };
         lock = lock.wait(waits);
-        let call = Call::Acquire { paths: paths.to_vec(), mode, owner: owner.to_owned() };
+        let call = Call::Acquire {
+            paths: paths.to_vec(),
+            mode,
+            owner: owner.to_owned(),
+        };
         let asked = self.recorder.invoke(call);
         let mut asking = lock.into_future();
         let answer = if self.random.one_in(5) {
@@ -288,7 +338,13 @@ impl Racer {
     async fn count(&mut self, file: String) {
         let path: PathBuf = self.worker.dir.join("counters").join(&file);
         let counted = self.recorder.invoke(Call::Count { file });
-        let file: File = OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path).unwrap();
+        let file: File = OpenOptions::new()
+            .create(true)
+            .truncate(false)
+            .read(true)
+            .write(true)
+            .open(path)
+            .unwrap();
         let mut number = [0; 8];
         // A new file is empty, which counts as 0.
         file.read_at(&mut number, 0).unwrap();

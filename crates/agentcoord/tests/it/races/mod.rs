@@ -34,7 +34,9 @@ const SEED: &str = "AGENTCOORD_SOAK_SEED";
 
 /// Returns a number that `cargo xtask soak` has set, or the usual one.
 fn setting(name: &str, usual: u64) -> u64 {
-    std::env::var(name).map_or(usual, |text| text.parse().unwrap_or_else(|_| panic!("{name} is no number: {text}")))
+    std::env::var(name).map_or(usual, |text| {
+        text.parse().unwrap_or_else(|_| panic!("{name} is no number: {text}"))
+    })
 }
 
 /// Prints a row of the table of results, after the names of its columns if it is the first.
@@ -121,12 +123,19 @@ impl Worker {
     /// Returns the state directory of its host. Processes on a shared Redis are spread over several hosts.
     fn host(&self) -> String {
         let is_shared = self.redis_url.is_some() && !self.falls_back;
-        if is_shared { format!("state-{}", self.slot % HOSTS) } else { "state".to_owned() }
+        if is_shared {
+            format!("state-{}", self.slot % HOSTS)
+        } else {
+            "state".to_owned()
+        }
     }
 
     /// Runs the work on a runtime of its own.
     fn work<F: Future>(&self, work: impl FnOnce(Self) -> F) -> F::Output {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
         runtime.block_on(work(self.clone()))
     }
 }
@@ -160,12 +169,20 @@ impl Crowd {
             begun,
             until,
         };
-        Self { test, next, running: Vec::new(), killed: 0 }
+        Self {
+            test,
+            next,
+            running: Vec::new(),
+            killed: 0,
+        }
     }
 
     /// Starts a process.
     fn start(&mut self, slot: u32) {
-        let worker = Worker { slot, ..self.next.clone() };
+        let worker = Worker {
+            slot,
+            ..self.next.clone()
+        };
         self.next.process += 1;
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args([self.test, "--exact", "--nocapture", "--test-threads=1"]);
@@ -197,13 +214,22 @@ impl Crowd {
             if history::now() > give_up {
                 let kept = evidence::save(self.test, &self.next, &self.running);
                 let left: Vec<u32> = self.running.iter().map(|(worker, _)| worker.process).collect();
-                panic!("processes {left:?} of seed {} did not end; see {}", self.next.seed, kept.display());
+                panic!(
+                    "processes {left:?} of seed {} did not end; see {}",
+                    self.next.seed,
+                    kept.display()
+                );
             }
             std::thread::sleep(Duration::from_millis(10));
         }
         // A process that has failed may have been killed afterwards.
         let failure = fs::read_to_string(self.next.failure());
-        assert!(failure.is_err(), "a process of seed {} has failed: {}", self.next.seed, failure.unwrap_or_default());
+        assert!(
+            failure.is_err(),
+            "a process of seed {} has failed: {}",
+            self.next.seed,
+            failure.unwrap_or_default()
+        );
         self.killed
     }
 }

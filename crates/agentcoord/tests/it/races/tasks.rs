@@ -40,17 +40,26 @@ const STANDSTILL: Duration = Duration::from_secs(30);
 
 #[test]
 fn every_task_is_completed_once_when_processes_are_killed_on_files() {
-    race("races::tasks::every_task_is_completed_once_when_processes_are_killed_on_files", Place::files);
+    race(
+        "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_files",
+        Place::files,
+    );
 }
 
 #[test]
 fn every_task_is_completed_once_when_processes_are_killed_on_redis() {
-    race("races::tasks::every_task_is_completed_once_when_processes_are_killed_on_redis", Place::shared);
+    race(
+        "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_redis",
+        Place::shared,
+    );
 }
 
 #[test]
 fn every_task_is_completed_once_when_redis_fails() {
-    race_through_outages("races::tasks::every_task_is_completed_once_when_redis_fails", BackendChoice::Auto);
+    race_through_outages(
+        "races::tasks::every_task_is_completed_once_when_redis_fails",
+        BackendChoice::Auto,
+    );
 }
 
 #[test]
@@ -75,26 +84,55 @@ fn race_through_outages(test: &'static str, backend: BackendChoice) {
 
 fn episode(test: &'static str, place: &Place, chaos: Chaos, seed: u64, processes: u32, is_first: bool) {
     let crowd = Crowd::new(test, place, seed, Duration::from_secs(100_000));
-    let mut supervisor = Supervisor { place, number: CHUNK, seed, done: done(&crowd.next), outages: None };
+    let mut supervisor = Supervisor {
+        place,
+        number: CHUNK,
+        seed,
+        done: done(&crowd.next),
+        outages: None,
+    };
     supervisor.outages = Some(chaos.begin());
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap();
     let (killed, finals) = runtime.block_on(supervisor.watch(crowd, processes));
     let judged = check(&history::read(&histories(place.dir.path())));
     let report: Report = judged.unwrap_or_else(|what| panic!("seed {seed} with {processes} processes: {what}"));
-    assert_eq!(report.tasks as u64, finals.values().sum::<u64>(), "every task has a history");
-    supervisor.outages.unwrap().end().print(seed, processes, killed, report.tasks, report.claimed, is_first);
+    assert_eq!(
+        report.tasks as u64,
+        finals.values().sum::<u64>(),
+        "every task has a history"
+    );
+    supervisor
+        .outages
+        .unwrap()
+        .end()
+        .print(seed, processes, killed, report.tasks, report.claimed, is_first);
 }
 
 fn race(test: &'static str, place: fn() -> Place) {
     if let Some(worker) = Worker::of_environment() {
         return worker.work(work);
     }
-    let (number, seed) = (usize::try_from(setting(TASKS, size::pick(400, 2_000))).unwrap(), setting(SEED, 1));
+    let (number, seed) = (
+        usize::try_from(setting(TASKS, size::pick(400, 2_000))).unwrap(),
+        setting(SEED, 1),
+    );
     let processes = u32::try_from(setting(PROCESSES, 8)).unwrap();
     let place = place();
     let crowd = Crowd::new(test, &place, seed, Duration::from_secs(100_000));
-    let supervisor = Supervisor { place: &place, number, seed, done: done(&crowd.next), outages: None };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let supervisor = Supervisor {
+        place: &place,
+        number,
+        seed,
+        done: done(&crowd.next),
+        outages: None,
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap();
     let begun = history::now();
     let (killed, finals) = runtime.block_on(supervisor.watch(crowd, processes));
     let seconds = (history::now() - begun) / 1_000_000_000;
@@ -163,7 +201,12 @@ impl Supervisor<'_> {
             } else if made == number {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
-            assert!(since(moved) < STANDSTILL, "seed {}: {} tasks are left", self.seed, number - log.ends.len());
+            assert!(
+                since(moved) < STANDSTILL,
+                "seed {}: {} tasks are left",
+                self.seed,
+                number - log.ends.len()
+            );
             if log.ends.len() + CHUNK / 2 > number && self.outages.as_ref().is_some_and(|outages| !outages.is_over()) {
                 number += CHUNK;
             }
@@ -188,7 +231,11 @@ impl Supervisor<'_> {
             task.priority = 1 + u8::try_from(random.below(5)).unwrap();
             // Some are retried at once, others after a pause.
             let pause = if random.one_in(2) { 0 } else { 40 };
-            task.backoff = Some(Backoff { first: pause, most: pause, jitter: 0 });
+            task.backoff = Some(Backoff {
+                first: pause,
+                most: pause,
+                jitter: 0,
+            });
             task.tags = vec![TAGS[random.below(TAGS.len())].to_owned()];
             // Claims prefer others while a task in the same file is claimed.
             if random.one_in(2) {
@@ -216,7 +263,10 @@ impl Supervisor<'_> {
                 judge.complete(asked, Outcome::Now(task.status));
                 assert_eq!((&task.status, &task.session), (&log.ends[key], &None), "{key}");
                 if task.status == TaskStatus::Completed && task.tags == [REPORTED] {
-                    assert!(on_board.contains(key) && in_audit.contains(key), "a report of {key} was lost");
+                    assert!(
+                        on_board.contains(key) && in_audit.contains(key),
+                        "a report of {key} was lost"
+                    );
                 }
                 *finals.entry(task.status.word()).or_default() += 1;
             }
@@ -229,8 +279,19 @@ impl Supervisor<'_> {
 
 /// Returns the tasks that were reported on the board, and in the audit log.
 async fn reports(store: &Store) -> [BTreeSet<String>; 2] {
-    let threads = Board::list(store, &ThreadFilter { limit: CHUNK, ..ThreadFilter::default() }).await.unwrap().items;
-    let [thread] = &threads[..] else { panic!("one thread has all reports: {threads:?}") };
+    let threads = Board::list(
+        store,
+        &ThreadFilter {
+            limit: CHUNK,
+            ..ThreadFilter::default()
+        },
+    )
+    .await
+    .unwrap()
+    .items;
+    let [thread] = &threads[..] else {
+        panic!("one thread has all reports: {threads:?}")
+    };
     let messages = Board::messages(store, thread, 0, usize::MAX).await.unwrap();
     assert_eq!(messages.len() as u64, thread.count, "a message is missing");
     let (mut in_audit, mut read) = (BTreeSet::new(), 0);
@@ -238,7 +299,11 @@ async fn reports(store: &Store) -> [BTreeSet<String>; 2] {
         let entries = AuditLog::read(store, read, CHUNK).await.unwrap().items;
         let Some(last) = entries.last() else { break };
         read = last.seq;
-        in_audit.extend(entries.iter().map(|stored| Entry::decode(&stored.entry).unwrap().context));
+        in_audit.extend(
+            entries
+                .iter()
+                .map(|stored| Entry::decode(&stored.entry).unwrap().context),
+        );
     }
     [messages.into_iter().map(|message| message.content).collect(), in_audit]
 }
@@ -270,11 +335,18 @@ impl Log {
     fn note(&mut self, event: &Event) {
         for image in event.images.iter().filter(|image| image.table == Table::Task) {
             let task: TaskRecord = decode(&image.record, "task").unwrap();
-            if matches!(task.status, TaskStatus::Completed | TaskStatus::Failed | TaskStatus::Dead) {
+            if matches!(
+                task.status,
+                TaskStatus::Completed | TaskStatus::Failed | TaskStatus::Dead
+            ) {
                 let before = self.ends.insert(image.key.clone(), task.status);
                 assert_eq!(before, None, "task {} has ended twice: {event:?}", image.key);
             } else {
-                assert!(!self.ends.contains_key(&image.key), "task {} goes on after its end: {event:?}", image.key);
+                assert!(
+                    !self.ends.contains_key(&image.key),
+                    "task {} goes on after its end: {event:?}",
+                    image.key
+                );
             }
         }
     }
@@ -284,8 +356,18 @@ async fn work(worker: Worker) {
     let session = worker.session().await;
     let done = done(&worker);
     // With the same key, all workers get the same thread.
-    let thread = session.post_thread("Reports", "Tasks that are completed").key("reports").await.unwrap().thread;
-    let mut hand = Hand { random: worker.random(), recorder: worker.recorder(), session, thread };
+    let thread = session
+        .post_thread("Reports", "Tasks that are completed")
+        .key("reports")
+        .await
+        .unwrap()
+        .thread;
+    let mut hand = Hand {
+        random: worker.random(),
+        recorder: worker.recorder(),
+        session,
+        thread,
+    };
     while !done.exists() {
         hand.turn().await;
     }
@@ -305,8 +387,11 @@ struct Hand {
 impl Hand {
     /// Claims a task, and completes, fails or releases it.
     async fn turn(&mut self) {
-        let tags: Vec<&str> =
-            if self.random.one_in(2) { Vec::new() } else { vec![TAGS[self.random.below(TAGS.len())]] };
+        let tags: Vec<&str> = if self.random.one_in(2) {
+            Vec::new()
+        } else {
+            vec![TAGS[self.random.below(TAGS.len())]]
+        };
         let leased = self.random.one_in(20);
         let mut claim = self.session.claim_task(tags).wait(Duration::from_millis(200));
         if leased {
@@ -316,7 +401,9 @@ impl Hand {
         let mut claiming = claim.into_future();
         let claimed = if self.random.one_in(20) {
             let patience = Duration::from_micros(self.random.below(5_000) as u64);
-            let Ok(claimed) = tokio::time::timeout(patience, &mut claiming).await else { return };
+            let Ok(claimed) = tokio::time::timeout(patience, &mut claiming).await else {
+                return;
+            };
             claimed
         } else {
             claiming.await
@@ -340,7 +427,10 @@ impl Hand {
         let call = kind(key, token);
         if matches!(call, Call::Complete(..)) && task.detail().task.tags == [REPORTED] {
             self.session.reply(&self.thread, task.id()).await.unwrap();
-            self.session.log_decision("completion", task.id(), "the work is done").await.unwrap();
+            self.session
+                .log_decision("completion", task.id(), "the work is done")
+                .await
+                .unwrap();
         }
         let asked = self.recorder.invoke(&call);
         let changed = match call {

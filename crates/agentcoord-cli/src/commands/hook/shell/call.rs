@@ -51,14 +51,26 @@ const WRITERS: [(Words, Words, Operands); 6] = [
 /// Programs that rewrite those of their operands that are files, and find other files themselves; options of which one makes
 /// them write, unless they always do; and options with which they do not.
 const FORMATTERS: [(Words, Words, Words); 9] = [
-    (&["rustfmt", "black", "isort", "stylua", "swiftformat"], &[], &["--check", "--diff", "-c"]),
+    (
+        &["rustfmt", "black", "isort", "stylua", "swiftformat"],
+        &[],
+        &["--check", "--diff", "-c"],
+    ),
     (&["gofmt", "goimports", "gofumpt", "shfmt"], &["-w"], &[]),
     (&["prettier"], &["-w", "--write"], &[]),
-    (&["eslint", "stylelint", "oxlint", "rubocop"], &["--fix", "-a", "-A"], &["--fix-dry-run"]),
+    (
+        &["eslint", "stylelint", "oxlint", "rubocop"],
+        &["--fix", "-a", "-A"],
+        &["--fix-dry-run"],
+    ),
     (&["biome"], &["--write", "--fix", "--apply"], &[]),
     (&["ruff"], &["--fix", "format"], &["--check", "--diff"]),
     (&["clang-format", "autopep8", "yapf"], &["-i", "--in-place"], &[]),
-    (&["dart", "terraform", "taplo"], &["fmt", "format"], &["-check", "--check"]),
+    (
+        &["dart", "terraform", "taplo"],
+        &["fmt", "format"],
+        &["-check", "--check"],
+    ),
     (&["patch"], &[], &["--dry-run"]),
 ];
 
@@ -72,9 +84,15 @@ pub(super) fn is_formatter(name: &str) -> bool {
 
 /// Returns what a command reads from a here-document or a file.
 pub(super) fn input(command: &Command, around: &Surroundings) -> String {
-    let files = command.sources.iter().flat_map(|word| around.expand(word)).filter_map(|file| around.path(&file));
+    let files = command
+        .sources
+        .iter()
+        .flat_map(|word| around.expand(word))
+        .filter_map(|file| around.path(&file));
     let texts = files.filter_map(|file| agentcoord::read_named("input", &file).ok());
-    texts.fold(command.document.clone(), |all, text| all + &String::from_utf8_lossy(&text))
+    texts.fold(command.document.clone(), |all, text| {
+        all + &String::from_utf8_lossy(&text)
+    })
 }
 
 /// An argument of a command.
@@ -87,7 +105,10 @@ pub(super) struct Argument {
 
 impl Argument {
     pub(super) fn of(word: &Word, around: &Surroundings) -> Self {
-        Self { word: word.clone(), texts: around.expand(word) }
+        Self {
+            word: word.clone(),
+            texts: around.expand(word),
+        }
     }
 
     pub(super) fn is_option(&self) -> bool {
@@ -107,8 +128,13 @@ impl Call<'_> {
         let is_it = |word: &str| match option.strip_prefix('-').filter(|short| short.len() == 1) {
             Some(short) => {
                 // A capital letter takes the rest as its value.
-                let group = word.strip_prefix('-').map(|group| group.split(|c: char| !c.is_ascii_lowercase()));
-                group.and_then(|mut group| group.next()).is_some_and(|group| group.contains(short)) || word == option
+                let group = word
+                    .strip_prefix('-')
+                    .map(|group| group.split(|c: char| !c.is_ascii_lowercase()));
+                group
+                    .and_then(|mut group| group.next())
+                    .is_some_and(|group| group.contains(short))
+                    || word == option
             }
             None => word.split('=').next() == Some(option),
         };
@@ -125,16 +151,28 @@ impl Call<'_> {
             Some(end) if *at >= end => *at > end,
             _ => !argument.is_option() && !argument.word.is_empty(),
         };
-        self.arguments.iter().enumerate().filter(is_operand).map(|(_, argument)| argument).collect()
+        self.arguments
+            .iter()
+            .enumerate()
+            .filter(is_operand)
+            .map(|(_, argument)| argument)
+            .collect()
     }
 
     pub(super) fn written(&self, name: &str) -> Vec<PathBuf> {
         let is_it = |names: Words, with: Words| names.contains(&name) && (with.is_empty() || self.has_one(with));
         let operands = self.operands();
         let all = |operands: &[&Argument]| -> Vec<PathBuf> {
-            operands.iter().flat_map(|operand| &operand.texts).filter_map(|file| self.around.path(file)).collect()
+            operands
+                .iter()
+                .flat_map(|operand| &operand.texts)
+                .filter_map(|file| self.around.path(file))
+                .collect()
         };
-        if FORMATTERS.iter().any(|(names, with, without)| is_it(names, with) && !self.has_one(without)) {
+        if FORMATTERS
+            .iter()
+            .any(|(names, with, without)| is_it(names, with) && !self.has_one(without))
+        {
             return all(&operands).into_iter().filter(|path| path.is_file()).collect();
         }
         // `rm -f` may name files that do not exist, and a lock on them would only hinder others.
@@ -142,7 +180,10 @@ impl Call<'_> {
             paths.retain(|path| path.symlink_metadata().is_ok());
             paths
         };
-        let kinds = WRITERS.iter().filter(|(names, with, _)| is_it(names, with)).map(|(.., kind)| *kind);
+        let kinds = WRITERS
+            .iter()
+            .filter(|(names, with, _)| is_it(names, with))
+            .map(|(.., kind)| *kind);
         let files = |kind: Operands| match kind {
             Operands::All => all(&operands),
             Operands::Removed => there(all(&operands)),
@@ -152,7 +193,12 @@ impl Call<'_> {
                 // option, the first operand is the script.
                 let is_script = |argument: &&Argument| argument.is_option() && argument.word.ends_with(['e', 'f']);
                 let has_script = self.has_one(&["--expression", "--file"]);
-                let scripts = self.arguments.iter().filter(is_script).count().max(usize::from(!has_script));
+                let scripts = self
+                    .arguments
+                    .iter()
+                    .filter(is_script)
+                    .count()
+                    .max(usize::from(!has_script));
                 all(operands.get(scripts..).unwrap_or_default())
             }
             Operands::Last => self.copies(&operands),
@@ -164,11 +210,22 @@ impl Call<'_> {
         let Some((target, sources)) = operands.split_last().filter(|(_, sources)| !sources.is_empty()) else {
             return Vec::new();
         };
-        let names = || sources.iter().flat_map(|source| &source.texts).filter_map(|file| Path::new(file).file_name());
+        let names = || {
+            sources
+                .iter()
+                .flat_map(|source| &source.texts)
+                .filter_map(|file| Path::new(file).file_name())
+        };
         // In a loop, the target has several values.
         let targets = target.texts.iter().filter_map(|target| self.around.path(target));
         targets
-            .flat_map(|to| if to.is_dir() { names().map(|name| to.join(name)).collect() } else { vec![to] })
+            .flat_map(|to| {
+                if to.is_dir() {
+                    names().map(|name| to.join(name)).collect()
+                } else {
+                    vec![to]
+                }
+            })
             .collect()
     }
 }

@@ -23,8 +23,11 @@ const BRACES: usize = 16;
 const LONGEST: usize = 4_096;
 
 /// How shells match: `*` stops at a slash, and hidden files need their dot.
-const OPTIONS: MatchOptions =
-    MatchOptions { case_sensitive: true, require_literal_separator: true, require_literal_leading_dot: true };
+const OPTIONS: MatchOptions = MatchOptions {
+    case_sensitive: true,
+    require_literal_separator: true,
+    require_literal_leading_dot: true,
+};
 
 /// What the words of a command line depend on.
 #[derive(Clone, Debug)]
@@ -49,7 +52,11 @@ impl Surroundings {
     /// Returns the words that the command gets for one word; nothing when the text does not show them.
     pub(super) fn expand(&self, word: &str) -> Vec<String> {
         let mut words = self.values(word);
-        words = words.iter().flat_map(|word| alternatives(word, BRACES)).take(WORDS).collect();
+        words = words
+            .iter()
+            .flat_map(|word| alternatives(word, BRACES))
+            .take(WORDS)
+            .collect();
         words.iter().flat_map(|word| self.files(word)).take(WORDS).collect()
     }
 
@@ -64,9 +71,16 @@ impl Surroundings {
         while let Some(at) = find(rest, "$`") {
             let name = rest[at..].strip_prefix("${").and_then(|name| name.split_once('}'));
             // A substitution, or `${NAME:-..}` and the like, has a value that the text does not show.
-            let Some((name, after)) = name.filter(|(name, _)| is_name(name)) else { return Vec::new() };
+            let Some((name, after)) = name.filter(|(name, _)| is_name(name)) else {
+                return Vec::new();
+            };
             let (before, values) = (&rest[..at], self.value(name));
-            let with = |done: &Word| values.iter().map(|value| format!("{done}{before}{value}")).collect::<Vec<_>>();
+            let with = |done: &Word| {
+                values
+                    .iter()
+                    .map(|value| format!("{done}{before}{value}"))
+                    .collect::<Vec<_>>()
+            };
             done = done.iter().flat_map(with).take(WORDS).collect();
             rest = after;
         }
@@ -87,13 +101,20 @@ impl Surroundings {
     /// Returns the files that a pattern matches, or the word itself if it is none. A pattern without a match names no file.
     fn files(&self, word: &str) -> Vec<String> {
         let text = plain(word);
-        let Some(first) = find(word, "*?[").filter(|_| self.path(&text).is_some()) else { return vec![text] };
+        let Some(first) = find(word, "*?[").filter(|_| self.path(&text).is_some()) else {
+            return vec![text];
+        };
         // The name of the working directory is no pattern, whatever signs it has.
         let base = Pattern::escape(&self.cwd.clone().unwrap_or_default().to_string_lossy());
         let pattern = PathBuf::from(base).join(path_in_sh(&escaped(word)));
-        let Ok(found) = glob_with(&pattern.to_string_lossy(), OPTIONS) else { return vec![text] };
-        let found: Vec<String> =
-            found.flatten().take(FILES + 1).map(|path| path.to_string_lossy().into_owned()).collect();
+        let Ok(found) = glob_with(&pattern.to_string_lossy(), OPTIONS) else {
+            return vec![text];
+        };
+        let found: Vec<String> = found
+            .flatten()
+            .take(FILES + 1)
+            .map(|path| path.to_string_lossy().into_owned())
+            .collect();
         if found.len() > FILES {
             let directory = word[..first].rfind('/').map_or(".", |end| &word[..=end]);
             return vec![plain(directory)];
@@ -145,7 +166,9 @@ fn alternatives(word: &str, most: usize) -> Vec<Word> {
             ',' if depth == 1 => ends.push(at),
             '}' if depth > 0 => {
                 depth -= 1;
-                let Some(start) = begin.filter(|_| depth == 0) else { continue };
+                let Some(start) = begin.filter(|_| depth == 0) else {
+                    continue;
+                };
                 if ends.is_empty() {
                     // `{}` and `{a}` stand for themselves.
                     begin = None;
@@ -153,8 +176,10 @@ fn alternatives(word: &str, most: usize) -> Vec<Word> {
                 }
                 ends.push(at);
                 let mut from = start + 1;
-                let inner: Vec<&str> =
-                    ends.iter().map(|end| &word[std::mem::replace(&mut from, end + 1)..*end]).collect();
+                let inner: Vec<&str> = ends
+                    .iter()
+                    .map(|end| &word[std::mem::replace(&mut from, end + 1)..*end])
+                    .collect();
                 let (before, after) = (&word[..start], alternatives(&word[at + 1..], most - 1));
                 let inner = inner.into_iter().flat_map(|inner| alternatives(inner, most - 1));
                 return inner

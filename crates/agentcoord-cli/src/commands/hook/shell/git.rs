@@ -22,10 +22,15 @@ const NAMES_FILES: [&str; 6] = ["checkout", "mv", "restore", "rm", "stash", "upd
 
 /// Adds what a call of git changes.
 pub(super) fn read(call: &Call<'_>, command: &Command, found: &mut Writes) {
-    let Some((dir, verb, arguments)) = verb(call) else { return };
+    let Some((dir, verb, arguments)) = verb(call) else {
+        return;
+    };
     let mut around = call.around.clone();
     around.cwd = Some(dir.clone());
-    let call = Call { arguments, around: &around };
+    let call = Call {
+        arguments,
+        around: &around,
+    };
     let operands = call.operands();
     let mut words: Vec<String> = operands.iter().flat_map(|operand| &operand.texts).cloned().collect();
     if NAMES_FILES.contains(&verb.as_str()) {
@@ -33,8 +38,16 @@ pub(super) fn read(call: &Call<'_>, command: &Command, found: &mut Writes) {
         let is_pattern =
             |word: &str| word.starts_with(':') || word.contains(['*', '?', '[']) && !dir.join(word).exists();
         let is_name = |word: &str| ALL.contains(&word) || !is_pattern(word);
-        words =
-            words.into_iter().flat_map(|word| if is_name(&word) { vec![word] } else { tracked(&dir, &word) }).collect();
+        words = words
+            .into_iter()
+            .flat_map(|word| {
+                if is_name(&word) {
+                    vec![word]
+                } else {
+                    tracked(&dir, &word)
+                }
+            })
+            .collect();
     }
     let first = words.first().map(String::as_str);
     let path = |name: &String| dir.join(name);
@@ -58,10 +71,16 @@ pub(super) fn read(call: &Call<'_>, command: &Command, found: &mut Writes) {
     match verb.as_str() {
         "checkout" | "switch" if call.has("--detach") => sweep(format!("git {verb} --detach")),
         "checkout" => {
-            let makes_branch = call.arguments.iter().any(|one| ["-b", "-B", "--orphan"].contains(&one.word.as_str()));
+            let makes_branch = call
+                .arguments
+                .iter()
+                .any(|one| ["-b", "-B", "--orphan"].contains(&one.word.as_str()));
             // `git checkout BRANCH FILE`, or `git checkout FILE`.
             let before = match call.arguments.iter().position(|argument| argument.word == "--") {
-                Some(end) => call.arguments[..end].iter().filter(|argument| !argument.is_option()).count(),
+                Some(end) => call.arguments[..end]
+                    .iter()
+                    .filter(|argument| !argument.is_option())
+                    .count(),
                 None if words.first().is_some_and(is_file) => 0,
                 None => 1,
             };
@@ -113,9 +132,13 @@ pub(super) fn read(call: &Call<'_>, command: &Command, found: &mut Writes) {
         // The checkout itself is the file.
         "worktree" if matches!(first, Some("remove" | "move")) => found.files.extend(words.get(1).map(path)),
         "apply" if !call.has_one(&["--check", "--stat", "--numstat", "--summary", "--cached"]) => {
-            let patches = words.iter().filter_map(|file| agentcoord::read_named("patch", &path(file)).ok());
+            let patches = words
+                .iter()
+                .filter_map(|file| agentcoord::read_named("patch", &path(file)).ok());
             let patches = patches.map(|patch| String::from_utf8_lossy(&patch).into_owned());
-            let files = patches.chain([input(command, &around)]).flat_map(|patch| patch::files(&patch));
+            let files = patches
+                .chain([input(command, &around)])
+                .flat_map(|patch| patch::files(&patch));
             found.files.extend(files.map(|file| dir.join(file)));
         }
         _ => {}
@@ -142,7 +165,10 @@ fn verb(call: &Call<'_>) -> Option<(PathBuf, String, Vec<Argument>)> {
 
 /// Returns the files of a repository that a pathspec matches, whether they are there or not.
 fn tracked(dir: &Path, spec: &str) -> Vec<String> {
-    let files = Git::at(dir).command(["ls-files", "-z", "--", spec]).list_paths().unwrap_or_default();
+    let files = Git::at(dir)
+        .command(["ls-files", "-z", "--", spec])
+        .list_paths()
+        .unwrap_or_default();
     files.iter().map(ToString::to_string).collect()
 }
 
@@ -150,8 +176,11 @@ fn stashed(dir: &Path, number: usize) -> Vec<PathBuf> {
     let git = Git::at(dir);
     let entry = format!("stash@{{{number}}}");
     let words = ["stash", "show", "--include-untracked", "--name-only", "-z", &entry];
-    let root =
-        git.command(["rev-parse", "--show-toplevel"]).text().map(PathBuf::from).unwrap_or_else(|_| dir.to_owned());
+    let root = git
+        .command(["rev-parse", "--show-toplevel"])
+        .text()
+        .map(PathBuf::from)
+        .unwrap_or_else(|_| dir.to_owned());
     let files = git.command(words).list_paths().unwrap_or_default();
     files.iter().map(|file| file.under(&root)).collect()
 }
@@ -159,12 +188,20 @@ fn stashed(dir: &Path, number: usize) -> Vec<PathBuf> {
 /// Returns whether a command hides all changes while it runs, by its option or the user's settings.
 fn stashes(call: &Call<'_>, verb: &str, dir: &Path) -> bool {
     let is_rebase = verb == "rebase" || call.has_one(&["-r", "--rebase"]);
-    let setting = if is_rebase { "rebase.autoStash" } else { "merge.autoStash" };
+    let setting = if is_rebase {
+        "rebase.autoStash"
+    } else {
+        "merge.autoStash"
+    };
     let is_set = || Git::at(dir).is_enabled(setting).unwrap_or(false);
     !call.has("--no-autostash") && (call.has("--autostash") || is_set())
 }
 
 /// Returns the number of an entry of the stash: `2` or `stash@{2}`.
 fn entry(word: &str) -> Option<usize> {
-    word.strip_prefix("stash@{").and_then(|word| word.strip_suffix('}')).unwrap_or(word).parse().ok()
+    word.strip_prefix("stash@{")
+        .and_then(|word| word.strip_suffix('}'))
+        .unwrap_or(word)
+        .parse()
+        .ok()
 }

@@ -10,13 +10,21 @@ use super::{WRAPPERS, is_name};
 const HEAVY: &[(&[&str], &[&str])] = &[
     (
         &["cargo"],
-        &["b", "bench", "build", "c", "check", "clippy", "doc", "install", "llvm-cov", "miri", "nextest", "t", "test"],
+        &[
+            "b", "bench", "build", "c", "check", "clippy", "doc", "install", "llvm-cov", "miri", "nextest", "t", "test",
+        ],
     ),
-    (&["npm", "pnpm", "yarn", "bun"], &["build", "check", "ci", "lint", "t", "test", "typecheck", "verify"]),
+    (
+        &["npm", "pnpm", "yarn", "bun"],
+        &["build", "check", "ci", "lint", "t", "test", "typecheck", "verify"],
+    ),
     (&["go"], &["build", "install", "test", "vet"]),
     (&["gradle", "gradlew"], &["assemble", "build", "check", "test"]),
     (&["mvn", "mvnw"], &["compile", "install", "package", "test", "verify"]),
-    (&["dotnet", "swift", "mix", "sbt", "stack", "cabal", "zig"], &["build", "compile", "publish", "test"]),
+    (
+        &["dotnet", "swift", "mix", "sbt", "stack", "cabal", "zig"],
+        &["build", "compile", "publish", "test"],
+    ),
     (&["bazel", "bazelisk"], &["build", "test"]),
     (&["docker", "podman"], &["build"]),
     (&["rake", "rails"], &["spec", "test"]),
@@ -41,12 +49,24 @@ const HEAVY: &[(&[&str], &[&str])] = &[
 ];
 
 /// Programs that start others: `npx jest`, `python -m pytest`, `poetry run pytest`.
-const RUNNERS: &[&str] =
-    &["bundle", "bunx", "mise", "npx", "pipenv", "poetry", "python", "python3", "uv", "uvx", "pnpm", "yarn", "npm"];
+const RUNNERS: &[&str] = &[
+    "bundle", "bunx", "mise", "npx", "pipenv", "poetry", "python", "python3", "uv", "uvx", "pnpm", "yarn", "npm",
+];
 
 /// Words of which one makes a command end at once, or never.
-const LIGHT: &[&str] =
-    &["--help", "-h", "--version", "-V", "--list", "--dry-run", "-n", "--watch", "--watchAll", "-w", "watch"];
+const LIGHT: &[&str] = &[
+    "--help",
+    "-h",
+    "--version",
+    "-V",
+    "--list",
+    "--dry-run",
+    "-n",
+    "--watch",
+    "--watchAll",
+    "-w",
+    "watch",
+];
 
 /// How deep commands of commands are followed.
 const DEPTH: usize = 4;
@@ -64,11 +84,16 @@ fn within(parts: &[Part], own: &[String], depth: usize) -> Option<String> {
 }
 
 fn of(command: &Command, own: &[String], depth: usize) -> Option<String> {
-    let begin = command.words.iter().position(|word| !word.split_once('=').is_some_and(|(name, _)| is_name(name)))?;
+    let begin = command
+        .words
+        .iter()
+        .position(|word| !word.split_once('=').is_some_and(|(name, _)| is_name(name)))?;
     let words: Vec<String> = command.words[begin..].iter().map(|word| plain(word)).collect();
     let text = words.join(" ");
-    let is_own =
-        |own: &&String| text.strip_prefix(own.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
+    let is_own = |own: &&String| {
+        text.strip_prefix(own.as_str())
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+    };
     if let Some(own) = own.iter().find(|own| !own.trim().is_empty() && is_own(own)) {
         return Some(own.clone());
     }
@@ -77,7 +102,9 @@ fn of(command: &Command, own: &[String], depth: usize) -> Option<String> {
     let is_before = WRAPPERS.contains(&first.as_str()) || RUNNERS.contains(&first.as_str());
     (0..if is_before { words.len() } else { 1 }).find_map(|at| {
         let name = name(&words[at]);
-        let Some(language) = Language::of(&name) else { return known(&name, &words[at + 1..]) };
+        let Some(language) = Language::of(&name) else {
+            return known(&name, &words[at + 1..]);
+        };
         let script = language.script(&command.words[begin + at + 1..]);
         within(&language.parts(&script.filter(|_| depth < DEPTH)?), own, depth + 1)
     })
@@ -87,7 +114,10 @@ fn of(command: &Command, own: &[String], depth: usize) -> Option<String> {
 fn known(name: &str, arguments: &[String]) -> Option<String> {
     let (_, with) = HEAVY.iter().find(|(names, _)| names.contains(&name))?;
     // What follows is for the program that is built, as in `cargo test -- --list`, and the build runs all the same.
-    let until = arguments.iter().position(|word| word == "--").unwrap_or(arguments.len());
+    let until = arguments
+        .iter()
+        .position(|word| word == "--")
+        .unwrap_or(arguments.len());
     if arguments[..until].iter().any(|word| LIGHT.contains(&word.as_str())) {
         return None;
     }
@@ -95,7 +125,9 @@ fn known(name: &str, arguments: &[String]) -> Option<String> {
         return Some(name.to_owned());
     }
     // `npm run test:unit`, `cargo +nightly test` and `gradle :app:test`
-    let mut words = arguments.iter().filter(|word| !word.starts_with('+') && *word != "run" && *word != "exec");
+    let mut words = arguments
+        .iter()
+        .filter(|word| !word.starts_with('+') && *word != "run" && *word != "exec");
     let word = words.find(|word| !word.starts_with('-') || with.contains(&word.as_str()))?;
     let is_heavy = word.split(':').any(|part| with.contains(&part)) && !word.contains("watch");
     is_heavy.then(|| format!("{name} {word}"))
@@ -110,7 +142,10 @@ mod tests {
     fn builds_and_tests_are_heavy_and_servers_are_not() {
         for (line, expected) in [
             ("cargo test --workspace", "cargo test"),
-            ("cd app && RUST_LOG=debug cargo +nightly build --release 2>&1 | tail -5", "cargo build"),
+            (
+                "cd app && RUST_LOG=debug cargo +nightly build --release 2>&1 | tail -5",
+                "cargo build",
+            ),
             ("npm test", "npm test"),
             ("npm run test:unit -- --grep login", "npm test:unit"),
             ("pnpm -r build", "pnpm build"),
@@ -141,7 +176,11 @@ mod tests {
             ("ls", ""),
             ("", ""),
         ] {
-            assert_eq!(heavy(line, Language::Sh, &["./check.sh".to_owned()]).unwrap_or_default(), expected, "{line}");
+            assert_eq!(
+                heavy(line, Language::Sh, &["./check.sh".to_owned()]).unwrap_or_default(),
+                expected,
+                "{line}"
+            );
         }
     }
 }

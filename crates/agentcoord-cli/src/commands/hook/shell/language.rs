@@ -24,7 +24,10 @@ impl Language {
 
     pub(super) fn parts(self, line: &str) -> Vec<Part> {
         // On Windows, a program may have Git Bash as its shell, and its events do not say so.
-        (self == Self::PowerShell).then(|| powershell::parts(line)).flatten().unwrap_or_else(|| words::parts(line))
+        (self == Self::PowerShell)
+            .then(|| powershell::parts(line))
+            .flatten()
+            .unwrap_or_else(|| words::parts(line))
     }
 
     /// Returns the command line among the arguments of a shell.

@@ -57,8 +57,9 @@ const WRAPPERS: &[&str] = &[
 ];
 
 /// Programs that start installed tools. Of the commands in the tables, only formatters are installed in this way.
-const RUNNERS: &[&str] =
-    &["bunx", "mise", "npm", "npx", "pipx", "pnpm", "poetry", "python", "python3", "uv", "uvx", "yarn"];
+const RUNNERS: &[&str] = &[
+    "bunx", "mise", "npm", "npx", "pipx", "pnpm", "poetry", "python", "python3", "uv", "uvx", "yarn",
+];
 
 /// Commands with an effect of their own.
 const OTHERS: &[&str] = &["apply_patch", "cd", "eval", "for", "gh", "git", "popd", "pushd", "read"];
@@ -68,7 +69,11 @@ const DEPTH: usize = 4;
 
 pub(super) fn writes(command: &str, language: Language, cwd: &Path) -> Writes {
     let mut found = Writes::default();
-    let around = Surroundings { cwd: Some(cwd.to_owned()), pushed: Vec::new(), variables: HashMap::new() };
+    let around = Surroundings {
+        cwd: Some(cwd.to_owned()),
+        pushed: Vec::new(),
+        variables: HashMap::new(),
+    };
     read(language.parts(command), around, &mut found, 0);
     found.files.sort();
     found.files.dedup();
@@ -95,14 +100,23 @@ fn run(command: &Command, around: &mut Surroundings, found: &mut Writes, depth: 
         // It compares by `>`.
         return;
     }
-    found.files.extend(targets.iter().flat_map(|word| around.expand(word)).filter_map(|file| around.path(&file)));
-    let assignments = words.iter().map_while(|word| word.split_once('=').filter(|(name, _)| is_name(name)));
+    found.files.extend(
+        targets
+            .iter()
+            .flat_map(|word| around.expand(word))
+            .filter_map(|file| around.path(&file)),
+    );
+    let assignments = words
+        .iter()
+        .map_while(|word| word.split_once('=').filter(|(name, _)| is_name(name)));
     let assignments: Vec<(&str, &str)> = assignments.collect();
     for (name, value) in &assignments {
         let values = around.expand(value).iter().map(|value| protected(value)).collect();
         around.variables.insert((*name).to_owned(), values);
     }
-    let Some((name, arguments)) = program(&words[assignments.len()..]) else { return };
+    let Some((name, arguments)) = program(&words[assignments.len()..]) else {
+        return;
+    };
     if let Some(language) = Language::of(&name).filter(|_| depth < DEPTH) {
         // Without a command line, a shell runs what it reads, such as a here-document.
         let script = language.script(arguments).unwrap_or_else(|| input(command, around));
@@ -131,21 +145,40 @@ fn run(command: &Command, around: &mut Surroundings, found: &mut Writes, depth: 
         "read" => {
             // The text does not show what is read, so the variable has no value here.
             let names: Vec<String> = operands.iter().map(|name| plain(&name.word)).collect();
-            around.variables.extend(names.into_iter().map(|name| (name, Vec::new())));
+            around
+                .variables
+                .extend(names.into_iter().map(|name| (name, Vec::new())));
         }
         "eval" if depth < DEPTH => {
-            let text: Vec<&str> = operands.iter().flat_map(|operand| &operand.texts).map(String::as_str).collect();
+            let text: Vec<&str> = operands
+                .iter()
+                .flat_map(|operand| &operand.texts)
+                .map(String::as_str)
+                .collect();
             read(Language::Sh.parts(&text.join(" ")), around.clone(), found, depth + 1);
         }
         "git" => git::read(&call, command, found),
-        "gh" if operands.iter().take(2).flat_map(|operand| &operand.texts).eq(["pr", "checkout"]) => {
-            found.sweeps.extend(around.path(".").map(|dir| (dir, "gh pr checkout".to_owned())));
+        "gh" if operands
+            .iter()
+            .take(2)
+            .flat_map(|operand| &operand.texts)
+            .eq(["pr", "checkout"]) =>
+        {
+            found
+                .sweeps
+                .extend(around.path(".").map(|dir| (dir, "gh pr checkout".to_owned())));
         }
         "apply_patch" | "patch" => {
             // A patch can stand in a variable.
-            let texts = operands.iter().flat_map(|operand| operand.texts.iter().cloned().chain([plain(&operand.word)]));
+            let texts = operands
+                .iter()
+                .flat_map(|operand| operand.texts.iter().cloned().chain([plain(&operand.word)]));
             let texts = texts.chain([input(command, around)]);
-            found.files.extend(texts.flat_map(|text| patch::files(&text)).filter_map(|file| around.path(&file)));
+            found.files.extend(
+                texts
+                    .flat_map(|text| patch::files(&text))
+                    .filter_map(|file| around.path(&file)),
+            );
             found.files.extend(call.written(&name));
         }
         _ => found.files.extend(call.written(&name)),
@@ -183,15 +216,26 @@ mod tests {
     impl Place {
         fn new() -> Self {
             let dir = tempfile::tempdir().expect("a directory");
-            for file in
-                ["a.rs", "b.rs", "c d.rs", "src/a.rs", "src/b.rs", "src/deep/c.rs", "src/.hidden.rs", "[id].tsx"]
-            {
+            for file in [
+                "a.rs",
+                "b.rs",
+                "c d.rs",
+                "src/a.rs",
+                "src/b.rs",
+                "src/deep/c.rs",
+                "src/.hidden.rs",
+                "[id].tsx",
+            ] {
                 let path = dir.path().join(file);
                 std::fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
                 std::fs::write(path, "").expect("a file");
             }
             std::fs::write(dir.path().join("x.sh"), "rm b.rs\n").expect("a file");
-            std::fs::write(dir.path().join("x.diff"), "--- a/src/a.rs\n+++ b/src/a.rs\n@@ -1 +1 @@\n").expect("a file");
+            std::fs::write(
+                dir.path().join("x.diff"),
+                "--- a/src/a.rs\n+++ b/src/a.rs\n@@ -1 +1 @@\n",
+            )
+            .expect("a file");
             Self(dir, Language::Sh)
         }
 
@@ -201,7 +245,12 @@ mod tests {
 
         fn files(&self, command: &str) -> String {
             let name = |file: &PathBuf| file.strip_prefix(self.0.path()).unwrap_or(file).display().to_string();
-            self.writes(command).files.iter().map(name).collect::<Vec<_>>().join(" | ")
+            self.writes(command)
+                .files
+                .iter()
+                .map(name)
+                .collect::<Vec<_>>()
+                .join(" | ")
         }
     }
 
@@ -236,8 +285,14 @@ mod tests {
             ("patch -p1 < x.diff", "src/a.rs"),
             ("git apply x.diff", "src/a.rs"),
             ("git apply --check x.diff", ""),
-            ("apply_patch <<'EOF'\n*** Begin Patch\n*** Update File: a.rs\n*** End Patch\nEOF", "a.rs"),
-            ("git checkout -- a.rs && git restore b.rs && git mv 'c d.rs' d", "a.rs | b.rs | c d.rs | d"),
+            (
+                "apply_patch <<'EOF'\n*** Begin Patch\n*** Update File: a.rs\n*** End Patch\nEOF",
+                "a.rs",
+            ),
+            (
+                "git checkout -- a.rs && git restore b.rs && git mv 'c d.rs' d",
+                "a.rs | b.rs | c d.rs | d",
+            ),
             ("git checkout a.rs b.rs", "a.rs | b.rs"),
             ("git checkout HEAD~1 a.rs", "a.rs"),
             ("git -C src rm a.rs", "src/a.rs"),
@@ -277,12 +332,18 @@ mod tests {
             ("touch src/*.rs", "src/a.rs | src/b.rs"),
             ("touch 'src/*.rs'", "src/*.rs"),
             ("touch src/{a,b}.rs", "src/a.rs | src/b.rs"),
-            ("touch src/{a,deep/{c,d}}.rs", "src/a.rs | src/deep/c.rs | src/deep/d.rs"),
+            (
+                "touch src/{a,deep/{c,d}}.rs",
+                "src/a.rs | src/deep/c.rs | src/deep/d.rs",
+            ),
             ("touch src/{} src/{a}", "src/{a} | src/{}"),
             ("touch \\[id\\].tsx '[id].tsx'", "[id].tsx"),
             ("touch -r s*", "src"),
             ("F=a.rs; touch $F \"${F}\"", "a.rs"),
-            ("for f in a.rs src/?.rs; do sed -i 's/a/b/' \"$f\"; done", "a.rs | src/a.rs | src/b.rs"),
+            (
+                "for f in a.rs src/?.rs; do sed -i 's/a/b/' \"$f\"; done",
+                "a.rs | src/a.rs | src/b.rs",
+            ),
             ("while read f; do touch $f; done < list", ""),
             ("touch $PWD/a.rs", "a.rs"),
             ("touch ${F:-a.rs} $(ls) $1", ""),
@@ -304,41 +365,86 @@ mod tests {
             // Cmdlets
             (r"Set-Content -Path src\a.rs -Value b.rs", "src/a.rs"),
             ("set-content -Enc utf8 -NoNewline a.rs b.rs", "a.rs"),
-            ("Add-Content -Value (Get-Content b.rs) -LiteralPath:'[id].tsx'", "[id].tsx"),
-            ("(Get-Content b.rs) -replace 'a', 'it''s' |\r\n  Out-File `\r\n  a.rs", "a.rs"),
+            (
+                "Add-Content -Value (Get-Content b.rs) -LiteralPath:'[id].tsx'",
+                "[id].tsx",
+            ),
+            (
+                "(Get-Content b.rs) -replace 'a', 'it''s' |\r\n  Out-File `\r\n  a.rs",
+                "a.rs",
+            ),
             ("Remove-Item a.rs, 'c d.rs' -Force -ErrorAction Ignore", "a.rs | c d.rs"),
             (r"del 'src\*.rs'; rm -rf a.rs missing.rs", "a.rs | src/a.rs | src/b.rs"),
-            ("Remove-Item a.rs -WhatIf; Remove-Item src -Include *.tmp; Remove-Item Env:X", ""),
+            (
+                "Remove-Item a.rs -WhatIf; Remove-Item src -Include *.tmp; Remove-Item Env:X",
+                "",
+            ),
             ("Copy-Item -Destination src a.rs,b.rs", "src/a.rs | src/b.rs"),
             ("Move-Item a.rs new", "a.rs | new"),
             (r"Rename-Item src\a.rs -NewName z.rs", "src/a.rs | src/a.rs/../z.rs"),
-            ("New-Item src -Name n; ni -Name m; New-Item -ItemType Directory -Force src", "m | src/n"),
+            (
+                "New-Item src -Name n; ni -Name m; New-Item -ItemType Directory -Force src",
+                "m | src/n",
+            ),
             ("iwr localhost -OutFile new; make | Tee-Object -Variable out", "new"),
             (r"[System.IO.File]::WriteAllText('src\a.rs', $text + 'x')", "src/a.rs"),
-            ("[IO.File]::AppendAllText((Resolve-Path a.rs), 'x'); [IO.File]::ReadAllText('b.rs')", "a.rs"),
+            (
+                "[IO.File]::AppendAllText((Resolve-Path a.rs), 'x'); [IO.File]::ReadAllText('b.rs')",
+                "a.rs",
+            ),
             // Programs
-            (r"& 'C:\Program Files\rustfmt' src\a.rs && git restore b.rs", "b.rs | src/a.rs"),
-            ("@'\n*** Begin Patch\n*** Update File: a.rs\n*** End Patch\n'@ | apply_patch", "a.rs"),
+            (
+                r"& 'C:\Program Files\rustfmt' src\a.rs && git restore b.rs",
+                "b.rs | src/a.rs",
+            ),
+            (
+                "@'\n*** Begin Patch\n*** Update File: a.rs\n*** End Patch\n'@ | apply_patch",
+                "a.rs",
+            ),
             ("bash -c 'unlink a.rs'", "a.rs"),
             // Directories, variables and blocks
             ("Set-Location src; if (Test-Path a.rs) { Remove-Item a.rs }", "src/a.rs"),
-            ("$File = 'a.rs'; $d='src'; del $file; del \"$d\\b.rs\"", "a.rs | src/b.rs"),
+            (
+                "$File = 'a.rs'; $d='src'; del $file; del \"$d\\b.rs\"",
+                "a.rs | src/b.rs",
+            ),
             ("$f = Join-Path $PWD src a.rs; $null = Clear-Content $f", "src/a.rs"),
-            ("foreach ($f in @('a.rs',\n 'b.rs')) { Set-Content $f x }", "a.rs | b.rs"),
+            (
+                "foreach ($f in @('a.rs',\n 'b.rs')) { Set-Content $f x }",
+                "a.rs | b.rs",
+            ),
             ("Push-Location src; del a.rs; Pop-Location; del b.rs", "b.rs | src/a.rs"),
-            ("[string]$p = (Resolve-Path a.rs).Path; del $p; $p += '.bak'; ni $p", "a.rs"),
+            (
+                "[string]$p = (Resolve-Path a.rs).Path; del $p; $p += '.bak'; ni $p",
+                "a.rs",
+            ),
             ("$p = 'src'; $p += '/n.rs'; Set-Content $p x", ""),
             ("$all = @(\n'a.rs'\n'b.rs'\n); del $all", "a.rs | b.rs"),
             ("gc b.rs | % { $_.Trim() } > a.rs", "a.rs"),
             (r"cd src; cd..; powershell 'copy src\deep\c.rs'", "src/.././c.rs"),
             // Patches
             ("Get-Content x.diff | git apply", "src/a.rs"),
-            ("$p = @'\n*** Begin Patch\n*** Update File: a.rs\n+*x\n'@\n$p | apply_patch", "a.rs"),
-            ("$p = @'\n*** Begin Patch\n*** Update File: a.rs\n+*x\n'@\napply_patch $p", "a.rs"),
-            ("apply_patch <<'EOF'\n*** Begin Patch\n*** Update File: a.rs\n+if x > y {\nEOF", "a.rs"),
+            (
+                "$p = @'\n*** Begin Patch\n*** Update File: a.rs\n+*x\n'@\n$p | apply_patch",
+                "a.rs",
+            ),
+            (
+                "$p = @'\n*** Begin Patch\n*** Update File: a.rs\n+*x\n'@\napply_patch $p",
+                "a.rs",
+            ),
+            (
+                "apply_patch <<'EOF'\n*** Begin Patch\n*** Update File: a.rs\n+if x > y {\nEOF",
+                "a.rs",
+            ),
             // The text does not show the file.
-            ("Set-Content $path x; Set-Content @options; ls | % { ni $_.Name }; ls | del", ""),
-            ("$f = 'a.rs'; ni $f.Length; ni ($f + 'x'); $f = 'b.rs' | Split-Path; del $f", ""),
+            (
+                "Set-Content $path x; Set-Content @options; ls | % { ni $_.Name }; ls | del",
+                "",
+            ),
+            (
+                "$f = 'a.rs'; ni $f.Length; ni ($f + 'x'); $f = 'b.rs' | Split-Path; del $f",
+                "",
+            ),
             // Only words
             ("@\"\r\nit's\r\ndel a.rs\r\n\"@ | Set-Content new", "new"),
             ("'del a.rs'; echo \"`\"; del a.rs\" <#\n del a.rs #> # > no", ""),
@@ -347,7 +453,10 @@ mod tests {
         }
         assert_eq!(place.writes("if ($?) { git reset --hard }").sweeps.len(), 1);
         assert!(place.writes("make &").stays && !place.writes("& make 2>&1 && make").stays);
-        assert_eq!(heavy(r"$env:CI=1; $out = & .\gradlew test", place.1, &[]).as_deref(), Some("gradlew test"));
+        assert_eq!(
+            heavy(r"$env:CI=1; $out = & .\gradlew test", place.1, &[]).as_deref(),
+            Some("gradlew test")
+        );
     }
 
     /// A command, and whether it concerns the whole checkout.
@@ -423,8 +532,12 @@ mod tests {
     #[test]
     fn a_command_in_the_background_is_noticed() {
         let place = Place::new();
-        for (command, expected) in [("make &", true), ("a && b", false), ("make &> log", false), ("a 2>&1 | b", false)]
-        {
+        for (command, expected) in [
+            ("make &", true),
+            ("a && b", false),
+            ("make &> log", false),
+            ("a 2>&1 | b", false),
+        ] {
             assert_eq!(place.writes(command).stays, expected, "{command}");
         }
     }

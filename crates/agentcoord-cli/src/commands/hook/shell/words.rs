@@ -70,7 +70,10 @@ pub(super) fn parts(text: &str) -> Vec<Part> {
 }
 
 fn parts_at(depth: usize, text: &str) -> Vec<Part> {
-    let mut reader = Reader { depth, ..Reader::default() };
+    let mut reader = Reader {
+        depth,
+        ..Reader::default()
+    };
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
         reader.read(c, &mut chars);
@@ -168,7 +171,9 @@ impl Reader {
             if chars.next_if_eq(&'{').is_some() {
                 word.extend(chars.by_ref().take_while(|c| *c != '}'));
             } else {
-                word.extend(std::iter::from_fn(|| chars.next_if(|c| c.is_ascii_alphanumeric() || *c == '_')));
+                word.extend(std::iter::from_fn(|| {
+                    chars.next_if(|c| c.is_ascii_alphanumeric() || *c == '_')
+                }));
             }
             word.push('}');
             return;
@@ -185,17 +190,19 @@ impl Reader {
         // A number before the sign is a file descriptor.
         self.word.take_if(|word| word.chars().all(|c| c.is_ascii_digit()));
         self.end_word();
-        self.redirection = Some(match (sign, chars.next_if(|next| matches!(next, '<' | '>' | '|' | '&'))) {
-            (_, Some('&')) => Redirection::Descriptor,
-            ('<', Some('<')) if chars.next_if_eq(&'<').is_some() => Redirection::Text,
-            ('<', Some('<')) => {
-                let _dash = chars.next_if_eq(&'-');
-                Redirection::End
-            }
-            // `<>` opens a file for both.
-            ('<', None) => Redirection::Read,
-            _ => Redirection::Write,
-        });
+        self.redirection = Some(
+            match (sign, chars.next_if(|next| matches!(next, '<' | '>' | '|' | '&'))) {
+                (_, Some('&')) => Redirection::Descriptor,
+                ('<', Some('<')) if chars.next_if_eq(&'<').is_some() => Redirection::Text,
+                ('<', Some('<')) => {
+                    let _dash = chars.next_if_eq(&'-');
+                    Redirection::End
+                }
+                // `<>` opens a file for both.
+                ('<', None) => Redirection::Read,
+                _ => Redirection::Write,
+            },
+        );
     }
 
     fn end_word(&mut self) {

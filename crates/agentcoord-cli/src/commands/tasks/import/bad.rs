@@ -17,7 +17,11 @@ pub(super) struct Bad {
 
 impl Bad {
     pub(super) fn of(what: &'static str) -> Self {
-        Self { what, count: 0, first: Vec::new() }
+        Self {
+            what,
+            count: 0,
+            first: Vec::new(),
+        }
     }
 
     pub(super) fn note(&mut self, line: usize, why: String) {
@@ -32,9 +36,21 @@ impl Bad {
 
     pub(super) fn refusal(self, name: &str) -> CliError {
         let what = self.what;
-        let lines: Vec<Value> = self.first.iter().map(|(line, why)| json!({what: line, "why": why})).collect();
-        let count = if self.count == 1 { format!("1 {what} is") } else { format!("{} {what}s are", self.count) };
-        let mut notes: Vec<String> = self.first.iter().map(|(line, why)| format!("{what} {line}: {why}")).collect();
+        let lines: Vec<Value> = self
+            .first
+            .iter()
+            .map(|(line, why)| json!({what: line, "why": why}))
+            .collect();
+        let count = if self.count == 1 {
+            format!("1 {what} is")
+        } else {
+            format!("{} {what}s are", self.count)
+        };
+        let mut notes: Vec<String> = self
+            .first
+            .iter()
+            .map(|(line, why)| format!("{what} {line}: {why}"))
+            .collect();
         if self.count > LISTED {
             notes.push(format!("and {} more", self.count - LISTED));
         }

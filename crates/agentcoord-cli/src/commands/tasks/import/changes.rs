@@ -63,11 +63,23 @@ pub(super) async fn run(context: &Context, changes: Vec<Change>, dry_run: bool) 
             Some(_) => view.closed += 1,
             None => view.duplicates += 1,
         }
-        let Change { title, id, was, after, steps } = change;
+        let Change {
+            title,
+            id,
+            was,
+            after,
+            steps,
+        } = change;
         view.items.extend(id.clone());
         if dry_run {
             if let Some(change) = word {
-                view.show(Shown { change, id, title, was, after });
+                view.show(Shown {
+                    change,
+                    id,
+                    title,
+                    was,
+                    after,
+                });
             }
             continue;
         }
@@ -85,9 +97,15 @@ pub(super) async fn run(context: &Context, changes: Vec<Change>, dry_run: bool) 
     while !new.is_empty() {
         // New tasks go together, because each request is a round trip. A request has limits.
         let later = new.split_off(CreateTasks::chunk(new.iter()));
-        let body = CreateTasks { tasks: std::mem::replace(&mut new, later) };
+        let body = CreateTasks {
+            tasks: std::mem::replace(&mut new, later),
+        };
         for task in context.connection().await?.run(&actor, body).await?.items {
-            *(if task.duplicate { &mut view.duplicates } else { &mut view.created }) += 1;
+            *(if task.duplicate {
+                &mut view.duplicates
+            } else {
+                &mut view.created
+            }) += 1;
             view.items.push(task.key);
         }
     }

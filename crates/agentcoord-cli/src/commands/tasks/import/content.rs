@@ -43,7 +43,9 @@ pub(super) fn of(source: &mut Source) -> Result<Content, CliError> {
         return of(source);
     }
     // A list of tasks may begin with `[ ]`, and other Markdown with `[name](address)`.
-    let is_array = begin.strip_prefix('[').is_some_and(|rest| rest.trim_start().starts_with(['{', '"', ']']));
+    let is_array = begin
+        .strip_prefix('[')
+        .is_some_and(|rest| rest.trim_start().starts_with(['{', '"', ']']));
     let first = begin.split(['\n', '\r']).next().unwrap_or(begin);
     // A first line with a whole object, or one that is longer than what was read, is probably one of many.
     if begin.starts_with('{') && (first.trim_end().ends_with('}') || first.len() == begin.len()) {
@@ -114,7 +116,10 @@ fn todos(text: &str) -> Option<Vec<Value>> {
         let (name, value) = field.trim_start_matches("- ").split_once(": ")?;
         let plain = || value.trim_matches('\'').replace("''", "'");
         // A value in double quotes is read as JSON, and one in single quotes has only `''` as an escape.
-        let value = serde_json::from_str(value).ok().filter(Value::is_string).unwrap_or_else(|| plain().into());
+        let value = serde_json::from_str(value)
+            .ok()
+            .filter(Value::is_string)
+            .unwrap_or_else(|| plain().into());
         todos.last_mut()?.insert(name.to_owned(), value);
     }
     (!todos.is_empty()).then(|| todos.into_iter().map(Value::Object).collect())
@@ -159,7 +164,9 @@ fn of_lines(source: &mut Source) -> Result<Content, CliError> {
 /// lists of them.
 fn of_values(source: &mut Source) -> Result<Content, CliError> {
     let text = clean_json(&String::from_utf8_lossy(&source.whole()?));
-    let values = serde_json::Deserializer::from_str(&text).into_iter().collect::<Result<Vec<Value>, _>>();
+    let values = serde_json::Deserializer::from_str(&text)
+        .into_iter()
+        .collect::<Result<Vec<Value>, _>>();
     // One value may have comments and commas at the end, as in files that people write.
     let loose = || jsonc_parser::parse_to_serde_value(&text, &jsonc_parser::ParseOptions::default());
     let values = values.or_else(|error| loose().map(|value| vec![value]).map_err(|_| error));
@@ -175,11 +182,16 @@ fn of_values(source: &mut Source) -> Result<Content, CliError> {
     if groups.is_empty() {
         return Err(foreign::refusal(&name, "a JSON object without a list of tasks"));
     }
-    let mut kinds = groups.iter().flat_map(|(_, items)| items).map(|item| item.as_object().map(kind));
+    let mut kinds = groups
+        .iter()
+        .flat_map(|(_, items)| items)
+        .map(|item| item.as_object().map(kind));
     match kinds.find(|kind| *kind != Some(Kind::Own)) {
         Some(Some(Kind::Tracked)) => return Ok(Content::Tracked(groups)),
         Some(Some(Kind::Issue)) => {
-            return Ok(Content::Issues(groups.into_iter().flat_map(|(_, items)| items).collect()));
+            return Ok(Content::Issues(
+                groups.into_iter().flat_map(|(_, items)| items).collect(),
+            ));
         }
         _ => {}
     }
@@ -187,13 +199,23 @@ fn of_values(source: &mut Source) -> Result<Content, CliError> {
         Value::String(title) => serde_json::json!({ "title": title }).to_string() + "\n",
         item => item.to_string() + "\n",
     };
-    source.replace(groups.into_iter().flat_map(|(_, items)| items).map(line).collect::<String>().as_bytes())?;
+    source.replace(
+        groups
+            .into_iter()
+            .flat_map(|(_, items)| items)
+            .map(line)
+            .collect::<String>()
+            .as_bytes(),
+    )?;
     Ok(Content::Lines)
 }
 
 /// Returns the lists of tasks in an object, each with the name of the object that has it.
 fn lists(object: &Map<String, Value>) -> Vec<(String, Vec<Value>)> {
-    let is_task = |item: &Value| item.as_object().is_some_and(|item| super::tracked::title(item).is_some());
+    let is_task = |item: &Value| {
+        item.as_object()
+            .is_some_and(|item| super::tracked::title(item).is_some())
+    };
     let list = |object: &Map<String, Value>| {
         let mut lists = object.values().filter_map(Value::as_array);
         lists.find(|items| items.iter().any(is_task)).cloned()
@@ -201,6 +223,8 @@ fn lists(object: &Map<String, Value>) -> Vec<(String, Vec<Value>)> {
     if let Some(items) = list(object) {
         return vec![(String::new(), items)];
     }
-    let inner = object.iter().filter_map(|(name, value)| Some((name.clone(), list(value.as_object()?)?)));
+    let inner = object
+        .iter()
+        .filter_map(|(name, value)| Some((name.clone(), list(value.as_object()?)?)));
     inner.collect()
 }

@@ -32,7 +32,10 @@ impl Dependencies {
             if let Some(first) = keys.line_of(&word) {
                 // Tasks are created in the order of their lines, so the first one must exist when the other is written.
                 for line in lines.into_iter().filter(|line| *line <= first) {
-                    bad.note(line, format!("depends_on: `{word}` is the key of line {first}, which must come earlier"));
+                    bad.note(
+                        line,
+                        format!("depends_on: `{word}` is the key of line {first}, which must come earlier"),
+                    );
                 }
                 of_lines.push(word);
             } else if let Ok(id) = IdPrefix::parse("depends_on", &word) {
@@ -44,8 +47,15 @@ impl Dependencies {
         note_missing(ids, store, bad).await?;
         let mut named = BTreeMap::new();
         for words in of_lines.chunks(LOOK) {
-            let known = store.task_keys(&words.iter().map(String::as_str).collect::<Vec<_>>()).await?;
-            named.extend(words.iter().cloned().zip(known.into_iter().map(|known| Some(known?.key))));
+            let known = store
+                .task_keys(&words.iter().map(String::as_str).collect::<Vec<_>>())
+                .await?;
+            named.extend(
+                words
+                    .iter()
+                    .cloned()
+                    .zip(known.into_iter().map(|known| Some(known?.key))),
+            );
         }
         Ok(Named(named))
     }
@@ -70,7 +80,10 @@ async fn note_missing(mut ids: BTreeMap<String, Vec<usize>>, store: &Store, bad:
 
 fn note_unknown(word: &str, lines: Vec<usize>, bad: &mut Bad) {
     for line in lines {
-        bad.note(line, format!("depends_on: `{word}` is neither the key of an earlier line nor the id of a task"));
+        bad.note(
+            line,
+            format!("depends_on: `{word}` is neither the key of an earlier line nor the id of a task"),
+        );
     }
 }
 
@@ -92,9 +105,12 @@ impl Named {
         let id = |word: String| match self.0.get(&word) {
             Some(id) => {
                 follows = true;
-                id.clone().ok_or_else(|| format!("depends_on: `{word}` is no longer the key of an earlier line"))
+                id.clone()
+                    .ok_or_else(|| format!("depends_on: `{word}` is no longer the key of an earlier line"))
             }
-            None => IdPrefix::parse("depends_on", &word).map(|id| id.as_str().to_owned()).map_err(|e| e.to_string()),
+            None => IdPrefix::parse("depends_on", &word)
+                .map(|id| id.as_str().to_owned())
+                .map_err(|e| e.to_string()),
         };
         let ids = words.into_iter().map(id).collect::<Result<_, _>>()?;
         Ok((ids, follows))

@@ -29,29 +29,48 @@ pub(super) fn utf_16(begin: &[u8]) -> bool {
 
 /// Returns such text.
 pub(super) fn from_utf_16(bytes: &[u8]) -> String {
-    let unit = if bytes.starts_with(&[0xff, 0xfe]) { u16::from_le_bytes } else { u16::from_be_bytes };
+    let unit = if bytes.starts_with(&[0xff, 0xfe]) {
+        u16::from_le_bytes
+    } else {
+        u16::from_be_bytes
+    };
     let units = bytes[2..].chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-    char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
+    char::decode_utf16(units)
+        .map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER))
+        .collect()
 }
 
 /// Returns the name of a format that is no text.
 pub(super) fn binary(begin: &[u8]) -> Option<&'static str> {
-    let known = MAGIC.iter().find(|(magic, _)| begin.starts_with(magic)).map(|(_, name)| *name);
+    let known = MAGIC
+        .iter()
+        .find(|(magic, _)| begin.starts_with(magic))
+        .map(|(_, name)| *name);
     // Text with 16 bits a character also has such bytes, and was converted before.
     known.or_else(|| begin.contains(&0).then_some("a binary file"))
 }
 
 /// Returns whether a text is one of Org mode. Its headings look like items of Markdown.
 pub(super) fn is_org(text: &str) -> bool {
-    text.starts_with("#+") || [concat!("\n** TO", "DO "), "\n** DONE "].iter().any(|heading| text.contains(heading))
+    text.starts_with("#+")
+        || [concat!("\n** TO", "DO "), "\n** DONE "]
+            .iter()
+            .any(|heading| text.contains(heading))
 }
 
 /// Returns the name of a format of text that is not Markdown, although it may have lines that look like items of a list.
 pub(super) fn text(text: &str, has_items: bool) -> Option<&'static str> {
-    let lines: Vec<&str> =
-        text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#')).take(50).collect();
+    let lines: Vec<&str> = text
+        .lines()
+        .filter(|line| !line.trim().is_empty() && !line.starts_with('#'))
+        .take(50)
+        .collect();
     let first = lines.first()?.trim();
-    let begins = |word: &str| first.get(..word.len()).is_some_and(|begin| begin.eq_ignore_ascii_case(word));
+    let begins = |word: &str| {
+        first
+            .get(..word.len())
+            .is_some_and(|begin| begin.eq_ignore_ascii_case(word))
+    };
     if ["<!doctype html", "<html", "<head", "<body"].into_iter().any(begins) {
         return Some("an HTML page");
     }
@@ -68,7 +87,9 @@ pub(super) fn text(text: &str, has_items: bool) -> Option<&'static str> {
         (!key.contains(' ') && (value.is_empty() || value.starts_with(' '))).then_some(!value.is_empty())
     };
     let fields = lines.iter().filter(|line| field(line).is_some()).count();
-    let is_map = lines.iter().any(|line| !line.trim_start().starts_with('-') && field(line) == Some(true));
+    let is_map = lines
+        .iter()
+        .any(|line| !line.trim_start().starts_with('-') && field(line) == Some(true));
     if fields * 2 > lines.len() && is_map {
         return Some("YAML");
     }
@@ -91,11 +112,17 @@ mod tests {
 
     #[test]
     fn lists_with_colons_and_commas_are_no_other_format() {
-        for plan in ["- Login: reset it\n- Billing: add it", "Backlog:\n- Login: reset it\n- Bills", "1. a, b\n2. c, d"]
-        {
+        for plan in [
+            "- Login: reset it\n- Billing: add it",
+            "Backlog:\n- Login: reset it\n- Bills",
+            "1. a, b\n2. c, d",
+        ] {
             assert_eq!(text(plan, true), None, "{plan}");
         }
-        for yaml in ["title: Login\npriority: 1", "- title: Login\n  priority: 1\n- title: Bills"] {
+        for yaml in [
+            "title: Login\npriority: 1",
+            "- title: Login\n  priority: 1\n- title: Bills",
+        ] {
             assert_eq!(text(yaml, true), Some("YAML"), "{yaml}");
         }
     }

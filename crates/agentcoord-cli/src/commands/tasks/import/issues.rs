@@ -52,13 +52,26 @@ fn parse(line: Line) -> Result<(Issue, NewTask), String> {
     task.id = Issue::task_id(line.number);
     // Two imports at the same time then create one task, and neither fails.
     task.key = Some(format!("import/issue/{}", line.number));
-    task.description = line.body.map(|body| body.replace("\r\n", "\n")).filter(|body| !body.trim().is_empty());
+    task.description = line
+        .body
+        .map(|body| body.replace("\r\n", "\n"))
+        .filter(|body| !body.trim().is_empty());
     let labels = line.labels.unwrap_or_default().into_iter();
     // An emoji in a label may consist of several, joined by an invisible character, which no tag has.
-    task.tags = labels.map(|label| label.name.replace(is_invisible, "").trim().to_owned()).collect();
+    task.tags = labels
+        .map(|label| label.name.replace(is_invisible, "").trim().to_owned())
+        .collect();
     task.tags.truncate(limits::TAGS);
     let task = checked(task)?;
-    Ok((Issue { number: line.number, repository, closed, digest: task.digest.clone() }, task))
+    Ok((
+        Issue {
+            number: line.number,
+            repository,
+            closed,
+            digest: task.digest.clone(),
+        },
+        task,
+    ))
 }
 
 /// Decides what makes each task what its issue is.
@@ -98,13 +111,18 @@ pub(super) async fn changes(context: &Context, file: &str, values: Vec<Value>) -
                 changes.push((issue, task, known));
             }
             None if issue.closed => {}
-            None => new.push(NewTask { issue: Some(issue), ..task }),
+            None => new.push(NewTask {
+                issue: Some(issue),
+                ..task
+            }),
         }
     }
     if bad.count > 0 {
         return Err(bad.refusal(file));
     }
-    let followed = changes.into_iter().map(|(issue, task, known)| follow(context, issue, task, known));
+    let followed = changes
+        .into_iter()
+        .map(|(issue, task, known)| follow(context, issue, task, known));
     let created = new.into_iter().map(|task| Change {
         title: task.title.clone(),
         steps: vec![Step::Create(Box::new(task))],
@@ -115,14 +133,18 @@ pub(super) async fn changes(context: &Context, file: &str, values: Vec<Value>) -
 
 /// Takes over the repository that an earlier import has named.
 fn keep_repository(issue: &mut Issue, known: &Keyed<TaskRecord>) -> Result<(), String> {
-    let Some(of) = known.issue.as_ref().and_then(|issue| issue.repository.as_ref()) else { return Ok(()) };
+    let Some(of) = known.issue.as_ref().and_then(|issue| issue.repository.as_ref()) else {
+        return Ok(());
+    };
     let here = issue.repository.get_or_insert_with(|| of.clone());
     if here == of {
         return Ok(());
     }
     // The number of the issue would mean two things in this workspace.
     let (key, number) = (&known.key, issue.number);
-    Err(format!("url: it is of {here}, but task {key} is #{number} of {of}; if that has moved, import without url"))
+    Err(format!(
+        "url: it is of {here}, but task {key} is #{number} of {of}; if that has moved, import without url"
+    ))
 }
 
 /// Decides what makes a task what its issue is.
@@ -134,20 +156,42 @@ fn follow(context: &Context, issue: Issue, task: NewTask, known: Keyed<TaskRecor
     if is_reopened && known.status == TaskStatus::Cancelled {
         steps.push(Step::Redrive(RedriveTask { key: key.clone() }));
     } else if is_reopened && known.status == TaskStatus::Completed {
-        context.note(&format!("#{number} was opened again, but its task {key} is done; add another task for the rest"));
+        context.note(&format!(
+            "#{number} was opened again, but its task {key} is done; add another task for the rest"
+        ));
     }
-    let (title, was) = (task.title.clone(), Some(known.title.clone()).filter(|was| *was != task.title));
+    let (title, was) = (
+        task.title.clone(),
+        Some(known.title.clone()).filter(|was| *was != task.title),
+    );
     if known.issue.as_ref() != Some(&issue) {
-        steps.push(Step::Update(UpdateTask::new(key.clone(), NewTask { issue: Some(issue), ..task })));
+        steps.push(Step::Update(UpdateTask::new(
+            key.clone(),
+            NewTask {
+                issue: Some(issue),
+                ..task
+            },
+        )));
     }
     if closed && !known.status.is_final() {
         if let Some(holder) = known.name.as_ref().filter(|_| known.session.is_some()) {
             let cancel = format!("agentcoord tasks cancel '#{number}'");
-            context.note(&format!("#{number} is closed, but {holder} works on it; to stop that: {cancel}"));
+            context.note(&format!(
+                "#{number} is closed, but {holder} works on it; to stop that: {cancel}"
+            ));
         } else {
             let reason = Some(format!("issue #{number} was closed"));
-            steps.push(Step::Cancel(CancelTask { key: key.clone(), reason }));
+            steps.push(Step::Cancel(CancelTask {
+                key: key.clone(),
+                reason,
+            }));
         }
     }
-    Change { title, id: Some(key), was, after: Vec::new(), steps }
+    Change {
+        title,
+        id: Some(key),
+        was,
+        after: Vec::new(),
+        steps,
+    }
 }

@@ -30,7 +30,10 @@ pub(super) enum State {
 
 impl Item {
     pub(super) fn titled(title: &str) -> Self {
-        Self { title: title.split_whitespace().collect::<Vec<_>>().join(" "), ..Self::default() }
+        Self {
+            title: title.split_whitespace().collect::<Vec<_>>().join(" "),
+            ..Self::default()
+        }
     }
 }
 
@@ -41,5 +44,9 @@ pub(super) type LeftOut = Vec<(&'static str, Vec<String>)>;
 pub(super) fn listed(texts: &[String]) -> String {
     let more = texts.len().saturating_sub(NAMED);
     let first = texts[..texts.len() - more].join("; ");
-    if more > 0 { format!("{first}; and {more} more") } else { first }
+    if more > 0 {
+        format!("{first}; and {more} more")
+    } else {
+        first
+    }
 }

@@ -37,7 +37,11 @@ pub(super) struct Known {
 impl Known {
     fn new(Keyed { key, record: task }: Keyed<TaskRecord>) -> Self {
         let created = || task.key.as_ref()?.rsplit('/').next();
-        let trace = task.text.as_ref().and_then(|name| name.strip_prefix(CHANGED)).or_else(created);
+        let trace = task
+            .text
+            .as_ref()
+            .and_then(|name| name.strip_prefix(CHANGED))
+            .or_else(created);
         let (place, text) = trace.and_then(|trace| trace.split_at_checked(16)).unwrap_or_default();
         let (place, text) = (place.to_owned(), text.to_owned());
         Self { key, task, place, text }
@@ -45,7 +49,10 @@ impl Known {
 
     /// Returns whether no agent has begun it.
     pub(super) fn waits(&self) -> bool {
-        matches!(self.task.status, TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending)
+        matches!(
+            self.task.status,
+            TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending
+        )
     }
 
     /// Returns whether an item is as it was at the last import.
@@ -70,7 +77,9 @@ impl Known {
             true => 0,
         };
         let is_near = lengths[0].abs_diff(lengths[1]) <= most;
-        is_near.then(|| strsim::levenshtein(title, &self.task.title)).filter(|distance| *distance <= most)
+        is_near
+            .then(|| strsim::levenshtein(title, &self.task.title))
+            .filter(|distance| *distance <= most)
     }
 }
 
@@ -83,15 +92,28 @@ fn place(item: &Item) -> String {
 }
 
 fn text(item: &Item) -> String {
-    digest(&format!("{}\n{}", item.title, item.description.as_deref().unwrap_or_default()))
+    digest(&format!(
+        "{}\n{}",
+        item.title,
+        item.description.as_deref().unwrap_or_default()
+    ))
 }
 
 /// Returns the request that makes a task what its item says.
 pub(super) fn update(known: &Known, item: &Item, task: NewTask) -> UpdateTask {
-    let update = UpdateTask::new(known.key.clone(), NewTask { id: known.task.id.clone(), ..task });
+    let update = UpdateTask::new(
+        known.key.clone(),
+        NewTask {
+            id: known.task.id.clone(),
+            ..task
+        },
+    );
     // The name of the description keeps what this import has seen. The next one tells from it whether the item was
     // changed.
-    let name = update.text.as_ref().map(|_| format!("{CHANGED}{}{}", place(item), text(item)));
+    let name = update
+        .text
+        .as_ref()
+        .map(|_| format!("{CHANGED}{}{}", place(item), text(item)));
     UpdateTask { text: name, ..update }
 }
 
@@ -101,7 +123,9 @@ fn numbered(number: usize) -> String {
 }
 
 fn id(plan: &str, item: &str) -> Id {
-    sha256(format!("import/{plan}/{item}").as_bytes())[..32].parse().unwrap_or_default()
+    sha256(format!("import/{plan}/{item}").as_bytes())[..32]
+        .parse()
+        .unwrap_or_default()
 }
 
 #[derive(Debug)]
@@ -117,9 +141,17 @@ pub(super) struct Tasks<'a> {
 
 impl<'a> Tasks<'a> {
     pub(super) async fn find(store: &Store, plan: &'a str, items: &[Item]) -> Result<Self, CliError> {
-        let mut tasks = Self { plan, of_items: items.iter().map(|_| None).collect(), left: Vec::new(), next: 0 };
-        let named: Vec<(usize, Id)> =
-            items.iter().enumerate().filter_map(|(i, item)| Some((i, id(plan, item.id.as_ref()?)))).collect();
+        let mut tasks = Self {
+            plan,
+            of_items: items.iter().map(|_| None).collect(),
+            left: Vec::new(),
+            next: 0,
+        };
+        let named: Vec<(usize, Id)> = items
+            .iter()
+            .enumerate()
+            .filter_map(|(i, item)| Some((i, id(plan, item.id.as_ref()?))))
+            .collect();
         for chunk in named.chunks(LOOK) {
             let ids: Vec<Id> = chunk.iter().map(|(_, id)| id.clone()).collect();
             for ((i, _), task) in chunk.iter().zip(store.tasks_of(&ids).await?) {
@@ -132,7 +164,9 @@ impl<'a> Tasks<'a> {
         }
         let mut former = Vec::new();
         for first in (0..).step_by(LOOK) {
-            let ids: Vec<Id> = (first..first + LOOK).map(|number| id(plan, &numbered(number))).collect();
+            let ids: Vec<Id> = (first..first + LOOK)
+                .map(|number| id(plan, &numbered(number)))
+                .collect();
             let found = store.tasks_of(&ids).await?;
             let last = found.iter().rposition(Option::is_some);
             former.extend(found.into_iter().flatten().map(|task| Some(Known::new(task))));
@@ -171,7 +205,12 @@ impl<'a> Tasks<'a> {
         );
         let places = places(known, |known| Some(known.place.clone()));
         for (item, task) in self.unpaired(items) {
-            let near = places.get(&place(item)).into_iter().flatten().filter(|i| known[**i].is_some()).take(COMPARED);
+            let near = places
+                .get(&place(item))
+                .into_iter()
+                .flatten()
+                .filter(|i| known[**i].is_some())
+                .take(COMPARED);
             let near = near.filter_map(|i| Some((known[*i].as_ref()?.distance(item)?, *i)));
             if let Some((_, nearest)) = near.min() {
                 *task = known[nearest].take();
@@ -203,7 +242,10 @@ impl<'a> Tasks<'a> {
 
     /// Returns the items that have neither an id nor a task, each with the room for its task.
     fn unpaired<'s>(&'s mut self, items: &'s [Item]) -> impl Iterator<Item = (&'s Item, &'s mut Option<Known>)> {
-        items.iter().zip(&mut self.of_items).filter(|(item, task)| task.is_none() && item.id.is_none())
+        items
+            .iter()
+            .zip(&mut self.of_items)
+            .filter(|(item, task)| task.is_none() && item.id.is_none())
     }
 
     /// Returns the id of a new task and its key, by which later imports recognise it.
@@ -221,7 +263,11 @@ impl<'a> Tasks<'a> {
 /// Returns the positions of the tasks that have no item yet, in order, by a key.
 fn places<K: Ord>(known: &[Option<Known>], key: impl Fn(&Known) -> Option<K>) -> BTreeMap<K, VecDeque<usize>> {
     let mut places: BTreeMap<K, VecDeque<usize>> = BTreeMap::new();
-    for (i, key) in known.iter().enumerate().filter_map(|(i, task)| Some((i, key(task.as_ref()?)?))) {
+    for (i, key) in known
+        .iter()
+        .enumerate()
+        .filter_map(|(i, task)| Some((i, key(task.as_ref()?)?)))
+    {
         places.entry(key).or_default().push_back(i);
     }
     places

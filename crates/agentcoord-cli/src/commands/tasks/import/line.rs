@@ -66,12 +66,12 @@ fn span(field: &str, given: &Value) -> Result<u64, String> {
     let seconds = given.as_u64().map(|seconds| seconds.saturating_mul(1_000));
     match (seconds, given) {
         (Some(millis), _) => Ok(millis),
-        (None, Value::String(words)) => {
-            duration::parse(words).map(duration::millis).map_err(|e| format!("{field}: {e}"))
-        }
-        (None, other) => {
-            Err(format!("{field}: `{other}` is neither a duration such as \"30m\" nor a number of seconds"))
-        }
+        (None, Value::String(words)) => duration::parse(words)
+            .map(duration::millis)
+            .map_err(|e| format!("{field}: {e}")),
+        (None, other) => Err(format!(
+            "{field}: `{other}` is neither a duration such as \"30m\" nor a number of seconds"
+        )),
     }
 }
 
@@ -90,7 +90,8 @@ fn read(text: &str) -> Result<Line, String> {
             (true, field) => format!("{field}: {why}"),
         }
     })?;
-    json.end().map_err(|_| "not valid JSON: more than one value".to_owned())?;
+    json.end()
+        .map_err(|_| "not valid JSON: more than one value".to_owned())?;
     Ok(line)
 }
 
@@ -102,14 +103,20 @@ pub(super) struct Parsed {
 
 /// Parses the task of a line; none for an empty one. `root` is that of the worktree.
 pub(super) fn parse(root: &Path, number: usize, bytes: &[u8]) -> Result<Option<Parsed>, String> {
-    let text = std::str::from_utf8(bytes).map_err(|_| "not UTF-8".to_owned())?.trim_matches(is_blank);
+    let text = std::str::from_utf8(bytes)
+        .map_err(|_| "not UTF-8".to_owned())?
+        .trim_matches(is_blank);
     if text.is_empty() {
         return Ok(None);
     }
     if !text.starts_with('{') {
         return Err("not a JSON object".to_owned());
     }
-    let mut line = if text.is_ascii() { read(text) } else { read(&clean_json(text)) }?;
+    let mut line = if text.is_ascii() {
+        read(text)
+    } else {
+        read(&clean_json(text))
+    }?;
     line.depends_on.sort();
     line.depends_on.dedup();
     let mut task = NewTask::titled(line.title);
@@ -125,8 +132,13 @@ pub(super) fn parse(root: &Path, number: usize, bytes: &[u8]) -> Result<Option<P
         task.max_attempts = whole("max_attempts", attempts, "1 to 1000")?;
     }
     task.lease = line.lease.map(|lease| span("lease", &lease)).transpose()?;
-    task.backoff = line.backoff.map(|pause| span("backoff", &pause).map(Backoff::from_pause)).transpose()?;
-    let start = line.not_before.map(|text| moment::exact(&text).map_err(|e| format!("not_before: {e}")));
+    task.backoff = line
+        .backoff
+        .map(|pause| span("backoff", &pause).map(Backoff::from_pause))
+        .transpose()?;
+    let start = line
+        .not_before
+        .map(|text| moment::exact(&text).map_err(|e| format!("not_before: {e}")));
     task.not_before = start.transpose()?.map(|at| at.0);
     task.depends_on.clone_from(&line.depends_on);
     task.payload = line.payload.filter(|v| !v.is_null()).map(|v| v.to_string());
@@ -139,7 +151,10 @@ pub(super) fn parse(root: &Path, number: usize, bytes: &[u8]) -> Result<Option<P
         task.depends_on.fill(task.id.as_str().to_owned());
     }
     sealed.validate().map_err(|e| e.to_string())?;
-    Ok(sealed.tasks.pop().map(|task| Parsed { task, depends_on: line.depends_on }))
+    Ok(sealed.tasks.pop().map(|task| Parsed {
+        task,
+        depends_on: line.depends_on,
+    }))
 }
 
 /// The keys of all lines. Repeated keys, and keys that belong to another task already, are found before anything is
@@ -154,7 +169,9 @@ pub(super) struct Keys {
 impl Keys {
     pub(super) fn note(&mut self, line: usize, task: &NewTask) {
         // A generated key contains the line's number, so it is never repeated.
-        let Some(key) = task.key.as_ref().filter(|key| !key.starts_with(MADE)) else { return };
+        let Some(key) = task.key.as_ref().filter(|key| !key.starts_with(MADE)) else {
+            return;
+        };
         self.seen.push((digest(key), u32::try_from(line).unwrap_or(u32::MAX)));
         self.unknown.push((line, key.clone(), task.digest.clone()));
     }
@@ -188,17 +205,26 @@ impl Keys {
     pub(super) fn repeated(&self) -> impl Iterator<Item = (usize, usize)> {
         // The keys are sorted with their lines, so equal ones are neighbours, and the earliest line comes first.
         let by_key = self.seen.chunk_by(|(one, _), (other, _)| one == other);
-        by_key.flat_map(|same| same[1..].iter().map(move |(_, line)| (*line as usize, same[0].1 as usize)))
+        by_key.flat_map(|same| {
+            same[1..]
+                .iter()
+                .map(move |(_, line)| (*line as usize, same[0].1 as usize))
+        })
     }
 
     /// Returns the first line that has a key.
     pub(super) fn line_of(&self, key: &str) -> Option<usize> {
         let digest = digest(key);
         let at = self.seen.partition_point(|(other, _)| *other < digest);
-        self.seen.get(at).filter(|(other, _)| *other == digest).map(|(_, line)| *line as usize)
+        self.seen
+            .get(at)
+            .filter(|(other, _)| *other == digest)
+            .map(|(_, line)| *line as usize)
     }
 }
 
 fn digest(key: &str) -> [u8; 16] {
-    u128::from_str_radix(&sha256(key.as_bytes())[..32], 16).unwrap_or_default().to_be_bytes()
+    u128::from_str_radix(&sha256(key.as_bytes())[..32], 16)
+        .unwrap_or_default()
+        .to_be_bytes()
 }

@@ -49,8 +49,14 @@ pub(super) async fn run(context: &Context, source: &mut Source, dry_run: bool) -
     let progress = Progress::new(context, "import", total);
     // A table shows only numbers. Other formats need the ids, of which there may be a million.
     let keeps_ids = context.settings().format != Format::Table;
-    let mut writing =
-        Writing { connection, actor, progress, keeps_ids, under_way: VecDeque::new(), view: View::default() };
+    let mut writing = Writing {
+        connection,
+        actor,
+        progress,
+        keeps_ids,
+        under_way: VecDeque::new(),
+        view: View::default(),
+    };
     let root = &context.settings().root;
     let mut chunk = Chunk::default();
     let mut lines = source.lines()?;
@@ -83,7 +89,10 @@ async fn preview(context: &Context, source: &mut Source) -> Result<View, CliErro
             read.extend(parsed.map_err(CliError::invalid)?);
         }
         if read.len() == LOOK || is_end {
-            let keys: Vec<&str> = read.iter().filter_map(|parsed: &Parsed| parsed.task.key.as_deref()).collect();
+            let keys: Vec<&str> = read
+                .iter()
+                .filter_map(|parsed: &Parsed| parsed.task.key.as_deref())
+                .collect();
             let known = context.store().await?.task_keys(&keys).await?;
             for (Parsed { task, depends_on }, known) in read.drain(..).zip(known) {
                 if known.is_some() {
@@ -91,7 +100,13 @@ async fn preview(context: &Context, source: &mut Source) -> Result<View, CliErro
                     continue;
                 }
                 view.created += 1;
-                view.show(Shown { change: "create", id: None, title: task.title, was: None, after: depends_on });
+                view.show(Shown {
+                    change: "create",
+                    id: None,
+                    title: task.title,
+                    was: None,
+                    after: depends_on,
+                });
             }
         }
         if is_end {
@@ -149,8 +164,10 @@ async fn check(context: &Context, source: &mut Source) -> Result<(u64, Named), C
 
 /// Returns the error for a line that was valid in the first check and has changed since.
 fn changed(name: &str, line: usize, why: &str) -> CliError {
-    CliError::invalid(format!("{name} was changed during the import: line {line}: {why}"))
-        .next("to continue", format!("agentcoord tasks import {}", crate::output::text::shell(name)))
+    CliError::invalid(format!("{name} was changed during the import: line {line}: {why}")).next(
+        "to continue",
+        format!("agentcoord tasks import {}", crate::output::text::shell(name)),
+    )
 }
 
 #[derive(Debug, Default)]
@@ -198,13 +215,21 @@ struct Writing<'a> {
 impl Writing<'_> {
     /// Sends a chunk. Tasks with many dependencies are split into several requests.
     async fn write(&mut self, chunk: Chunk) -> Result<(), CliError> {
-        let Chunk { mut tasks, first, last, follows, .. } = chunk;
+        let Chunk {
+            mut tasks,
+            first,
+            last,
+            follows,
+            ..
+        } = chunk;
         while !tasks.is_empty() {
             // The tasks that this chunk depends on must be written before it.
             self.hear(if follows { 0 } else { WINDOW - 1 }).await?;
             let later = tasks.split_off(CreateTasks::chunk(tasks.iter()));
             // The tasks are sealed already, with their dependencies as words.
-            let body = CreateTasks { tasks: std::mem::replace(&mut tasks, later) };
+            let body = CreateTasks {
+                tasks: std::mem::replace(&mut tasks, later),
+            };
             // A task of its own, so that the next chunk is read while this one is under way.
             let (connection, actor) = (self.connection.clone(), self.actor.clone());
             let answer = tokio::spawn(async move { connection.run(&actor, body).await });
@@ -217,7 +242,9 @@ impl Writing<'_> {
     async fn hear(&mut self, most: usize) -> Result<(), CliError> {
         let surplus = self.under_way.len().saturating_sub(most);
         for UnderWay { first, last, answer } in self.under_way.drain(..surplus) {
-            let answer = answer.await.map_err(|e| CliError::internal("a chunk was not written", e))?;
+            let answer = answer
+                .await
+                .map_err(|e| CliError::internal("a chunk was not written", e))?;
             // The other chunks are not waited for after a failure. The next import finds their outcome by the keys of their
             // lines.
             let created = answer.map_err(|error| stopped(error.into(), first, last, &self.view))?;
@@ -240,11 +267,19 @@ impl Writing<'_> {
 /// Returns the error for a chunk that the engine refused, or that was lost.
 fn stopped(error: CliError, first: usize, last: usize, so_far: &View) -> CliError {
     // A refusal would only come again.
-    let on = if error.exit == Exit::Refused { "" } else { "; run the same command again to continue" };
+    let on = if error.exit == Exit::Refused {
+        ""
+    } else {
+        "; run the same command again to continue"
+    };
     let message = format!(
         "lines {first} to {last} were not written: {}; {} tasks were created before{on}",
         error.message, so_far.created
     );
     let details = json!({"first_line": first, "last_line": last, "created": so_far.created, "cause": error.details});
-    CliError { message, details, ..error }
+    CliError {
+        message,
+        details,
+        ..error
+    }
 }

@@ -105,8 +105,15 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let file = (args.file != "-").then(|| place(context, &args.file));
     // From stdin, only ids or the text itself can tell a plan from others.
     let has_ids = items.iter().all(|item| item.id.is_some());
-    let name = file.clone().unwrap_or_else(|| if has_ids { name } else { sha256(&text) });
-    changes::run(context, plan::changes(context, &name, file.as_deref(), items).await?, args.dry_run).await
+    let name = file
+        .clone()
+        .unwrap_or_else(|| if has_ids { name } else { sha256(&text) });
+    changes::run(
+        context,
+        plan::changes(context, &name, file.as_deref(), items).await?,
+        args.dry_run,
+    )
+    .await
 }
 
 /// Reads the tasks of a text, and says what was taken for them if that is not clear.
@@ -126,7 +133,10 @@ fn of_text(context: &Context, name: &str, text: &str) -> Result<Vec<Item>, CliEr
     match guess {
         Some(_) if items.is_empty() => context.note(&format!("{name} has no line such as `- [ ] title`")),
         Some(guess) if items.len() > GUESSED => {
-            let message = format!("{name} has no check box, and {guess} are {}; nothing was written", items.len());
+            let message = format!(
+                "{name} has no check box, and {guess} are {}; nothing was written",
+                items.len()
+            );
             return Err(CliError::invalid(message).notes(vec!["write `- [ ]` before those that are tasks".to_owned()]));
         }
         Some(guess) => context.note(&format!("{name} has no check box, so its tasks are {guess}")),
@@ -138,7 +148,9 @@ fn of_text(context: &Context, name: &str, text: &str) -> Result<Vec<Item>, CliEr
 
 /// Returns the path of a file from the root of the worktree, so that it is the same in all worktrees.
 fn place(context: &Context, file: &str) -> String {
-    context.lock_path(file).map_or_else(|_| file.to_owned(), |path| path.to_string())
+    context
+        .lock_path(file)
+        .map_or_else(|_| file.to_owned(), |path| path.to_string())
 }
 
 fn tell(context: &Context, left: &LeftOut) {

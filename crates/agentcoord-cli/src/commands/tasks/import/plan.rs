@@ -24,7 +24,11 @@ pub(super) async fn changes(
     let file = path.unwrap_or("stdin");
     for item in &mut items {
         // An agent that claims the task finds the whole plan there.
-        let around = item.id.as_deref().into_iter().chain(Some(item.context.as_str()).filter(|text| !text.is_empty()));
+        let around = item
+            .id
+            .as_deref()
+            .into_iter()
+            .chain(Some(item.context.as_str()).filter(|text| !text.is_empty()));
         let around = around.collect::<Vec<_>>().join(", ");
         let place = match (path, around.as_str()) {
             (Some(file), "") => Some(format!("From {file}")),
@@ -37,7 +41,10 @@ pub(super) async fn changes(
     }
     let order = order(&items).map_err(|circle| {
         let titles: Vec<String> = circle.iter().map(|i| format!("`{}`", items[*i].title)).collect();
-        CliError::invalid(format!("{file}: {} wait for each other; nothing was written", titles.join(" and ")))
+        CliError::invalid(format!(
+            "{file}: {} wait for each other; nothing was written",
+            titles.join(" and ")
+        ))
     })?;
     let mut tasks = Tasks::find(&context.store().await?, plan, &items).await?;
     let (mut changes, mut bad, mut told) = (Vec::new(), Vec::new(), Told::default());
@@ -45,10 +52,16 @@ pub(super) async fn changes(
     let mut ids: Vec<Option<(String, bool)>> = vec![None; items.len()];
     for i in order {
         let item = &items[i];
-        let first: Vec<(usize, String, bool)> =
-            item.after.iter().filter_map(|at| ids[*at].clone().map(|(id, is_new)| (*at, id, is_new))).collect();
+        let first: Vec<(usize, String, bool)> = item
+            .after
+            .iter()
+            .filter_map(|at| ids[*at].clone().map(|(id, is_new)| (*at, id, is_new)))
+            .collect();
         let known = tasks.of_items[i].take();
-        let mut change = Change { title: item.title.clone(), ..Change::default() };
+        let mut change = Change {
+            title: item.title.clone(),
+            ..Change::default()
+        };
         let mut task = NewTask::titled(item.title.clone());
         task.description.clone_from(&item.description);
         task.tags.clone_from(&item.tags);
@@ -60,7 +73,11 @@ pub(super) async fn changes(
                 task.depends_on = first.iter().map(|(_, id, _)| id.clone()).collect();
                 change.after = first.iter().map(|(at, ..)| items[*at].title.clone()).collect();
                 ids[i] = Some((id.to_string(), true));
-                match checked(NewTask { id, key: Some(key), ..task }) {
+                match checked(NewTask {
+                    id,
+                    key: Some(key),
+                    ..task
+                }) {
                     Ok(task) => change.steps.push(Step::Create(Box::new(task))),
                     Err(why) => bad.push(format!("`{}`: {why}", item.title)),
                 }
@@ -69,7 +86,10 @@ pub(super) async fn changes(
                 change.id = Some(known.key.clone());
                 if !known.task.status.is_final() && item.state == State::Open {
                     ids[i] = Some((known.key.clone(), false));
-                    let new = first.iter().filter(|(.., is_new)| *is_new).map(|(at, ..)| items[*at].title.as_str());
+                    let new = first
+                        .iter()
+                        .filter(|(.., is_new)| *is_new)
+                        .map(|(at, ..)| items[*at].title.as_str());
                     let new: Vec<&str> = new.collect();
                     // A task gets its dependencies when it is created. Later ones can only be told.
                     if !new.is_empty() {
@@ -105,7 +125,10 @@ fn follow(item: &Item, known: &Known, task: NewTask, file: &str, told: &mut Told
     match item.state {
         State::Done if known.waits() => {
             let note = Some(format!("done in {file}"));
-            Some(Step::Settle(SettleTask { key: known.key.clone(), note }))
+            Some(Step::Settle(SettleTask {
+                key: known.key.clone(),
+                note,
+            }))
         }
         State::Done if !known.task.status.is_final() => {
             told.held.push(name(known));
@@ -113,14 +136,19 @@ fn follow(item: &Item, known: &Known, task: NewTask, file: &str, told: &mut Told
         }
         State::Open if known.is_as(item) => {
             if known.task.status.is_final() {
-                told.ended.push(format!("{}, {}", name(known), known.task.status.word()));
+                told.ended
+                    .push(format!("{}, {}", name(known), known.task.status.word()));
             }
             None
         }
         State::Open if known.waits() => Some(Step::Update(known::update(known, item, task))),
         State::Open => {
             let is_renamed = item.title != known.task.title;
-            let there = if is_renamed { format!(", there `{}`", item.title) } else { String::new() };
+            let there = if is_renamed {
+                format!(", there `{}`", item.title)
+            } else {
+                String::new()
+            };
             told.begun.push(name(known) + &there);
             None
         }
@@ -147,10 +175,16 @@ impl Told {
     fn tell(self, context: &Context, file: &str) {
         let notes = [
             (self.ended, format!("open in {file}, but their tasks have ended")),
-            (self.begun, format!("changed in {file}, but an agent has begun or finished them")),
+            (
+                self.begun,
+                format!("changed in {file}, but an agent has begun or finished them"),
+            ),
             (self.held, format!("done in {file}, but an agent works on them")),
             (self.gone, format!("in the queue, but not in {file} any more")),
-            (self.parts, "should wait for new items, but are older than those".to_owned()),
+            (
+                self.parts,
+                "should wait for new items, but are older than those".to_owned(),
+            ),
         ];
         for (tasks, what) in notes.into_iter().filter(|(tasks, _)| !tasks.is_empty()) {
             context.note(&format!("{what}: {}", listed(&tasks)));
@@ -172,7 +206,11 @@ fn order(items: &[Item]) -> Result<Vec<usize>, Vec<usize>> {
     let (mut seen, mut order) = (vec![Seen::No; items.len()], Vec::with_capacity(items.len()));
     for first in 0..items.len() {
         // Not recursive: in a long plan, each item can wait for the one before, and the stack has a limit.
-        let mut path = if seen[first] == Seen::No { vec![(first, 0)] } else { Vec::new() };
+        let mut path = if seen[first] == Seen::No {
+            vec![(first, 0)]
+        } else {
+            Vec::new()
+        };
         while let Some((i, next)) = path.last_mut() {
             let (at, after) = (*i, items[*i].after.get(*next).copied());
             *next += 1;

@@ -28,14 +28,20 @@ impl Source {
         let unreadable = |e| unreadable(name, &e);
         if name == "-" {
             let file = spooled(std::io::stdin().lock()).map_err(|e| self::unreadable("stdin", &e))?;
-            return Ok(Self { name: "stdin".to_owned(), file });
+            return Ok(Self {
+                name: "stdin".to_owned(),
+                file,
+            });
         }
         let mut file = File::open(context.settings().cwd.join(name)).map_err(unreadable)?;
         // A pipe can be read once, and an import reads its file twice.
         if !file.metadata().map_err(unreadable)?.is_file() {
             file = spooled(file).map_err(unreadable)?;
         }
-        Ok(Self { name: name.to_owned(), file })
+        Ok(Self {
+            name: name.to_owned(),
+            file,
+        })
     }
 
     pub(super) fn name(&self) -> &str {
@@ -49,7 +55,10 @@ impl Source {
 
     fn read(&mut self, most: u64) -> Result<Vec<u8>, CliError> {
         let mut bytes = Vec::new();
-        let read = self.file.rewind().and_then(|()| (&self.file).take(most).read_to_end(&mut bytes));
+        let read = self
+            .file
+            .rewind()
+            .and_then(|()| (&self.file).take(most).read_to_end(&mut bytes));
         read.map_err(|e| unreadable(&self.name, &e))?;
         Ok(bytes)
     }
@@ -65,7 +74,10 @@ impl Source {
     pub(super) fn whole(&mut self) -> Result<Vec<u8>, CliError> {
         if self.size() > TEXT_BYTES {
             let most = TEXT_BYTES >> 20;
-            let message = format!("{} is larger than {most} MB; for more, write one JSON object per line", self.name);
+            let message = format!(
+                "{} is larger than {most} MB; for more, write one JSON object per line",
+                self.name
+            );
             return Err(CliError::invalid(message));
         }
         self.read(TEXT_BYTES)
@@ -79,7 +91,13 @@ impl Source {
     pub(super) fn lines(&mut self) -> Result<Lines<'_>, CliError> {
         self.file.rewind().map_err(|e| unreadable(&self.name, &e))?;
         let reader = BufReader::with_capacity(256 * 1024, &self.file);
-        Ok(Lines { name: &self.name, reader, number: 0, bytes: Vec::new(), is_after_return: false })
+        Ok(Lines {
+            name: &self.name,
+            reader,
+            number: 0,
+            bytes: Vec::new(),
+            is_after_return: false,
+        })
     }
 }
 

@@ -33,7 +33,10 @@ pub(super) struct Shown {
 
 impl View {
     pub(super) fn dry() -> Self {
-        Self { changes: Some(Vec::new()), ..Self::default() }
+        Self {
+            changes: Some(Vec::new()),
+            ..Self::default()
+        }
     }
 
     pub(super) fn show(&mut self, shown: Shown) {
@@ -49,7 +52,16 @@ impl Render for View {
         for shown in self.changes.iter().flatten() {
             let id = shown.id.clone().unwrap_or_default();
             let was = shown.was.clone().unwrap_or_default();
-            grid.row(Tone::Plain, [shown.change.to_owned(), id, shown.title.clone(), was, shown.after.join("; ")]);
+            grid.row(
+                Tone::Plain,
+                [
+                    shown.change.to_owned(),
+                    id,
+                    shown.title.clone(),
+                    was,
+                    shown.after.join("; "),
+                ],
+            );
         }
         let hidden = (self.created + self.updated + self.closed).saturating_sub(grid.len());
         if grid.len() > 0 {
@@ -59,12 +71,24 @@ impl Render for View {
             }
             page.gap();
         }
-        let more = [(self.updated, "updated"), (self.closed, "closed"), (self.duplicates, "existed already")];
-        let more =
-            more.into_iter().filter(|(number, _)| *number > 0).map(|(number, what)| format!(", {number} {what}"));
-        let (noun, would) =
-            (if self.created == 1 { "task" } else { "tasks" }, if self.changes.is_some() { "would be " } else { "" });
-        page.line(format!("{} {noun} {would}created{}", self.created, more.collect::<String>()));
+        let more = [
+            (self.updated, "updated"),
+            (self.closed, "closed"),
+            (self.duplicates, "existed already"),
+        ];
+        let more = more
+            .into_iter()
+            .filter(|(number, _)| *number > 0)
+            .map(|(number, what)| format!(", {number} {what}"));
+        let (noun, would) = (
+            if self.created == 1 { "task" } else { "tasks" },
+            if self.changes.is_some() { "would be " } else { "" },
+        );
+        page.line(format!(
+            "{} {noun} {would}created{}",
+            self.created,
+            more.collect::<String>()
+        ));
     }
 
     fn ids(&self) -> Vec<String> {

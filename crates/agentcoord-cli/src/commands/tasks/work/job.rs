@@ -70,7 +70,15 @@ impl Crew {
         fatal: u8,
     ) -> Self {
         let orders = watch::Sender::new(Order::Work);
-        Self { words, directory, environment, keeps_result, fatal, orders, running: Mutex::default() }
+        Self {
+            words,
+            directory,
+            environment,
+            keeps_result,
+            fatal,
+            orders,
+            running: Mutex::default(),
+        }
     }
 
     fn running(&self) -> MutexGuard<'_, Running> {
@@ -117,8 +125,18 @@ impl Crew {
         let child = process::spawn_apart(&mut command).map_err(|error| self.cannot_start(&error))?;
         let Output { status, stdout, stderr } = self.accompany(child, whole).await?;
         let said = String::from_utf8_lossy(&stderr);
-        let last_words = said.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or_default();
-        let why = |what: String| if last_words.is_empty() { what } else { format!("{what}: {last_words}") };
+        let last_words = said
+            .lines()
+            .map(str::trim)
+            .rfind(|line| !line.is_empty())
+            .unwrap_or_default();
+        let why = |what: String| {
+            if last_words.is_empty() {
+                what
+            } else {
+                format!("{what}: {last_words}")
+            }
+        };
         match exit_of(status) {
             Exit::Code(0) => result_of(stdout),
             // The command has ended because of the worker, so the attempt does not count.
@@ -132,16 +150,26 @@ impl Crew {
 
     fn command(&self, task: &Task, whole: &str) -> Result<Command, Failure> {
         let mut command = process::command(&self.words);
-        command.current_dir(&self.directory).envs(self.environment.iter().map(|(name, value)| (name, value)));
+        command
+            .current_dir(&self.directory)
+            .envs(self.environment.iter().map(|(name, value)| (name, value)));
         if whole.len() > VARIABLE_BYTES {
-            let brief = TaskDetail { description: None, payload: None, result: None, ..task.detail().clone() };
+            let brief = TaskDetail {
+                description: None,
+                payload: None,
+                result: None,
+                ..task.detail().clone()
+            };
             command.env("AGENTCOORD_TASK", serde_json::to_string(&TaskView::from(brief))?);
         } else {
             command.env("AGENTCOORD_TASK", whole);
         }
         command.env(TASK_ID, task.id());
         let token = task.token().to_string();
-        command.env(FENCING_TOKEN, &token).env(FENCE, &token).env(OWNER, task.owner().to_string());
+        command
+            .env(FENCING_TOKEN, &token)
+            .env(FENCE, &token)
+            .env(OWNER, task.owner().to_string());
         // The task may outlive a lock that was taken around the worker.
         command.env_remove(LOCK).env_remove(FENCE_NAMESPACE);
         command.stdin(Stdio::piped()).stderr(Stdio::piped());
@@ -204,7 +232,11 @@ impl Crew {
             }
             status
         };
-        Ok(Output { status: status?, stdout: result, stderr: said })
+        Ok(Output {
+            status: status?,
+            stdout: result,
+            stderr: said,
+        })
     }
 }
 
@@ -218,7 +250,10 @@ impl Group {
     fn of(crew: &Arc<Crew>, child: &Child) -> Self {
         let id = child.id();
         crew.running().groups.extend(id);
-        Self { crew: Arc::clone(crew), id }
+        Self {
+            crew: Arc::clone(crew),
+            id,
+        }
     }
 }
 
@@ -256,7 +291,10 @@ fn keep(result: &mut Vec<u8>, bytes: &[u8]) {
 /// Converts the output of a command to a task's result.
 fn result_of(bytes: Vec<u8>) -> Result<Option<Value>, Failure> {
     if bytes.len() > limits::BLOB_BYTES {
-        return Err(Failure::fatal(format!("the result has more than {} bytes", limits::BLOB_BYTES)));
+        return Err(Failure::fatal(format!(
+            "the result has more than {} bytes",
+            limits::BLOB_BYTES
+        )));
     }
     let text = String::from_utf8(bytes).map_err(|_| Failure::fatal("the result is not UTF-8"))?;
     let text = text.trim();

@@ -93,7 +93,11 @@ impl Render for View {
     }
 
     fn exit(&self) -> Exit {
-        self.exit.unwrap_or(if self.worked.failed > 0 { Exit::CheckFailed } else { Exit::Done })
+        self.exit.unwrap_or(if self.worked.failed > 0 {
+            Exit::CheckFailed
+        } else {
+            Exit::Done
+        })
     }
 
     fn silent(&self) -> bool {
@@ -102,9 +106,20 @@ impl Render for View {
 }
 
 fn summary(worked: &Worked) -> String {
-    let Worked { completed, retried, failed, released, lost } = worked;
+    let Worked {
+        completed,
+        retried,
+        failed,
+        released,
+        lost,
+    } = worked;
     let mut parts = vec![format!("{completed} done")];
-    for (count, what) in [(retried, "retried"), (failed, "failed"), (released, "returned"), (lost, "lost")] {
+    for (count, what) in [
+        (retried, "retried"),
+        (failed, "failed"),
+        (released, "returned"),
+        (lost, "lost"),
+    ] {
         if *count > 0 {
             parts.push(format!("{count} {what}"));
         }
@@ -126,7 +141,11 @@ fn tell(task: &Task, reason: &str, pause: Option<Duration>) {
 /// `STALE` when the session was lost, and its tasks with it; `INVALID` for invalid tags.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Checked before anything registers an agent.
-    if let Some(name) = context.settings().value("agent").filter(|_| !args.capabilities.is_empty()) {
+    if let Some(name) = context
+        .settings()
+        .value("agent")
+        .filter(|_| !args.capabilities.is_empty())
+    {
         let message = format!("--capability applies only without an agent name; {name} has registered capabilities");
         let command = "agentcoord agents register --capability WORD";
         return Err(CliError::invalid(message).next("add a capability", command));
@@ -141,7 +160,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     let client = session.on(connection.clone()).await?;
     let directory = context.settings().cwd.clone();
-    let crew = Crew::new(args.command, directory, run::surroundings(context, &client), args.result, args.fatal);
+    let crew = Crew::new(
+        args.command,
+        directory,
+        run::surroundings(context, &client),
+        args.result,
+        args.fatal,
+    );
     let crew = Arc::new(crew);
     let listening = tokio::spawn(Arc::clone(&crew).listen(signals));
     let mut worker = client.worker(args.tags).concurrency(args.concurrency.into());
@@ -168,5 +193,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     if !args.result && !context.settings().quiet {
         output::complain(&format!("{}\n", summary(&worked)));
     }
-    Ok(View { worked, exit: crew.exit(), silent: !args.result })
+    Ok(View {
+        worked,
+        exit: crew.exit(),
+        silent: !args.result,
+    })
 }

@@ -18,20 +18,46 @@ fn json_needs_different_keys() {
 fn toml_keys_stay_in_their_table() {
     let base = "[dependencies]\nlog = \"1\"\n§";
     let table = "\n[dev-dependencies]\nserde = \"3\"\n";
-    assert_appends("Cargo.toml", base, "serde = { version = \"1\" }\n", "# Why.\nurl.workspace = true\n");
-    assert_merges("Cargo.toml", base, table, "serde = \"1\"\n", &format!("serde = \"1\"\n{table}"));
+    assert_appends(
+        "Cargo.toml",
+        base,
+        "serde = { version = \"1\" }\n",
+        "# Why.\nurl.workspace = true\n",
+    );
+    assert_merges(
+        "Cargo.toml",
+        base,
+        table,
+        "serde = \"1\"\n",
+        &format!("serde = \"1\"\n{table}"),
+    );
     assert_appends("Cargo.toml", base, table, "\n[features]\nserde = [\n  \"a\",\n]\n");
-    assert_appends("Cargo.toml", base, "\n[[bin]]\nname = \"m\"\n", "\n[[bin]]\nname = \"b\"\n");
+    assert_appends(
+        "Cargo.toml",
+        base,
+        "\n[[bin]]\nname = \"m\"\n",
+        "\n[[bin]]\nname = \"b\"\n",
+    );
     assert_appends(
         "Cargo.toml",
         "a = 1\n\n§[[bin]]\nname = 'z'\n",
         "[[bin]]\nname = 'm'\n\n",
         "[[bin]]\nname = 'b'\n\n",
     );
-    assert_appends("a.toml", "deps = [\n  \"a\",\n§]\n", "  \"rich>=1\",\n", "  \"attrs>=1\",\n");
+    assert_appends(
+        "a.toml",
+        "deps = [\n  \"a\",\n§]\n",
+        "  \"rich>=1\",\n",
+        "  \"attrs>=1\",\n",
+    );
 
     assert_conflicts("Cargo.toml", base, "serde = \"1\"\n", "\"serde\".workspace = true\n");
-    assert_conflicts("Cargo.toml", base, "serde = \"1\"\n", "\n[dependencies.serde]\nversion = \"2\"\n");
+    assert_conflicts(
+        "Cargo.toml",
+        base,
+        "serde = \"1\"\n",
+        "\n[dependencies.serde]\nversion = \"2\"\n",
+    );
     assert_conflicts("Cargo.toml", base, table, "\n[dev-dependencies]\nurl = \"2\"\n");
     assert_conflicts("a.toml", "[a]\n§key = 1\n", "[m]\n", "[b]\n");
     assert_conflicts("a.toml", "[[a]]\n§", "[[a]]\nname = 'm'\n", "[a.b]\nx = 1\n");
@@ -42,7 +68,12 @@ fn toml_keys_stay_in_their_table() {
 #[test]
 fn yaml_entries_need_the_same_parent_and_different_names() {
     let jobs = "jobs:\n  a:\n    run: |\n      make\n§";
-    assert_appends("ci.yml", jobs, "\n  m:\n    steps:\n    - x\n", "\n  b:\n    steps:\n    - x\n");
+    assert_appends(
+        "ci.yml",
+        jobs,
+        "\n  m:\n    steps:\n    - x\n",
+        "\n  b:\n    steps:\n    - x\n",
+    );
     assert_appends("a.yaml", "list:\n  - a\n§next: 1\n", "  - m\n", "  - b\n");
     assert_appends("a.yaml", "- name: a\n  env:\n    A: 1\n§", "    M: 1\n", "    B: 1\n");
 
@@ -62,20 +93,43 @@ fn one_entry_per_line() {
     assert_appends("AUTHORS", "Zoe <z@x>\n§", "Ann <a@x>\n", "Ben <b@x>\n");
     assert_conflicts("AUTHORS", "Zoe <z@x>\n§", "Ann <a@x>\n", "Ann Lee <a@x>\n");
 
-    assert_appends(".gitignore", "target\n§", "\n# Node\nnode_modules\n", "\n# Python\n*.pyc\n");
-    assert_merges("web/.gitignore", "target\n§", "dist\n*.log\n", "dist\n.env\n", "dist\n*.log\n.env\n");
+    assert_appends(
+        ".gitignore",
+        "target\n§",
+        "\n# Node\nnode_modules\n",
+        "\n# Python\n*.pyc\n",
+    );
+    assert_merges(
+        "web/.gitignore",
+        "target\n§",
+        "dist\n*.log\n",
+        "dist\n.env\n",
+        "dist\n*.log\n.env\n",
+    );
     assert_conflicts(".gitignore", "target\n§", "*.log\n", "!keep.log\n");
 
     assert_appends("requirements.txt", "attrs\n§", "rich==1\n", "flask>=2\n");
-    assert_conflicts("requirements-dev.txt", "attrs\n§", "typing_extensions==1\n", "Typing-Extensions>=2\n");
+    assert_conflicts(
+        "requirements-dev.txt",
+        "attrs\n§",
+        "typing_extensions==1\n",
+        "Typing-Extensions>=2\n",
+    );
     assert_conflicts("requirements.txt", "attrs\n§", "--index-url x\n", "flask\n");
 }
 
 #[test]
 fn generated_and_unknown_files_conflict() {
-    for path in
-        ["Cargo.lock", "pnpm-lock.yaml", "go.sum", "a.snap", "Package.resolved", "CMakeLists.txt", "a.xyz", "run"]
-    {
+    for path in [
+        "Cargo.lock",
+        "pnpm-lock.yaml",
+        "go.sum",
+        "a.snap",
+        "Package.resolved",
+        "CMakeLists.txt",
+        "a.xyz",
+        "run",
+    ] {
         assert_conflicts(path, "- a\n§", "- main\n", "- branch\n");
     }
     for path in ["web/package-lock.json", "npm-shrinkwrap.json", "packages.lock.json"] {

@@ -51,6 +51,10 @@ pub(super) fn assert_appends(path: &str, base: &str, main: &str, branch: &str) {
 #[track_caller]
 pub(super) fn assert_conflicts(path: &str, base: &str, one: &str, other: &str) {
     for (main, branch) in [(one, other), (other, one)] {
-        assert_eq!(merge(path, base, main, branch, None).map(|joined| joined.text), None, "{path}");
+        assert_eq!(
+            merge(path, base, main, branch, None).map(|joined| joined.text),
+            None,
+            "{path}"
+        );
     }
 }

@@ -7,13 +7,71 @@ use super::fixture::{HOLE, MARKER_SIZE, merge, write_conflict};
 
 /// Pieces to build files from, both well-formed and broken. Each `N` becomes a random number.
 const PIECES: [(&str, &[&str]); 8] = [
-    ("a.md", &["- N\n", "- é N\n  - sub\n", "\n", "## T N\n", "### Fix\n\n- N\n", "N\n", "```\n", "| N |\n", "---\n"]),
-    ("a.rst", &["- N\n", "\n", "\nT N\n====\n", "\nFixed\n----\n", "Text N::\n", "  - N\n", "====\n"]),
-    ("a.py", &["import mN\n", "\n", "def fN():\n    pass\n", "@d\n", "# N\n", "    x\n", "a = [\n", "  'N',\n", "]\n"]),
-    ("a.rs", &["use mN;\n", "\n", "#[test]\nfn fN() {\n}\n", "/// é\n", "enum EN {\n", "    VN,\n", "}\n", "'é\n"]),
-    ("a.toml", &["kN = 1\n", "\n", "[tN]\n", "[[bin]]\nname = 'N'\n", "# N\n", "'''\n"]),
-    ("a.yml", &["kN: 1\n", "\n", "kN:\n", "  - N\n", "  kN: |\n", "- é: N\n", "# N\n"]),
-    ("Makefile", &["tN:\n\tcc\n", "\n", ".PHONY: tN\n", "define x\n", "endef\n", "a \\\n"]),
+    (
+        "a.md",
+        &[
+            "- N\n",
+            "- é N\n  - sub\n",
+            "\n",
+            "## T N\n",
+            "### Fix\n\n- N\n",
+            "N\n",
+            "```\n",
+            "| N |\n",
+            "---\n",
+        ],
+    ),
+    (
+        "a.rst",
+        &[
+            "- N\n",
+            "\n",
+            "\nT N\n====\n",
+            "\nFixed\n----\n",
+            "Text N::\n",
+            "  - N\n",
+            "====\n",
+        ],
+    ),
+    (
+        "a.py",
+        &[
+            "import mN\n",
+            "\n",
+            "def fN():\n    pass\n",
+            "@d\n",
+            "# N\n",
+            "    x\n",
+            "a = [\n",
+            "  'N',\n",
+            "]\n",
+        ],
+    ),
+    (
+        "a.rs",
+        &[
+            "use mN;\n",
+            "\n",
+            "#[test]\nfn fN() {\n}\n",
+            "/// é\n",
+            "enum EN {\n",
+            "    VN,\n",
+            "}\n",
+            "'é\n",
+        ],
+    ),
+    (
+        "a.toml",
+        &["kN = 1\n", "\n", "[tN]\n", "[[bin]]\nname = 'N'\n", "# N\n", "'''\n"],
+    ),
+    (
+        "a.yml",
+        &["kN: 1\n", "\n", "kN:\n", "  - N\n", "  kN: |\n", "- é: N\n", "# N\n"],
+    ),
+    (
+        "Makefile",
+        &["tN:\n\tcc\n", "\n", ".PHONY: tN\n", "define x\n", "endef\n", "a \\\n"],
+    ),
     (".gitignore", &["pN\n", "\n", "# N\n", "!N\n"]),
 ];
 
@@ -21,7 +79,10 @@ struct Random(u64);
 
 impl Random {
     fn pick_below(&mut self, limit: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        self.0 = self
+            .0
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) as usize % limit
     }
 
@@ -46,16 +107,30 @@ fn a_merge_neither_loses_nor_invents_lines() {
         for _ in 0..1500 {
             let [before, main, branch, after] = [0, 1, 1, 0].map(|min_pieces| random.write_text(pieces, min_pieces));
             let usual = [None, Some(Placement::Top), Some(Placement::End)][random.pick_below(3)];
-            let Some(joined) = merge(path, &format!("{before}{HOLE}{after}"), &main, &branch, usual) else { continue };
+            let Some(joined) = merge(path, &format!("{before}{HOLE}{after}"), &main, &branch, usual) else {
+                continue;
+            };
             merges += 1;
 
             let base = format!("{before}{after}");
-            let case = format!("{path}: {before:?} + {main:?} or {branch:?} + {after:?} gave {:?}", joined.text);
+            let case = format!(
+                "{path}: {before:?} + {main:?} or {branch:?} + {after:?} gave {:?}",
+                joined.text
+            );
             assert!(contains_in_order(&joined.text, &base), "{case}");
-            for line in joined.text.lines().chain(main.lines()).chain(branch.lines()).filter(|line| !line.is_empty()) {
+            for line in joined
+                .text
+                .lines()
+                .chain(main.lines())
+                .chain(branch.lines())
+                .filter(|line| !line.is_empty())
+            {
                 let count = |text: &str| text.lines().filter(|other| *other == line).count();
                 let allowed = count(&main).max(count(&branch))..=count(&main) + count(&branch);
-                assert!(allowed.contains(&(count(&joined.text) - count(&base))), "{line:?} in {case}");
+                assert!(
+                    allowed.contains(&(count(&joined.text) - count(&base))),
+                    "{line:?} in {case}"
+                );
             }
         }
         assert!(merges >= 10, "only {merges} cases merged in {path}");
@@ -72,7 +147,13 @@ fn arbitrary_text_is_kept_or_conflicts() {
     for extension in "md rst adoc org py rs ts go kt cs c rb php sh mk sql json toml yml".split(' ') {
         for _ in 0..500 {
             let [before, main, branch] = [0, 2, 2].map(|min_pieces| random.write_text(&pieces, min_pieces) + "\n");
-            let joined = merge(&format!("a.{extension}"), &format!("{before}{HOLE}"), &main, &branch, None);
+            let joined = merge(
+                &format!("a.{extension}"),
+                &format!("{before}{HOLE}"),
+                &main,
+                &branch,
+                None,
+            );
 
             assert!(joined.is_none_or(|joined| contains_in_order(&joined.text, &before)));
             assert_eq!(find_moved_entry(&before, &main, &main), None);
@@ -112,9 +193,11 @@ fn several_hunks_share_their_names_and_one_lookup() {
 
 #[test]
 fn huge_additions_merge() {
-    for (path, template) in
-        [("a.py", "def fN():\n    pass\n"), ("a.md", "\n## About fN\n\nText.\n"), ("a.toml", "kN = 1\n")]
-    {
+    for (path, template) in [
+        ("a.py", "def fN():\n    pass\n"),
+        ("a.md", "\n## About fN\n\nText.\n"),
+        ("a.toml", "kN = 1\n"),
+    ] {
         let [main, branch] = [0..5000, 5000..10_000]
             .map(|range| range.map(|n| template.replace('N', &n.to_string())).collect::<String>());
         let joined = merge(path, HOLE, &main, &branch, None).expect("a merge");

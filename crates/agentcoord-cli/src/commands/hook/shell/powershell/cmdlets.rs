@@ -18,7 +18,18 @@ const OPTIONS: [&[&str]; 7] = [
     &["itemtype", "type"],
     &["filter", "include", "exclude"],
     &["outfile"],
-    &["value", "inputobject", "encoding", "erroraction", "ea", "variable", "width", "target", "delimiter", "stream"],
+    &[
+        "value",
+        "inputobject",
+        "encoding",
+        "erroraction",
+        "ea",
+        "variable",
+        "width",
+        "target",
+        "delimiter",
+        "stream",
+    ],
 ];
 
 /// Returns a list as alternatives in braces.
@@ -43,7 +54,10 @@ struct Call {
 impl Call {
     fn of(arguments: &[List]) -> Self {
         let mut words = arguments.iter().map(|list| one_word(list));
-        let mut call = Self { name: words.next().unwrap_or_default().to_lowercase(), ..Self::default() };
+        let mut call = Self {
+            name: words.next().unwrap_or_default().to_lowercase(),
+            ..Self::default()
+        };
         while let Some(word) = words.next() {
             let Some(option) = word.strip_prefix('-') else {
                 call.unnamed.push_back(word);
@@ -55,7 +69,11 @@ impl Call {
             // PowerShell accepts the beginning of a name. A very short one is more likely that of a switch.
             let is_it = |name: &&str| *name == given || given.len() > 2 && name.starts_with(&given);
             if let Some(names) = OPTIONS.iter().find(|names| names.iter().any(is_it)) {
-                let value = if value.is_empty() { words.next() } else { Some(value.to_owned()) };
+                let value = if value.is_empty() {
+                    words.next()
+                } else {
+                    Some(value.to_owned())
+                };
                 call.named.extend(value.map(|value| (names[0], value)));
             }
         }
@@ -64,7 +82,10 @@ impl Call {
 
     /// Returns the value of an option, or else the next argument without a name.
     fn take(&mut self, option: &str) -> Word {
-        self.named.remove(option).or_else(|| self.unnamed.pop_front()).unwrap_or_else(|| UNKNOWN.to_owned())
+        self.named
+            .remove(option)
+            .or_else(|| self.unnamed.pop_front())
+            .unwrap_or_else(|| UNKNOWN.to_owned())
     }
 }
 
@@ -73,7 +94,12 @@ pub(super) fn in_sh(arguments: &[List]) -> Vec<Word> {
     let mut call = Call::of(arguments);
     let has_path = call.named.contains_key("path") || !call.unnamed.is_empty();
     let path = call.take("path");
-    let destination = call.named.get("destination").or(call.unnamed.front()).map_or(".", String::as_str).to_owned();
+    let destination = call
+        .named
+        .get("destination")
+        .or(call.unnamed.front())
+        .map_or(".", String::as_str)
+        .to_owned();
     let (program, operands) = match call.name.as_str() {
         "set-content" | "add-content" | "ac" | "clear-content" | "clc" | "out-file" | "tee-object" | "tee"
         | "export-csv" => ("tee", vec![path]),
@@ -89,7 +115,14 @@ pub(super) fn in_sh(arguments: &[List]) -> Vec<Word> {
         }
         "new-item" | "ni" => match (call.named.get("itemtype"), call.named.get("name")) {
             (Some(kind), _) if kind.starts_with(['d', 'D']) => return Vec::new(),
-            (_, Some(name)) => ("touch", vec![if has_path { format!("{path}/{name}") } else { name.clone() }]),
+            (_, Some(name)) => (
+                "touch",
+                vec![if has_path {
+                    format!("{path}/{name}")
+                } else {
+                    name.clone()
+                }],
+            ),
             (_, None) => ("touch", vec![path]),
         },
         "set-location" | "sl" | "cd" | "chdir" => ("cd", vec![path]),
@@ -108,7 +141,9 @@ pub(super) fn in_sh(arguments: &[List]) -> Vec<Word> {
 /// Returns the file that a command reads into a pipe.
 pub(super) fn source(arguments: &[List]) -> Option<Word> {
     let mut call = Call::of(arguments);
-    ["get-content", "gc", "cat", "type"].contains(&call.name.as_str()).then(|| call.take("path"))
+    ["get-content", "gc", "cat", "type"]
+        .contains(&call.name.as_str())
+        .then(|| call.take("path"))
 }
 
 /// Returns the path that a command yields; nothing when the text does not show it.

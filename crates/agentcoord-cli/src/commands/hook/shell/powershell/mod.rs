@@ -106,12 +106,18 @@ impl Reader {
                 self.end_statement();
                 let piped = self.value.split_off(before).concat();
                 let document = plain(self.texts.get(&piped).unwrap_or(&piped));
-                self.statement = Statement { variable, document, sources, ..Statement::default() };
+                self.statement = Statement {
+                    variable,
+                    document,
+                    sources,
+                    ..Statement::default()
+                };
             }
             '&' if begins && self.statement.arguments.is_empty() => {}
             '&' => {
                 self.end_statement();
-                self.parts.extend(chars.next_if_eq(&'&').is_none().then_some(Part::Background));
+                self.parts
+                    .extend(chars.next_if_eq(&'&').is_none().then_some(Part::Background));
             }
             ';' | '\n' | '{' | '}' | ')' => self.end_statement(),
             ' ' | '\t' | '\r' => self.end_word(),
@@ -133,7 +139,10 @@ impl Reader {
     fn quoted(&mut self, quote: char, chars: &mut Chars<'_>) {
         self.word.get_or_insert_default();
         // Two quotes stand for one.
-        while let Some(c) = chars.next().filter(|c| *c != quote || chars.next_if_eq(&quote).is_some()) {
+        while let Some(c) = chars
+            .next()
+            .filter(|c| *c != quote || chars.next_if_eq(&quote).is_some())
+        {
             match (quote, c) {
                 ('"', '`') => chars.next().into_iter().for_each(|c| self.push(c)),
                 ('"', '$') => self.variable(chars),
@@ -150,15 +159,24 @@ impl Reader {
         };
         let name = name.to_uppercase();
         // `$path` is not the variable of the environment.
-        let own = if name.starts_with("ENV:") || name == "PWD" || name == "HOME" { "" } else { "ps_" };
+        let own = if name.starts_with("ENV:") || name == "PWD" || name == "HOME" {
+            ""
+        } else {
+            "ps_"
+        };
         let has_property = self.word.is_none() && has_property(chars);
         let value = format!("${{{own}{}}}", name.trim_start_matches("ENV:"));
-        self.word.get_or_insert_default().push_str(if has_property { UNKNOWN } else { &value });
+        self.word
+            .get_or_insert_default()
+            .push_str(if has_property { UNKNOWN } else { &value });
     }
 
     /// Reads what stands in parentheses. Its commands run, and its value is a part of the word.
     fn group(&mut self, chars: &mut Chars<'_>) {
-        let mut inner = Self { depth: self.depth + 1, ..Self::default() };
+        let mut inner = Self {
+            depth: self.depth + 1,
+            ..Self::default()
+        };
         if self.depth < DEPTH {
             inner.read_all(chars);
         }
@@ -174,7 +192,8 @@ impl Reader {
 
     fn redirect(&mut self, chars: &mut Chars<'_>) {
         // A number or `*` before the sign names a stream, as does one after `>&`.
-        self.word.take_if(|word| word.chars().all(|c| c.is_ascii_digit() || c == '*'));
+        self.word
+            .take_if(|word| word.chars().all(|c| c.is_ascii_digit() || c == '*'));
         self.end_word();
         match chars.next_if(|c| matches!(c, '>' | '&')) {
             Some('&') => drop(chars.next()),
@@ -187,8 +206,14 @@ impl Reader {
         self.end_word();
         let words = self.statement.arguments.concat().concat();
         // A type may stand before the name, and an operator after it, as in `+=`.
-        let (name, operator) = words.split_once("${").and_then(|(_, rest)| rest.split_once('}')).unzip();
-        self.statement = Statement { variable: name.map(str::to_owned), ..Statement::default() };
+        let (name, operator) = words
+            .split_once("${")
+            .and_then(|(_, rest)| rest.split_once('}'))
+            .unzip();
+        self.statement = Statement {
+            variable: name.map(str::to_owned),
+            ..Statement::default()
+        };
         if operator.is_some_and(|operator| !operator.is_empty()) {
             self.word = Some(UNKNOWN.to_owned());
             self.end_statement();
@@ -213,8 +238,14 @@ impl Reader {
             self.statement.is_command = None;
             return;
         }
-        let Statement { variable, is_command, arguments, targets, document, sources } =
-            std::mem::take(&mut self.statement);
+        let Statement {
+            variable,
+            is_command,
+            arguments,
+            targets,
+            document,
+            sources,
+        } = std::mem::take(&mut self.statement);
         let (words, value) = match arguments.as_slice() {
             _ if is_command == Some(true) => (cmdlets::in_sh(&arguments), cmdlets::value(&arguments)),
             [value] => (Vec::new(), value.clone()),
@@ -222,10 +253,18 @@ impl Reader {
             [first, ..] => (Vec::new(), first[..first.len() - 1].to_vec()),
             [] => Default::default(),
         };
-        self.parts.push(Part::Command(Command { words, targets, document, sources }));
+        self.parts.push(Part::Command(Command {
+            words,
+            targets,
+            document,
+            sources,
+        }));
         if let Some(variable) = variable {
             let words = vec![format!("{variable}={}", one_word(&value))];
-            self.parts.push(Part::Command(Command { words, ..Command::default() }));
+            self.parts.push(Part::Command(Command {
+                words,
+                ..Command::default()
+            }));
             self.texts.insert(format!("${{{variable}}}"), value.concat());
         }
         self.value.extend(value);

@@ -29,7 +29,9 @@ pub(super) fn of(text: &str) -> Option<(Mark, usize)> {
         let length = word.len() + usize::from(rest.starts_with(':'));
         rest.starts_with([':', ' ']).then_some((mark, length))
     };
-    boxed(text).or_else(|| word(TO_DO, Mark::Open)).or_else(|| word("DONE", Mark::Done))
+    boxed(text)
+        .or_else(|| word(TO_DO, Mark::Open))
+        .or_else(|| word("DONE", Mark::Done))
 }
 
 /// Returns the box at the beginning of a text, and its length in bytes.
@@ -69,7 +71,11 @@ pub(super) fn spelled(text: &str) -> String {
         let after = &body[bullet.len_utf8().min(body.len())..];
         let is_item = (BULLETS.contains(&bullet) && after.starts_with(' '))
             || (DASHES.contains(&bullet) && boxed(after.trim_start()).is_some());
-        let item = if is_item { Some(after.trim_start_matches(' ')) } else { boxed(body).map(|_| body) };
+        let item = if is_item {
+            Some(after.trim_start_matches(' '))
+        } else {
+            boxed(body).map(|_| body)
+        };
         match item {
             Some(item) => {
                 spelled.push_str(&line[..line.len() - body.len()]);
@@ -85,9 +91,15 @@ pub(super) fn spelled(text: &str) -> String {
 /// Returns the length of the number before the title of a step: a heading such as `Step 2: Add a reader` or `### 2. Add a
 /// reader`. Numbers of higher headings are those of chapters.
 pub(super) fn step(heading: &str, level: HeadingLevel) -> Option<usize> {
-    let is_named = |word: &&&str| heading.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word));
+    let is_named = |word: &&&str| {
+        heading
+            .get(..word.len())
+            .is_some_and(|start| start.eq_ignore_ascii_case(word))
+    };
     let named = ["step ", "task "].iter().find(is_named).map_or(0, |word| word.len());
-    let digits = heading[named..].find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(0);
+    let digits = heading[named..]
+        .find(|c: char| !c.is_ascii_digit() && c != '.')
+        .unwrap_or(0);
     let (number, rest) = heading[named..].split_at(digits);
     let title = rest.trim_start_matches([':', ')', '-', '–', '—', ' ']);
     let has_number = number.starts_with(|c: char| c.is_ascii_digit()) && title.len() < rest.len() && !title.is_empty();
@@ -97,6 +109,19 @@ pub(super) fn step(heading: &str, level: HeadingLevel) -> Option<usize> {
 
 /// Returns whether a heading says that the plan is below it, beside others about goals and risks.
 pub(super) fn is_plan(heading: &str) -> bool {
-    const WORDS: &[&str] = &["plan", "steps", "tasks", "todo", "backlog", "milestones", "phase", "roadmap", "next"];
-    heading.to_lowercase().split(|c: char| !c.is_alphanumeric()).any(|word| WORDS.contains(&word))
+    const WORDS: &[&str] = &[
+        "plan",
+        "steps",
+        "tasks",
+        "todo",
+        "backlog",
+        "milestones",
+        "phase",
+        "roadmap",
+        "next",
+    ];
+    heading
+        .to_lowercase()
+        .split(|c: char| !c.is_alphanumeric())
+        .any(|word| WORDS.contains(&word))
 }

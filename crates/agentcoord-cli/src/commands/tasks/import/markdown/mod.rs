@@ -47,9 +47,16 @@ pub(super) fn read(text: &str) -> Plan {
         if let Some(whole) = around.iter().find_map(|i| tasks[..n].binary_search(i).ok()) {
             items[whole].after.push(n);
         }
-        let context: Vec<&str> =
-            around.iter().rev().map(|i| parts[*i].title.as_str()).filter(|t| !t.is_empty()).collect();
-        let inner = tasks[n + 1..].iter().map(|i| &parts[*i]).take_while(|inner| inner.range.start < part.range.end);
+        let context: Vec<&str> = around
+            .iter()
+            .rev()
+            .map(|i| parts[*i].title.as_str())
+            .filter(|t| !t.is_empty())
+            .collect();
+        let inner = tasks[n + 1..]
+            .iter()
+            .map(|i| &parts[*i])
+            .take_while(|inner| inner.range.start < part.range.end);
         let title = match part.kind {
             Kind::Heading(level) => part.title[mark::step(&part.title, level).unwrap_or(0)..].to_owned(),
             _ => part.title.clone(),
@@ -72,13 +79,18 @@ pub(super) fn read(text: &str) -> Plan {
     let is_step = |part: &&Part| guess.is_none() && part.kind == Kind::Number && part.mark.is_none();
     let in_task =
         |part: &Part| std::iter::successors(part.around, |i| parts[*i].around).any(|i| parts[i].mark.is_some());
-    let steps = parts.iter().filter(is_step).filter(|part| !in_task(part) && !part.title.is_empty());
+    let steps = parts
+        .iter()
+        .filter(is_step)
+        .filter(|part| !in_task(part) && !part.title.is_empty());
     let left = vec![
         ("items with other marks than [ ] and [x]", signs),
         ("items in code, quotes and comments", hidden.collect()),
         (
             "numbered steps without a check box",
-            steps.map(|part| format!("line {}: {}", line(part), part.title)).collect(),
+            steps
+                .map(|part| format!("line {}: {}", line(part), part.title))
+                .collect(),
         ),
     ];
     Plan { items, guess, left }
@@ -87,9 +99,14 @@ pub(super) fn read(text: &str) -> Plan {
 /// Returns the parts that are tasks, and what they are if the text has no check box.
 fn choose(parts: &[Part]) -> (Vec<usize>, Option<&'static str>) {
     let all = |is_task: &dyn Fn(&Part) -> bool| -> Vec<usize> {
-        (0..parts.len()).filter(|i| !parts[*i].title.is_empty() && is_task(&parts[*i])).collect()
+        (0..parts.len())
+            .filter(|i| !parts[*i].title.is_empty() && is_task(&parts[*i]))
+            .collect()
     };
-    if parts.iter().any(|part| matches!(part.mark, Some(Mark::Open | Mark::Done))) {
+    if parts
+        .iter()
+        .any(|part| matches!(part.mark, Some(Mark::Open | Mark::Done)))
+    {
         return (all(&|part| part.mark.is_some()), None);
     }
     let is_step = |part: &Part| matches!(part.kind, Kind::Heading(level) if mark::step(&part.title, level).is_some());
@@ -104,7 +121,11 @@ fn choose(parts: &[Part]) -> (Vec<usize>, Option<&'static str>) {
     let counts = |part: &Part| !has_plan || around(part).any(is_plan);
     let steps = all(&|part| is_step(part) && counts(part));
     // Deeper headings are parts of a step.
-    let steps: Vec<usize> = steps.iter().copied().filter(|i| parts[*i].kind == parts[steps[0]].kind).collect();
+    let steps: Vec<usize> = steps
+        .iter()
+        .copied()
+        .filter(|i| parts[*i].kind == parts[steps[0]].kind)
+        .collect();
     if steps.len() > 1 {
         return (steps, Some("its numbered headings"));
     }
@@ -114,7 +135,10 @@ fn choose(parts: &[Part]) -> (Vec<usize>, Option<&'static str>) {
     if !numbers.is_empty() {
         return (numbers, Some("the items of its numbered lists"));
     }
-    (all(&|part| part.kind == Kind::Bullet && is_first(part) && counts(part)), Some("the items of its lists"))
+    (
+        all(&|part| part.kind == Kind::Bullet && is_first(part) && counts(part)),
+        Some("the items of its lists"),
+    )
 }
 
 /// Returns what a part says besides its title, without the tasks within it.
@@ -124,7 +148,11 @@ fn description<'a>(text: &str, part: &Part, inner: impl Iterator<Item = &'a Part
         // A task within an inner one was cut out with that, and its slice would end before it begins.
         if inner.range.start >= at {
             left.push_str(&text[at..inner.range.start]);
-            left.push_str(if text[inner.range.clone()].ends_with("\n\n") { "\n" } else { "" });
+            left.push_str(if text[inner.range.clone()].ends_with("\n\n") {
+                "\n"
+            } else {
+                ""
+            });
             at = inner.range.end;
         }
     }
@@ -132,8 +160,15 @@ fn description<'a>(text: &str, part: &Part, inner: impl Iterator<Item = &'a Part
     // The first line may begin in the middle of one.
     let (first, rest) = left.split_once('\n').unwrap_or((&left, ""));
     let indent = |line: &&str| line.len() - line.trim_start_matches(' ').len();
-    let least = rest.lines().filter(|line| !line.trim().is_empty()).map(|line| indent(&line)).min().unwrap_or(0);
-    let rest = rest.lines().map(|line| line.get(least..).unwrap_or_default().trim_end());
+    let least = rest
+        .lines()
+        .filter(|line| !line.trim().is_empty())
+        .map(|line| indent(&line))
+        .min()
+        .unwrap_or(0);
+    let rest = rest
+        .lines()
+        .map(|line| line.get(least..).unwrap_or_default().trim_end());
     let lines: Vec<&str> = std::iter::once(first.trim()).chain(rest).collect();
     let whole = lines.join("\n").trim_matches('\n').to_owned();
     (!whole.trim().is_empty()).then_some(whole)

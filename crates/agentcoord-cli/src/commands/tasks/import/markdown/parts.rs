@@ -30,8 +30,14 @@ pub(super) enum Kind {
 
 pub(super) fn read(text: &str) -> Vec<Part> {
     let options = Options::ENABLE_STRIKETHROUGH | Options::ENABLE_TABLES | Options::ENABLE_YAML_STYLE_METADATA_BLOCKS;
-    let mut reader =
-        Reader { text, parts: Vec::new(), headings: Vec::new(), items: Vec::new(), quotes: 0, title: None };
+    let mut reader = Reader {
+        text,
+        parts: Vec::new(),
+        headings: Vec::new(),
+        items: Vec::new(),
+        quotes: 0,
+        title: None,
+    };
     let mut lists = Vec::new();
     for (event, range) in Parser::new_ext(text, options).into_offset_iter() {
         match event {
@@ -82,9 +88,20 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn begin(&mut self, kind: Kind, range: Range<usize>) {
         let around = self.items.last().or(self.headings.last()).copied();
-        let open = if matches!(kind, Kind::Heading(_)) { &mut self.headings } else { &mut self.items };
+        let open = if matches!(kind, Kind::Heading(_)) {
+            &mut self.headings
+        } else {
+            &mut self.items
+        };
         open.push(self.parts.len());
-        self.parts.push(Part { kind, mark: None, around, title: String::new(), description: range.start, range });
+        self.parts.push(Part {
+            kind,
+            mark: None,
+            around,
+            title: String::new(),
+            description: range.start,
+            range,
+        });
         self.title = Some((Title::default(), None));
     }
 
@@ -99,7 +116,9 @@ impl Reader<'_> {
     }
 
     fn add(&mut self, event: &Event<'_>, range: Range<usize>) {
-        let (Some((title, begin)), Some(part)) = (&mut self.title, self.parts.last_mut()) else { return };
+        let (Some((title, begin)), Some(part)) = (&mut self.title, self.parts.last_mut()) else {
+            return;
+        };
         let from = begin.get_or_insert_with(|| {
             // `\[ ]` is no box.
             let is_literal = self.text[..range.start].ends_with('\\');
@@ -114,7 +133,9 @@ impl Reader<'_> {
 
     /// Ends the title with the paragraph that it is. What follows belongs to the description.
     fn end_title(&mut self, end: usize) {
-        let Some((title, begin)) = self.title.take() else { return };
+        let Some((title, begin)) = self.title.take() else {
+            return;
+        };
         let Some(part) = self.parts.last_mut() else { return };
         if title.is_struck() && part.mark != Some(Mark::Done) {
             part.mark = part.mark.as_ref().map(|_| Mark::Done);

@@ -9,7 +9,10 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ("- [ ] Fix the login", &["Fix the login"]),
     ("* [ ] Fix the login", &["Fix the login"]),
     ("+ [ ] Fix the login", &["Fix the login"]),
-    ("1. [ ] Fix the login\n2. [x] Add a page\n3. [ ] Test it", &["Fix the login", "Test it"]),
+    (
+        "1. [ ] Fix the login\n2. [x] Add a page\n3. [ ] Test it",
+        &["Fix the login", "Test it"],
+    ),
     ("1) [ ] Fix the login", &["Fix the login"]),
     ("- [x] Add a page\n- [X] Add a form", &[]),
     ("- [ ]\n- [ ] Test it", &["Test it"]),
@@ -36,14 +39,29 @@ const SAMPLES: &[(&str, &[&str])] = &[
         "- [ ] Replace the cache, because the old one\n  loses its entries",
         &["Replace the cache, because the old one loses its entries"],
     ),
-    ("- [ ] Add a reader\n  Use the real server.", &["Add a reader | Use the real server."]),
+    (
+        "- [ ] Add a reader\n  Use the real server.",
+        &["Add a reader | Use the real server."],
+    ),
     ("- [ ] Add a reader\nLazy line.", &["Add a reader | Lazy line."]),
     ("- [ ] Add a reader  \n  of dates", &["Add a reader | of dates"]),
     ("- [ ] Add a reader<br>of dates", &["Add a reader | of dates"]),
-    ("- [ ] Add a reader\n\n  Use the real server.", &["Add a reader | Use the real server."]),
-    ("- [ ] Add a reader\n  - of dates\n  - of times", &["Add a reader | - of dates\n- of times"]),
-    ("- [ ] Add a reader\n  ```sh\n  cat a\n  ```", &["Add a reader | ```sh\ncat a\n```"]),
-    ("- [ ] Add a reader\n  > as in the old one", &["Add a reader | > as in the old one"]),
+    (
+        "- [ ] Add a reader\n\n  Use the real server.",
+        &["Add a reader | Use the real server."],
+    ),
+    (
+        "- [ ] Add a reader\n  - of dates\n  - of times",
+        &["Add a reader | - of dates\n- of times"],
+    ),
+    (
+        "- [ ] Add a reader\n  ```sh\n  cat a\n  ```",
+        &["Add a reader | ```sh\ncat a\n```"],
+    ),
+    (
+        "- [ ] Add a reader\n  > as in the old one",
+        &["Add a reader | > as in the old one"],
+    ),
     ("- [ ] **Fix** the *login*", &["Fix the login"]),
     ("- [ ] **Login**: fix it", &["Login: fix it"]),
     ("- [ ] Login:\n  - fix it", &["Login | - fix it"]),
@@ -52,25 +70,55 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ("- [ ] Lint **/*.rs", &["Lint **/*.rs"]),
     ("- [ ] Rename old_name to new_name", &["Rename old_name to new_name"]),
     ("- [ ] Return Vec<T> & co", &["Return Vec<T> & co"]),
-    ("- [ ] Fix [#12](https://example.org/12)", &["Fix #12 | Fix [#12](https://example.org/12)"]),
+    (
+        "- [ ] Fix [#12](https://example.org/12)",
+        &["Fix #12 | Fix [#12](https://example.org/12)"],
+    ),
     ("- [ ] Read <https://example.org>", &["Read https://example.org"]),
-    ("- [ ] Read https://example.org/a_b_c", &["Read https://example.org/a_b_c"]),
-    ("- [ ] Fix the login <!-- id: 7 -->", &["Fix the login | Fix the login <!-- id: 7 -->"]),
-    ("- [ ] Gr\u{f6}\u{df}e \u{e4}ndern \u{1f680}", &["Gr\u{f6}\u{df}e \u{e4}ndern \u{1f680}"]),
+    (
+        "- [ ] Read https://example.org/a_b_c",
+        &["Read https://example.org/a_b_c"],
+    ),
+    (
+        "- [ ] Fix the login <!-- id: 7 -->",
+        &["Fix the login | Fix the login <!-- id: 7 -->"],
+    ),
+    (
+        "- [ ] Gr\u{f6}\u{df}e \u{e4}ndern \u{1f680}",
+        &["Gr\u{f6}\u{df}e \u{e4}ndern \u{1f680}"],
+    ),
     ("- [ ] Use 5 < 6 and a * b * c", &["Use 5 < 6 and a * b * c"]),
     ("- [ ] a: b", &["a: b"]),
     // Marks of planners.
     ("- [ ] Fix #auth @ann !high", &["Fix #auth @ann !high"]),
-    ("- [ ] Pay rent \u{1f4c5} 2026-12-24 \u{1f53c}", &["Pay rent \u{1f4c5} 2026-12-24 \u{1f53c}"]),
-    ("- [ ] Call [[Ann]] [due:: 2026-12-24]", &["Call [[Ann]] [due:: 2026-12-24]"]),
-    ("- [/] Begun\n- [-] Cancelled\n- [>] Moved\n- [?] Unclear\n- [ ] Open", &["Open"]),
+    (
+        "- [ ] Pay rent \u{1f4c5} 2026-12-24 \u{1f53c}",
+        &["Pay rent \u{1f4c5} 2026-12-24 \u{1f53c}"],
+    ),
+    (
+        "- [ ] Call [[Ann]] [due:: 2026-12-24]",
+        &["Call [[Ann]] [due:: 2026-12-24]"],
+    ),
+    (
+        "- [/] Begun\n- [-] Cancelled\n- [>] Moved\n- [?] Unclear\n- [ ] Open",
+        &["Open"],
+    ),
     ("- [~] Half done\n- [ ] Open", &["Open"]),
     ("- [ ] ~~Dropped~~\n- [ ] ~~Not~~ dropped", &["Not dropped"]),
-    (concat!("- TO", "DO Fix the login\n- DONE Add a page"), &["Fix the login"]),
+    (
+        concat!("- TO", "DO Fix the login\n- DONE Add a page"),
+        &["Fix the login"],
+    ),
     (concat!("- TO", "DO: fix the login"), &["fix the login"]),
     (concat!("- [ ] TO", "DO: fix it"), &[concat!("TO", "DO: fix it")]),
-    ("- [ ] T001 [P] Create project structure", &["T001 [P] Create project structure"]),
-    ("- [ ] T012 [US1] Add User in src/user.py", &["T012 [US1] Add User in src/user.py"]),
+    (
+        "- [ ] T001 [P] Create project structure",
+        &["T001 [P] Create project structure"],
+    ),
+    (
+        "- [ ] T012 [US1] Add User in src/user.py",
+        &["T012 [US1] Add User in src/user.py"],
+    ),
     (
         "- [ ] 1.2 Add a reader\n  - Use serde\n  - _Requirements: 1.1_",
         &["1.2 Add a reader | - Use serde\n- _Requirements: 1.1_"],
@@ -78,14 +126,23 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ("- [ ] **Task 1:** Add a reader", &["Task 1: Add a reader"]),
     ("- [ ]* 3.1 Optional test", &["* 3.1 Optional test"]),
     // Parts and wholes.
-    ("- [ ] Login\n  - [ ] Form\n  - [ ] Test", &["Login < Form, Test", "Form", "Test"]),
+    (
+        "- [ ] Login\n  - [ ] Form\n  - [ ] Test",
+        &["Login < Form, Test", "Form", "Test"],
+    ),
     ("- [ ] Login\n  - [x] Form\n  - [ ] Test", &["Login < Test", "Test"]),
     ("- [x] Login\n  - [ ] Test", &["Test"]),
     ("- Login\n  - [ ] Form", &["Form"]),
-    ("- [ ] Login\n    - [ ] Form\n        - [ ] Field", &["Login < Form", "Form < Field", "Field"]),
+    (
+        "- [ ] Login\n    - [ ] Form\n        - [ ] Field",
+        &["Login < Form", "Form < Field", "Field"],
+    ),
     ("- [ ] Login\n\t- [ ] Form", &["Login < Form", "Form"]),
     ("1. [ ] Login\n   1. [ ] Form", &["Login < Form", "Form"]),
-    ("- [ ] Login\n  Details.\n  - [ ] Form\n\n  More.", &["Login | Details.\n\nMore. < Form", "Form"]),
+    (
+        "- [ ] Login\n  Details.\n  - [ ] Form\n\n  More.",
+        &["Login | Details.\n\nMore. < Form", "Form"],
+    ),
     // What is no task.
     ("```\n- [ ] example\n```\n- [ ] Open", &["Open"]),
     ("~~~md\n- [ ] example\n~~~", &[]),
@@ -100,7 +157,10 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ("- plain\n- [ ] Open", &["Open"]),
     ("#\nText.\n\n-\n\nMore.\n- [ ] Open", &["Open"]),
     ("---\ntitle: Plan\n---\n- [ ] Open", &["Open"]),
-    ("<details>\n<summary>More</summary>\n\n- [ ] Inside\n\n</details>", &["Inside"]),
+    (
+        "<details>\n<summary>More</summary>\n\n- [ ] Inside\n\n</details>",
+        &["Inside"],
+    ),
     ("| a | b |\n|---|---|\n| 1 | 2 |\n\n- [ ] Open", &["Open"]),
     // Without any check box.
     ("1. Add a reader\n2. Test it", &["Add a reader", "Test it"]),
@@ -108,23 +168,47 @@ const SAMPLES: &[(&str, &[&str])] = &[
         "Here is the plan:\n\n1. Add a reader\n   - of dates\n2. Test it\n\nGoals:\n\n- fast",
         &["Add a reader | - of dates", "Test it"],
     ),
-    ("1. Add a reader\n\n```sh\nmake\n```\n\n2. Test it", &["Add a reader", "Test it"]),
+    (
+        "1. Add a reader\n\n```sh\nmake\n```\n\n2. Test it",
+        &["Add a reader", "Test it"],
+    ),
     ("- Add a reader\n- Test it", &["Add a reader", "Test it"]),
     ("Backlog\n* Add a reader\n* Test it", &["Add a reader", "Test it"]),
     ("• Add a reader\n• Test it", &["Add a reader", "Test it"]),
-    ("1. **Add a reader**: of dates\n2. **Test it**", &["Add a reader: of dates", "Test it"]),
-    ("## Phase 1: Reader\n1. Add it\n2. Test it\n## Phase 2: Writer\n1. Add it", &["Add it", "Test it", "Add it"]),
-    ("## Phase 1: Reader\n- Add it\n## Phase 2: Writer\n- Add it", &["Add it", "Add it"]),
+    (
+        "1. **Add a reader**: of dates\n2. **Test it**",
+        &["Add a reader: of dates", "Test it"],
+    ),
+    (
+        "## Phase 1: Reader\n1. Add it\n2. Test it\n## Phase 2: Writer\n1. Add it",
+        &["Add it", "Test it", "Add it"],
+    ),
+    (
+        "## Phase 1: Reader\n- Add it\n## Phase 2: Writer\n- Add it",
+        &["Add it", "Add it"],
+    ),
     (
         "## Steps\n### 1. Add a reader\nOf dates.\n### 2. Test it\n1. Run it",
         &["Add a reader | Of dates.", "Test it | 1. Run it"],
     ),
-    ("## Step 1: Add a reader\n- in src\n## Step 2: Test it", &["Add a reader | - in src", "Test it"]),
-    ("## Task 1 - Add a reader\n## Task 2 - Test it", &["Add a reader", "Test it"]),
+    (
+        "## Step 1: Add a reader\n- in src\n## Step 2: Test it",
+        &["Add a reader | - in src", "Test it"],
+    ),
+    (
+        "## Task 1 - Add a reader\n## Task 2 - Test it",
+        &["Add a reader", "Test it"],
+    ),
     ("## 1. Overview\nText.\n## 2. Steps\n1. Add a reader", &["Add a reader"]),
-    ("### Step 1: Read\n#### 1. Details\n### Step 2: Write", &["Read | #### 1. Details", "Write"]),
+    (
+        "### Step 1: Read\n#### 1. Details\n### Step 2: Write",
+        &["Read | #### 1. Details", "Write"],
+    ),
     ("### 2.1 Add a reader\n### 2.2 Test it", &["Add a reader", "Test it"]),
-    ("# My plan\n## Goals\n- fast\n## Implementation plan\n- Add a reader\n## Risks\n- slow", &["Add a reader"]),
+    (
+        "# My plan\n## Goals\n- fast\n## Implementation plan\n- Add a reader\n## Risks\n- slow",
+        &["Add a reader"],
+    ),
     ("## Risks\n1. slow\n## Next steps\n1. Add a reader", &["Add a reader"]),
     ("# Plan\n\nOnly prose.", &[]),
     ("", &[]),
@@ -135,9 +219,22 @@ fn tasks(text: &str) -> Vec<String> {
     let is_open = |item: &&super::Item| item.state == State::Open;
     let title = |i: &usize| items[*i].title.as_str();
     let open = items.iter().filter(is_open).map(|item| {
-        let first: Vec<&str> = item.after.iter().filter(|i| items[**i].state == State::Open).map(title).collect();
-        let description = item.description.as_ref().map(|text| format!(" | {text}")).unwrap_or_default();
-        let first = if first.is_empty() { String::new() } else { format!(" < {}", first.join(", ")) };
+        let first: Vec<&str> = item
+            .after
+            .iter()
+            .filter(|i| items[**i].state == State::Open)
+            .map(title)
+            .collect();
+        let description = item
+            .description
+            .as_ref()
+            .map(|text| format!(" | {text}"))
+            .unwrap_or_default();
+        let first = if first.is_empty() {
+            String::new()
+        } else {
+            format!(" < {}", first.join(", "))
+        };
         format!("{}{description}{first}", item.title)
     });
     open.collect()
@@ -159,10 +256,19 @@ fn each_kind_of_plan_has_the_tasks_that_its_author_meant() {
 fn phases_and_stories_of_spec_kit_have_their_order() {
     let plan = "## Setup\n- [ ] T1 a\n- [ ] T2 [P] b\n- [ ] T3 c\n## Stories\n- [ ] T4 [P] [US1] d\n- [ ] T5 [US1] e\n\
                 ### Second\n- [ ] T6 [US2] f\n- [ ] T7 [US2] g\n## Polish\n- [ ] T8 h\n- [ ] T9 [P] i\n## Notes\n- [P] means beside others\n- [ ] It works";
-    let expected =
-        ["T1 a", "T2 [P] b", "T3 c < T1 a, T2 [P] b", "T4 [P] [US1] d < T3 c", "T5 [US1] e < T4 [P] [US1] d"];
+    let expected = [
+        "T1 a",
+        "T2 [P] b",
+        "T3 c < T1 a, T2 [P] b",
+        "T4 [P] [US1] d < T3 c",
+        "T5 [US1] e < T4 [P] [US1] d",
+    ];
     let more = ["T6 [US2] f < T3 c", "T7 [US2] g < T6 [US2] f"];
-    let last = ["T8 h < T5 [US1] e, T7 [US2] g", "T9 [P] i < T5 [US1] e, T7 [US2] g", "It works"];
+    let last = [
+        "T8 h < T5 [US1] e, T7 [US2] g",
+        "T9 [P] i < T5 [US1] e, T7 [US2] g",
+        "It works",
+    ];
     assert_eq!(tasks(plan), [&expected[..], &more, &last].concat());
 }
 
@@ -173,7 +279,10 @@ fn long_paragraph_has_a_short_title_and_loses_nothing() {
     let cases = [
         (format!("Load the index later. {rest}."), "Load the index later"),
         (format!("**Load the index later:** {rest}."), "Load the index later"),
-        (format!("Load e.g. the index of a.rs later! {rest}."), "Load e.g. the index of a.rs later!"),
+        (
+            format!("Load e.g. the index of a.rs later! {rest}."),
+            "Load e.g. the index of a.rs later!",
+        ),
         (
             rest.repeat(20),
             "It is read at each start, and that takes a second, so nobody waits for it any more than once in a whileIt is read at…",
@@ -196,7 +305,9 @@ fn headings_and_items_around_a_task_are_its_context() {
 #[test]
 fn open_items_that_are_left_out_are_named() {
     let left = read("- [-] Old\n- [ ] Open\n\n1. Build\n\n```\n- [ ] example\n```\n> - [ ] quoted").left;
-    let [(_, other), (_, hidden), (_, steps)] = &left[..] else { panic!("{left:?}") };
+    let [(_, other), (_, hidden), (_, steps)] = &left[..] else {
+        panic!("{left:?}")
+    };
     assert_eq!(*steps, ["line 4: Build"]);
     assert_eq!(*other, ["line 1: [-] Old"]);
     assert_eq!(*hidden, ["line 7: - [ ] example", "line 9: > - [ ] quoted"]);

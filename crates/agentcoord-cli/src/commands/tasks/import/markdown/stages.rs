@@ -7,16 +7,27 @@ use super::super::item::Item;
 
 /// Adds the order of a plan of Spec Kit. Other plans stay as they are.
 pub(super) fn order(items: &mut [Item]) {
-    if !items.iter().any(|item| is_numbered(&item.title) && is_parallel(&item.title)) {
+    if !items
+        .iter()
+        .any(|item| is_numbered(&item.title) && is_parallel(&item.title))
+    {
         return;
     }
     // What the present phase waits for, and the last tasks of each line of work in it.
     let (mut gate, mut last) = (Vec::new(), BTreeMap::<String, Vec<usize>>::new());
     let mut phase = None;
-    for (i, item) in items.iter_mut().enumerate().filter(|(_, item)| is_numbered(&item.title)) {
+    for (i, item) in items
+        .iter_mut()
+        .enumerate()
+        .filter(|(_, item)| is_numbered(&item.title))
+    {
         let story = story(&item.title).map(ToOwned::to_owned);
         // All stories together are one phase.
-        let here = if story.is_some() { None } else { Some(item.context.clone()) };
+        let here = if story.is_some() {
+            None
+        } else {
+            Some(item.context.clone())
+        };
         if phase.as_ref() != Some(&here) {
             if !last.is_empty() {
                 gate = std::mem::take(&mut last).into_values().flatten().collect();
@@ -35,7 +46,9 @@ pub(super) fn order(items: &mut [Item]) {
 }
 
 fn is_numbered(title: &str) -> bool {
-    title.strip_prefix('T').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit() || c == 'X'))
+    title
+        .strip_prefix('T')
+        .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit() || c == 'X'))
 }
 
 fn is_parallel(title: &str) -> bool {
@@ -43,5 +56,7 @@ fn is_parallel(title: &str) -> bool {
 }
 
 fn story(title: &str) -> Option<&str> {
-    title.split(' ').find(|word| word.starts_with("[US") && word.ends_with(']'))
+    title
+        .split(' ')
+        .find(|word| word.starts_with("[US") && word.ends_with(']'))
 }

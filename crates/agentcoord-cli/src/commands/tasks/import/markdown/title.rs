@@ -84,11 +84,30 @@ impl Title {
         let text = text.trim_end_matches(':').to_owned();
         if text.chars().count() <= LONG {
             // What the title lacks must be in the description, which then has the whole paragraph.
-            return (text, if self.lacks { paragraph.start } else { self.end.unwrap_or(paragraph.end) });
+            return (
+                text,
+                if self.lacks {
+                    paragraph.start
+                } else {
+                    self.end.unwrap_or(paragraph.end)
+                },
+            );
         }
-        let bold = self.text.get(..self.bold).unwrap_or_default().trim().trim_end_matches([':', '.']);
+        let bold = self
+            .text
+            .get(..self.bold)
+            .unwrap_or_default()
+            .trim()
+            .trim_end_matches([':', '.']);
         let has_name = bold.contains(' ') && bold.chars().count() <= LONG;
-        (if has_name { bold.to_owned() } else { first_sentence(&text) }, paragraph.start)
+        (
+            if has_name {
+                bold.to_owned()
+            } else {
+                first_sentence(&text)
+            },
+            paragraph.start,
+        )
     }
 }
 
@@ -117,7 +136,11 @@ fn first_sentence(text: &str) -> String {
         let is_short = word.len() <= 3 || word[..word.len() - 1].contains('.');
         after.starts_with(' ') && !is_short && !after.trim_start().starts_with(char::is_lowercase)
     };
-    let sentence = ends.filter(is_end).map(|at| &text[..at]).next().filter(|s| s.chars().count() <= LONG);
+    let sentence = ends
+        .filter(is_end)
+        .map(|at| &text[..at])
+        .next()
+        .filter(|s| s.chars().count() <= LONG);
     if let Some(sentence) = sentence {
         return sentence.trim_end_matches(['.', ';']).to_owned();
     }
