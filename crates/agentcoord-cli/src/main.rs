@@ -17,21 +17,26 @@
     allow(dead_code)
 )]
 
+#[path = "../../agentcoord-caller/src/lib.rs"]
 mod caller;
 mod cli;
 mod clock;
 mod commands;
+#[path = "../../agentcoord/src/settings/mod.rs"]
 mod config;
 mod context;
+#[path = "../../agentcoord/src/environment.rs"]
 mod environment;
 mod error;
 mod exit;
+#[path = "../../agentcoord/src/cache_file.rs"]
 mod memo;
 mod output;
 mod process;
 mod programs;
 #[cfg(test)]
 mod released;
+#[path = "../../agentcoord/src/suggest.rs"]
 mod suggest;
 mod synonyms;
 

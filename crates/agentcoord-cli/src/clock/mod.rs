@@ -1,5 +1,6 @@
 //! Times: relative for people, RFC 3339 in UTC for programs. How people type them: [`duration`], [`moment`].
 
+#[path = "../../../agentcoord/src/duration.rs"]
 pub(crate) mod duration;
 pub(crate) mod moment;
 

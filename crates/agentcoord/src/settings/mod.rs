@@ -4,14 +4,23 @@
 //! A repository's file is untrusted input until a person has approved it ([`trust`]). [`Settings::connection`] is the
 //! only way to a store, and fails before that.
 
+#[path = "../../../agentcoord-cli/src/backend_name.rs"]
 pub(crate) mod backend;
+#[path = "file.rs"]
 mod file;
+#[path = "../../../agentcoord-cli/src/flags.rs"]
 pub(crate) mod flags;
+#[path = "keys.rs"]
 pub(crate) mod keys;
+#[path = "../private_file.rs"]
 pub(crate) mod private;
+#[path = "commands.rs"]
 pub(crate) mod recipe;
+#[path = "setting.rs"]
 mod setting;
+#[path = "trust.rs"]
 pub(crate) mod trust;
+#[path = "../../../agentcoord-caller/src/under_lock.rs"]
 pub(crate) mod under_lock;
 
 use std::collections::BTreeMap;
