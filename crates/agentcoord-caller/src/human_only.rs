@@ -1,21 +1,16 @@
-//! Refuses commands for people in shells that belong to agents.
+//! Keeps agents from running commands that are meant for people.
 //!
-//! This is no security boundary: under one user account, any process can change the environment. The check keeps an
-//! agent from approving its own request by mistake or by habit.
+//! This isn't a security boundary, since any process of the same user can change its environment. It stops an agent
+//! from approving its own request by mistake or out of habit.
 
-use crate::config::Settings;
-use crate::error::CliError;
-use crate::exit::Exit;
+use agentcoord::settings::Settings;
 
-/// Refuses a command for people when an agent calls it. `verb` is the command, as in "approve".
-///
-/// # Errors
-/// `HUMANS_ONLY`. The message names no command and no variable, because an agent would use them.
-pub(crate) fn people_only(settings: &Settings, verb: &str) -> Result<(), CliError> {
-    if !settings.is_agent() {
-        return Ok(());
+use crate::error::CallerError;
+
+/// Fails if the caller is an agent. `command` is what it tried to run, such as `approve`.
+pub fn require_person(settings: &Settings, command: &str) -> Result<(), CallerError> {
+    if settings.is_agent() {
+        return Err(CallerError::HumansOnly(command.to_owned()));
     }
-    let message =
-        format!("`{verb}` is for people only; run it without --as, in a terminal that was not started by an agent");
-    Err(CliError::new(Exit::Refused, "HUMANS_ONLY", message))
+    Ok(())
 }

@@ -1,8 +1,9 @@
-//! The agent that a caller was at its last command. The next command asks for that one first: on another host this takes
-//! one round trip, and a search by name takes three.
+//! Remembers which agent a caller was last time. With a remote Redis, checking that agent takes one round trip, while
+//! searching by name takes three.
 
 use std::path::PathBuf;
 
+use agentcoord::cache_file;
 use agentcoord::core::agent::Identity;
 use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
@@ -11,76 +12,74 @@ use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
 use serde::{Deserialize, Serialize};
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::memo;
+use crate::error::CallerError;
+use crate::invocation::Invocation;
 
-/// The content of a note. Callers share the notes, so that their number is bounded.
+/// The namespace, the name that was looked up, and the host key.
+type CacheKey = [String; 3];
+
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Last {
-    /// The namespace, the name by which the caller was found, and its conversation.
-    caller: [String; 3],
+struct CacheEntry {
+    caller: CacheKey,
     /// The agent's short id.
     agent: String,
     session: Id,
 }
 
-/// Returns the agent of a name in the conversation of this key: a live one, else one with an ended session.
-///
-/// # Errors
-/// When the store cannot be read.
-#[boxed]
-pub(crate) async fn agent(context: &Context, name: &str, key: &str) -> Result<Option<Identity>, CliError> {
-    let store = context.store().await?;
-    // The embedded file is searched faster than a note is read.
-    if store.kind() != EngineKind::Redis {
-        return Ok(store.agent_known_as(name, key).await?);
+impl Invocation {
+    /// Finds the agent called `name` in the conversation with this host key, unless its session has ended.
+    pub async fn find_live_agent(&self, name: &str, host_key: &str) -> Result<Option<Identity>, CallerError> {
+        Ok(self.find_agent(name, host_key).await?.filter(|agent| agent.is_live))
     }
-    let (path, caller) = place(context, name, key).await?;
-    if let Some(last) = memo::read::<Option<Last>>(&path).filter(|last| last.caller == caller)
-        && let Some(agent) = store.agent_in(&last.agent, &last.session).await?
-        // Without a conversation, several agents can have been given one name.
-        && (agent.name == name || !agent.host_key.is_empty())
-    {
-        return Ok(Some(agent));
+
+    /// Finds the agent called `name` in the conversation with this host key, preferring one with a live session.
+    #[boxed]
+    pub(crate) async fn find_agent(&self, name: &str, host_key: &str) -> Result<Option<Identity>, CallerError> {
+        // Searching SQLite is faster than reading the cache.
+        let store = self.store().await?;
+        if store.kind() != EngineKind::Redis {
+            return Ok(store.agent_known_as(name, host_key).await?);
+        }
+
+        let (path, key) = self.locate_cache_entry(name, host_key).await?;
+        if let Some(entry) = cache_file::read::<Option<CacheEntry>>(&path).filter(|entry| entry.caller == key)
+            && let Some(agent) = store.agent_in(&entry.agent, &entry.session).await?
+            // Without a conversation, several agents may have asked for the same name.
+            && (agent.name == name || !agent.host_key.is_empty())
+        {
+            return Ok(Some(agent));
+        }
+
+        let found = store.agent_known_as(name, host_key).await?;
+        if let Some(agent) = found.as_ref().filter(|agent| agent.is_live) {
+            self.cache_agent(name, host_key, &agent.key, &agent.session).await?;
+        }
+        Ok(found)
     }
-    let found = store.agent_known_as(name, key).await?;
-    if let Some(agent) = found.as_ref().filter(|agent| agent.is_live) {
-        keep(context, name, key, &agent.key, &agent.session).await?;
+
+    pub(crate) async fn cache_agent(
+        &self,
+        name: &str,
+        host_key: &str,
+        agent_id: &str,
+        session: &Id,
+    ) -> Result<(), CallerError> {
+        let (path, caller) = self.locate_cache_entry(name, host_key).await?;
+        let entry = CacheEntry {
+            caller,
+            agent: agent_id.to_owned(),
+            session: session.clone(),
+        };
+
+        cache_file::update(&path, |cached| *cached = Some(entry));
+        Ok(())
     }
-    Ok(found)
-}
 
-/// Returns the agent as [`agent`], if its session goes on.
-///
-/// # Errors
-/// When the store cannot be read.
-pub(crate) async fn live(context: &Context, name: &str, key: &str) -> Result<Option<Identity>, CliError> {
-    Ok(agent(context, name, key).await?.filter(|agent| agent.is_live))
-}
+    /// Callers share a fixed number of cache files, so each entry includes its key.
+    async fn locate_cache_entry(&self, name: &str, host_key: &str) -> Result<(PathBuf, CacheKey), CallerError> {
+        let key = [self.connection().await?.namespace(), name, host_key].map(str::to_owned);
+        let bucket = &sha256(key.join("/").as_bytes())[..2];
 
-/// Keeps the agent that was found or registered under a name. Nothing depends on it.
-///
-/// # Errors
-/// When the store cannot be opened.
-pub(super) async fn keep(context: &Context, name: &str, key: &str, agent: &str, session: &Id) -> Result<(), CliError> {
-    let (path, caller) = place(context, name, key).await?;
-    let last = Last {
-        caller,
-        agent: agent.to_owned(),
-        session: session.clone(),
-    };
-    memo::change(&path, |known| *known = Some(last));
-    Ok(())
-}
-
-/// Returns the path of a caller's note, and what identifies the caller.
-async fn place(context: &Context, name: &str, key: &str) -> Result<(PathBuf, [String; 3]), CliError> {
-    let caller = [
-        context.connection().await?.namespace().to_owned(),
-        name.to_owned(),
-        key.to_owned(),
-    ];
-    let slot = &sha256(caller.join("/").as_bytes())[..2];
-    Ok((context.settings().state_dir.join("callers").join(slot), caller))
+        Ok((self.settings().state_dir.join("callers").join(bucket), key))
+    }
 }

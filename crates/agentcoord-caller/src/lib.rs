@@ -1,20 +1,40 @@
-//! The agent, the person or the owner of locks that a command acts for.
+//! Works out which agent, person or lock owner a command or hook acts for.
+//!
+//! This crate is internal to AgentCoord, and its API may change in any release.
+//!
+//! Everything starts from an [`Invocation`], which stands for one run of a command or hook:
+//!
+//! - [`Invocation::caller`] finds the calling agent, and registers it if needed;
+//! - [`Invocation::lock_owner`] finds the owner of the locks that it takes;
+//! - [`Invocation::principal`] finds the agent, or else the person at the terminal.
+//!
+//! Whatever the caller should hear about along the way goes to a [`Reporter`] as a [`Notice`].
 
-#[path = "mcp_client.rs"]
-pub(crate) mod client;
-#[path = "conversation.rs"]
-pub(crate) mod conversation;
-#[path = "human_only.rs"]
-pub(crate) mod fence;
-#[path = "agent.rs"]
-pub(crate) mod identity;
-#[path = "mail.rs"]
-pub(crate) mod mail;
-#[path = "lock_owner.rs"]
-pub(crate) mod owner;
-#[path = "../../agentcoord/src/location.rs"]
-pub(crate) mod place;
-#[path = "principal.rs"]
-pub(crate) mod principal;
-#[path = "identity_cache.rs"]
-pub(crate) mod recall;
+mod agent;
+mod ancestry;
+mod conversation;
+mod error;
+mod human_only;
+mod identity_cache;
+mod invocation;
+mod lock_owner;
+mod mail;
+mod mcp_client;
+mod notice;
+mod principal;
+mod registration;
+mod under_lock;
+pub mod variables;
+
+pub use self::agent::IfUnknown;
+pub use self::ancestry::{CodingAgent, find_command_parent, nearest_coding_agent, session_id_from_process};
+pub use self::conversation::Conversation;
+pub use self::error::{CallerError, EndedSession};
+pub use self::human_only::require_person;
+pub use self::invocation::Invocation;
+pub use self::lock_owner::{LockOwner, is_in_owner_chain};
+pub use self::mcp_client::{McpAgent, McpClient};
+pub use self::notice::{Notice, NoticeLog, Reporter, describe_fallback};
+pub use self::principal::{Principal, login_name, person_name, shell_principal};
+pub use self::registration::Caller;
+pub use self::under_lock::UnderLock;

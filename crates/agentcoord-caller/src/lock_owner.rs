@@ -1,8 +1,10 @@
-//! The owner of the locks that a command takes.
+//! Finds the owner of the locks that a command takes.
 //!
-//! Below `run`, `locks run` and `tasks work` the variable [`OWNER`] names the owner. Locks that a command takes there
-//! end with the surrounding command, and do not conflict with the locks of that command. Elsewhere the owner is the
-//! calling agent. With `--as` for another agent, the owner is that agent.
+//! Inside `run`, `locks run` and `tasks work`, the owner is the one exported in [`OWNER`]. Locks taken there are
+//! released with the enclosing command, and don't conflict with its own. Everywhere else, and when `--as` names a
+//! different agent, the owner is the calling agent.
+
+use std::cmp::Reverse;
 
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
@@ -12,167 +14,167 @@ use agentcoord::core::owner::{Lane, Owner};
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Store};
 
-use super::identity::{self, Unknown};
-use crate::context::Context;
-use crate::environment::variable;
-use crate::error::CliError;
-use crate::exit::Exit;
+use crate::agent::IfUnknown;
+use crate::error::CallerError;
+use crate::invocation::Invocation;
+use crate::registration::Caller;
+use crate::variables::OWNER;
 
-/// Variable with the owner of the locks that commands take here, as `SESSION/LANE/`.
-pub(crate) const OWNER: &str = "AGENTCOORD_OWNER";
-
-/// An owner, and the agent that it acts for.
+/// The owner of a command's locks.
 #[derive(Clone, Debug)]
-pub(crate) struct LockOwner {
-    pub(crate) owner: Owner,
-    pub(crate) name: String,
-    /// The path of the surrounding command, when that acts for another agent.
-    around: Option<String>,
+pub struct LockOwner {
+    /// The session and lane that own the locks.
+    pub owner: Owner,
+    /// The name of the agent that it acts for.
+    pub name: String,
+    /// The owner path of the enclosing command, if that acts for a different agent.
+    enclosing_path: Option<String>,
 }
 
-/// Returns the owner of the locks that this command takes; none when nothing names one.
-///
-/// # Errors
-/// `STALE` when the variable names a session that has ended, `INVALID` when it names no owner; as [`identity::maybe`].
-#[boxed]
-pub(crate) async fn maybe(context: &Context, unknown: Unknown) -> Result<Option<LockOwner>, CliError> {
-    let around = exported(context).await?;
-    let named = context.settings().value("agent");
-    let is_named = |owner: &LockOwner, agent: &str| named.is_none_or(|named| named == owner.name || named == agent);
-    let around = match around {
-        Some((owner, agent, _)) if is_named(&owner, &agent) => {
-            context.acts_as(&owner.name);
-            return Ok(Some(owner));
+/// The owner that an enclosing command has exported.
+struct ExportedOwner {
+    owner: Owner,
+    path: String,
+    agent_name: String,
+    agent_id: String,
+}
+
+impl Invocation {
+    /// Finds the owner of the locks that this command takes. A shell that has no name may be given one.
+    #[boxed]
+    pub async fn lock_owner(&self, if_unknown: IfUnknown) -> Result<LockOwner, CallerError> {
+        match self.find_lock_owner(if_unknown).await? {
+            Some(owner) => Ok(owner),
+            None => Ok(LockOwner::from_caller(self.caller(if_unknown).await?, None)),
         }
-        around => around.map(|(_, _, path)| path),
-    };
-    let caller = identity::maybe(context, unknown).await?;
-    Ok(caller.map(|caller| LockOwner {
-        owner: caller.session.into(),
-        name: caller.name,
-        around,
-    }))
-}
-
-/// As [`maybe`], for commands that need an owner.
-///
-/// # Errors
-/// `NO_AGENT` when nothing names one; as [`maybe`].
-#[boxed]
-pub(crate) async fn known(context: &Context, unknown: Unknown) -> Result<LockOwner, CliError> {
-    if let Some(owner) = maybe(context, unknown).await? {
-        return Ok(owner);
     }
-    let caller = identity::caller(context, unknown).await?;
-    Ok(LockOwner {
-        owner: caller.session.into(),
-        name: caller.name,
-        around: None,
-    })
-}
 
-/// Returns the owner of the surrounding command, whatever agent this command acts for.
-///
-/// # Errors
-/// `STALE` when that owner has ended.
-pub(crate) async fn around(context: &Context) -> Result<Option<Owner>, CliError> {
-    Ok(exported(context).await?.map(|(owner, ..)| owner.owner))
-}
+    /// Finds the owner of the locks that this command takes, or `None` if nothing names one.
+    #[boxed]
+    pub async fn find_lock_owner(&self, if_unknown: IfUnknown) -> Result<Option<LockOwner>, CallerError> {
+        let named = self.settings().agent();
 
-/// Returns the owner that the variable names in this workspace, with its agent's id and its path.
-async fn exported(context: &Context) -> Result<Option<(LockOwner, String, String)>, CliError> {
-    let Some(text) = variable(OWNER) else { return Ok(None) };
-    let owner: Owner = text.parse().map_err(|error| match error {
-        Error::Invalid { given, allowed, .. } => {
-            CliError::invalid(format!("{OWNER} is `{given}` (allowed: {allowed}); unset it"))
+        let enclosing_path = match self.read_exported_owner().await? {
+            Some(exported) if named.is_none_or(|named| named == exported.agent_name || named == exported.agent_id) => {
+                self.record_agent_name(&exported.agent_name);
+                return Ok(Some(LockOwner {
+                    owner: exported.owner,
+                    name: exported.agent_name,
+                    enclosing_path: None,
+                }));
+            }
+            other => other.map(|exported| exported.path),
+        };
+
+        let caller = self.find_caller(if_unknown).await?;
+        Ok(caller.map(|caller| LockOwner::from_caller(caller, enclosing_path)))
+    }
+
+    /// Finds the owner of the enclosing command, whichever agent this one acts for.
+    pub async fn enclosing_owner(&self) -> Result<Option<Owner>, CallerError> {
+        Ok(self.read_exported_owner().await?.map(|exported| exported.owner))
+    }
+
+    async fn read_exported_owner(&self) -> Result<Option<ExportedOwner>, CallerError> {
+        let Some(text) = self.environment().variable(OWNER) else {
+            return Ok(None);
+        };
+        let owner: Owner = text.parse().map_err(|error| match error {
+            Error::Invalid { given, allowed, .. } => CallerError::InvalidOwner { given, allowed },
+            error => error.into(),
+        })?;
+
+        // The enclosing command may be using a different workspace, in which case its session isn't here.
+        let Some(record) = self.store().await?.session(&owner.session).await? else {
+            return Ok(None);
+        };
+        if record.ended_at.is_some() {
+            return Err(CallerError::OwnerSessionEnded(owner.session.to_string()));
         }
-        error => error.into(),
-    })?;
-    // A command may use another workspace than the one around it, which has no such session.
-    let Some(record) = context.store().await?.session(&owner.session).await? else {
-        return Ok(None);
-    };
-    if record.ended_at.is_some() {
-        return Err(ended(&format!("the session {}", owner.session)));
-    }
-    let path = record.owner(owner.session.as_str()) + owner.lane.as_str();
-    Ok(Some((
-        LockOwner {
+
+        let path = record.owner(owner.session.as_str()) + owner.lane.as_str();
+        Ok(Some(ExportedOwner {
             owner,
-            name: record.name,
-            around: None,
-        },
-        record.agent,
-        path,
-    )))
+            path,
+            agent_name: record.name,
+            agent_id: record.agent,
+        }))
+    }
 }
 
-fn ended(what: &str) -> CliError {
-    let message = format!("{OWNER} names {what}, which has ended and can lock nothing");
-    CliError::new(Exit::Stale, "STALE", message).next("to act as the agent itself", format!("unset {OWNER}"))
-}
-
-/// Returns whether a lock belongs to this owner, or to one above or below it.
-pub(crate) fn is_related(lock: &Lock, own: &str) -> bool {
-    own.starts_with(&lock.owner) || lock.owner.starts_with(own)
+/// Whether `lock` belongs to the owner at `owner_path`, or to one of its ancestors or descendants.
+#[must_use]
+pub fn is_in_owner_chain(lock: &Lock, owner_path: &str) -> bool {
+    owner_path.starts_with(&lock.owner) || lock.owner.starts_with(owner_path)
 }
 
 impl LockOwner {
-    pub(crate) fn actor(&self) -> Actor {
+    fn from_caller(caller: Caller, enclosing_path: Option<String>) -> Self {
+        Self {
+            owner: caller.session.into(),
+            name: caller.name,
+            enclosing_path,
+        }
+    }
+
+    /// The owner's session, in the form that requests take.
+    #[must_use]
+    pub fn actor(&self) -> Actor {
         Actor::Session(self.owner.session.clone())
     }
 
-    /// Converts the error of a request of this owner. A stale claim gets an explanation: the variable still names it.
-    pub(crate) fn explain(&self, error: Error) -> CliError {
+    /// Converts the error from one of this owner's requests, pointing out if [`OWNER`] still names a lost claim.
+    #[must_use]
+    pub fn explain_error(&self, error: Error) -> CallerError {
         match error {
             Error::Stale {
                 noun: Noun::Task, id, ..
-            } if self.owner.lane != Lane::default() => ended(&format!("the claim of task {id}")),
+            } if self.owner.lane != Lane::default() => CallerError::OwnerClaimEnded(id),
             error => error.into(),
         }
     }
 
-    /// Returns the owner's path, and its locks followed by those of the owners above it, the nearest first.
-    ///
-    /// # Errors
-    /// When the store cannot be read.
+    /// Returns the owner's path, and the locks that it can use: its own, then its ancestors', closest first.
     #[boxed]
-    pub(crate) async fn locks(&self, store: &Store) -> Result<(String, Vec<Lock>), CliError> {
-        let own = &self.owner.session;
-        // Redis may be far away, so both reads travel together.
-        let (record, mut locks) = tokio::try_join!(biased; store.session(own), store.locks().of_session(own))?;
+    pub async fn usable_locks(&self, store: &Store) -> Result<(String, Vec<Lock>), Error> {
+        // Redis may be far away, so both reads share a round trip.
+        let own_session = &self.owner.session;
+        let (record, mut locks) =
+            tokio::try_join!(biased; store.session(own_session), store.locks().of_session(own_session))?;
         let Some(record) = record else {
             return Ok((String::new(), Vec::new()));
         };
-        let path = record.owner(own.as_str()) + self.owner.lane.as_str();
-        for session in path
-            .split('/')
-            .filter_map(|part| part.parse::<Id>().ok())
-            .filter(|id| id != own)
-        {
-            locks.extend(store.locks().of_session(&session).await?);
+
+        let path = record.owner(own_session.as_str()) + self.owner.lane.as_str();
+        let sessions = path.split('/').filter_map(|part| part.parse::<Id>().ok());
+        for ancestor in sessions.filter(|session| session != own_session) {
+            locks.extend(store.locks().of_session(&ancestor).await?);
         }
+
         locks.retain(|lock| path.starts_with(&lock.owner));
-        locks.sort_by_key(|lock| std::cmp::Reverse(lock.owner.len()));
+        locks.sort_by_key(|lock| Reverse(lock.owner.len()));
         Ok((path, locks))
     }
 
-    /// Refuses to wait for a lock of the surrounding command, which ends only after this one.
-    ///
-    /// # Errors
-    /// `DEADLOCK`.
+    /// Fails if the enclosing command holds one of `paths`, because it won't release them until this one exits.
     #[boxed]
-    pub(crate) async fn may_wait_for(&self, store: &Store, paths: &[LockPath]) -> Result<(), CliError> {
-        let Some(around) = &self.around else { return Ok(()) };
-        for path in paths {
-            for (path, state) in store.locks().around(path).await? {
-                if let Some(lock) = state.holders.iter().find(|lock| around.starts_with(&lock.owner)) {
-                    let message = format!(
-                        "{path} is locked by {} for the command that started this one, so {} would wait forever",
-                        lock.name, self.name
-                    );
-                    let error = CliError::new(Exit::Held, "DEADLOCK", message);
-                    return Err(error.next("to use the lock of that command", "leave out --as"));
+    pub async fn check_for_deadlock(&self, store: &Store, paths: &[LockPath]) -> Result<(), CallerError> {
+        let Some(enclosing_path) = &self.enclosing_path else {
+            return Ok(());
+        };
+
+        for wanted in paths {
+            for (path, state) in store.locks().around(wanted).await? {
+                if let Some(lock) = state
+                    .holders
+                    .iter()
+                    .find(|lock| enclosing_path.starts_with(&lock.owner))
+                {
+                    return Err(CallerError::WouldDeadlock {
+                        path,
+                        holder: lock.name.clone(),
+                        waiter: self.name.clone(),
+                    });
                 }
             }
         }

@@ -1,126 +1,145 @@
-//! Tells an agent of new messages with the answer of its next command, whatever that is: a model does not ask by itself.
+//! Tells an agent about new messages in the output of its next command, because a model won't check on its own.
 
 use std::path::PathBuf;
 
-use agentcoord::Connection;
 use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
+use agentcoord::duration::now_millis;
+use agentcoord::{Connection, cache_file};
 use serde::{Deserialize, Serialize};
 
-use super::conversation::KEY;
-use crate::clock::Stamp;
-use crate::context::Context;
-use crate::environment::variable;
-use crate::memo;
-use crate::output::text::{count, foreign};
+use crate::error::CallerError;
+use crate::invocation::Invocation;
+use crate::notice::Notice;
+use crate::variables::CONVERSATION;
 
-/// Most messages that are counted.
-const COUNTED: usize = 20;
+const MAX_COUNTED_MESSAGES: usize = 20;
 
-/// On Redis, which can be far away, new messages are looked for no more often than this.
-const PAUSE: u64 = 30_000;
+/// Redis may be far away, so it's checked for messages at most this often.
+const REDIS_CHECK_INTERVAL_MS: u64 = 30_000;
 
-/// The last message that an agent was told of. Agents share the notes, so that their number is bounded.
+/// How far an agent's messages have been announced. Agents share a fixed number of cache files.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Told {
+struct Announced {
     agent: String,
+    /// The number of the last announced message, or 0.
     up_to: u64,
-    /// When messages were looked for, in milliseconds.
-    #[serde(default)]
-    at: u64,
+    /// The time of the last check in milliseconds since the Unix epoch, or 0.
+    #[serde(default, rename = "at")]
+    checked_at: u64,
 }
 
-/// Notes new messages for the agent that the command has acted as, each once; an urgent one in full. Nothing depends on it, so
-/// no failure is reported.
-#[boxed]
-pub(crate) async fn tell(context: &Context) {
-    // The MCP server counts them itself.
-    let Some(agent) = context.agent().filter(|_| variable(KEY).is_none()) else {
-        return;
-    };
-    let Ok(connection) = context.connection().await else {
-        return;
-    };
-    let path = place(context, connection, agent);
-    let told = memo::change(&path, |told: &mut Told| told.clone());
-    let (now, told) = (Stamp::now().0, if told.agent == agent { told } else { Told::default() });
-    let is_far = connection
-        .store()
-        .await
-        .is_ok_and(|store| store.kind() == EngineKind::Redis);
-    let is_known = told.at > 0;
-    if is_far && is_known && now.saturating_sub(told.at) < PAUSE {
-        return;
+impl Invocation {
+    /// Reports new messages for the agent that this has acted as: urgent ones in full, and the rest as a count.
+    #[boxed]
+    pub async fn announce_new_messages(&self) {
+        // The MCP server counts messages itself.
+        if self.environment().variable(CONVERSATION).is_some() {
+            return;
+        }
+
+        // The command has already succeeded, and the next one will try again.
+        if let Some(agent) = self.agent_name()
+            && let Err(error) = self.check_inbox(agent).await
+        {
+            tracing::debug!(%error, "could not check for new messages");
+        }
     }
-    // The first command of an agent takes long enough on Redis.
-    let (items, more) = if is_far && !is_known {
-        (Vec::new(), false)
-    } else {
-        let Ok(store) = connection.store().await else { return };
-        let after = Some(told.up_to).filter(|last| *last > 0);
-        let Ok(inbox) = store.board().inbox(&format!("agent:{agent}"), after, COUNTED).await else {
+
+    async fn check_inbox(&self, agent: &str) -> Result<(), CallerError> {
+        let path = self.announced_file(self.connection().await?, agent);
+        let announced = Some(cache_file::read::<Announced>(&path)).filter(|cached| cached.agent == agent);
+        let Announced { up_to, checked_at, .. } = announced.unwrap_or_default();
+
+        let now = now_millis();
+        let record_check = |up_to| {
+            cache_file::update(&path, |cached| {
+                *cached = Announced {
+                    agent: agent.to_owned(),
+                    up_to,
+                    checked_at: now,
+                }
+            });
+        };
+
+        let store = self.store().await?;
+        let is_redis = store.kind() == EngineKind::Redis;
+        if is_redis && checked_at == 0 {
+            // An agent's first command on Redis is slow enough already.
+            record_check(up_to);
+            return Ok(());
+        }
+        if is_redis && now.saturating_sub(checked_at) < REDIS_CHECK_INTERVAL_MS {
+            return Ok(());
+        }
+
+        let after = Some(up_to).filter(|number| *number > 0);
+        let inbox = store
+            .board()
+            .inbox(&format!("agent:{agent}"), after, MAX_COUNTED_MESSAGES)
+            .await?;
+        let Some(newest) = inbox.items.last() else {
+            // On SQLite the time doesn't matter, so most commands write nothing.
+            if is_redis {
+                record_check(up_to);
+            }
+            return Ok(());
+        };
+        record_check(newest.message.seq);
+
+        for mail in inbox
+            .items
+            .iter()
+            .filter(|mail| mail.thread.priority == ThreadPriority::High)
+        {
+            let message = &mail.message;
+            self.report(&Notice::UrgentMessage {
+                author: message.author.clone(),
+                text: message.content.clone(),
+            });
+        }
+        self.report(&Notice::NewMessages {
+            count: inbox.items.len(),
+            has_more: inbox.more,
+        });
+        Ok(())
+    }
+
+    /// The number of the last message that was announced to `agent`, if any.
+    pub async fn last_announced_message(&self, agent: &str) -> Option<u64> {
+        let connection = self.connection().await.ok()?;
+        let announced: Announced = cache_file::read(&self.announced_file(connection, agent));
+
+        (announced.agent == agent && announced.up_to > 0).then_some(announced.up_to)
+    }
+
+    /// Records that `agent` has seen its messages up to this number, so that they aren't announced again.
+    #[boxed]
+    pub async fn mark_messages_announced(&self, agent: &str, up_to: u64) {
+        // Without a connection, the worst outcome is a repeated announcement.
+        let Ok(connection) = self.connection().await else {
             return;
         };
-        (inbox.items, inbox.more)
-    };
-    let up_to = items.last().map_or(told.up_to, |mail| mail.message.seq);
-    // Without Redis, the time of the look is not needed, and most commands write nothing.
-    if is_far || up_to != told.up_to {
-        let told = Told {
-            agent: agent.to_owned(),
-            up_to,
-            at: now,
-        };
-        memo::change(&path, |known| *known = told);
-    }
-    if items.is_empty() {
-        return;
-    }
-    for mail in items.iter().filter(|mail| mail.thread.priority == ThreadPriority::High) {
-        context.note(&format!(
-            "message from {}: {}",
-            mail.message.author,
-            foreign(&mail.message.content)
-        ));
-    }
-    let more = if more { "at least " } else { "" };
-    context.note(&format!(
-        "{more}{}: agentcoord board read",
-        count(items.len() as i64, "new message")
-    ));
-}
 
-/// Returns the last message that an agent was told of; none when there was none.
-pub(crate) async fn last(context: &Context, agent: &str) -> Option<u64> {
-    let connection = context.connection().await.ok()?;
-    let told = memo::change(&place(context, connection, agent), |told: &mut Told| told.clone());
-    Some(told.up_to).filter(|up_to| told.agent == agent && *up_to > 0)
-}
+        cache_file::update(&self.announced_file(connection, agent), |cached: &mut Announced| {
+            let up_to = if cached.agent == agent {
+                up_to.max(cached.up_to)
+            } else {
+                up_to
+            };
+            *cached = Announced {
+                agent: agent.to_owned(),
+                up_to,
+                checked_at: now_millis(),
+            };
+        });
+    }
 
-/// Notes that an agent has read its messages up to a number, so that it is not told of them again.
-#[boxed]
-pub(crate) async fn heard(context: &Context, agent: &str, up_to: u64) {
-    let Ok(connection) = context.connection().await else {
-        return;
-    };
-    memo::change(&place(context, connection, agent), |told: &mut Told| {
-        let up_to = if told.agent == agent {
-            up_to.max(told.up_to)
-        } else {
-            up_to
-        };
-        *told = Told {
-            agent: agent.to_owned(),
-            up_to,
-            at: Stamp::now().0,
-        };
-    });
-}
-
-fn place(context: &Context, connection: &Connection, agent: &str) -> PathBuf {
-    let slot = &sha256(format!("{}/{agent}", connection.namespace()).as_bytes())[..2];
-    context.settings().state_dir.join("told").join(slot)
+    fn announced_file(&self, connection: &Connection, agent: &str) -> PathBuf {
+        let bucket = &sha256(format!("{}/{agent}", connection.namespace()).as_bytes())[..2];
+        self.settings().state_dir.join("told").join(bucket)
+    }
 }

@@ -1,7 +1,9 @@
-//! The program that has started an MCP server, and its agent in the workspace.
+//! Finds the agent behind an MCP tool call.
 //!
-//! Some coding agents tell the server no session, and others an old one: the server outlives `/clear` in Claude Code.
-//! Their hooks register the agent together with the program's process, and the server has the same process above it.
+//! Some coding agents send the server no session id, and others a stale one: in Claude Code, the server outlives
+//! `/clear`. But their hooks register the agent with the coding agent's process, which is also the server's ancestor.
+
+use std::cmp::Reverse;
 
 use agentcoord::core::agent::{ProcessIdentity, Register};
 use agentcoord::core::boxed;
@@ -9,108 +11,127 @@ use agentcoord::core::store::Backend;
 use agentcoord::process;
 use tokio::sync::Mutex;
 
-use super::conversation::{self, Conversation};
-use super::identity;
-use crate::context::Context;
-use crate::error::CliError;
+use crate::ancestry::nearest_coding_agent;
+use crate::conversation::Conversation;
+use crate::error::CallerError;
+use crate::invocation::Invocation;
+use crate::registration::DEFAULT_ROLE;
+use crate::variables::{AGENT, CONVERSATION};
 
+/// The program that started this MCP server.
 #[derive(Debug)]
-pub(crate) struct Client {
-    /// The process of the coding agent; none for other programs, which may start a server for each of their agents.
+pub struct McpClient {
+    /// The coding agent's process. Other programs have none here, since they may start a server for each of their agents.
     coding_agent: Option<ProcessIdentity>,
-    /// The process with which the agent ends.
+    /// The process whose exit ends the agent's session.
     process: Option<ProcessIdentity>,
-    /// Held while an agent is found or registered: the first calls of a client can come together.
-    last: Mutex<Option<ClientAgent>>,
+    /// The agent of the last call. It stays locked during a lookup, because a client's first calls can be concurrent.
+    last_agent: Mutex<Option<McpAgent>>,
 }
 
+/// The agent that an MCP tool call acts for.
 #[derive(Clone, Debug)]
-pub(crate) struct ClientAgent {
-    pub(crate) name: String,
-    /// The key of its conversation.
-    key: String,
-    /// Whether the server has registered it, and not a hook.
-    is_own: bool,
+pub struct McpAgent {
+    /// The agent's name.
+    pub name: String,
+    conversation_key: String,
+    is_registered_by_server: bool,
 }
 
-impl ClientAgent {
-    /// Returns the agent that a client over HTTP names, and registers it on its first call.
-    ///
-    /// # Errors
-    /// `INVALID` for an invalid name.
+impl McpAgent {
+    /// Finds the agent that an HTTP client names, registering it on its first call.
     #[boxed]
-    pub(crate) async fn named(context: &Context, name: String) -> Result<Self, CliError> {
+    pub async fn for_http_client(invocation: &Invocation, name: String) -> Result<Self, CallerError> {
         let key = format!("http:{name}");
-        let known = context.store().await?.agent_known_as(&name, &key).await?;
-        if known.is_none() {
-            // Its program may run on another machine.
-            let body = Register {
-                key: key.clone(),
-                metadata: None,
-                ..identity::shell_agent(&name, "agent")
-            };
-            identity::register(context.connection().await?, body).await?;
+
+        if invocation.store().await?.agent_known_as(&name, &key).await?.is_none() {
+            // The client may be on another machine, so our location doesn't apply to it.
+            let local = invocation.new_registration(&name, DEFAULT_ROLE);
+            invocation
+                .register(Register {
+                    key: key.clone(),
+                    metadata: None,
+                    ..local
+                })
+                .await?;
         }
         Ok(Self {
             name,
-            key,
-            is_own: false,
+            conversation_key: key,
+            is_registered_by_server: false,
         })
     }
 
-    /// Returns the variables with which a command acts as this agent.
-    pub(crate) fn variables(&self) -> [(&'static str, &str); 2] {
-        [("AGENTCOORD_AGENT", &self.name), (conversation::KEY, &self.key)]
+    /// The variables that make a command act as this agent.
+    #[must_use]
+    pub fn variables(&self) -> [(&'static str, &str); 2] {
+        [(AGENT, &self.name), (CONVERSATION, &self.conversation_key)]
     }
 }
 
-impl Client {
-    pub(crate) fn above() -> Self {
+impl McpClient {
+    /// Identifies the client from this process's ancestors.
+    #[must_use]
+    pub fn detect() -> Self {
+        let coding_agent = nearest_coding_agent().map(|agent| agent.process);
         let parent = || process::ancestors().next().and_then(|(pid, _)| process::of(pid));
-        let coding_agent = conversation::program_above().map(|(_, process)| process);
+
         Self {
             process: coding_agent.clone().or_else(parent),
             coding_agent,
-            last: Mutex::default(),
+            last_agent: Mutex::default(),
         }
     }
 
-    /// Returns the agent that the server has registered, if the last call was for one.
-    pub(crate) async fn registered(&self) -> Option<ClientAgent> {
-        self.last.lock().await.clone().filter(|agent| agent.is_own)
+    /// The agent of the last call, if the server registered it rather than a hook.
+    pub async fn own_agent(&self) -> Option<McpAgent> {
+        self.last_agent
+            .lock()
+            .await
+            .clone()
+            .filter(|agent| agent.is_registered_by_server)
     }
 
-    /// Returns the agent of a call, and registers it if no hook has. `session` is the conversation that calls, if the
-    /// client names it.
-    ///
-    /// # Errors
-    /// When the engine cannot be reached.
+    /// Finds the agent for a call, registering it if no hook has. `session_id` is the one that the client sent.
     #[boxed]
-    pub(crate) async fn agent(&self, context: &Context, session: Option<&str>) -> Result<ClientAgent, CliError> {
-        let mut last = self.last.lock().await;
-        let agent = match (self.of_hooks(context, session).await?, last.take()) {
+    pub async fn agent_for_call(
+        &self,
+        invocation: &Invocation,
+        session_id: Option<&str>,
+    ) -> Result<McpAgent, CallerError> {
+        let mut last_agent = self.last_agent.lock().await;
+
+        let agent = match (self.find_by_process(invocation, session_id).await?, last_agent.take()) {
             (Some(found), Some(last)) if found.name == last.name => last,
             (Some(found), _) => found,
-            // Its session has ended. The next command says why, and begins a new one.
+            // Its session has ended. The next command will say why, and start a new one.
             (None, Some(last)) => last,
-            (None, None) => self.register(context, session).await?,
+            (None, None) => self.register(invocation, session_id).await?,
         };
-        *last = Some(agent.clone());
+
+        *last_agent = Some(agent.clone());
         Ok(agent)
     }
 
-    /// Returns the newest agent of the coding agent's process. If one belongs to `session`, returns that one.
-    async fn of_hooks(&self, context: &Context, session: Option<&str>) -> Result<Option<ClientAgent>, CliError> {
+    /// Among the agents of the coding agent's process, finds the one with `session_id`, or else the newest.
+    async fn find_by_process(
+        &self,
+        invocation: &Invocation,
+        session_id: Option<&str>,
+    ) -> Result<Option<McpAgent>, CallerError> {
         let Some(process) = &self.coding_agent else {
             return Ok(None);
         };
-        let (store, wanted) = (context.store().await?, context.settings().value("agent"));
+        let store = invocation.store().await?;
+        let named = invocation.settings().agent();
+
         let mut agents = store.agents().list(false).await?;
-        agents.retain(|agent| agent.process.as_ref() == Some(process) && wanted.is_none_or(|name| agent.name == name));
-        agents.sort_by_key(|agent| std::cmp::Reverse(agent.started_at));
+        agents.retain(|agent| agent.process.as_ref() == Some(process) && named.is_none_or(|name| agent.name == name));
+        agents.sort_by_key(|agent| Reverse(agent.started_at));
+
         let mut newest = None;
         for agent in agents {
-            // Subagents have the process of their agent, and the calls of the server are not theirs.
+            // Subagents share their parent's process, but the server's calls aren't theirs.
             let is_subagent = store
                 .session(&agent.session)
                 .await?
@@ -118,14 +139,14 @@ impl Client {
             if is_subagent {
                 continue;
             }
-            let key = store.agent(&agent.name).await?.host_key;
-            let is_named = session.is_none_or(|session| key.contains(session));
-            let found = ClientAgent {
+
+            let conversation_key = store.agent(&agent.name).await?.host_key;
+            let found = McpAgent {
                 name: agent.name,
-                key,
-                is_own: false,
+                conversation_key,
+                is_registered_by_server: false,
             };
-            if is_named {
+            if session_id.is_none_or(|id| found.conversation_key.contains(id)) {
                 return Ok(Some(found));
             }
             newest.get_or_insert(found);
@@ -133,20 +154,21 @@ impl Client {
         Ok(newest)
     }
 
-    async fn register(&self, context: &Context, session: Option<&str>) -> Result<ClientAgent, CliError> {
-        let Conversation { name, key, .. } = Conversation::of_client(session);
-        let name = context.settings().value("agent").unwrap_or(&name);
-        let body = identity::shell_agent(name, "agent");
-        let body = Register {
-            key: key.clone(),
+    async fn register(&self, invocation: &Invocation, session_id: Option<&str>) -> Result<McpAgent, CallerError> {
+        let conversation = Conversation::from_mcp_client(session_id, invocation.environment());
+        let name = invocation.settings().agent().unwrap_or(&conversation.name);
+
+        let registration = Register {
+            key: conversation.key.clone(),
             process: self.process.clone(),
-            ..body
+            ..invocation.new_registration(name, DEFAULT_ROLE)
         };
-        let caller = identity::register(context.connection().await?, body).await?;
-        Ok(ClientAgent {
+        let caller = invocation.register(registration).await?;
+
+        Ok(McpAgent {
             name: caller.name,
-            key,
-            is_own: true,
+            conversation_key: conversation.key,
+            is_registered_by_server: true,
         })
     }
 }

@@ -1,77 +1,87 @@
-//! The principal of verbs that agents and people share: the calling agent, else the person at the terminal.
+//! Finds who's acting in commands that both agents and people use: the calling agent, or else the person at the
+//! terminal.
+
+use std::process::{Command, Stdio};
 
 use agentcoord::core::op::Actor;
 use agentcoord::core::{boxed, limits};
+use agentcoord::environment::Environment;
+use agentcoord_system::machine;
 
-use super::conversation::Conversation;
-use super::identity::{self, Unknown};
-use crate::context::Context;
-use crate::environment::{is_agents_shell, variable};
-use crate::error::CliError;
+use crate::agent::IfUnknown;
+use crate::error::CallerError;
+use crate::invocation::Invocation;
+use crate::variables::AGENT;
 
+/// An agent or a person.
 #[derive(Clone, Debug)]
-pub(crate) struct Speaker {
-    pub(crate) actor: Actor,
-    /// The principal, as records name it: `agent:<name>` or `human:<name>`.
-    pub(crate) name: String,
+pub struct Principal {
+    /// The form that requests take.
+    pub actor: Actor,
+    /// The form that records store: `agent:NAME` or `human:NAME`.
+    pub name: String,
 }
 
-/// Returns the calling agent, or the person at this terminal.
-///
-/// # Errors
-/// As [`identity::caller`]; `NO_AGENT` also when an agent's shell does not name its agent, because an agent never acts
-/// as a person.
-#[boxed]
-pub(crate) async fn speaker(context: &Context, unknown: Unknown) -> Result<Speaker, CliError> {
-    // The locks of a shell belong to an agent of its own, but what a person says there is theirs.
-    let is_agent = context.settings().is_agent() || Conversation::current().is_some();
-    match if is_agent {
-        identity::maybe(context, unknown).await?
-    } else {
-        None
-    } {
-        Some(caller) => Ok(Speaker {
-            name: format!("agent:{}", caller.name),
-            actor: caller.actor,
-        }),
-        None if is_agents_shell() => Err(identity::no_agent()),
-        None => {
-            let name = person(None)?;
-            Ok(Speaker {
-                name: format!("human:{name}"),
-                actor: Actor::Human(name),
-            })
+impl Invocation {
+    /// Finds the calling agent, or else the person at this terminal. An agent's shell never acts as a person.
+    #[boxed]
+    pub async fn principal(&self, if_unknown: IfUnknown) -> Result<Principal, CallerError> {
+        // A person's shell may have an agent of its own for locks, but what they write there is still theirs.
+        let is_agent = self.settings().is_agent() || self.conversation().is_some();
+        if is_agent && let Some(caller) = self.find_caller(if_unknown).await? {
+            return Ok(Principal {
+                name: format!("agent:{}", caller.name),
+                actor: caller.actor,
+            });
         }
+        if self.environment().is_agent_shell() {
+            return Err(CallerError::NoAgent);
+        }
+
+        let name = person_name(None, self.environment())?;
+        Ok(Principal {
+            name: format!("human:{name}"),
+            actor: Actor::Human(name),
+        })
     }
 }
 
-/// Returns the principal of this shell, without a session: the person, or the agent that the environment names.
-pub(crate) fn of_shell() -> String {
-    if is_agents_shell() {
-        return format!(
-            "agent:{}",
-            variable("AGENTCOORD_AGENT").unwrap_or_else(|| "unnamed".to_owned())
-        );
+/// Names this shell's principal without consulting the backend.
+#[must_use]
+pub fn shell_principal(environment: &Environment) -> String {
+    if environment.is_agent_shell() {
+        format!("agent:{}", environment.variable(AGENT).as_deref().unwrap_or("unnamed"))
+    } else {
+        format!("human:{}", login_name(environment))
     }
-    format!("human:{}", identity::human(None))
 }
 
-/// Returns the name of a person: the given one, else the login name.
-///
-/// # Errors
-/// `INVALID` for text that cannot be a name.
-pub(crate) fn person(by: Option<&str>) -> Result<String, CliError> {
-    let name = identity::human(by);
-    let fits = !name.is_empty() && name.trim() == name && name.len() <= limits::NAME_BYTES;
-    if !fits || name.chars().any(char::is_control) {
-        let allowed = format!(
-            "1 to {} bytes, no control characters, no blanks around it",
-            limits::NAME_BYTES
-        );
-        return Err(CliError::invalid(format!(
-            "`{}` is not a valid name of a person (allowed: {allowed})",
-            name.escape_debug()
-        )));
+/// Validates the name that a person gave, or their login name if they gave none.
+pub fn person_name(given: Option<&str>, environment: &Environment) -> Result<String, CallerError> {
+    let name = given.map_or_else(|| login_name(environment), str::to_owned);
+
+    let is_valid =
+        (1..=limits::NAME_BYTES).contains(&name.len()) && name.trim() == name && !name.chars().any(char::is_control);
+    if is_valid {
+        Ok(name)
+    } else {
+        Err(CallerError::InvalidPersonName(name))
     }
-    Ok(name)
+}
+
+/// The user's login name, or their user id if they don't have one, as in many containers.
+#[must_use]
+pub fn login_name(environment: &Environment) -> String {
+    machine::LOGIN
+        .iter()
+        .find_map(|variable| environment.variable(variable))
+        .or_else(query_user_name)
+        .unwrap_or_else(|| format!("uid-{}", machine::user()))
+}
+
+fn query_user_name() -> Option<String> {
+    let output = Command::new("id").arg("-un").stderr(Stdio::null()).output().ok()?;
+    let name = String::from_utf8(output.stdout).ok()?.trim().to_owned();
+
+    Some(name).filter(|name| output.status.success() && !name.is_empty())
 }

@@ -1,25 +1,26 @@
-//! The name of a lock, as `--under-lock` takes it and `locks run` exports it: `ID`, or `NAMESPACE/ID`.
+//! The lock that a command writes under. If that lock has been lost, the backend refuses the command's writes.
 
 use std::str::FromStr;
 
-/// A lock, and its namespace where that is named.
+use agentcoord::core::ids::Token;
+use agentcoord::environment::Environment;
+
+use crate::error::CallerError;
+use crate::variables::{FENCE, FENCE_NAMESPACE, LOCK};
+
+/// A reference to a lock, as `--under-lock` takes it and `locks run` exports it: `ID` or `NAMESPACE/ID`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct UnderLock {
+pub struct UnderLock {
     namespace: Option<String>,
-    id: u64,
+    id: Token,
 }
 
 impl UnderLock {
-    /// Returns whether it names a namespace, as the variable must: a command below a lock may use another workspace.
-    pub(crate) fn has_namespace(&self) -> bool {
-        self.namespace.is_some()
-    }
-
-    /// Returns the id of the lock if it can be one of this namespace.
-    pub(crate) fn id_in(&self, namespace: &str) -> Option<u64> {
+    /// The lock's id, unless it belongs to a different namespace.
+    fn id_in(&self, namespace: &str) -> Option<Token> {
         self.namespace
             .as_ref()
-            .is_none_or(|its| its == namespace)
+            .is_none_or(|own| own == namespace)
             .then_some(self.id)
     }
 }
@@ -32,9 +33,90 @@ impl FromStr for UnderLock {
             Some((namespace, id)) => (Some(namespace.to_owned()), id),
             None => (None, text),
         };
+
         let id = id
             .parse()
             .map_err(|_| "it must be the id of a lock, such as `locks acquire -o id` prints it")?;
-        Ok(Self { namespace, id })
+        Ok(Self {
+            namespace,
+            id: Token(id),
+        })
+    }
+}
+
+/// Chooses between the lock that was named explicitly and the one exported by an enclosing `locks run`.
+///
+/// The exported lock only applies in its own namespace, because the inner command may use a different workspace.
+pub(crate) fn choose_lock(
+    explicit: Option<&UnderLock>,
+    namespace: &str,
+    environment: &Environment,
+) -> Result<Option<Token>, CallerError> {
+    let explicit = explicit.and_then(|lock| lock.id_in(namespace));
+
+    // A script that passes its fencing token instead of an id means the enclosing lock.
+    let fencing_token = environment
+        .variable(FENCE)
+        .and_then(|token| token.parse().ok())
+        .map(Token);
+    if explicit.is_some() && explicit != fencing_token {
+        return Ok(explicit);
+    }
+
+    match read_exported_lock(environment)? {
+        Some(exported) => Ok(exported.id_in(namespace)),
+        None => Ok(explicit),
+    }
+}
+
+fn read_exported_lock(environment: &Environment) -> Result<Option<UnderLock>, CallerError> {
+    let (variable, given) = if let Some(lock) = environment.variable(LOCK) {
+        (LOCK, lock)
+    } else if let Some((namespace, token)) = environment.variable(FENCE_NAMESPACE).zip(environment.variable(FENCE)) {
+        // An older version of `locks run` sets only these two.
+        (FENCE, format!("{namespace}/{token}"))
+    } else {
+        return Ok(None);
+    };
+
+    match given.parse::<UnderLock>() {
+        Ok(lock) if lock.namespace.is_some() => Ok(Some(lock)),
+        _ => Err(CallerError::InvalidLock { variable, given }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn choose(explicit: Option<&str>, variables: &[(&str, &str)]) -> Result<Option<u64>, CallerError> {
+        let explicit = explicit.map(|text| text.parse().expect("a lock"));
+        let chosen = choose_lock(
+            explicit.as_ref(),
+            "shop",
+            &Environment::fixed(variables.iter().copied()),
+        )?;
+        Ok(chosen.map(|token| token.0))
+    }
+
+    #[test]
+    fn explicit_lock_wins_unless_it_is_the_fencing_token_of_the_enclosing_one() -> Result<(), CallerError> {
+        let enclosing = [(LOCK, "shop/7"), (FENCE, "9")];
+
+        assert_eq!(choose(None, &enclosing)?, Some(7));
+        assert_eq!(choose(Some("3"), &enclosing)?, Some(3));
+        assert_eq!(choose(Some("9"), &enclosing)?, Some(7));
+        Ok(())
+    }
+
+    #[test]
+    fn exported_lock_applies_only_in_its_own_namespace() -> Result<(), CallerError> {
+        assert_eq!(choose(None, &[(LOCK, "blog/7")])?, None);
+        assert_eq!(choose(None, &[(FENCE_NAMESPACE, "shop"), (FENCE, "7")])?, Some(7));
+        assert!(matches!(
+            choose(None, &[(LOCK, "7")]),
+            Err(CallerError::InvalidLock { .. })
+        ));
+        Ok(())
     }
 }

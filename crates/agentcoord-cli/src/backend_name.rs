@@ -1,15 +1,13 @@
 //! The names of the backends. People say `sqlite` for the one that stored data and JSON output call `files`.
 
-use agentcoord::core::engine::EngineKind;
+use agentcoord::BackendChoice;
 
-const SQLITE: &str = "sqlite";
-
-/// Returns whether a word names the SQLite backend, in either spelling.
+/// Whether a word names the SQLite backend, in either spelling.
 pub(crate) fn is_sqlite(word: &str) -> bool {
-    word == SQLITE || word == EngineKind::Files.word()
+    BackendChoice::from_name(word) == Some(BackendChoice::Files)
 }
 
 /// Translates a backend's stored name into the one that people type.
 pub(crate) fn display_name(word: &str) -> &str {
-    if is_sqlite(word) { SQLITE } else { word }
+    if is_sqlite(word) { "sqlite" } else { word }
 }

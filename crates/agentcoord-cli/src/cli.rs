@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use clap::{CommandFactory, FromArgMatches, Parser};
 
 use crate::commands::Command;
-use crate::config::flags::Global;
+use crate::flags::Global;
 use crate::synonyms;
 
 /// Coordinate AI coding agents and people who work on the same code base.

@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use agentcoord::environment::Environment;
+use agentcoord::settings::{Overrides, Settings, keys};
+use agentcoord_caller::UnderLock;
 use clap::{ArgAction, Args, ValueEnum};
 
-use super::under_lock::UnderLock;
-use crate::environment::variable;
 use crate::output::{Colour, Format};
 
 /// Flags of every command.
@@ -55,57 +56,80 @@ pub(crate) struct Global {
 }
 
 impl Global {
-    /// Returns the value that a flag gives to a setting, and the flag.
-    pub(super) fn given(&self, key: &str) -> Option<(String, &'static str)> {
-        let format = self.output.or(self.json.then_some(Format::Json));
-        let (value, flag) = match key {
-            "agent" => (self.agent.clone(), "--as"),
-            "backend" => (self.backend.clone(), "--backend"),
-            "color" => (self.color.as_ref().and_then(word), "--color"),
-            "namespace" => (self.namespace.clone(), "--namespace"),
-            "output" => (format.as_ref().and_then(word), "--output"),
-            "redis_url" => (self.redis_url.clone(), "--redis-url"),
-            "state_dir" => (self.state_dir.clone(), "--state-dir"),
-            _ => return None,
-        };
-        Some((value?, flag))
+    /// The settings that these flags override.
+    pub(crate) fn overrides(&self) -> Overrides {
+        Overrides::in_dir(self.directory.clone().unwrap_or_else(|| ".".into()))
+            .with(keys::AGENT, self.agent.clone(), "--as")
+            .with(keys::BACKEND, self.backend.clone(), "--backend")
+            .with(keys::COLOR, self.color.and_then(value_name), "--color")
+            .with(keys::NAMESPACE, self.namespace.clone(), "--namespace")
+            .with(keys::OUTPUT, self.explicit_format().and_then(value_name), "--output")
+            .with(keys::REDIS_URL, self.redis_url.clone(), "--redis-url")
+            .with(keys::STATE_DIR, self.state_dir.clone(), "--state-dir")
     }
 
-    /// Returns the format that flags and environment ask for, before the settings are resolved.
-    pub(crate) fn format(&self) -> Format {
-        let json = self.json.then_some(Format::Json);
-        let variable = || variable("AGENTCOORD_OUTPUT").and_then(|word| parse(&word));
-        self.output.or(json).or_else(variable).unwrap_or_default()
+    /// Combines the flags with the resolved settings, if there are any.
+    pub(crate) fn options(&self, settings: &Settings) -> Options {
+        let format = settings.value(keys::OUTPUT).and_then(parse_value);
+        let colour = settings.value(keys::COLOR).and_then(parse_value);
+
+        Options {
+            format: format.unwrap_or_else(|| self.early_format()),
+            colour: colour.or(self.color).unwrap_or_default(),
+            quiet: self.quiet,
+            no_input: self.no_input,
+            verbose: self.verbose,
+            under_lock: self.under_lock.clone(),
+        }
     }
 
-    /// Returns the format for a command line that cannot be parsed, else as [`Global::format`].
-    pub(crate) fn format_of_words(words: impl Iterator<Item = String>) -> Format {
+    fn explicit_format(&self) -> Option<Format> {
+        self.output.or(self.json.then_some(Format::Json))
+    }
+
+    /// The format for errors that occur before the settings are resolved.
+    pub(crate) fn early_format(&self) -> Format {
+        let from_variable = || parse_value(&Environment::process().variable(&keys::OUTPUT.variable()?)?);
+        self.explicit_format().or_else(from_variable).unwrap_or_default()
+    }
+
+    /// Picks the output format out of a command line that clap has rejected.
+    pub(crate) fn guess_format(words: impl Iterator<Item = String>) -> Format {
         let mut global = Self::default();
         let mut previous = String::new();
+
         for word in words.take_while(|word| word != "--") {
-            let value = word
-                .strip_prefix("--output=")
-                .or_else(|| word.strip_prefix("-o"))
-                .filter(|v| !v.is_empty());
             let value = if matches!(previous.as_str(), "-o" | "--output") {
                 Some(word.as_str())
             } else {
-                value
+                word.strip_prefix("--output=").or_else(|| word.strip_prefix("-o"))
             };
-            global.output = value.and_then(parse).or(global.output);
+
+            global.output = value.and_then(parse_value).or(global.output);
             global.json |= word == "--json";
             previous = word;
         }
-        global.format()
+        global.early_format()
     }
 }
 
-/// Returns the word of a value.
-fn word(value: &impl ValueEnum) -> Option<String> {
+/// The global options that only matter on the command line.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Options {
+    pub(crate) format: Format,
+    pub(crate) colour: Colour,
+    /// Print only results and errors.
+    pub(crate) quiet: bool,
+    /// Never prompt.
+    pub(crate) no_input: bool,
+    pub(crate) verbose: u8,
+    pub(crate) under_lock: Option<UnderLock>,
+}
+
+fn value_name(value: impl ValueEnum) -> Option<String> {
     Some(value.to_possible_value()?.get_name().to_owned())
 }
 
-/// Returns the value of a word; none for any other text.
-pub(super) fn parse<T: ValueEnum>(word: &str) -> Option<T> {
-    T::from_str(word, false).ok()
+fn parse_value<T: ValueEnum>(name: &str) -> Option<T> {
+    T::from_str(name, false).ok()
 }

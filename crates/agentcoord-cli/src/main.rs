@@ -4,12 +4,11 @@
 //!
 //! - [`cli`]: the command line
 //! - [`commands`]: what each command does
-//! - [`caller`]: the agent, person or owner of locks that a command acts for
-//! - [`context`]: settings and connection of a command, and the texts that it reads
-//! - [`config`]: settings from flags, environment and files
-//! - [`process`]: child processes, signals, and what ends a command
-//! - [`output`]: how answers look; the only module that prints
-//! - [`clock`], [`error`], [`exit`], [`environment`], [`memo`], [`suggest`]
+//! - [`context`]: what every command gets: settings, options, a connection and input
+//! - [`flags`]: the global options
+//! - [`process`]: child processes and signals
+//! - [`output`]: tables and JSON; the only module that prints
+//! - [`clock`], [`error`], [`exit`]
 
 // Commands that are left out use some of the rest.
 #![cfg_attr(
@@ -17,27 +16,19 @@
     allow(dead_code)
 )]
 
-#[path = "../../agentcoord-caller/src/lib.rs"]
-mod caller;
+mod backend_name;
 mod cli;
 mod clock;
 mod commands;
-#[path = "../../agentcoord/src/settings/mod.rs"]
-mod config;
 mod context;
-#[path = "../../agentcoord/src/environment.rs"]
-mod environment;
 mod error;
 mod exit;
-#[path = "../../agentcoord/src/cache_file.rs"]
-mod memo;
+mod flags;
 mod output;
 mod process;
 mod programs;
 #[cfg(test)]
 mod released;
-#[path = "../../agentcoord/src/suggest.rs"]
-mod suggest;
 mod synonyms;
 
 use std::ffi::OsString;
@@ -45,15 +36,17 @@ use std::process::ExitCode;
 
 use agentcoord::core::board::ReadInbox;
 use agentcoord::core::boxed;
+use agentcoord::environment::Environment;
+use agentcoord::escape::escape_line;
+use agentcoord::settings::Settings;
 use clap::CommandFactory;
 use clap::error::{ContextKind, ContextValue};
 
 use crate::cli::Cli;
-use crate::config::Settings;
-use crate::config::flags::Global;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::flags::Global;
 use crate::output::Format;
 
 fn main() -> ExitCode {
@@ -73,16 +66,18 @@ fn answer(cli: Cli) -> Exit {
     if cli.global.verbose > 0 {
         output::logging::start(cli.global.verbose);
     }
-    let settings = match Settings::resolve(&cli.global) {
+    let environment = Environment::process();
+    let settings = match Settings::resolve(&cli.global.overrides(), &environment) {
         Ok(settings) => settings,
         // Commands that need no workspace also work in a broken one.
-        Err(_) if cli.command.standalone() => Settings::bare(&cli.global),
-        Err(error) => return output::fail(&error, cli.global.format()),
+        Err(_) if cli.command.standalone() => Settings::without_workspace(&environment),
+        Err(error) => return output::fail(&error.into(), cli.global.early_format()),
     };
-    let format = settings.format;
-    let context = Context::new(settings, Cli::command);
+    let options = cli.global.options(&settings);
+    let format = options.format;
+    let context = Context::new(settings, options, Cli::command);
     if !cli.command.standalone() {
-        context.tell_of_unknown_keys();
+        context.warn_about_unknown_keys();
     }
     for moment in clock::moment::taken() {
         context.note(&moment);
@@ -95,16 +90,16 @@ fn answer(cli: Cli) -> Exit {
 async fn work(context: &Context, cli: Cli) -> Result<Exit, CliError> {
     let answer = cli.command.run(context).await?;
     let meta = context.meta().await;
-    let (exit, delivered) = output::emit(answer.as_ref(), &meta, context.settings().form());
+    let (exit, delivered) = output::emit(answer.as_ref(), &meta, context.form());
     // Messages count as read only after they were written out.
     if let Some(receipt) = answer.receipt().filter(|_| delivered) {
         let body = ReadInbox { up_to: receipt.up_to };
         context.connection().await?.run(&receipt.actor, body).await?;
-        if let Some(agent) = context.agent() {
-            caller::mail::heard(context, agent, receipt.up_to).await;
+        if let Some(agent) = context.invocation().agent_name() {
+            context.invocation().mark_messages_announced(agent, receipt.up_to).await;
         }
     } else {
-        caller::mail::tell(context).await;
+        context.invocation().announce_new_messages().await;
     }
     Ok(exit)
 }
@@ -114,7 +109,7 @@ fn refuse_usage(error: clap::Error, words: &[OsString]) -> Exit {
     let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
     // Parses again for the texts of the help, and with escaped control characters, so that an error shows them.
     let again = commands::help::texts(Cli::command())
-        .try_get_matches_from(words.iter().map(|word| output::text::line(word)))
+        .try_get_matches_from(words.iter().map(|word| escape_line(word)))
         .err();
     let mut error = again
         .filter(|again| again.use_stderr() == error.use_stderr())
@@ -123,7 +118,7 @@ fn refuse_usage(error: clap::Error, words: &[OsString]) -> Exit {
         return output::print(&error.to_string());
     }
     let tip = synonyms::tip(&error, &words);
-    match Global::format_of_words(words.into_iter()) {
+    match Global::guess_format(words.into_iter()) {
         Format::Table | Format::Id => {
             if let Some(tip) = tip {
                 error.remove(ContextKind::SuggestedSubcommand);

@@ -3,12 +3,12 @@
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
+use agentcoord::suggest;
+use agentcoord_system::quote::shell_quote;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, Command, Error};
 
 use crate::error::Next;
-use crate::output::text::shell;
-use crate::suggest;
 
 /// Words that are no commands, with what they may be meant for and the command for it.
 const TIPS: &[(&[&str], &str, &str)] = &[
@@ -147,7 +147,7 @@ fn is_named(arg: &Arg, option: &str) -> bool {
 fn is_verb(locks: &Command, word: &OsStr) -> bool {
     let typed = word.to_string_lossy();
     let verbs = || locks.get_subcommands().flat_map(Command::get_name_and_visible_aliases);
-    locks.find_subcommand(word).is_some() || (!is_path(word) && suggest::nearest(&typed, verbs()).is_some())
+    locks.find_subcommand(word).is_some() || (!is_path(word) && suggest::closest(&typed, verbs()).is_some())
 }
 
 /// Returns whether `locks acquire` has an option of its own.
@@ -182,7 +182,7 @@ pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
         if noun == "locks" && (is_path(OsStr::new(word)) || !has_slip) {
             return Some(Next::new(
                 "to see who has it",
-                format!("agentcoord locks show {}", shell(word)),
+                format!("agentcoord locks show {}", shell_quote(word)),
             ));
         }
         let both = format!("{noun} {word}");
@@ -214,7 +214,10 @@ pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
     is_title.then(|| {
         let text = words[at - 1..end].join(" ");
         let text = text.trim_matches(|c| "“”„‟«»‘’‚\"'".contains(c));
-        let rest: String = words[end..].iter().map(|word| format!(" {}", shell(word))).collect();
+        let rest: String = words[end..]
+            .iter()
+            .map(|word| format!(" {}", shell_quote(word)))
+            .collect();
         Next::new(
             "put the title in straight quotes",
             format!("agentcoord tasks add \"{text}\"{rest}"),

@@ -5,7 +5,7 @@
 //! - [`files`]: how files are opened and told apart, and [`locks`] on them;
 //! - [`watch`]: notifications about writes to a file;
 //! - [`machine`]: clocks, ids and the user;
-//! - [`programs`]: how they are named and found;
+//! - [`programs`]: how they are named and found, and how to [`quote`] their arguments;
 //! - [`processes`]: which ones live, and [`signals`] that end them;
 //! - [`terminal`]: what a terminal or a pipe tells about its reader.
 //!
@@ -20,6 +20,7 @@ mod system;
 mod system;
 
 pub mod processes;
+pub mod quote;
 pub mod watch;
 
 pub use system::{files, locks, machine, programs, signals, terminal};

@@ -1,69 +1,129 @@
-//! What the hooks of coding agents say in the status: that the agent runs a command, or waits for its person in its
-//! terminal.
+//! What a coding agent is doing, as its hooks report it.
+//!
+//! An [`Activity`] is stored as text in the agent's `status` field. Released versions read and write the same text, so
+//! this module is the only place that knows its format.
 
-use agentcoord::core::agent::{Agent, AgentState, SessionKind};
-use agentcoord::process::{self, Liveness};
+use agentcoord_core::agent::{Agent, AgentState, SessionKind};
+use agentcoord_fs::process::{self, Liveness};
 
-use crate::process::is_below;
+const IDLE: &str = "idle";
+const RUNNING: &str = "runs ";
+const WAITING_FOR_SLOT: &str = "waits for its turn: ";
+const ASKING: &str = "asks you: ";
 
-/// The status of an agent that has ended its turn.
-pub(crate) const IDLE: &str = "idle";
-/// The begin of the status of an agent that runs a command.
-pub(crate) const RUNS: &str = "runs ";
-/// The begin of the status while a command waits for its turn on the machine.
-pub(crate) const WAITS: &str = "waits for its turn: ";
-/// The begin of the status of an agent that waits for an answer.
-pub(crate) const ASKS: &str = "asks you: ";
+/// The action type of an approval that stands in for a coding agent's permission prompt.
+pub const PERMISSION_ACTION: &str = "permission";
 
-/// The action type of the approval that stands for a permission prompt.
-pub(crate) const PERMISSION_ACTION: &str = "permission";
-
-/// What an agent waits for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Asks {
-    /// The answer to a question in its terminal, such as a permission prompt.
-    Answer(String),
-    /// The next prompt, while it still has work.
-    Turn,
+/// What a coding agent is doing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity<'a> {
+    /// It has finished its turn.
+    Idle,
+    /// It's running this command.
+    Running(&'a str),
+    /// This command is waiting for a build slot.
+    WaitingForSlot(&'a str),
+    /// It's showing a prompt about this in its terminal.
+    Asking(&'a str),
 }
 
-impl Asks {
-    /// Returns what an agent waits for; none when it needs no person.
-    pub(crate) fn of(agent: &Agent) -> Option<Self> {
-        // Other programs than coding agents write what they like into the status.
-        let status = agent.status.as_deref().filter(|_| agent.kind == SessionKind::Shell)?;
+impl<'a> Activity<'a> {
+    /// Parses a stored status. Any other text is one that the agent set itself.
+    #[must_use]
+    pub fn from_status(status: &'a str) -> Option<Self> {
+        if status == IDLE {
+            return Some(Self::Idle);
+        }
+
+        let running = || status.strip_prefix(RUNNING).map(Self::Running);
+        let waiting = || status.strip_prefix(WAITING_FOR_SLOT).map(Self::WaitingForSlot);
+        let asking = || status.strip_prefix(ASKING).map(Self::Asking);
+        running().or_else(waiting).or_else(asking)
+    }
+
+    /// Reads an agent's activity. Only shell agents have one: other programs use the status as they like.
+    #[must_use]
+    pub fn from_agent(agent: &'a Agent) -> Option<Self> {
+        if agent.kind != SessionKind::Shell {
+            return None;
+        }
+        Self::from_status(agent.status.as_deref()?)
+    }
+
+    /// Formats the activity for the `status` field.
+    #[must_use]
+    pub fn to_status(self) -> String {
+        match self {
+            Self::Idle => IDLE.to_owned(),
+            Self::Running(command) => format!("{RUNNING}{command}"),
+            Self::WaitingForSlot(command) => format!("{WAITING_FOR_SLOT}{command}"),
+            Self::Asking(subject) => format!("{ASKING}{subject}"),
+        }
+    }
+}
+
+/// What an agent needs from the person at its terminal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WaitingFor {
+    /// An answer to a question, such as a permission prompt.
+    Answer(String),
+    /// The next prompt. It has finished its turn, but still holds tasks or locks.
+    NextPrompt,
+}
+
+impl WaitingFor {
+    /// Works out whether an agent is waiting for a person.
+    #[must_use]
+    pub fn from_agent(agent: &Agent) -> Option<Self> {
         if agent.state == AgentState::Gone {
             return None;
         }
-        if let Some(what) = status.strip_prefix(ASKS) {
-            return (!is_running(agent, what)).then(|| Self::Answer(what.to_owned()));
+
+        match Activity::from_agent(agent)? {
+            // No event reports that a prompt was approved, so look for the command among the running processes.
+            Activity::Asking(subject) if !is_running_command(agent, subject) => Some(Self::Answer(subject.to_owned())),
+            Activity::Idle if has_unattended_work(agent) => Some(Self::NextPrompt),
+            _ => None,
         }
-        // A person who leaves the agent alone has seen it.
-        let has_work = (agent.tasks > 0 || !agent.locks.is_empty()) && agent.busy_for.is_none();
-        (status == IDLE && has_work && agent.waiting_for.is_none()).then_some(Self::Turn)
-    }
-
-    /// Returns what a person should know before they write to an agent; none for one that reads it by itself.
-    pub(crate) fn hint(agent: &Agent) -> Option<String> {
-        let is_idle = agent.kind == SessionKind::Shell && agent.status.as_deref() == Some(IDLE);
-        is_idle.then(|| format!("{} has ended its turn, and reads this with its next prompt", agent.name))
-    }
-
-    pub(crate) fn status(what: &str) -> String {
-        format!("{ASKS}{what}")
     }
 }
 
-/// Returns whether the command of a permission prompt runs, because no event tells that the person has said yes.
-fn is_running(agent: &Agent, command: &str) -> bool {
-    let Some(program) = agent
-        .process
-        .as_ref()
-        .filter(|process| process::is_alive(process) == Liveness::Alive)
-    else {
+fn has_unattended_work(agent: &Agent) -> bool {
+    let has_work = agent.tasks > 0 || !agent.locks.is_empty();
+
+    // `busy_for` is set when a person has seen the agent and chosen to leave it alone.
+    has_work && agent.busy_for.is_none() && agent.waiting_for.is_none()
+}
+
+fn is_running_command(agent: &Agent, command: &str) -> bool {
+    let Some(coding_agent) = &agent.process else {
         return false;
     };
+    if process::is_alive(coding_agent) != Liveness::Alive {
+        return false;
+    }
+
     let all = process::all();
     all.iter()
-        .any(|one| one.command.join(" ").contains(command) && is_below(one, program.pid, &all))
+        .any(|one| one.command.join(" ").contains(command) && one.is_descendant_of(coding_agent.pid, &all))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn statuses_keep_the_format_of_released_versions() {
+        for (status, activity) in [
+            ("idle", Activity::Idle),
+            ("runs make", Activity::Running("make")),
+            ("waits for its turn: make", Activity::WaitingForSlot("make")),
+            ("asks you: rm -r build", Activity::Asking("rm -r build")),
+        ] {
+            assert_eq!(Activity::from_status(status), Some(activity));
+            assert_eq!(activity.to_status(), status);
+        }
+
+        assert_eq!(Activity::from_status("idle until noon"), None);
+    }
 }

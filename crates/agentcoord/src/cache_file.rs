@@ -1,29 +1,44 @@
-//! What commands of one host remember from one call to the next, as JSON in a note. Nothing depends on it: a note that cannot be
-//! read or written is as good as an empty one.
+//! Small JSON files in which commands on one host remember things from one call to the next.
+//!
+//! These are caches: a file that can't be read counts as empty, and a failed write is only logged. Don't keep anything
+//! here that correctness depends on.
 
 use std::path::Path;
 
-use agentcoord::notes::Note;
+use agentcoord_fs::notes::Note;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Reads a note, or those of its fields that `K` has.
-pub(crate) fn read<K: Default + DeserializeOwned>(path: &Path) -> K {
-    serde_json::from_str(&Note::open(path).and_then(|mut note| note.read()).unwrap_or_default()).unwrap_or_default()
+/// Reads a cache file. `T` may have just some of the stored fields.
+#[must_use]
+pub fn read<T: Default + DeserializeOwned>(path: &Path) -> T {
+    let text = Note::open(path).and_then(|mut file| file.read()).unwrap_or_default();
+    serde_json::from_str(&text).unwrap_or_default()
 }
 
-/// Reads a note, changes it, and writes it if it is different then. Other processes wait meanwhile, so `change` must be short.
-pub(crate) fn change<K: Default + Serialize + DeserializeOwned, T>(path: &Path, change: impl FnOnce(&mut K) -> T) -> T {
-    let Ok(mut note) = Note::open(path) else {
-        return change(&mut K::default());
+/// Reads a cache file, applies `change`, and writes it back if it differs. Other processes wait in the meantime, so
+/// `change` has to be quick.
+pub fn update<T, R>(path: &Path, change: impl FnOnce(&mut T) -> R) -> R
+where
+    T: Default + Serialize + DeserializeOwned,
+{
+    let Ok(mut file) = Note::open(path).inspect_err(|error| log_failure(path, error)) else {
+        return change(&mut T::default());
     };
-    let text = note.read().unwrap_or_default();
-    let mut known = serde_json::from_str(&text).unwrap_or_default();
-    let answer = change(&mut known);
-    if let Ok(changed) = serde_json::to_string(&known)
-        && changed != text
+
+    let old_text = file.read().unwrap_or_default();
+    let mut value = serde_json::from_str(&old_text).unwrap_or_default();
+    let result = change(&mut value);
+
+    if let Ok(new_text) = serde_json::to_string(&value)
+        && new_text != old_text
+        && let Err(error) = file.write(&new_text)
     {
-        drop(note.write(&changed));
+        log_failure(path, &error);
     }
-    answer
+    result
+}
+
+fn log_failure(path: &Path, error: &agentcoord_core::Error) {
+    tracing::debug!(path = %path.display(), %error, "could not update a cache file");
 }

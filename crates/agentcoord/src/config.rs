@@ -29,6 +29,18 @@ pub enum BackendChoice {
 }
 
 impl BackendChoice {
+    /// Parses `auto`, `redis`, `fallback`, or either name for SQLite: `sqlite` and `files`.
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Self> {
+        match name {
+            "auto" => Some(Self::Auto),
+            "redis" => Some(Self::Redis),
+            "fallback" => Some(Self::Fallback),
+            "sqlite" | "files" => Some(Self::Files),
+            _ => None,
+        }
+    }
+
     /// Returns the choice as a word.
     #[must_use]
     pub fn word(self) -> &'static str {

@@ -1,60 +1,89 @@
-//! Durations as people type them (`30s`, `10 min`, `1h30m`; a bare number is seconds) and as tables show them.
+//! Durations as people type them (`30s`, `10 min`, `1h30m`, or a number of seconds) and as we show them.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-pub(crate) use agentcoord::core::time::millis;
+use agentcoord_core::limits;
+pub use agentcoord_core::time::millis;
 use jiff::{Span, SpanRelativeTo};
 
-const FORM: &str = "expected a duration such as 30s, 10 min, 1h30m, 2d or 1w, or a number of seconds";
+/// Why some text isn't an acceptable duration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DurationError {
+    /// It can't be parsed, or uses months or years, which have no fixed length.
+    #[error("expected a duration such as 30s, 10 min, 1h30m, 2d or 1w, or a number of seconds")]
+    Malformed,
+    /// It's less than zero.
+    #[error("a duration cannot be negative")]
+    Negative,
+    /// It's zero, where that makes no sense.
+    #[error("it must be more than zero")]
+    Zero,
+    /// It exceeds the limit on all durations.
+    #[error("more than ten years")]
+    TooLong,
+}
 
-/// Parses a duration, for clap, which names the flag in the error.
-///
-/// # Errors
-/// A message for a negative duration, an unknown unit, or more than ten years.
-pub(crate) fn parse(text: &str) -> Result<Duration, String> {
+/// Parses a duration.
+pub fn parse(text: &str) -> Result<Duration, DurationError> {
     let text = text.trim().to_lowercase();
     if text.starts_with('-') {
-        return Err("a duration cannot be negative".to_owned());
+        return Err(DurationError::Negative);
     }
-    let text = match text.trim_end_matches(|c: char| c.is_ascii_digit()).trim_end() {
-        "" => text + "s",
-        // 1h30 is 1h30m.
-        start if start.ends_with('h') && start.len() < text.len() => text + "m",
-        _ => text,
-    };
-    let span: Span = text.parse().map_err(|_| FORM.to_owned())?;
-    // Months and years have no fixed length.
-    let duration = span
+
+    let span: Span = add_implied_unit(text).parse().map_err(|_| DurationError::Malformed)?;
+    let signed = span
         .to_duration(SpanRelativeTo::days_are_24_hours())
-        .map_err(|_| FORM.to_owned())?;
-    let duration = Duration::try_from(duration).map_err(|_| "a duration cannot be negative".to_owned())?;
-    if millis(duration) > agentcoord::core::limits::DURATION {
-        return Err("more than ten years".to_owned());
+        .map_err(|_| DurationError::Malformed)?;
+    let duration = Duration::try_from(signed).map_err(|_| DurationError::Negative)?;
+
+    if millis(duration) > limits::DURATION {
+        return Err(DurationError::TooLong);
     }
     Ok(duration)
 }
-/// Parses a duration that must not be zero.
-///
-/// # Errors
-/// As [`parse`], and for zero.
-pub(crate) fn parse_positive(text: &str) -> Result<Duration, String> {
-    parse(text).and_then(|d| {
-        if d.is_zero() {
-            Err("it must be more than zero".to_owned())
-        } else {
-            Ok(d)
-        }
-    })
+
+/// Turns `30` into `30s`, and `1h30` into `1h30m`.
+fn add_implied_unit(text: String) -> String {
+    match text.trim_end_matches(|c: char| c.is_ascii_digit()).trim_end() {
+        "" => text + "s",
+        start if start.ends_with('h') && start.len() < text.len() => text + "m",
+        _ => text,
+    }
 }
 
-/// Formats a duration in its largest unit that fits: `42s`, `5m`, `3h`, `12d`.
-pub(crate) fn short(millis: u64) -> String {
-    match millis / 1_000 {
-        s if s < 60 => format!("{s}s"),
-        s if s < 3_600 => format!("{}m", s / 60),
-        s if s < 86_400 => format!("{}h", s / 3_600),
-        s => format!("{}d", s / 86_400),
+/// Parses a duration that must be longer than zero.
+pub fn parse_positive(text: &str) -> Result<Duration, DurationError> {
+    let duration = parse(text)?;
+    if duration.is_zero() {
+        return Err(DurationError::Zero);
     }
+    Ok(duration)
+}
+
+/// Formats milliseconds in the largest unit that fits: `42s`, `5m`, `3h` or `12d`.
+#[must_use]
+pub fn format_short(millis: u64) -> String {
+    match millis / 1_000 {
+        seconds if seconds < 60 => format!("{seconds}s"),
+        seconds if seconds < 3_600 => format!("{}m", seconds / 60),
+        seconds if seconds < 86_400 => format!("{}h", seconds / 3_600),
+        seconds => format!("{}d", seconds / 86_400),
+    }
+}
+
+/// Formats a past time, given in milliseconds since the Unix epoch, as `4m ago` or `just now`.
+#[must_use]
+pub fn format_ago(unix_millis: u64) -> String {
+    match now_millis().saturating_sub(unix_millis) {
+        elapsed if elapsed < 10_000 => "just now".to_owned(),
+        elapsed => format!("{} ago", format_short(elapsed)),
+    }
+}
+
+/// The current time, in milliseconds since the Unix epoch.
+#[must_use]
+pub fn now_millis() -> u64 {
+    millis(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }
 
 #[cfg(test)]

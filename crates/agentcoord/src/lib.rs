@@ -43,6 +43,26 @@ mod updates;
 mod worker;
 mod workspace;
 
+// Shared with the CLI and the Python package, which depend on this exact version. They aren't part of the stable API.
+#[doc(hidden)]
+pub mod activity;
+#[doc(hidden)]
+pub mod cache_file;
+#[doc(hidden)]
+pub mod duration;
+#[doc(hidden)]
+pub mod environment;
+#[doc(hidden)]
+pub mod escape;
+#[doc(hidden)]
+pub mod location;
+#[doc(hidden)]
+pub mod private_file;
+#[doc(hidden)]
+pub mod settings;
+#[doc(hidden)]
+pub mod suggest;
+
 pub use agentcoord_core as core;
 pub use agentcoord_core::task::NewTask;
 pub use agentcoord_core::{Disposition, Error, Noun, Result, Store};

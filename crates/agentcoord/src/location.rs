@@ -1,104 +1,87 @@
-//! Where a shell agent works, so that a person finds its terminal: its checkout, and the terminal of its program.
+//! Where a shell agent is working, so that a person can find its checkout and its terminal.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
-use agentcoord::core::agent::Agent;
+use agentcoord_core::agent::Agent;
 use serde::{Deserialize, Serialize};
 
-use super::conversation;
-use crate::environment::variable;
+use crate::host::machine_name;
 
-/// The place of an agent. It is kept among the free-form facts of its registration.
+/// An agent's checkout and terminal. It's stored in the free-form metadata of the agent's registration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub struct AgentLocation {
     /// The root of its checkout.
-    pub(crate) directory: PathBuf,
+    pub directory: PathBuf,
     /// The terminal device, such as `pts/3`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) tty: Option<String>,
-    /// The pane of tmux, such as `%3`.
+    pub tty: Option<String>,
+    /// The tmux pane, such as `%3`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) tmux: Option<String>,
-    /// The branch of the checkout, if it is on this machine and on a branch.
+    pub tmux: Option<String>,
+    /// The branch that's checked out, if the checkout is on this machine.
     #[serde(skip)]
-    pub(crate) branch: Option<String>,
+    pub branch: Option<String>,
 }
 
-impl Place {
-    pub(crate) fn here() -> Option<Self> {
-        let cwd = std::env::current_dir().ok()?;
-        let directory = cwd
-            .ancestors()
-            .find(|dir| dir.join(".git").exists())
-            .unwrap_or(&cwd)
-            .to_path_buf();
-        Some(Self {
-            directory,
-            tty: tty(),
-            tmux: variable("TMUX_PANE"),
-            branch: None,
-        })
+impl AgentLocation {
+    /// Reads the location that an agent registered, and looks up its current branch.
+    #[must_use]
+    pub fn from_agent(agent: &Agent) -> Option<Self> {
+        let mut location: Self = serde_json::from_str(agent.metadata.as_deref()?).ok()?;
+
+        // On another machine, the same path can be a different checkout.
+        if agent.host == machine_name() {
+            location.branch = read_branch(&location.directory);
+        }
+        Some(location)
     }
 
-    pub(crate) fn of(agent: &Agent) -> Option<Self> {
-        let place: Self = serde_json::from_str(agent.metadata.as_deref()?).ok()?;
-        // Another machine can have another checkout at the same path.
-        let is_here = agent.host == agentcoord::machine_name();
-        Some(Self {
-            branch: is_here.then(|| branch(&place.directory)).flatten(),
-            ..place
-        })
-    }
-
-    pub(crate) fn metadata(&self) -> Option<String> {
+    /// Serializes the location for a registration. This fails if the path isn't valid Unicode.
+    #[must_use]
+    pub fn to_metadata(&self) -> Option<String> {
         serde_json::to_string(self).ok()
     }
 
-    pub(crate) fn terminal(&self) -> Option<String> {
+    /// Names the tmux pane, or else the terminal device.
+    #[must_use]
+    pub fn terminal(&self) -> Option<String> {
         let pane = self.tmux.as_ref().map(|pane| format!("tmux {pane}"));
         pane.or_else(|| self.tty.clone())
     }
+}
 
-    /// Returns the place in a few words, such as `shop on login, pts/3`.
-    pub(crate) fn words(&self) -> String {
+/// A few words, such as `shop on login, pts/3`.
+impl fmt::Display for AgentLocation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = self
             .directory
             .file_name()
-            .map(Path::new)
-            .unwrap_or(&self.directory)
-            .display()
-            .to_string();
-        let branch = self
-            .branch
-            .as_ref()
-            .filter(|branch| **branch != name)
-            .map(|branch| format!(" on {branch}"));
-        let terminal = self.terminal().map(|terminal| format!(", {terminal}"));
-        name + &branch.unwrap_or_default() + &terminal.unwrap_or_default()
+            .unwrap_or(self.directory.as_os_str())
+            .to_string_lossy();
+        f.write_str(&name)?;
+
+        if let Some(branch) = self.branch.as_ref().filter(|branch| **branch != name) {
+            write!(f, " on {branch}")?;
+        }
+        if let Some(terminal) = self.terminal() {
+            write!(f, ", {terminal}")?;
+        }
+        Ok(())
     }
 }
 
-fn branch(root: &Path) -> Option<String> {
-    let git = root.join(".git");
-    // That of a second worktree is a file, which names the directory.
-    let dir = match std::fs::read_to_string(&git) {
+/// Reads `HEAD` directly, because running git for every listed agent would be too slow.
+fn read_branch(root: &Path) -> Option<String> {
+    // In a linked worktree, `.git` is a file that points to the git directory.
+    let dot_git = root.join(".git");
+    let git_dir = match std::fs::read_to_string(&dot_git) {
         Ok(text) => root.join(text.trim().strip_prefix("gitdir: ")?),
-        Err(_) => git,
+        Err(_) => dot_git,
     };
-    let head = std::fs::read_to_string(dir.join("HEAD")).ok()?;
-    head.trim().strip_prefix("ref: refs/heads/").map(str::to_owned)
-}
 
-/// Returns the terminal of the coding agent above this process, or else of this process. Hooks have none themselves.
-fn tty() -> Option<String> {
-    let process = conversation::program_above().map_or_else(std::process::id, |(_, process)| process.pid);
-    let output = Command::new("ps")
-        .args(["-o", "tty=", "-p", &process.to_string()])
-        .stderr(Stdio::null())
-        .output();
-    let tty = String::from_utf8(output.ok()?.stdout).ok()?.trim().to_owned();
-    (!tty.is_empty() && !tty.starts_with('?')).then_some(tty)
+    let head = std::fs::read_to_string(git_dir.join("HEAD")).ok()?;
+    head.trim().strip_prefix("ref: refs/heads/").map(str::to_owned)
 }
 
 #[cfg(test)]
@@ -106,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn branch_of_a_checkout_and_of_a_second_worktree_is_found() {
+    fn branch_is_found_in_a_checkout_and_in_a_linked_worktree() {
         let dir = tempfile::tempdir().expect("a directory");
         let (main, second) = (dir.path().join("shop"), dir.path().join("shop-login"));
         std::fs::create_dir_all(main.join(".git/worktrees/login")).expect("written");
@@ -114,18 +97,18 @@ mod tests {
         std::fs::write(main.join(".git/HEAD"), "ref: refs/heads/shop\n").expect("written");
         std::fs::write(main.join(".git/worktrees/login/HEAD"), "ref: refs/heads/fix/login\n").expect("written");
         std::fs::write(second.join(".git"), "gitdir: ../shop/.git/worktrees/login\n").expect("written");
-        let at = |directory: &Path| Place {
+        let at = |directory: &Path| AgentLocation {
             directory: directory.to_owned(),
             tty: Some("pts/3".into()),
             tmux: None,
-            branch: branch(directory),
+            branch: read_branch(directory),
         };
-        assert_eq!(at(&main).words(), "shop, pts/3");
-        assert_eq!(at(&second).words(), "shop-login on fix/login, pts/3");
-        let place = Place {
+        assert_eq!(at(&main).to_string(), "shop, pts/3");
+        assert_eq!(at(&second).to_string(), "shop-login on fix/login, pts/3");
+        let location = AgentLocation {
             tmux: Some("%3".into()),
             ..at(&dir.path().join("gone"))
         };
-        assert_eq!(place.words(), "gone, tmux %3");
+        assert_eq!(location.to_string(), "gone, tmux %3");
     }
 }

@@ -1,4 +1,4 @@
-//! Files that only the user may read.
+//! Writes files that only the current user may read.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Result, Write};
@@ -6,19 +6,13 @@ use std::path::Path;
 
 use agentcoord_system::files;
 
-/// Adds a line to a file. Creates the file and its directory if needed.
-///
-/// # Errors
-/// When it cannot be written.
-pub(super) fn append(path: &Path, line: &str) -> Result<()> {
+/// Appends a line, creating the file and its directory if needed.
+pub(crate) fn append_line(path: &Path, line: &str) -> Result<()> {
     writeln!(open(path, OpenOptions::new().append(true))?, "{line}")
 }
 
-/// Replaces the text of a file. Creates the file and its directory if needed.
-///
-/// # Errors
-/// When it cannot be written.
-pub(crate) fn replace(path: &Path, text: &str) -> Result<()> {
+/// Replaces a file's contents, creating the file and its directory if needed.
+pub fn write(path: &Path, text: &str) -> Result<()> {
     open(path, OpenOptions::new().write(true).truncate(true))?.write_all(text.as_bytes())
 }
 

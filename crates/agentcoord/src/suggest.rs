@@ -1,17 +1,18 @@
-//! "Did you mean": the nearest known word.
+//! "Did you mean" suggestions for mistyped names.
 
 use strsim::levenshtein;
 
-/// Returns the known word nearest to the typed one, if it is near enough to be a typo.
-pub(crate) fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    // In a short word, two other letters make another word.
-    let limit = (typed.chars().count() / 3).max(1);
-    known
+/// Finds the candidate closest to `typed`, if it's close enough for `typed` to be a typo.
+pub fn closest<'a>(typed: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    // Changing two letters of a short word usually gives a different word.
+    let max_distance = (typed.chars().count() / 3).max(1);
+
+    candidates
         .into_iter()
-        .map(|word| (levenshtein(typed, word), word))
-        .filter(|(d, _)| *d <= limit)
-        .min_by_key(|(d, _)| *d)
-        .map(|(_, word)| word)
+        .map(|candidate| (levenshtein(typed, candidate), candidate))
+        .filter(|(distance, _)| *distance <= max_distance)
+        .min_by_key(|(distance, _)| *distance)
+        .map(|(_, candidate)| candidate)
 }
 
 #[cfg(test)]
@@ -19,8 +20,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slip_is_corrected_and_another_word_is_not() {
-        assert_eq!(nearest("namspace", ["backend", "namespace"]), Some("namespace"));
-        assert_eq!(nearest("colour", ["backend", "namespace"]), None);
+    fn typo_is_corrected_but_a_different_word_is_not() {
+        assert_eq!(closest("namspace", ["backend", "namespace"]), Some("namespace"));
+        assert_eq!(closest("colour", ["backend", "namespace"]), None);
     }
 }

@@ -4,15 +4,16 @@ use anyhow::Result;
 
 use super::tree::{File, Tree, uses};
 
-/// Crates that take all values as arguments and read no environment.
-const LIBRARIES: [&str; 6] = [
-    "crates/agentcoord-core/",
-    "crates/agentcoord-redis/",
-    "crates/agentcoord-fs/",
-    "crates/agentcoord/",
-    "crates/agentcoord-git/",
-    "crates/agentcoord-land/",
+/// The crates that may look at their process. All others take values as arguments.
+const PROGRAMS: [&str; 4] = [
+    "crates/agentcoord-cli/",
+    "crates/agentcoord-mcp/",
+    "crates/agentcoord-system/",
+    "crates/agentcoord-testkit/",
 ];
+
+/// The one library module that reads the environment, when a program asks it to.
+const ENVIRONMENT: &str = "crates/agentcoord/src/environment.rs";
 
 /// The only file with the key strings of Redis.
 const KEYS: &str = "crates/agentcoord-redis/src/keys.rs";
@@ -54,12 +55,16 @@ pub(super) fn environment(tree: &Tree) -> Result<Vec<String>> {
         "env::temp_dir",
         "env::var",
         "env::current_dir",
+        "env::current_exe",
         "home_dir",
         "is_terminal",
         "IsTerminal",
         "io::stdin",
     ];
-    Ok(libraries(tree).flat_map(|f| uses(f, &words)).collect())
+    Ok(libraries(tree)
+        .filter(|f| f.path != ENVIRONMENT)
+        .flat_map(|f| uses(f, &words))
+        .collect())
 }
 
 /// Finds files, sockets, processes, threads and clocks in core.
@@ -74,7 +79,7 @@ pub(super) fn pure_core(tree: &Tree) -> Result<Vec<String>> {
         "tokio",
     ];
     Ok(libraries(tree)
-        .filter(|f| f.path.starts_with(LIBRARIES[0]))
+        .filter(|f| f.path.starts_with("crates/agentcoord-core/"))
         .flat_map(|f| uses(f, &words))
         .collect())
 }
@@ -90,7 +95,7 @@ pub(super) fn opening(tree: &Tree) -> Result<Vec<String>> {
         "fs::write",
         "fs::copy",
     ];
-    let engine = libraries(tree).filter(|f| f.path.starts_with(LIBRARIES[2]) && f.path != OPENER);
+    let engine = libraries(tree).filter(|f| f.path.starts_with("crates/agentcoord-fs/") && f.path != OPENER);
     Ok(engine.flat_map(|f| uses(f, &words)).collect())
 }
 
@@ -132,8 +137,12 @@ pub(super) fn printing(tree: &Tree) -> Result<Vec<String>> {
 }
 
 fn libraries(tree: &Tree) -> impl Iterator<Item = &File> {
-    tree.rust()
-        .filter(|f| !f.is_test() && LIBRARIES.iter().any(|l| f.path.starts_with(l)))
+    tree.rust().filter(|f| {
+        !f.is_test()
+            && f.path.starts_with("crates/")
+            && f.path.contains("/src/")
+            && !PROGRAMS.iter().any(|p| f.path.starts_with(p))
+    })
 }
 
 #[cfg(test)]

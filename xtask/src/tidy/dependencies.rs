@@ -9,7 +9,7 @@ use super::tree::Tree;
 use crate::command;
 
 /// Each crate, and the crates of the workspace that it may depend on. Its tests may also use the testkit.
-const EDGES: [(&str, &[&str]); 12] = [
+const EDGES: &[(&str, &[&str])] = &[
     ("agentcoord-system", &[]),
     ("agentcoord-core", &[]),
     ("agentcoord-redis", &["agentcoord-core"]),
@@ -23,6 +23,7 @@ const EDGES: [(&str, &[&str]); 12] = [
             "agentcoord-system",
         ],
     ),
+    ("agentcoord-caller", &["agentcoord", "agentcoord-system"]),
     ("agentcoord-git", &["agentcoord-system"]),
     (
         "agentcoord-land",
@@ -32,6 +33,7 @@ const EDGES: [(&str, &[&str]); 12] = [
         "agentcoord-cli",
         &[
             "agentcoord",
+            "agentcoord-caller",
             "agentcoord-git",
             "agentcoord-land",
             "agentcoord-mcp",
@@ -66,7 +68,7 @@ pub(super) fn edges(_: &Tree) -> Result<Vec<String>> {
 }
 
 fn against(metadata: &Value) -> Result<Vec<String>> {
-    let allowed: BTreeMap<&str, &[&str]> = EDGES.into_iter().collect();
+    let allowed: BTreeMap<&str, &[&str]> = EDGES.iter().copied().collect();
     let mut problems = Vec::new();
     let packages = metadata["packages"]
         .as_array()
@@ -93,8 +95,9 @@ fn against(metadata: &Value) -> Result<Vec<String>> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use serde_json::json;
+
+    use super::*;
 
     #[test]
     fn crates_import_only_allowed_crates() {

@@ -1,11 +1,8 @@
-//! Times: relative for people, RFC 3339 in UTC for programs. How people type them: [`duration`], [`moment`].
+//! Times: relative for people, RFC 3339 in UTC for programs. [`moment`] parses them as people type them.
 
-#[path = "../../../agentcoord/src/duration.rs"]
-pub(crate) mod duration;
 pub(crate) mod moment;
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
+use agentcoord::duration;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde::{Serialize, Serializer};
@@ -16,8 +13,7 @@ pub(crate) struct Stamp(pub(crate) u64);
 
 impl Stamp {
     pub(crate) fn now() -> Self {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self(duration::millis(since))
+        Self(duration::now_millis())
     }
 
     fn timestamp(self) -> Timestamp {
@@ -44,8 +40,8 @@ impl Stamp {
     pub(crate) fn ahead(self) -> String {
         match self.0.saturating_sub(Self::now().0) {
             0 => "now".to_owned(),
-            ms if ms <= 60_000 => format!("in {}", duration::short(ms.next_multiple_of(1_000))),
-            ms => format!("in {}", duration::short(ms.next_multiple_of(60_000))),
+            ms if ms <= 60_000 => format!("in {}", duration::format_short(ms.next_multiple_of(1_000))),
+            ms => format!("in {}", duration::format_short(ms.next_multiple_of(60_000))),
         }
     }
 }
@@ -58,10 +54,7 @@ impl Serialize for Stamp {
 
 /// Formats an earlier time as `4m ago`, or `just now`.
 pub(crate) fn ago(at: Stamp) -> String {
-    match Stamp::now().0.saturating_sub(at.0) {
-        ms if ms < 10_000 => "just now".to_owned(),
-        ms => format!("{} ago", duration::short(ms)),
-    }
+    duration::format_ago(at.0)
 }
 
 #[cfg(test)]

@@ -3,10 +3,11 @@
 
 use std::cell::RefCell;
 
+use agentcoord::duration;
 use jiff::civil::{DateTime, Time};
 use jiff::{Timestamp, ToSpan, ZonedDateTime};
 
-use super::{Stamp, duration};
+use super::Stamp;
 
 thread_local! {
     // Clap's parsers return only the value, so the sentences for the user wait here.

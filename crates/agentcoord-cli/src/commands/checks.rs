@@ -3,15 +3,14 @@
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
+use agentcoord::settings::keys::{CHECK, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP};
+use agentcoord::settings::{CommittedSettings, Settings};
 use agentcoord_git::Checkout;
 use agentcoord_land::{Recipe, ScratchSettings};
 use agentcoord_system::{machine, programs};
 use anstream::adapter::strip_str;
 
 use super::init;
-use crate::config::keys::{SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP};
-use crate::config::recipe::CommittedSettings;
-use crate::config::{Settings, state_home};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::process::search::search_path;
@@ -30,7 +29,7 @@ pub(super) fn require_recipe(
     checkout: &Checkout,
     committed: Option<&CommittedSettings>,
 ) -> Result<Recipe, CliError> {
-    if let Some(recipe) = settings.recipe(committed)? {
+    if let Some(recipe) = find_recipe(settings, committed)? {
         return Ok(recipe);
     }
 
@@ -51,18 +50,35 @@ pub(super) fn require_recipe(
         .next("have a person approve it", "agentcoord trust"))
 }
 
+/// Returns the project's check and setup, or `None` if there's no check.
+pub(super) fn find_recipe(
+    settings: &Settings,
+    committed: Option<&CommittedSettings>,
+) -> Result<Option<Recipe>, CliError> {
+    let Some(check) = settings.command(CHECK, committed)? else {
+        return Ok(None);
+    };
+    Ok(Some(Recipe {
+        check,
+        setup: settings.command(SETUP, committed)?,
+    }))
+}
+
 pub(super) fn scratch_settings(settings: &Settings) -> ScratchSettings {
     // A coding agent's sandbox may not let us write to the home directory.
     let fallback = std::env::temp_dir().join(format!("agentcoord-worktrees-{}", machine::user()));
-    let preferred = state_home().map(|home| home.join("agentcoord/worktrees"));
+    let preferred = settings
+        .environment()
+        .state_home()
+        .map(|home| home.join("agentcoord/worktrees"));
 
     ScratchSettings {
         homes: preferred.into_iter().chain([fallback]).collect(),
         variables: std::env::vars_os().collect(),
-        cache: settings.list(SCRATCH_CACHE),
-        copy: settings.list(SCRATCH_COPY),
-        link: settings.list(SCRATCH_LINK),
-        skip: settings.list(SCRATCH_SKIP),
+        cache: settings.list(SCRATCH_CACHE).to_vec(),
+        copy: settings.list(SCRATCH_COPY).to_vec(),
+        link: settings.list(SCRATCH_LINK).to_vec(),
+        skip: settings.list(SCRATCH_SKIP).to_vec(),
         has_lfs_content: settings.value(SCRATCH_LFS) == Some("content"),
     }
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use agentcoord::Workspace;
 use agentcoord_system::programs::USES_POWERSHELL;
+use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
@@ -136,7 +137,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let mut checks = vec![installed().await];
     checks.extend(
         settings
-            .unknown_keys
+            .unknown_keys()
             .iter()
             .map(|key| Check::warning("settings", key.to_string(), None)),
     );
@@ -213,7 +214,7 @@ async fn hidden() -> Option<String> {
         return None;
     }
     let path = shell(&find).output().await.ok()?.stdout;
-    Some(crate::output::text::shell(String::from_utf8(path).ok()?.trim()))
+    Some(shell_quote(String::from_utf8(path).ok()?.trim()))
 }
 
 fn shell(command: &str) -> Command {

@@ -8,11 +8,11 @@ use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::board::{Board, ThreadFilter, ThreadStatus};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
+use agentcoord::escape::{escape_block, escape_line};
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::text::{block, line};
 use crate::output::{Fact, Stamp};
 
 /// The beginning of every exported file. Without `--force`, files that begin otherwise are not replaced.
@@ -86,7 +86,7 @@ fn replace(dir: &Path, path: &Path, text: &str) -> std::io::Result<()> {
 /// Escapes foreign text for a table cell.
 fn cell(text: &str) -> String {
     // A `|` would begin another cell, and a `<` a tag of HTML.
-    line(text)
+    escape_line(text)
         .replace('\\', "\\\\")
         .replace('|', "\\|")
         .replace('<', "&lt;")
@@ -94,7 +94,7 @@ fn cell(text: &str) -> String {
 
 /// Escapes foreign text for a heading or a line.
 fn inline(text: &str) -> String {
-    line(text).replace('<', "&lt;")
+    escape_line(text).replace('<', "&lt;")
 }
 
 fn when(ms: u64) -> String {
@@ -137,7 +137,11 @@ async fn status(store: &Store) -> Result<String, CliError> {
                 .as_ref()
                 .map(|why| format!(": {}", inline(why)))
                 .unwrap_or_default();
-            out += &format!("- `{}` by {}{intent}\n", line(path.as_str()), inline(&holder.name));
+            out += &format!(
+                "- `{}` by {}{intent}\n",
+                escape_line(path.as_str()),
+                inline(&holder.name)
+            );
         }
     }
     out.push_str("\n## Pending approvals\n\n");
@@ -206,7 +210,7 @@ async fn board(store: &Store) -> Result<String, CliError> {
                 let at = when(message.posted_at);
                 out += &format!("\n**{}**, {at} UTC\n\n", inline(&message.author));
                 // An indented block is plain text, whatever it contains.
-                for text in block(&message.content).lines() {
+                for text in escape_block(&message.content).lines() {
                     out += &format!("    {text}\n");
                 }
             }

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use agentcoord::activity::WaitingFor;
 use agentcoord::core::agent::{Suspect, Suspicion};
 use agentcoord::core::store::Backend;
+use agentcoord::duration;
+use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
-use super::agents::asks::Asks;
 use super::agents::view::AgentView;
-use crate::clock::duration;
-use crate::config::STUCK_AFTER;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -91,7 +91,7 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         let none = format!(
             "no agent is silent or stuck (threshold {})",
-            duration::short(self.threshold_s * 1_000)
+            duration::format_short(self.threshold_s * 1_000)
         );
         page.grid(grid(&self.items).or_line(none), page.rows(), "agentcoord hung | less");
     }
@@ -112,7 +112,7 @@ impl Render for View {
 /// # Errors
 /// When the engine cannot be reached.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let threshold = args.threshold.unwrap_or(context.settings().span(STUCK_AFTER));
+    let threshold = args.threshold.unwrap_or(context.settings().duration(STUCK_AFTER));
     let suspects = context
         .store()
         .await?
@@ -122,7 +122,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     // An agent that waits for its person cannot go on.
     let hangs = suspects
         .into_iter()
-        .filter(|suspect| Asks::of(&suspect.agent).is_none());
+        .filter(|suspect| WaitingFor::from_agent(&suspect.agent).is_none());
     let items = hangs.map(|suspect| SuspectView::of(suspect, threshold)).collect();
     Ok(View {
         items,

@@ -8,14 +8,13 @@ use std::process::Stdio;
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::store::Backend;
+use agentcoord_caller::{McpAgent, McpClient};
 use agentcoord_mcp::{Caller, Command, Output, Runner};
 use agentcoord_system::signals::{Signal, send};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
-use crate::caller::client::{Client, ClientAgent};
 use crate::context::Context;
-use crate::environment::variable;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{self, text};
@@ -49,10 +48,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     options.extend(words.by_ref().take_while(|word| word != "--http"));
     options.extend(words.skip(1));
     options.retain(|word| !word.as_encoded_bytes().starts_with(b"--http="));
-    let context = Context::collecting(context.settings().clone());
+    let context = Context::collecting(context.settings().clone(), context.options().clone());
     let server = Server {
         context,
-        client: Client::above(),
+        client: McpClient::detect(),
         program,
         options,
     };
@@ -71,8 +70,12 @@ async fn serve_http(server: Server, address: &str) -> Result<(), CliError> {
     let refused = |cause| CliError::invalid(format!("--http: {address} cannot be used: {cause}"));
     let listener = TcpListener::bind(address).await.map_err(refused)?;
     let at = listener.local_addr().map_err(refused)?;
-    let token = variable(TOKEN).unwrap_or_else(|| Id::random().to_string());
-    let shown = if variable(TOKEN).is_some() {
+    let token = server
+        .context
+        .environment()
+        .variable(TOKEN)
+        .unwrap_or_else(|| Id::random().to_string());
+    let shown = if server.context.environment().variable(TOKEN).is_some() {
         format!("${TOKEN}")
     } else {
         token.clone()
@@ -89,7 +92,7 @@ async fn serve_http(server: Server, address: &str) -> Result<(), CliError> {
 
 struct Server {
     context: Context,
-    client: Client,
+    client: McpClient,
     program: PathBuf,
     /// The global options with which the server was started; its commands get them too.
     options: Vec<OsString>,
@@ -105,7 +108,7 @@ impl Runner for Server {
     }
 
     async fn end(&self) {
-        if let Some(agent) = self.client.registered().await {
+        if let Some(agent) = self.client.own_agent().await {
             // The client has gone, so nothing can be reported. The session otherwise ends with its time to live.
             drop(
                 self.command(Command::new("agents deregister"), &agent.variables())
@@ -118,8 +121,12 @@ impl Runner for Server {
 impl Server {
     async fn answer(&self, commands: Vec<Command>, caller: Caller) -> Result<Output, CliError> {
         let agent = match caller {
-            Caller::Session(session) => self.client.agent(&self.context, session.as_deref()).await?,
-            Caller::Name(name) => ClientAgent::named(&self.context, name).await?,
+            Caller::Session(session) => {
+                self.client
+                    .agent_for_call(self.context.invocation(), session.as_deref())
+                    .await?
+            }
+            Caller::Name(name) => McpAgent::for_http_client(self.context.invocation(), name).await?,
         };
         // `me` has this number in its answer, and `board read` the messages.
         let shows_messages = commands

@@ -2,11 +2,11 @@
 
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::store::Backend;
+use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 
 use super::land::queue::{self, Landing};
 use super::{approvals, locks, tasks};
-use crate::caller::identity::{Unknown, caller};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, Tone};
@@ -65,7 +65,7 @@ impl Render for View {
 /// # Errors
 /// `NO_AGENT` when nothing names the agent.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
-    let caller = caller(context, Unknown::Register).await?;
+    let caller = context.invocation().caller(IfUnknown::Register).await?;
     let principal = format!("agent:{}", caller.name);
     let unread = context.store().await?.board().unread(&principal, MOST).await?;
     Ok(View {

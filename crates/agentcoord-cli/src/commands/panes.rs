@@ -5,16 +5,17 @@ use std::collections::VecDeque;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::store::Backend;
 use agentcoord::{Disposition, EventStream};
+use agentcoord_system::quote::shell_quote;
 use clap::{FromArgMatches, Subcommand};
 use tokio::sync::watch::Sender;
 
 use super::Command;
 use super::watch::Teller;
-use crate::config::Settings;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{Answer, Format, text};
+use crate::flags::Options;
+use crate::output::{Answer, Format};
 
 /// The shortest time between two updates, so that many events cost no more than a few.
 pub(crate) const PAUSE: std::time::Duration = std::time::Duration::from_millis(250);
@@ -225,7 +226,7 @@ fn line(command: &str, values: &[&str], flags: Vec<String>) -> Vec<String> {
 
 /// Returns a command line as a person types it in a shell.
 pub(crate) fn typed(words: &[String]) -> String {
-    let words: Vec<String> = words.iter().map(|word| text::shell(word)).collect();
+    let words: Vec<String> = words.iter().map(|word| shell_quote(word)).collect();
     format!("agentcoord {}", words.join(" "))
 }
 
@@ -240,13 +241,17 @@ pub(crate) fn digest(answer: &dyn Answer) -> Option<String> {
 
 /// Returns the context of the commands of all panes: they print nothing, answer for people, and take paths as rows show
 /// them, which is from the root of the worktree.
-pub(crate) fn context(settings: &Settings) -> Context {
-    let settings = settings.clone();
-    Context::collecting(Settings {
-        cwd: settings.root.clone(),
-        format: Format::Table,
-        ..settings
-    })
+pub(crate) fn context(outer: &Context) -> Context {
+    let mut settings = outer.settings().clone();
+    settings.cwd = settings.root.clone();
+
+    Context::collecting(
+        settings,
+        Options {
+            format: Format::Table,
+            ..outer.options().clone()
+        },
+    )
 }
 
 /// Runs a command line over the connection of another command, such as `top`.

@@ -2,10 +2,11 @@
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::owner::Owner;
+use agentcoord::settings::keys::{BACKEND, REDIS_URL};
 use agentcoord::{Connection, CoordinationClient, SessionBuilder};
+use agentcoord_caller::variables::OWNER;
+use agentcoord_caller::{IfUnknown, LockOwner};
 
-use crate::caller::identity::Unknown;
-use crate::caller::owner::{self, LockOwner, OWNER};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -40,10 +41,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     // Caught before the session begins: a signal in between would end this process, and nothing would close the
     // session.
     let mut signals = Signals::of_forwarding()?;
-    let connection = context.staying().await?;
-    let named = args
-        .name
-        .or_else(|| context.settings().value("agent").map(ToOwned::to_owned));
+    let connection = context.long_lived_connection().await?;
+    let named = args.name.or_else(|| context.settings().agent().map(ToOwned::to_owned));
     let name = named.unwrap_or_else(|| process::name_of(&args.command));
     let mut session = CoordinationClient::session(name)
         .role(args.role)
@@ -55,7 +54,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         session = session.working_on(what);
     }
     // Below `locks run`, the agent can use the files that are locked for the command around it.
-    if let Some(owner) = owner::around(context).await? {
+    if let Some(owner) = context.invocation().enclosing_owner().await? {
         session = session.parent(owner);
     }
     let client = session.on(connection.clone()).await?;
@@ -104,7 +103,7 @@ pub(crate) async fn below(
     role: &str,
     command: &[String],
 ) -> Result<(SessionBuilder, Option<LockOwner>), CliError> {
-    let above = owner::maybe(context, Unknown::Register).await?;
+    let above = context.invocation().find_lock_owner(IfUnknown::Register).await?;
     let name = above
         .as_ref()
         .map_or_else(|| process::name_of(command), |above| above.name.clone());
@@ -143,7 +142,7 @@ pub(crate) fn workspace(context: &Context, namespace: &str) -> Vec<(&'static str
         ("AGENTCOORD_STATE_DIR", settings.state_dir.display().to_string()),
     ];
     // Settings for the engine also apply to the command.
-    for (key, name) in [("redis_url", "AGENTCOORD_REDIS_URL"), ("backend", "AGENTCOORD_BACKEND")] {
+    for (key, name) in [(REDIS_URL, "AGENTCOORD_REDIS_URL"), (BACKEND, "AGENTCOORD_BACKEND")] {
         variables.extend(settings.value(key).map(|value| (name, value.to_owned())));
     }
     variables

@@ -5,6 +5,7 @@ use std::time::Duration;
 use agentcoord::Serving;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
+use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord_system::signals::Signal;
 use indexmap::IndexMap;
 use serde::Serialize;
@@ -15,8 +16,7 @@ use super::init::unprotected::{self, Unprotected};
 use super::land::queue::{Landing, landings};
 use super::turns::{self, Standing};
 use super::watch;
-use crate::config::STUCK_AFTER;
-use crate::config::backend::display_name;
+use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -166,13 +166,13 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
             answer = watch::patiently(context, async || look(context).await) => answer?,
             exit = ending.next() => return Ok(exit),
         };
-        let text = rendered(&answer, &context.meta().await, context.settings().form())
+        let text = rendered(&answer, &context.meta().await, context.form())
             .map_err(|cause| CliError::internal("the answer cannot be written as JSON", cause))?;
         let text = if is_screen() { redrawn(&text) } else { text };
         if let Some(exit) = write(&text).break_value() {
             return Ok(exit);
         }
-        if !is_screen() && context.settings().format == Format::Table {
+        if !is_screen() && context.options().format == Format::Table {
             return watch::lines(context, stream, Vec::new()).await;
         }
         let change = async {
@@ -218,10 +218,10 @@ async fn look(context: &Context) -> Result<View, CliError> {
         }
     };
     let serving = &connection.opened().await?.serving;
-    context.tell_of_risks(connection).await?;
+    context.invocation().report_redis_risks(connection).await?;
     let count = |n: i64| u64::try_from(n).unwrap_or(0);
     let landing = landings(context, &agents);
-    let stuck_after = context.settings().span(STUCK_AFTER);
+    let stuck_after = context.settings().duration(STUCK_AFTER);
     Ok(View {
         landing,
         machine: turns::standing(context.settings()).await,

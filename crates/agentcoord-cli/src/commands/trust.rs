@@ -1,13 +1,14 @@
 //! `trust`: a person approves the repository's configuration.
 
+use agentcoord::escape::escape_line;
+use agentcoord::settings::{KeyFile, Trust};
+use agentcoord_caller::require_person;
 use serde_json::Value;
 
-use crate::caller::fence;
-use crate::config::trust::Request;
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{Fact, text};
+use crate::output::Fact;
 
 /// No arguments.
 #[derive(Debug, clap::Args)]
@@ -28,21 +29,21 @@ pub(crate) struct Args;
 /// cannot be approved.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let settings = context.settings();
-    fence::people_only(settings, "trust")?;
-    let Some(request) = &settings.request else {
+    require_person(settings, "trust")?;
+    let Some(trust) = settings.trust() else {
         let line = "this repository has no settings that need approval".to_owned();
         return Ok(Fact::of_lines(
             vec![line],
             [("file", Value::Null), ("digest", Value::Null)],
         ));
     };
-    let (file, digest) = (request.file.display().to_string(), request.digest.as_str());
+    let (file, digest) = (trust.file.display().to_string(), trust.digest());
     let line = format!("{file} is approved; for CI: AGENTCOORD_TRUST={digest}");
     let approved = Fact::new(line, digest, [("file", file.into()), ("digest", digest.into())]);
-    if request.is_trusted {
+    if trust.is_fully_approved() {
         return Ok(approved);
     }
-    let Some(is_yes) = input::confirm(context, &format!("{}Approve these settings?", described(request)?))? else {
+    let Some(is_yes) = input::confirm(context, &format!("{}Approve these settings?", described(trust)?))? else {
         return Err(CliError::new(
             Exit::Refused,
             "HUMANS_ONLY",
@@ -56,25 +57,25 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
             "the answer was no; nothing has changed",
         ));
     }
-    request.agree()?;
+    trust.approve()?;
     Ok(approved)
 }
 
 /// Describes everything that the digest covers.
-fn described(request: &Request) -> Result<String, CliError> {
+fn described(trust: &Trust) -> Result<String, CliError> {
     let mut out = String::new();
     // All texts come from the repository. They are escaped, because control characters could hide a line from the
     // person who decides.
-    for (key, path, bytes) in request.named.as_ref().map_err(Clone::clone)? {
-        out.push_str(&format!("{key}, {}:\n", text::line(&path.display().to_string())));
-        String::from_utf8_lossy(bytes)
+    for KeyFile { key, path, contents } in trust.key_files()? {
+        out.push_str(&format!("{key}, {}:\n", escape_line(&path.display().to_string())));
+        String::from_utf8_lossy(contents)
             .lines()
-            .for_each(|line| out.push_str(&format!("    {}\n", text::line(line))));
+            .for_each(|line| out.push_str(&format!("    {}\n", escape_line(line))));
     }
     // The values come last, so that a long file does not move them out of sight.
-    out.push_str(&format!("{} sets:\n", text::line(&request.file.display().to_string())));
-    for (key, value) in &request.values {
-        out.push_str(&format!("    {key} = {}\n", text::line(value)));
+    out.push_str(&format!("{} sets:\n", escape_line(&trust.file.display().to_string())));
+    for (key, value) in &trust.values {
+        out.push_str(&format!("    {key} = {}\n", escape_line(value)));
     }
     Ok(out)
 }

@@ -1,9 +1,9 @@
 //! `try`: runs the project's check on an agent's own changes, while others are in the middle of theirs.
 
+use agentcoord_caller::IfUnknown;
+
 use super::commit::Own;
 use super::commit::check::{Checked, check_tree};
-use crate::caller::identity::Unknown;
-use crate::caller::owner;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -24,7 +24,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND` when no file has changed, or no check is configured.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    let owner = owner::maybe(context, Unknown::Register).await?;
+    let owner = context.invocation().find_lock_owner(IfUnknown::Register).await?;
     let Own { checkout, files, .. } = Own::find(context, owner.as_ref(), &args.paths).await?;
     let exit = match check_tree(context, &checkout, || checkout.tree_with(&files)).await? {
         Checked::Passed(_) => Exit::Done,

@@ -64,7 +64,7 @@ pub(crate) fn value(stored: String) -> Value {
 /// When stdin cannot be read.
 pub(crate) fn confirm(context: &Context, question: &str) -> Result<Option<bool>, CliError> {
     // Both the question and the answer go through the terminal.
-    if context.settings().no_input || !std::io::stdin().is_terminal() || !output::is_watched() {
+    if context.options().no_input || !std::io::stdin().is_terminal() || !output::is_watched() {
         return Ok(None);
     }
     output::complain(&format!("{question} [y/N] "));

@@ -22,7 +22,7 @@ pub(crate) struct Progress {
 impl Progress {
     /// Creates a bar for `total` items.
     pub(crate) fn new(context: &Context, what: &'static str, total: u64) -> Self {
-        let shown = !context.settings().quiet && is_watched();
+        let shown = !context.options().quiet && is_watched();
         Self {
             what,
             total: total.max(1),

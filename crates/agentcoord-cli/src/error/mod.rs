@@ -2,6 +2,7 @@
 //!
 //! Commands add the next steps, because these depend on what was asked for.
 
+mod caller;
 mod landing;
 
 use std::error::Error as _;
@@ -100,7 +101,13 @@ impl CliError {
 
 impl From<Error> for CliError {
     fn from(error: Error) -> Self {
-        let (exit, code) = Exit::of(&error);
+        Self::from(&error)
+    }
+}
+
+impl From<&Error> for CliError {
+    fn from(error: &Error) -> Self {
+        let (exit, code) = Exit::of(error);
         let mut message = error.to_string();
         let mut source = error.source();
         while let Some(cause) = source {
@@ -114,10 +121,10 @@ impl From<Error> for CliError {
         let retryable = exit == Exit::Unavailable || matches!(error, Error::Held { .. });
         let failure = Self {
             retryable,
-            details: details(&error),
+            details: details(error),
             ..Self::new(exit, code, message)
         };
-        match listing(&error) {
+        match listing(error) {
             Some(command) => failure.next("to list them", command),
             None => failure,
         }

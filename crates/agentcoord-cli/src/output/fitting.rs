@@ -1,8 +1,7 @@
 //! How a table fits into a width: which columns it does without, and which texts are cut.
 
+use agentcoord::escape::escape_line;
 use tabled::grid::util::string::get_line_width;
-
-use super::text;
 
 /// Columns that a narrow terminal does without, the first one first. The command that shows a row has them all.
 const SPARE: [&str; 10] = [
@@ -39,7 +38,7 @@ impl Column {
     /// Creates a column from its header and its cells, which may be foreign text.
     pub(super) fn new<'a>(sort: Sort, header: &str, cells: impl Iterator<Item = &'a String>) -> Self {
         let cells: Vec<String> = std::iter::once(header.to_owned())
-            .chain(cells.map(|cell| text::line(cell)))
+            .chain(cells.map(|cell| escape_line(cell)))
             .collect();
         let width = cells.iter().map(|cell| get_line_width(cell)).max().unwrap_or(0);
         Self { sort, cells, width }

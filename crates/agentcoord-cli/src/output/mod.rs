@@ -15,6 +15,8 @@ use std::io::{ErrorKind, IsTerminal, Write};
 use std::ops::ControlFlow;
 
 use agentcoord::core::op::Actor;
+use agentcoord::escape::{escape_block, escape_line};
+use agentcoord_system::quote::shell_quote;
 use clap::ValueEnum;
 use serde::Serialize;
 
@@ -200,7 +202,7 @@ pub(crate) fn rendered(answer: &dyn Answer, meta: &Meta, form: Form<'_>) -> serd
             answer.table(&mut page);
             Ok(page.finish())
         }
-        Format::Id => Ok(list(answer.ids().iter().map(|id| text::line(id)).collect())),
+        Format::Id => Ok(list(answer.ids().iter().map(|id| escape_line(id)).collect())),
         Format::Jsonl => {
             let lines = answer.lines().unwrap_or_else(|| answer.json().map(|line| vec![line]))?;
             Ok(list(lines.iter().map(|line| json::visible(line)).collect()))
@@ -221,7 +223,7 @@ fn unwritten(error: &std::io::Error, taken: Option<Taken>, form: Form<'_>) -> Cl
     };
     let agent = form
         .agent
-        .map(|name| format!("--as {} ", text::shell(name)))
+        .map(|name| format!("--as {} ", shell_quote(name)))
         .unwrap_or_default();
     CliError::internal("stdout", format!("{error}; nevertheless, {fact}"))
         .next("to undo this", format!("agentcoord {agent}{undo}"))
@@ -254,7 +256,7 @@ pub(crate) fn is_screen() -> bool {
 /// Writes text to stderr. Foreign text in it cannot control the terminal, apart from line ends and tabs. Write errors
 /// are ignored.
 pub(crate) fn complain(foreign: &str) {
-    draw(&text::block(foreign));
+    draw(&escape_block(foreign));
 }
 
 /// Writes text to stderr that may move the cursor. It must not contain foreign text.

@@ -4,12 +4,13 @@
 
 use std::io::IsTerminal;
 
+use agentcoord::environment::Environment;
+use agentcoord::escape::{escape_block, escape_line};
 use terminal_size::{Height, Width, terminal_size_of};
 
 use super::grid::{Grid, Row, Total};
 use super::text;
 use super::tone::{Colour, Line, Tone};
-use crate::environment::variable;
 
 /// The width when that of the terminal is unknown.
 const WIDTH: usize = 120;
@@ -75,8 +76,15 @@ impl Page {
     pub(crate) fn of_terminal(colour: Colour) -> Self {
         let is_terminal = std::io::stdout().is_terminal();
         let size = terminal_size_of(std::io::stdout());
-        let number = |name: &str| variable(name).and_then(|v| v.parse::<usize>().ok()).filter(|n| *n > 0);
-        let dumb = variable("TERM").is_some_and(|term| term == "dumb");
+        let number = |name: &str| {
+            Environment::process()
+                .variable(name)
+                .and_then(|v| v.parse::<usize>().ok())
+                .filter(|n| *n > 0)
+        };
+        let dumb = Environment::process()
+            .variable("TERM")
+            .is_some_and(|term| term == "dumb");
         // A terminal that does not know its size says 0.
         let width = number("COLUMNS").or(size.map(|(Width(columns), _)| columns.into()).filter(|n| *n > 0));
         let width = width.unwrap_or(if is_terminal { WIDTH } else { WHOLE });
@@ -143,9 +151,9 @@ impl Page {
     /// Adds text, indented: a diff with colours, all other text as a block.
     pub(crate) fn text(&mut self, text: &str, indent: usize) {
         if text::is_diff(text) {
-            self.diff(text, indent)
+            self.diff(text, indent);
         } else {
-            self.block(text, indent)
+            self.block(text, indent);
         }
     }
 
@@ -251,18 +259,18 @@ impl Part {
     fn lines(&self, width: usize) -> Vec<Line> {
         let indented = |indent: usize, line: &str| format!("{}{line}", " ".repeat(indent));
         match self {
-            Self::Line(tone, line) => vec![(*tone, text::line(line))],
+            Self::Line(tone, line) => vec![(*tone, escape_line(line))],
             Self::Gap => vec![(Tone::Plain, String::new())],
             Self::Fields(fields) => {
                 let width = fields.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-                let line = |(name, value): &(String, String)| format!("{name:width$}  {}", text::line(value));
+                let line = |(name, value): &(String, String)| format!("{name:width$}  {}", escape_line(value));
                 fields.iter().map(|field| (Tone::Plain, line(field))).collect()
             }
-            Self::Block(indent, lines) => text::block(lines)
+            Self::Block(indent, lines) => escape_block(lines)
                 .lines()
                 .map(|line| (Tone::Plain, indented(*indent, line)))
                 .collect(),
-            Self::Diff(indent, diff) => text::block(diff)
+            Self::Diff(indent, diff) => escape_block(diff)
                 .lines()
                 .map(|line| (Tone::of_diff(line), indented(*indent, line)))
                 .collect(),

@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use agentcoord::process::Running;
+use agentcoord::escape::escape_line;
 use agentcoord_system::signals::{self, Caught, Signal};
 use agentcoord_system::{programs, terminal};
 use tokio::process::{Child, Command};
@@ -97,15 +97,6 @@ pub(crate) fn in_thread(
     })
 }
 
-/// Returns whether a process has started another one, or one above that. `all` are the processes that run.
-pub(crate) fn is_below(one: &Running, pid: u32, all: &[Running]) -> bool {
-    let parent = |one: &&Running| all.iter().find(|other| other.pid == one.parent);
-    // Ids can be reused while the processes are read, so the parents may form a circle.
-    std::iter::successors(parent(&one), parent)
-        .take(all.len())
-        .any(|above| above.pid == pid)
-}
-
 /// # Errors
 /// When the system refuses it.
 pub(crate) fn runtime() -> Result<Runtime, CliError> {
@@ -170,7 +161,7 @@ fn spawn(command: &mut Command) -> std::io::Result<Child> {
 
 fn cannot_start(command: &Command, error: &std::io::Error) -> Exit {
     let program = command.as_std().get_program().to_string_lossy().into_owned();
-    let program = crate::output::text::line(&program);
+    let program = escape_line(&program);
     crate::output::complain(&format!("error: {program} cannot be started: {error}\n"));
     Exit::Code(if error.kind() == ErrorKind::NotFound { 127 } else { 126 })
 }

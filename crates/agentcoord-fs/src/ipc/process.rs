@@ -89,6 +89,18 @@ pub struct Running {
     pub command: Vec<String>,
 }
 
+impl Running {
+    /// Whether the process `pid` started this one, directly or indirectly. `all` is the list from [`all`].
+    #[must_use]
+    pub fn is_descendant_of(&self, pid: u32, all: &[Self]) -> bool {
+        let find_parent = |child: &&Self| all.iter().find(|other| other.pid == child.parent);
+
+        // A pid can be reused while the list is being read, so the parents may form a cycle.
+        let mut ancestors = std::iter::successors(find_parent(&self), find_parent).take(all.len());
+        ancestors.any(|ancestor| ancestor.pid == pid)
+    }
+}
+
 /// Returns the processes that run, as far as this one may see them.
 #[must_use]
 pub fn all() -> Vec<Running> {

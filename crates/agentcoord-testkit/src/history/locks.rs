@@ -368,7 +368,7 @@ fn spans(history: &[&Operation], until: u64) -> Vec<Span<Step>> {
                 from,
                 to: Some(to),
                 step,
-            })
+            });
         };
         match (&operation.call, returned) {
             (Call::Acquire { paths, mode, owner }, returned) => {

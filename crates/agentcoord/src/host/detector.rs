@@ -42,7 +42,7 @@ impl FailureDetector {
                     looks: 0,
                     has_lost: false,
                     missing: None,
-                })
+                });
             }
         }
     }

@@ -1,38 +1,38 @@
-//! The two configuration files, the repository's and the user's, and the keys that each may set.
+//! Reads and validates the two settings files: the repository's and the user's.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use agentcoord_system::machine::HOME;
+use toml::{Table, Value};
 
-use super::keys::{self, KEYS, Key, Kind, MOST_SLOTS, Right, SLOTS};
-use crate::environment::variable;
-use crate::error::CliError;
+use super::error::SettingsError;
+use super::keys::{self, Key, MAX_SLOTS, SLOTS_PREFIX, Scope};
+use super::kind::Kind;
+use crate::approver::read_named;
+use crate::environment::Environment;
 use crate::suggest;
 
-/// The repository's file, from the worktree root or a directory below it.
-pub(crate) const REPOSITORY_FILE: &str = ".agentcoord/config.toml";
+/// The repository's settings file, relative to the worktree root or to a directory below it.
+pub const REPOSITORY_FILE: &str = ".agentcoord/config.toml";
 
-/// Returns which files may set a key; none for an unknown one.
-fn right(key: &str) -> Option<Right> {
-    keys::find(key)
-        .map(|key| key.right)
-        .or_else(|| key.starts_with(SLOTS).then_some(Right::Own))
-}
-
-/// A key of a file that this version does not know. It has no effect, because a newer version of the program may have
-/// written it: with an error, one new key would stop all programs that are older.
+/// A key that this version doesn't know.
+///
+/// It's ignored rather than refused, because a newer version may have written it, and one new key shouldn't stop every
+/// older program.
 #[derive(Clone, Debug)]
-pub(crate) struct UnknownKey {
-    pub(crate) key: String,
-    pub(crate) file: PathBuf,
+pub struct UnknownKey {
+    /// Its name, as `section.name`.
+    pub name: String,
+    /// The file that sets it.
+    pub file: PathBuf,
 }
 
 impl UnknownKey {
-    /// Returns what may be meant.
-    pub(crate) fn advice(&self) -> String {
-        match suggest::nearest(&self.key, KEYS.iter().map(|known| known.name)) {
-            Some(near) => format!("did you mean `{near}`?"),
+    /// Suggests what may have been meant.
+    #[must_use]
+    pub fn advice(&self) -> String {
+        match suggest::closest(&self.name, keys::ALL.iter().map(|key| key.name)) {
+            Some(closest) => format!("did you mean `{closest}`?"),
             None => "a newer version of agentcoord may know it".to_owned(),
         }
     }
@@ -44,204 +44,207 @@ impl fmt::Display for UnknownKey {
             f,
             "{}: unknown key `{}` is ignored; {}",
             self.file.display(),
-            self.key.escape_debug(),
+            self.name.escape_debug(),
             self.advice()
         )
     }
 }
 
-/// A configuration file.
+/// A settings file whose values have the right types.
 #[derive(Debug)]
-pub(super) struct File {
+pub(super) struct SettingsFile {
     pub(super) path: PathBuf,
-    values: toml::Table,
+    /// The values by their full names, such as `hooks.mode`.
+    values: Table,
 }
 
-impl File {
-    /// Reads the repository's file: the nearest one from the working directory up to the worktree root.
-    ///
-    /// # Errors
-    /// `INVALID` for an unreadable file, for invalid values, and for keys that no repository may set.
-    pub(super) fn of_project(cwd: &Path, root: &Path) -> Result<Option<Self>, CliError> {
-        let places = cwd
-            .ancestors()
-            .take_while(|dir| dir.starts_with(root))
-            .map(|dir| dir.join(REPOSITORY_FILE));
-        let Some(file) = places
-            .into_iter()
+impl SettingsFile {
+    /// Reads the nearest repository file between `cwd` and the worktree root.
+    pub(super) fn read_repository_file(
+        cwd: &Path,
+        root: &Path,
+        environment: &Environment,
+    ) -> Result<Option<Self>, SettingsError> {
+        let directories = cwd.ancestors().take_while(|dir| dir.starts_with(root));
+        let Some(path) = directories
+            .map(|dir| dir.join(REPOSITORY_FILE))
             .find(|path| path.is_file())
-            .map(Self::read)
-            .transpose()?
         else {
             return Ok(None);
         };
-        let Some(key) = file.values.keys().find(|key| right(key) == Some(Right::Own)) else {
-            return Ok(Some(file));
-        };
-        // The settings of slots have no variables.
-        let variable = KEYS.iter().find(|known| known.name == key).and_then(Key::variable);
-        Err(file.bad(&format!(
-            "`{key}` is a personal setting, which a repository cannot make; {}write it into your own {}",
-            variable.map(|name| format!("set {name}, or ")).unwrap_or_default(),
-            own_path().map_or_else(|| "configuration".to_owned(), |path| path.display().to_string())
-        )))
+
+        let file = Self::read(path)?;
+        file.reject_personal_settings(environment)?;
+        Ok(Some(file))
     }
 
-    /// Reads the user's file.
-    ///
-    /// # Errors
-    /// As [`File::of_project`].
-    pub(super) fn of_user() -> Result<Option<Self>, CliError> {
-        own_path().filter(|path| path.is_file()).map(Self::read).transpose()
+    pub(super) fn read_user_file(environment: &Environment) -> Result<Option<Self>, SettingsError> {
+        user_file_path(environment)
+            .filter(|path| path.is_file())
+            .map(Self::read)
+            .transpose()
     }
 
-    fn read(path: PathBuf) -> Result<Self, CliError> {
-        let bytes = agentcoord::read_named("configuration", &path)?;
+    fn read(path: PathBuf) -> Result<Self, SettingsError> {
+        let bytes = read_named("configuration", &path)?;
         Self::parse(path, bytes)
     }
 
-    pub(super) fn parse(path: PathBuf, bytes: Vec<u8>) -> Result<Self, CliError> {
-        let mut file = Self {
-            path,
-            values: toml::Table::new(),
-        };
-        let text = String::from_utf8(bytes).map_err(|_| file.bad("it must be text in UTF-8"))?;
-        file.values = flat(toml::from_str(&text).map_err(|e| file.bad(e.message()))?);
-        for (key, value) in file.values.iter().filter(|(key, _)| right(key).is_some()) {
-            if right(key) == Some(Right::Never) {
-                return Err(file.bad(&format!(
-                    "`{key}` cannot be set in a file, because every shell would be that agent; use --as or \
-                     AGENTCOORD_AGENT"
-                )));
-            }
-            let (fits, kind) = match keys::find(key).map(|key| key.kind) {
-                Some(Kind::Number(_)) => (value.is_integer() || value.is_str(), "a whole number".to_owned()),
-                Some(list @ (Kind::Commands | Kind::Patterns)) => (words(value).is_some(), list.allowed()),
-                Some(_) => (value.is_str(), "a string".to_owned()),
-                None => (
-                    value.as_integer().is_some_and(|n| (0..=MOST_SLOTS).contains(&n)),
-                    format!("a whole number from 0, which is off, to {MOST_SLOTS}"),
-                ),
-            };
-            if !fits {
-                let given = match value {
-                    toml::Value::Integer(number) => number.to_string(),
-                    toml::Value::Float(number) => number.to_string(),
-                    toml::Value::Boolean(word) => word.to_string(),
-                    other => format!("a value of type {}", other.type_str()),
-                };
-                return Err(file.bad(&format!("`{key}` is {given}; it must be {kind}")));
-            }
+    pub(super) fn parse(path: PathBuf, bytes: Vec<u8>) -> Result<Self, SettingsError> {
+        match parse_values(bytes) {
+            Ok(values) => Ok(Self { path, values }),
+            Err(problem) => Err(SettingsError::InvalidFile { path, problem }),
         }
-        Ok(file)
     }
 
-    fn bad(&self, what: &str) -> CliError {
-        CliError::invalid(format!("{}: {what}", self.path.display()))
+    fn reject_personal_settings(&self, environment: &Environment) -> Result<(), SettingsError> {
+        let Some(name) = self
+            .values
+            .keys()
+            .find(|name| find_scope(name) == Some(Scope::UserFile))
+        else {
+            return Ok(());
+        };
+
+        // Slot counts have no variables.
+        let variable = Key::find(name).and_then(|key| key.variable());
+        let alternative = variable
+            .map(|variable| format!("set {variable}, or "))
+            .unwrap_or_default();
+        let user_file =
+            user_file_path(environment).map_or_else(|| "configuration".to_owned(), |path| path.display().to_string());
+
+        Err(SettingsError::InvalidFile {
+            path: self.path.clone(),
+            problem: format!(
+                "`{name}` is a personal setting, which a repository cannot make; {alternative}write it into your own \
+                 {user_file}"
+            ),
+        })
     }
 
-    /// Returns the keys that this version does not know.
     pub(super) fn unknown_keys(&self) -> impl Iterator<Item = UnknownKey> {
-        let unknown = self.values.keys().filter(|key| right(key).is_none());
-        unknown.map(|key| UnknownKey {
-            key: key.clone(),
+        let unknown = self.values.keys().filter(|name| find_scope(name).is_none());
+        unknown.map(|name| UnknownKey {
+            name: name.clone(),
             file: self.path.clone(),
         })
     }
 
-    /// Returns the value of a key as text.
-    pub(super) fn value(&self, key: &str) -> Option<String> {
-        match self.values.get(key)? {
-            toml::Value::String(text) => Some(text.clone()),
-            list @ toml::Value::Array(_) => words(list).map(|words| words.join(", ")),
+    /// The value as text, exactly as it's written. Approvals cover this form.
+    pub(super) fn raw_value(&self, key: Key) -> Option<String> {
+        match self.values.get(key.name)? {
+            Value::String(text) => Some(text.clone()),
+            list @ Value::Array(_) => as_strings(list).map(|items| items.join(", ")),
             other => other.as_integer().map(|number| number.to_string()),
         }
     }
 
-    /// Returns a shell command, unless it's blank. A template may leave `check = ""`, which would always pass.
-    pub(super) fn command(&self, key: &str) -> Option<String> {
-        self.value(key).filter(|command| !command.trim().is_empty())
+    /// The value as text. A blank command counts as unset: a template may leave `check = ""`, which would always pass.
+    pub(super) fn value(&self, key: Key) -> Option<String> {
+        self.raw_value(key)
+            .filter(|value| !key.is_command() || !value.trim().is_empty())
     }
 
-    /// Returns the numbers of slots that the file sets, by name.
-    pub(super) fn slots(&self) -> impl Iterator<Item = (String, usize)> {
-        self.values.iter().filter_map(|(key, value)| {
-            Some((
-                key.strip_prefix(SLOTS)?.to_owned(),
-                usize::try_from(value.as_integer()?).ok()?,
-            ))
+    pub(super) fn list(&self, key: Key) -> Vec<String> {
+        self.values.get(key.name).and_then(as_strings).unwrap_or_default()
+    }
+
+    /// Lists the slot counts under `[machine]`, by name.
+    pub(super) fn slot_counts(&self) -> impl Iterator<Item = (String, usize)> {
+        self.values.iter().filter_map(|(name, value)| {
+            let name = name.strip_prefix(SLOTS_PREFIX)?;
+            let count = usize::try_from(value.as_integer()?).ok()?;
+            Some((name.to_owned(), count))
         })
     }
 
-    /// Returns a value that is a list of texts.
-    pub(super) fn list(&self, key: &str) -> Vec<String> {
-        self.values.get(key).and_then(words).unwrap_or_default()
-    }
-
-    /// Returns the values that need a person's approval, in the order of the keys.
-    pub(super) fn asks_for(&self) -> Vec<(&'static str, String)> {
-        let asked = KEYS.iter().filter(|key| key.right == Right::Asked);
-        asked
-            .filter_map(|key| Some((key.name, self.value(key.name)?)))
-            .collect()
+    /// Lists the values that need a person's approval if this is a repository's file, sorted by key.
+    pub(super) fn values_needing_approval(&self) -> Vec<(Key, String)> {
+        let keys = keys::ALL.iter().filter(|key| key.scope == Scope::NeedsApproval);
+        keys.filter_map(|&key| Some((key, self.raw_value(key)?))).collect()
     }
 }
 
-/// Returns a list of texts; none for any other value.
-fn words(value: &toml::Value) -> Option<Vec<String>> {
+fn user_file_path(environment: &Environment) -> Option<PathBuf> {
+    environment
+        .config_home()
+        .map(|home| home.join("agentcoord/config.toml"))
+}
+
+/// Finds which files may set `name`, or `None` if it's unknown.
+fn find_scope(name: &str) -> Option<Scope> {
+    match Key::find(name) {
+        Some(key) => Some(key.scope),
+        None => name.starts_with(SLOTS_PREFIX).then_some(Scope::UserFile),
+    }
+}
+
+/// Parses and validates a file, or describes its first problem.
+fn parse_values(bytes: Vec<u8>) -> Result<Table, String> {
+    let text = String::from_utf8(bytes).map_err(|_| "it must be text in UTF-8")?;
+    let table = toml::from_str(&text).map_err(|error| error.message().to_owned())?;
+    let values = flatten_sections(table);
+
+    for (name, value) in &values {
+        match find_scope(name) {
+            None => {}
+            Some(Scope::NoFile) => {
+                return Err(format!(
+                    "`{name}` cannot be set in a file, because every shell would be that agent; use --as or \
+                     AGENTCOORD_AGENT"
+                ));
+            }
+            Some(_) => check_type(name, value)?,
+        }
+    }
+    Ok(values)
+}
+
+fn check_type(name: &str, value: &Value) -> Result<(), String> {
+    let (is_valid, expected) = match Key::find(name).map(|key| *key.kind) {
+        Some(Kind::Number(_)) => (value.is_integer() || value.is_str(), "a whole number".to_owned()),
+        Some(kind) if kind.is_list() => (as_strings(value).is_some(), kind.describe()),
+        Some(_) => (value.is_str(), "a string".to_owned()),
+        // A slot count.
+        None => (
+            value.as_integer().is_some_and(|count| (0..=MAX_SLOTS).contains(&count)),
+            format!("a whole number from 0, which is off, to {MAX_SLOTS}"),
+        ),
+    };
+    if is_valid {
+        return Ok(());
+    }
+
+    let given = match value {
+        Value::Integer(number) => number.to_string(),
+        Value::Float(number) => number.to_string(),
+        Value::Boolean(boolean) => boolean.to_string(),
+        other => format!("a value of type {}", other.type_str()),
+    };
+    Err(format!("`{name}` is {given}; it must be {expected}"))
+}
+
+fn as_strings(value: &Value) -> Option<Vec<String>> {
     value
         .as_array()?
         .iter()
-        .map(|word| word.as_str().map(str::to_owned))
+        .map(|item| item.as_str().map(str::to_owned))
         .collect()
 }
 
-/// Returns a table with the keys of its sections written as `section.key`.
-fn flat(table: toml::Table) -> toml::Table {
-    let of = |(key, value): (String, toml::Value)| match value {
-        toml::Value::Table(section) => section
-            .into_iter()
-            .map(|(name, value)| (format!("{key}.{name}"), value))
-            .collect(),
-        value => vec![(key, value)],
-    };
-    table.into_iter().flat_map(of).collect()
-}
-
-/// Returns the path of the user's file: `agentcoord/config.toml` in the configuration home.
-fn own_path() -> Option<PathBuf> {
-    config_home().map(|home| home.join("agentcoord/config.toml"))
-}
-
-pub(crate) fn config_home() -> Option<PathBuf> {
-    home("XDG_CONFIG_HOME", ".config")
-}
-
-/// Returns a directory of the user, by its variable, else below the home directory.
-pub(super) fn home(name: &str, below: &str) -> Option<PathBuf> {
-    let absolute = |path: PathBuf| path.is_absolute().then_some(path);
-    let named = variable(name).map(PathBuf::from).and_then(absolute);
-    named.or_else(|| {
-        variable(HOME)
-            .map(|home| Path::new(&home).join(below))
-            .and_then(absolute)
-    })
-}
-
-/// Returns the directory that paths in a file are relative to: the repository, or the directory of the user's file.
-pub(super) fn base(path: &Path, is_project: bool) -> &Path {
-    path.ancestors().nth(if is_project { 2 } else { 1 }).unwrap_or(path)
-}
-
-/// Resolves a path; `~/` is the home directory.
-pub(crate) fn place(value: &str, base: &Path) -> PathBuf {
-    match value.strip_prefix("~/").zip(variable(HOME)) {
-        Some((below, home)) => Path::new(&home).join(below),
-        None => base.join(value),
+/// Renames the keys inside each section to `section.key`.
+fn flatten_sections(table: Table) -> Table {
+    let mut flat = Table::new();
+    for (name, value) in table {
+        match value {
+            Value::Table(section) => {
+                flat.extend(section.into_iter().map(|(key, value)| (format!("{name}.{key}"), value)));
+            }
+            value => {
+                flat.insert(name, value);
+            }
+        }
     }
-}
-
-/// Returns the directory for the state of workspaces outside git.
-pub(crate) fn state_home() -> Option<PathBuf> {
-    home("XDG_STATE_HOME", ".local/state")
+    flat
 }

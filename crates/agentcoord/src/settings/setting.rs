@@ -1,99 +1,80 @@
-//! A value and where it comes from.
+//! One resolved setting: its value, and where that came from.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 
-use agentcoord::core::engine::EngineKind;
+use super::keys::Key;
+use crate::environment::Environment;
 
-use super::backend::is_sqlite;
-use super::file::{self, place};
-use super::keys::{BACKEND, Key};
-use crate::error::CliError;
-
-/// Where a value comes from.
+/// Where a value came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
-    /// A flag.
-    Flag(&'static str),
-    /// A variable of the environment.
+pub enum Origin {
+    /// A command-line flag, or an argument of a library call.
+    Argument(&'static str),
+    /// An environment variable.
     Environment(String),
-    /// The repository's file.
-    Project(PathBuf),
-    /// The user's own file.
+    /// The repository's settings file.
+    Repository(PathBuf),
+    /// The user's settings file.
     User(PathBuf),
-    /// No source sets it.
+    /// Nothing sets it.
     Default,
 }
 
-impl std::fmt::Display for Origin {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl Origin {
+    /// The directory that relative paths in a file start from: the one that contains `.agentcoord/`, or the one that
+    /// contains the user's file.
+    pub(super) fn base_dir(&self) -> Option<&Path> {
         match self {
-            Self::Flag(name) => f.write_str(name),
+            Self::Repository(file) => file.ancestors().nth(2),
+            Self::User(file) => file.parent(),
+            Self::Argument(_) | Self::Environment(_) | Self::Default => None,
+        }
+    }
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Argument(name) => f.write_str(name),
             Self::Environment(name) => f.write_str(name),
-            Self::Project(file) | Self::User(file) => write!(f, "{}", file.display()),
+            Self::Repository(file) | Self::User(file) => write!(f, "{}", file.display()),
             Self::Default => f.write_str("default"),
         }
     }
 }
 
-/// A value and where it comes from.
+/// A setting's value, and where it came from.
 #[derive(Clone, Debug)]
-pub(crate) struct Setting {
-    /// The key.
-    pub(crate) key: &'static str,
-    /// The value, as text; none: not set.
-    pub(crate) value: Option<String>,
-    /// Where it comes from.
-    pub(crate) origin: Origin,
-    /// False for a value of the repository's file that no person has approved.
-    pub(crate) counts: bool,
+pub struct Setting {
+    /// Which setting this is.
+    pub key: Key,
+    /// The value as text, or `None` if nothing sets it.
+    pub value: Option<String>,
+    /// The source with the highest precedence that sets it.
+    pub origin: Origin,
+    /// False if the value is from the repository's file and is still waiting for a person's approval.
+    pub is_approved: bool,
 }
 
 impl Setting {
-    pub(super) fn new(key: &'static str, value: Option<String>, origin: Origin) -> Self {
+    pub(super) fn new(key: Key, value: Option<String>, origin: Origin) -> Self {
         Self {
             key,
             value,
             origin,
-            counts: true,
+            is_approved: true,
         }
     }
 
-    /// Returns the setting of a key when its value is allowed.
-    ///
-    /// # Errors
-    /// `INVALID` with the source of the value.
-    pub(super) fn checked(key: &Key, found: Self) -> Result<Self, CliError> {
-        if key.name == BACKEND && found.value.as_deref().is_some_and(is_sqlite) {
-            return Ok(Self {
-                value: Some(EngineKind::Files.word().to_owned()),
-                ..found
-            });
-        }
-
-        let Some(value) = found.value.as_deref().filter(|value| !key.kind.fits(value)) else {
-            return Ok(found);
-        };
-        let (name, given, allowed) = (key.name, value.escape_debug(), key.kind.allowed());
-        let message = format!(
-            "invalid {name}: `{given}` (allowed: {allowed}); it is set by {}",
-            found.origin
-        );
-        let details = serde_json::json!({"field": name, "given": value, "allowed": allowed});
-        Err(CliError::invalid(message).details(details))
+    /// The value, unless it's still waiting for approval.
+    pub(super) fn approved_value(&self) -> Option<&str> {
+        if self.is_approved { self.value.as_deref() } else { None }
     }
 
-    /// Returns the value, if it counts.
-    pub(super) fn in_force(&self) -> Option<&str> {
-        self.value.as_deref().filter(|_| self.counts)
-    }
-
-    /// Returns the value as a path: relative to the base of the file that sets it, else to the working directory.
-    pub(super) fn path(&self, cwd: &Path) -> Option<PathBuf> {
-        let base = match &self.origin {
-            Origin::Project(path) => file::base(path, true),
-            Origin::User(path) => file::base(path, false),
-            Origin::Flag(_) | Origin::Environment(_) | Origin::Default => cwd,
-        };
-        self.value.as_deref().map(|value| place(value, base))
+    /// The approved value as a path. It's relative to the file that sets it, or else to `cwd`.
+    pub(super) fn approved_path(&self, cwd: &Path, environment: &Environment) -> Option<PathBuf> {
+        let base = self.origin.base_dir().unwrap_or(cwd);
+        Some(environment.expand_path(self.approved_value()?, base))
     }
 }

@@ -1,246 +1,271 @@
-//! A person's approval of a repository's file: a digest of the values and of the files that they name, stored in the
-//! user's state home. Each file is read only once, so that later steps use the bytes that the digest covers.
+//! A person's approval of a repository's settings.
+//!
+//! An approval is a digest of the values and of the files that they name, stored in the user's state directory. Each
+//! file is read only once, so that later steps use exactly the bytes that the digest covers.
 
+use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use agentcoord::Workspace;
-use agentcoord::approver::KeyList;
-use serde_json::json;
-use sha2::{Digest, Sha256};
+use agentcoord_core::op::sha256;
 
-use super::file::{self, File};
-use super::keys::{CHECK, COMMANDS, SETUP};
-use super::private;
-use crate::environment::variable;
-use crate::error::CliError;
-use crate::exit::Exit;
+use super::error::{NotApproved, SettingsError, TRUST_VARIABLE};
+use super::file::SettingsFile;
+use super::keys::{APPROVERS, CHECK, Key, REVOKED_APPROVERS, SETUP, STATE_DIR};
+use super::setting::Origin;
+use crate::approver::{KeyList, read_named};
+use crate::environment::Environment;
+use crate::private_file;
+use crate::workspace::Workspace;
 
-/// Variable with the approved digest, for places without a person, such as CI.
-const VARIABLE: &str = "AGENTCOORD_TRUST";
-
-/// Keys that name files. The digest covers the content of these files.
-const FILES: [&str; 2] = ["approvers", "revoked_approvers"];
-
-/// A file that a value names: its key, its path, and its content when the digest was made.
-type Named = (&'static str, PathBuf, Vec<u8>);
-
-/// The values of a repository's file that need a person's approval.
+/// A list of SSH keys that a setting names, as it was when the digest was computed.
 #[derive(Clone, Debug)]
-pub(crate) struct Request {
-    /// The repository's file.
-    pub(crate) file: PathBuf,
-    /// Keys and values.
-    pub(crate) values: Vec<(&'static str, String)>,
-    /// The files that values name; an error when the values cannot be approved.
-    pub(crate) named: Result<Vec<Named>, CliError>,
-    /// The digest of the values and the named files.
-    pub(crate) digest: String,
-    /// The file with the approvals for this repository, a digest a line; none without a home directory.
-    kept: Option<PathBuf>,
-    /// The digests of parts of the values, which stay approved when the rest changes: everything except the setup
-    /// command, the setup command alone, and everything except both commands.
-    partial_digests: [String; 3],
-    /// Whether a person has approved exactly these values and files.
-    pub(crate) is_trusted: bool,
-    is_check_trusted: bool,
-    is_setup_trusted: bool,
-    /// Whether a person has approved all values except for the two commands.
-    are_others_trusted: bool,
+pub struct KeyFile {
+    /// The setting that names it.
+    pub key: Key,
+    /// Where it is.
+    pub path: PathBuf,
+    /// What it contained.
+    pub contents: Vec<u8>,
 }
 
-impl Request {
-    /// Reads the values that need approval; none when there are none.
-    pub(super) fn of(project: &File, workspace: &Workspace) -> Option<Self> {
-        let values = project.asks_for();
+/// The settings in a repository's file that need a person's approval, and which of them have it.
+#[derive(Clone, Debug)]
+pub struct Trust {
+    /// The repository's settings file.
+    pub file: PathBuf,
+    /// The values that need approval, sorted by key.
+    pub values: Vec<(Key, String)>,
+    /// An error here means that the values can't be approved at all.
+    key_files: Result<Vec<KeyFile>, SettingsError>,
+    digests: Digests,
+    /// The file that lists this repository's approved digests, one per line. It needs a home directory.
+    approvals_file: Option<PathBuf>,
+    /// The digests in that file, and the one in the environment.
+    approved_digests: Vec<String>,
+    has_digest_variable: bool,
+}
+
+/// Parts of the settings have digests of their own, so that they stay approved when the rest changes.
+#[derive(Clone, Debug)]
+struct Digests {
+    everything: String,
+    without_setup: String,
+    setup_only: String,
+    without_commands: String,
+}
+
+impl Digests {
+    fn compute(values: &[(Key, String)], key_files: &[KeyFile]) -> Self {
+        let digest_where = |is_included: fn(&Key) -> bool| {
+            let included = values.iter().filter(|(key, _)| is_included(key));
+            let texts = included.flat_map(|(key, value)| [key.name.as_bytes(), value.as_bytes()]);
+            digest(texts.chain(key_files.iter().map(|file| file.contents.as_slice())))
+        };
+        let setup = values
+            .iter()
+            .find(|(key, _)| *key == SETUP)
+            .map_or("", |(_, command)| command);
+
+        Self {
+            everything: digest_where(|_| true),
+            without_setup: digest_where(|key| *key != SETUP),
+            setup_only: digest([SETUP.name.as_bytes(), setup.as_bytes()]),
+            without_commands: digest_where(|key| !key.is_command()),
+        }
+    }
+}
+
+impl Trust {
+    /// Looks up the approvals for a repository's file. Returns `None` if nothing in it needs one.
+    pub(super) fn load(file: &SettingsFile, workspace: &Workspace, environment: &Environment) -> Option<Self> {
+        let values = file.values_needing_approval();
         if values.is_empty() {
             return None;
         }
-        let named = read_paths(project, &values, workspace);
-        let digest_of = |counts: &dyn Fn(&str) -> bool| {
-            let values = values.iter().filter(|(key, _)| counts(key));
-            let texts = values.flat_map(|(key, value)| [key.as_bytes(), value.as_bytes()]);
-            digest(texts.chain(named.iter().flatten().map(|(_, _, bytes)| bytes.as_slice())))
-        };
-        let setup = project.value(SETUP).unwrap_or_default();
-        let of_setup = digest([SETUP.as_bytes(), setup.as_bytes()].into_iter());
-        let partial_digests = [
-            digest_of(&|key| key != SETUP),
-            of_setup,
-            digest_of(&|key| !COMMANDS.contains(&key)),
-        ];
-        let digest = digest_of(&|_| true);
 
-        let kept = kept(&project.path, workspace);
-        let digests = kept
-            .as_ref()
-            .and_then(|path| agentcoord::read_named("trust", path).ok())
-            .unwrap_or_default();
-        let is_agreed = |digest: &String| {
-            let is_kept = digests
-                .split(|byte| *byte == b'\n')
-                .any(|line| line == digest.as_bytes());
-            named.is_ok() && (is_kept || variable(VARIABLE).as_ref() == Some(digest))
-        };
-        let is_trusted = is_agreed(&digest);
-        let [is_check_trusted, is_setup_trusted, are_others_trusted] =
-            partial_digests.each_ref().map(|digest| is_trusted || is_agreed(digest));
-        let has_only_commands = values.iter().all(|(key, _)| COMMANDS.contains(key));
-        let are_others_trusted = are_others_trusted || is_check_trusted || has_only_commands;
+        let key_files = read_key_files(&file.path, &values, workspace, environment);
+        let digests = Digests::compute(&values, key_files.as_deref().unwrap_or_default());
+
+        let approvals_file = locate_approvals(&file.path, workspace, environment);
+        let digest_variable = environment.variable(TRUST_VARIABLE);
+        let mut approved_digests = approvals_file.as_deref().map(read_approvals).unwrap_or_default();
+        approved_digests.extend(digest_variable.clone());
 
         Some(Self {
-            file: project.path.clone(),
+            file: file.path.clone(),
             values,
-            named,
-            digest,
-            kept,
-            partial_digests,
-            is_trusted,
-            is_check_trusted,
-            is_setup_trusted,
-            are_others_trusted,
+            key_files,
+            digests,
+            approvals_file,
+            approved_digests,
+            has_digest_variable: digest_variable.is_some(),
         })
     }
 
-    /// Returns whether a person has approved the value of a key.
-    pub(super) fn covers(&self, key: &str) -> bool {
+    /// The digest of all the values and key files.
+    #[must_use]
+    pub fn digest(&self) -> &str {
+        &self.digests.everything
+    }
+
+    /// The key files that the values name. This fails if one is unreadable, or a path leads out of the repository.
+    pub fn key_files(&self) -> Result<&[KeyFile], SettingsError> {
+        self.key_files.as_deref().map_err(Clone::clone)
+    }
+
+    /// Whether a person has approved exactly these values and files.
+    #[must_use]
+    pub fn is_fully_approved(&self) -> bool {
+        self.has_approval(&self.digests.everything)
+    }
+
+    /// Whether a person has approved the value of `key`.
+    pub(super) fn covers(&self, key: Key) -> bool {
+        if self.is_fully_approved() {
+            return true;
+        }
+
         match key {
-            CHECK => self.is_check_trusted,
-            SETUP => self.is_setup_trusted,
-            _ => self.are_others_trusted,
+            SETUP => self.has_approval(&self.digests.setup_only),
+            CHECK => self.has_approval(&self.digests.without_setup),
+            _ => {
+                self.has_approval(&self.digests.without_commands)
+                    || self.has_approval(&self.digests.without_setup)
+                    || self.values.iter().all(|(key, _)| key.is_command())
+            }
         }
     }
 
-    /// Returns the key list that a value names, as it was when the digest was made.
-    pub(super) fn key_list(&self, key: &str) -> Option<KeyList> {
-        let (_, path, bytes) = self.named.iter().flatten().find(|(named, ..)| *named == key)?;
-        Some(KeyList::Read(path.clone(), bytes.clone()))
+    fn has_approval(&self, digest: &String) -> bool {
+        self.key_files.is_ok() && self.approved_digests.contains(digest)
     }
 
-    /// Stores the approval beside earlier ones: another branch or worktree may still have their values.
-    ///
-    /// # Errors
-    /// When it cannot be written.
-    pub(crate) fn agree(&self) -> Result<(), CliError> {
-        let failed = |cause: &dyn std::fmt::Display| CliError::internal("the approval cannot be stored", cause);
-        let path = self
-            .kept
-            .as_ref()
-            .ok_or_else(|| failed(&"neither HOME nor XDG_STATE_HOME is set"))?;
-        private::append(path, &format!("{}\n{}", self.digest, self.partial_digests.join("\n"))).map_err(|e| failed(&e))
+    pub(super) fn key_list(&self, key: Key) -> Option<KeyList> {
+        let file = self.key_files.iter().flatten().find(|file| file.key == key)?;
+        Some(KeyList::Read(file.path.clone(), file.contents.clone()))
     }
 
-    /// Returns the error for every command that would use the values. It tells an agent to ask a person.
-    pub(super) fn refusal(&self, is_agent: bool) -> CliError {
-        if let Err(error) = &self.named {
+    /// Stores the approval. Earlier ones are kept, because another branch or worktree may still have those values.
+    pub fn approve(&self) -> Result<(), SettingsError> {
+        let Digests {
+            everything,
+            without_setup,
+            setup_only,
+            without_commands,
+        } = &self.digests;
+        let lines = format!("{everything}\n{without_setup}\n{setup_only}\n{without_commands}");
+
+        let stored = match &self.approvals_file {
+            Some(path) => private_file::append_line(path, &lines),
+            None => Err(io::Error::other("neither HOME nor XDG_STATE_HOME is set")),
+        };
+        stored.map_err(|cause| SettingsError::ApprovalNotStored(Arc::new(cause)))
+    }
+
+    /// Builds the error for a caller that would use an unapproved value.
+    pub(super) fn refusal(&self, is_agent: bool) -> SettingsError {
+        if let Err(error) = &self.key_files {
             return error.clone();
         }
-        let keys: Vec<&str> = self
-            .values
-            .iter()
-            .map(|(key, _)| *key)
-            .filter(|key| !self.covers(key))
-            .collect();
-        let other = variable(VARIABLE).map(|_| format!(" ({VARIABLE} is the digest of other values)"));
-        let other = other.unwrap_or_default();
-        let message = format!(
-            "{} sets {}, which a person must approve first{other}; nothing was read or written",
-            self.file.display(),
-            keys.join(", ")
-        );
-        let details = json!({"file": self.file.display().to_string(), "keys": keys});
-        let refuse = |message| CliError::new(Exit::Refused, "NOT_TRUSTED", message).details(details);
-        if is_agent {
-            return refuse(format!("{message}. Ask a person to run `agentcoord trust`"));
-        }
-        refuse(message).next("review and approve it", "agentcoord trust")
+
+        let unapproved = self.values.iter().filter(|(key, _)| !self.covers(*key));
+        SettingsError::NotApproved(NotApproved {
+            file: self.file.clone(),
+            keys: unapproved.map(|(key, _)| key.name).collect(),
+            has_other_digest: self.has_digest_variable,
+            is_agent,
+        })
     }
 }
 
-/// Approves the commands that `init` has just written, if a person has seen them and let it do so. Returns whether the
-/// file is approved now, which it isn't while it has other values that nobody has approved.
+/// Approves the commands that `init` has just written and shown, provided that a person ran it.
 ///
-/// # Errors
-/// When the file cannot be read, or the approval not be written.
-pub(crate) fn agree_to_commands(
-    shown: &[(&str, String)],
-    by_person: bool,
+/// Returns whether the file is now approved. It isn't if it has other values that nobody has approved.
+pub fn approve_shown_commands(
+    shown: &[(Key, String)],
+    is_person: bool,
     workspace: &Workspace,
-) -> Result<bool, CliError> {
-    let file = File::of_project(&workspace.root, &workspace.root)?;
-    let Some(request) = file.and_then(|file| Request::of(&file, workspace)) else {
+    environment: &Environment,
+) -> Result<bool, SettingsError> {
+    let file = SettingsFile::read_repository_file(&workspace.root, &workspace.root, environment)?;
+    let Some(trust) = file.and_then(|file| Trust::load(&file, workspace, environment)) else {
         return Ok(false);
     };
+    if trust.is_fully_approved() {
+        return Ok(true);
+    }
 
     // Another program may have changed the file in the meantime.
-    let was_shown = |key: &str, value: &String| shown.iter().any(|(name, command)| *name == key && command == value);
-    let is_all_seen = request
+    let has_seen_all = trust
         .values
         .iter()
-        .all(|(key, value)| request.covers(key) || was_shown(key, value));
-    if request.is_trusted || !is_all_seen || !by_person {
-        return Ok(request.is_trusted);
+        .all(|value| trust.covers(value.0) || shown.contains(value));
+    if !is_person || !has_seen_all {
+        return Ok(false);
     }
-    request.agree().map(|()| true)
+
+    trust.approve()?;
+    Ok(true)
 }
 
-/// Reads the files that values name. All paths in a repository's file must be inside the repository: it must not decide
-/// about other data, such as the state of another project.
-///
-/// # Errors
-/// `INVALID` for a path outside the repository, and for a file that cannot be read.
-fn read_paths(
-    project: &File,
-    values: &[(&'static str, String)],
+/// Reads the key files that the values name, and checks that every path stays inside the repository. Its settings
+/// mustn't affect other data, such as another project's state.
+fn read_key_files(
+    settings_file: &Path,
+    values: &[(Key, String)],
     workspace: &Workspace,
-) -> Result<Vec<Named>, CliError> {
-    let mut named = Vec::new();
-    for (key, value) in values
+    environment: &Environment,
+) -> Result<Vec<KeyFile>, SettingsError> {
+    let origin = Origin::Repository(settings_file.to_owned());
+    let base = origin.base_dir().unwrap_or(settings_file);
+    let paths = values
         .iter()
-        .filter(|(key, _)| *key == "state_dir" || FILES.contains(key))
-    {
-        let path = file::place(value, file::base(&project.path, true));
-        let inside = workspace
-            .within(&path)
-            .ok_or_else(|| outside(&project.path, key, value))?;
-        if FILES.contains(key) {
-            let bytes = agentcoord::read_named(key, &inside)?;
-            named.push((*key, inside, bytes));
+        .filter(|(key, _)| [STATE_DIR, APPROVERS, REVOKED_APPROVERS].contains(key));
+
+    let mut key_files = Vec::new();
+    for (key, value) in paths {
+        let Some(path) = workspace.within(&environment.expand_path(value, base)) else {
+            return Err(SettingsError::PathOutsideRepository {
+                file: settings_file.to_owned(),
+                key: *key,
+                given: value.clone(),
+            });
+        };
+
+        if *key != STATE_DIR {
+            let contents = read_named(key.name, &path)?;
+            key_files.push(KeyFile {
+                key: *key,
+                path,
+                contents,
+            });
         }
     }
-    Ok(named)
+    Ok(key_files)
 }
 
-fn outside(file: &Path, key: &str, value: &str) -> CliError {
-    let (given, allowed) = (
-        value.escape_debug().to_string(),
-        "a path inside the worktree or its git directory",
-    );
-    let message = format!(
-        "{}: invalid {key}: `{given}` (allowed: {allowed}); for another path, set AGENTCOORD_{}",
-        file.display(),
-        key.to_uppercase()
-    );
-    CliError::invalid(message).details(json!({"field": key, "given": given, "allowed": allowed}))
-}
-
-/// Returns the file with the approvals for a repository. All its worktrees share it.
-fn kept(file: &Path, workspace: &Workspace) -> Option<PathBuf> {
+/// Locates the approvals for a settings file. All worktrees of a repository share them.
+fn locate_approvals(settings_file: &Path, workspace: &Workspace, environment: &Environment) -> Option<PathBuf> {
     let repository = workspace.git_dir.as_ref().unwrap_or(&workspace.root);
-    let below = file.strip_prefix(&workspace.root).unwrap_or(file);
-    let name = digest(
-        [repository, below]
-            .map(|path| path.as_os_str().as_encoded_bytes())
-            .into_iter(),
-    );
-    Some(file::state_home()?.join("agentcoord/trust").join(&name[..32]))
+    let relative = settings_file.strip_prefix(&workspace.root).unwrap_or(settings_file);
+
+    let name = digest([repository, relative].map(|path| path.as_os_str().as_encoded_bytes()));
+    Some(environment.state_home()?.join("agentcoord/trust").join(&name[..32]))
 }
 
-/// Hashes parts with their lengths, so that no two lists of parts have one digest.
-fn digest<'a>(parts: impl Iterator<Item = &'a [u8]>) -> String {
-    let mut hash = Sha256::new();
+/// A file that's missing or unreadable approves nothing, which is the safe outcome.
+fn read_approvals(path: &Path) -> Vec<String> {
+    let bytes = read_named("trust", path).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).split('\n').map(str::to_owned).collect()
+}
+
+/// Hashes each part together with its length, so that different lists can't have the same digest.
+fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
+    let mut bytes = Vec::new();
     for part in parts {
-        hash.update((part.len() as u64).to_le_bytes());
-        hash.update(part);
+        bytes.extend((part.len() as u64).to_le_bytes());
+        bytes.extend(part);
     }
-    hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    sha256(&bytes)
 }

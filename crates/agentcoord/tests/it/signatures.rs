@@ -361,7 +361,7 @@ async fn rewritten_record_in_the_store_is_refused(place: &Place) {
         }),
         ("0 of 2", |a| a.expires_at += 1),
         ("0 of 2", |a| {
-            a.votes.iter_mut().for_each(|vote| vote.by = "human:bob".to_owned())
+            a.votes.iter_mut().for_each(|vote| vote.by = "human:bob".to_owned());
         }),
     ];
     for (counted, change) in changes {

@@ -1,9 +1,9 @@
 //! `agents deregister`: ends the caller's session.
 
 use agentcoord::core::agent::Deregister;
+use agentcoord_caller::IfUnknown;
 
 use super::show::{self, View};
-use crate::caller::identity::{Unknown, caller};
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -20,7 +20,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND` for an unknown agent, `STALE` when its session has ended already.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let caller = caller(context, Unknown::NotFound).await?;
+    let caller = context.invocation().caller(IfUnknown::Fail).await?;
     context
         .connection()
         .await?

@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::{Agent, ProcessIdentity};
 use agentcoord::process::{self, Liveness};
+use agentcoord_system::quote::shell_quote;
 use agentcoord_system::signals::{self, Signal};
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::text;
 
 /// Time between the signal that ends a process and its kill.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -55,7 +55,7 @@ pub(super) async fn process(context: &Context, agent: &Agent, agents: &[Agent], 
         let ended = tokio::task::spawn_blocking(move || end(&process)).await;
         ended.map_err(|cause| CliError::internal("the process was not ended", cause))?;
     } else {
-        let name = text::shell(name);
+        let name = shell_quote(name);
         context.note(&format!(
             "its process {pid} still runs; to end it: agentcoord agents evict {name} --kill -m WHY"
         ));

@@ -4,11 +4,10 @@ use agentcoord::audit::Entry;
 use agentcoord::core::agent::{AgentState, EvictAgent};
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
+use agentcoord_caller::{login_name, require_person};
 
 use super::end;
 use super::show::{self, View};
-use crate::caller::fence;
-use crate::caller::identity::human;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -33,7 +32,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND`, `AMBIGUOUS`, and `WRONG_STATE` when the agent has ended already.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    fence::people_only(context.settings(), "agents evict")?;
+    require_person(context.settings(), "agents evict")?;
     let agents = context.store().await?.agents().list(false).await?;
     let agent = context.store().await?.agents().find(&args.agent).await?;
     // Its session may have ended before its process.
@@ -41,7 +40,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         end::process(context, &agent, &agents, true).await?;
         return show::of(context, &agent.key).await;
     }
-    let by = human(args.by.as_deref());
+    let by = args.by.unwrap_or_else(|| login_name(context.environment()));
     let about = format!("agent {} ({})", agent.name, agent.key);
     // The entry is a part of the request, so that no eviction goes without one.
     let audit = Entry::new(format!("human:{by}"), "eviction", about, &args.reason).encode()?;

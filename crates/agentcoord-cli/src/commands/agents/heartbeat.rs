@@ -1,9 +1,9 @@
 //! `agents heartbeat`: extends the session of a shell agent.
 
 use agentcoord::core::agent::Heartbeat;
+use agentcoord::duration;
+use agentcoord_caller::IfUnknown;
 
-use crate::caller::identity::{Unknown, caller};
-use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Fact;
@@ -17,7 +17,7 @@ pub(crate) struct Args;
 /// # Errors
 /// `NOT_FOUND` for an unknown agent, `STALE` when its session has ended.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
-    let caller = caller(context, Unknown::NotFound).await?;
+    let caller = context.invocation().caller(IfUnknown::Fail).await?;
     // A heartbeat sent by a command counts as progress, unlike one of a background thread.
     let beat = context
         .connection()
@@ -27,7 +27,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let (name, ttl_s) = (caller.name, beat.ttl / 1_000);
     let line = format!(
         "the session of {name} stays open for {} without another call",
-        duration::short(ttl_s * 1_000)
+        duration::format_short(ttl_s * 1_000)
     );
     let agent = caller.agent;
     Ok(Fact::new(

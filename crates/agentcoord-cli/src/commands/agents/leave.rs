@@ -5,11 +5,10 @@ use std::time::Duration;
 use agentcoord::core::agent::LeaveAgent;
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
+use agentcoord::duration;
+use agentcoord_caller::{login_name, require_person};
 
 use super::show::{self, View};
-use crate::caller::fence;
-use crate::caller::identity::human;
-use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -29,7 +28,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND`, `AMBIGUOUS`, and `WRONG_STATE` when the agent has ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    fence::people_only(context.settings(), "agents leave")?;
+    require_person(context.settings(), "agents leave")?;
     let agent = context.store().await?.agents().find(&args.agent).await?.key;
     let body = LeaveAgent {
         agent: agent.clone(),
@@ -38,7 +37,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     context
         .connection()
         .await?
-        .run(&Actor::Human(human(None)), body)
+        .run(&Actor::Human(login_name(context.environment())), body)
         .await?;
     show::of(context, &agent).await
 }

@@ -2,10 +2,10 @@
 
 use agentcoord::core::agent::Agent;
 use agentcoord::core::store::Backend;
+use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
 use super::view::{AgentView, grid};
-use crate::config::STUCK_AFTER;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, items};
@@ -43,7 +43,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let agents = of(context, args.all).await?;
     let items = agents
         .into_iter()
-        .map(|agent| AgentView::of(agent, context.settings().span(STUCK_AFTER)));
+        .map(|agent| AgentView::of(agent, context.settings().duration(STUCK_AFTER)));
     Ok(View {
         items: items.collect(),
         cursor: None,

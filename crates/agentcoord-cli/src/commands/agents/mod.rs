@@ -1,7 +1,5 @@
 //! `agents`: the registered agents, and what a shell agent reports about itself.
 
-#[path = "../../../../agentcoord/src/activity.rs"]
-pub(crate) mod asks;
 mod deregister;
 mod end;
 mod evict;

@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use agentcoord::Error;
 use agentcoord::core::agent::{Identity, ProcessIdentity};
 use agentcoord::process::{self, Liveness};
+use agentcoord_caller::{Conversation, IfUnknown};
 use serde_json::json;
 
 use super::show::{self, View};
-use crate::caller::conversation::Conversation;
-use crate::caller::identity::{Unknown, by_name, register, shell_agent};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -41,14 +40,25 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let named = args
         .name
         .clone()
-        .or_else(|| context.settings().value("agent").map(ToOwned::to_owned));
-    let name = named.unwrap_or_else(|| Conversation::current().unwrap_or_else(Conversation::unknown).name);
-    let here = by_name(context, &context.store().await?, &name, Unknown::Register).await?;
+        .or_else(|| context.settings().agent().map(ToOwned::to_owned));
+    let name = named.unwrap_or_else(|| {
+        context
+            .invocation()
+            .conversation()
+            .unwrap_or_else(Conversation::random)
+            .name
+    });
+    let here = context
+        .invocation()
+        .find_named_agent(&name, IfUnknown::Register)
+        .await?;
     let here = here.filter(|here| here.is_live);
     if let Some(here) = here.as_ref().filter(|here| args.asks_for_another(here)) {
         return Err(unchangeable(here));
     }
-    let mut body = shell_agent(&name, args.role.as_deref().unwrap_or("agent"));
+    let mut body = context
+        .invocation()
+        .new_registration(&name, args.role.as_deref().unwrap_or("agent"));
     if let Some(here) = here {
         // A name and a key are one agent. With them, this call continues the session and registers no second agent.
         (body.name, body.key) = (here.name, here.host_key);
@@ -56,7 +66,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     body.capabilities = args.capabilities;
     body.working_on = args.working_on;
     body.process = args.watch_pid.map(watched).transpose()?;
-    let caller = register(context.connection().await?, body).await?;
+    let caller = context.invocation().register(body).await?;
     show::of(context, &caller.agent).await
 }
 

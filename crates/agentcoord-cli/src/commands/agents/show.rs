@@ -1,10 +1,10 @@
 //! `agents show`, and the answer of every verb that ends with one agent.
 
 use agentcoord::core::store::Backend;
+use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
 use super::view::{AgentView, fields};
-use crate::config::STUCK_AFTER;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render};
@@ -46,6 +46,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 pub(super) async fn of(context: &Context, agent: &str) -> Result<View, CliError> {
     let agent = context.store().await?.agents().find(agent).await?;
     Ok(View {
-        agent: AgentView::of(agent, context.settings().span(STUCK_AFTER)),
+        agent: AgentView::of(agent, context.settings().duration(STUCK_AFTER)),
     })
 }

@@ -4,7 +4,7 @@ use agentcoord::core::board::{OpenThread, ThreadPriority};
 use agentcoord::core::limits;
 use agentcoord::core::store::Backend;
 
-use super::asks::Asks;
+use crate::commands::agents::view::idle_hint;
 use crate::commands::board::posted::{self, PostedView};
 use crate::context::{Context, input};
 use crate::error::CliError;
@@ -43,7 +43,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     body.priority = ThreadPriority::High;
     let posted = posted::send(context, body.seal()).await?;
     let agent = context.store().await?.agents().find(name).await?;
-    if let Some(hint) = Asks::hint(&agent) {
+    if let Some(hint) = idle_hint(&agent) {
         context.note(&hint);
     }
     Ok(posted)

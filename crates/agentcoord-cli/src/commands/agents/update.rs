@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use agentcoord::core::agent::UpdateAgent;
+use agentcoord::duration;
+use agentcoord_caller::IfUnknown;
 
 use super::show::{self, View};
-use crate::caller::identity::{Unknown, caller};
-use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -29,7 +29,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND` for an unknown agent, `STALE` when its session has ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let caller = caller(context, Unknown::NotFound).await?;
+    let caller = context.invocation().caller(IfUnknown::Fail).await?;
     let body = UpdateAgent {
         status: args.status,
         working_on: args.working_on,

@@ -1,13 +1,14 @@
 //! An agent as answers show it.
 
-use agentcoord::core::agent::{Agent, AgentState};
-use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::asks::{Asks, RUNS, WAITS};
-use crate::caller::place::Place;
-use crate::clock::duration;
+use agentcoord::activity::{Activity, WaitingFor};
+use agentcoord::core::agent::{Agent, AgentState};
+use agentcoord::duration;
+use agentcoord::location::AgentLocation;
+use serde::Serialize;
+
 use crate::output::text::brief;
 use crate::output::{Grid, Page, Stamp, Tone, ago};
 
@@ -54,8 +55,8 @@ impl AgentView {
     pub(crate) fn of(agent: Agent, stuck_after: Duration) -> Self {
         let agent = agent.stuck_after(duration::millis(stuck_after));
         // An agent that waits for its person cannot go on, so it makes no progress.
-        let asks = Asks::of(&agent);
-        let place = Place::of(&agent);
+        let asks = WaitingFor::from_agent(&agent);
+        let place = AgentLocation::from_agent(&agent);
         let (ended_at, ended_because) = agent.ended.map(|(at, why)| (Stamp(at), why)).unzip();
         Self {
             id: agent.key,
@@ -76,14 +77,14 @@ impl AgentView {
             host: agent.host,
             pid: agent.process.map(|p| p.pid),
             branch: place.as_ref().and_then(|place| place.branch.clone()),
-            terminal: place.as_ref().and_then(Place::terminal),
-            place: place.as_ref().map(Place::words),
+            terminal: place.as_ref().and_then(AgentLocation::terminal),
+            place: place.as_ref().map(AgentLocation::to_string),
             directory: place.map(|place| place.directory.display().to_string()),
             locks: agent.locks.iter().map(ToString::to_string).collect(),
             tasks: agent.tasks,
             waiting_for: agent.waiting_for.or(asks.map(|asks| match asks {
-                Asks::Answer(what) => format!("you: {what}"),
-                Asks::Turn => "you".to_owned(),
+                WaitingFor::Answer(what) => format!("you: {what}"),
+                WaitingFor::NextPrompt => "you".to_owned(),
             })),
             capabilities: agent.capabilities,
             busy_for_s: agent.busy_for.map(|ms| ms / 1_000),
@@ -94,13 +95,16 @@ impl AgentView {
 
     /// Returns what it does: the command that runs and for how long, and its work.
     fn does(&self) -> String {
-        let command = self
-            .status
-            .as_ref()
-            .filter(|status| self.state == AgentState::Busy && (status.starts_with(RUNS) || status.starts_with(WAITS)));
+        let command = self.status.as_ref().filter(|status| {
+            self.state == AgentState::Busy
+                && matches!(
+                    Activity::from_status(status),
+                    Some(Activity::Running(_) | Activity::WaitingForSlot(_))
+                )
+        });
         let runs = command.map(|command| match Stamp::now().0.saturating_sub(self.last_progress.0) {
             ms if ms < 60_000 => command.clone(),
-            ms => format!("{command}, for {}", duration::short(ms)),
+            ms => format!("{command}, for {}", duration::format_short(ms)),
         });
         match (runs, &self.doing) {
             (Some(runs), Some(doing)) => format!("{runs}: {doing}"),
@@ -197,7 +201,7 @@ pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
             "busy for",
             agent
                 .busy_for_s
-                .map(|seconds| duration::short(seconds.saturating_add(1) * 1_000)),
+                .map(|seconds| duration::format_short(seconds.saturating_add(1) * 1_000)),
         ),
         ("waits for", agent.waiting_for.clone()),
         ("can", capabilities),
@@ -219,4 +223,10 @@ pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
                 .map(|at| format!("{}: {}", ago(at), agent.ended_because.as_deref().unwrap_or_default())),
         ),
     ]);
+}
+
+/// Warns that an idle agent won't read a message until its next prompt.
+pub(crate) fn idle_hint(agent: &Agent) -> Option<String> {
+    let is_idle = Activity::from_agent(agent) == Some(Activity::Idle);
+    is_idle.then(|| format!("{} has ended its turn, and reads this with its next prompt", agent.name))
 }

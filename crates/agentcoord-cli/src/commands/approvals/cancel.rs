@@ -1,11 +1,10 @@
 //! `approvals cancel`.
 
 use agentcoord::core::approval::CancelApproval;
+use agentcoord_caller::IfUnknown;
 
 use super::show;
 use super::view::OneApproval;
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -22,7 +21,7 @@ pub(crate) struct Args {
 /// `STALE` when another principal made the request, `WRONG_STATE` when it is decided.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     let key = show::of(context, &args.id).await?.approval.key;
-    let actor = principal::speaker(context, Unknown::Register).await?.actor;
+    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     context
         .connection()
         .await?

@@ -5,8 +5,8 @@ use agentcoord::core::store::Backend;
 use serde::Serialize;
 
 use super::view::{ApprovalView, grid};
-use crate::caller::identity::Whose;
 use crate::context::Context;
+use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
 use crate::output::{Page, Render, Total, items};
 
@@ -21,7 +21,7 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with = "status")]
     all: bool,
     #[command(flatten)]
-    whose: Whose,
+    whose: AgentFilter,
     /// Maximum number of rows
     #[arg(long, value_name = "N", default_value = "50")]
     limit: usize,

@@ -3,14 +3,12 @@
 use std::time::Duration;
 
 use agentcoord::core::approval::RequestApproval;
+use agentcoord::duration;
+use agentcoord_caller::IfUnknown;
 
 use super::view::OneApproval;
 use super::wait;
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
-use crate::clock::duration;
-use crate::context::Context;
-use crate::context::input;
+use crate::context::{Context, input};
 use crate::error::CliError;
 
 /// The request.
@@ -70,8 +68,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
     body.expires_in = duration::millis(args.ttl);
     body.key = args.key;
     // Before the first connection: that one waits for an engine that is away, as long as the command may wait.
-    context.may_wait(args.wait);
-    let actor = principal::speaker(context, Unknown::Register).await?.actor;
+    context.allow_backend_wait(args.wait);
+    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let asked = context.connection().await?.request_approval(&actor, body).await?;
     wait::verdict(context, &actor, &asked, Some(args.wait)).await
 }

@@ -6,14 +6,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use agentcoord::approver::{Roll, SIGNATURE_NAMESPACE};
+use agentcoord::environment::Environment;
+use agentcoord::settings::Settings;
+use agentcoord::settings::keys::SIGNING_KEY;
 use agentcoord_system::machine::HOME;
+use agentcoord_system::quote::shell_quote;
 use tempfile::NamedTempFile;
 
-use crate::config::Settings;
-use crate::environment::variable;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::text::shell;
 use crate::output::{Stamp, is_watched};
 
 /// Key files to try by default, in the order of `ssh`.
@@ -44,7 +45,7 @@ impl Key {
     ) -> Result<(Self, String), CliError> {
         let named = match named {
             Some(path) => Some(settings.cwd.join(path)),
-            None => settings.path("signing_key"),
+            None => settings.path(SIGNING_KEY),
         };
         let now = Stamp::now().0;
         let listed = |key: &Self| roll?.voter(key.line.as_deref()?, &[wanted], now);
@@ -137,7 +138,7 @@ impl Key {
     }
 
     fn usual() -> impl Iterator<Item = Self> {
-        let home = variable(HOME).map(PathBuf::from);
+        let home = Environment::process().variable(HOME).map(PathBuf::from);
         let paths = home
             .into_iter()
             .flat_map(|home| USUAL.iter().map(move |name| home.join(".ssh").join(name)));
@@ -146,7 +147,7 @@ impl Key {
 
     /// Returns the keys in the SSH agent.
     fn of_agent() -> Vec<Self> {
-        if variable("SSH_AUTH_SOCK").is_none() {
+        if Environment::process().variable("SSH_AUTH_SOCK").is_none() {
             return Vec::new();
         }
         let listed = Command::new("ssh-add").arg("-L").stderr(Stdio::null()).output();
@@ -185,7 +186,7 @@ fn no_key(message: &str) -> CliError {
         .next("use a key file", "agentcoord approve ID --key FILE")
         .next(
             "or set it once",
-            format!("export AGENTCOORD_SIGNING_KEY={}", shell("~/.ssh/id_ed25519")),
+            format!("export AGENTCOORD_SIGNING_KEY={}", shell_quote("~/.ssh/id_ed25519")),
         )
         .next("show the list of approvers", "agentcoord config show")
 }

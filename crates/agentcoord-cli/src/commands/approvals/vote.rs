@@ -4,16 +4,15 @@ use std::path::PathBuf;
 
 use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus, Verdict};
 use agentcoord::core::ids::IdPrefix;
+use agentcoord::settings::keys::APPROVERS;
 use agentcoord::{Ballot, Error, Noun};
+use agentcoord_caller::{person_name, require_person};
 use serde::Serialize;
 
 use super::show;
 use super::signing::Key;
 use super::view::ApprovalView;
-use crate::caller::fence;
-use crate::caller::principal;
-use crate::context::Context;
-use crate::context::input;
+use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::output::{Page, Render, items};
 
@@ -90,12 +89,12 @@ pub(crate) async fn cast(
         Verdict::Approve => "approve",
         Verdict::Reject => "reject",
     };
-    let checked = context.settings().value("approvers").is_some();
+    let checked = context.settings().value(APPROVERS).is_some();
     // A signature that was made elsewhere identifies a person, but only if it is verified.
     if voting.signature.is_none() || !checked {
-        fence::people_only(context.settings(), verb)?;
+        require_person(context.settings(), verb)?;
     }
-    let name = principal::person(voting.by.as_deref())?;
+    let name = person_name(voting.by.as_deref(), context.environment())?;
     // All approvals are looked up first, so that one mistyped id prevents every vote. Each vote carries the digest that
     // was read here, and is refused if the id belongs to another action by then.
     let seen = look_up(context, &voting).await?;

@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use agentcoord::Asked;
 use agentcoord::core::op::Actor;
+use agentcoord::{Asked, duration};
+use agentcoord_caller::IfUnknown;
 use tokio::time::Instant;
 
 use super::show;
 use super::view::OneApproval;
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
-use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -33,9 +31,9 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND`, `AMBIGUOUS`; `NOT_YOURS` when another principal made the request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
-    context.may_wait(args.wait.unwrap_or(Duration::MAX));
+    context.allow_backend_wait(args.wait.unwrap_or(Duration::MAX));
     let approval = show::of(context, &args.id).await?.approval;
-    let speaker = principal::speaker(context, Unknown::Register).await?;
+    let speaker = context.invocation().principal(IfUnknown::Register).await?;
     // Waiting consumes an approval, so only the requester may wait.
     if speaker.name != approval.requested_by {
         let message = format!(

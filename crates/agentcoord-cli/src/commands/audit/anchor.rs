@@ -26,7 +26,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `INVALID` for a file that cannot be written; `GIT` where there is no commit to put a note on.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    let anchor = audit::anchor(context.staying().await?).await?;
+    let anchor = audit::anchor(context.long_lived_connection().await?).await?;
     let line = anchor.to_string();
     let place = match &args.file {
         Some(file) if file.as_os_str() == "-" => None,

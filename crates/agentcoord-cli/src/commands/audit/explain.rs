@@ -1,9 +1,9 @@
 //! `audit explain`.
 
 use agentcoord::audit;
+use agentcoord_caller::{person_name, require_person};
 
 use super::view::{EntryView, OneEntry};
-use crate::caller::{fence, principal};
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -19,9 +19,9 @@ pub(crate) struct Args {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell; `REFUSED` when no entry is missing.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliError> {
-    fence::people_only(context.settings(), "audit explain")?;
-    let person = principal::person(None)?;
-    let entry = audit::explain(context.staying().await?, &person, &args.reason).await?;
+    require_person(context.settings(), "audit explain")?;
+    let person = person_name(None, context.environment())?;
+    let entry = audit::explain(context.long_lived_connection().await?, &person, &args.reason).await?;
     Ok(OneEntry {
         entry: EntryView::read(&entry)?,
     })

@@ -65,7 +65,7 @@ impl<'a> Line<'a> {
 /// # Errors
 /// `INVALID` for a file that cannot be written; `CORRUPT` for a missing or unreadable entry.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
-    let connection = context.staying().await?;
+    let connection = context.long_lived_connection().await?;
     // Sealed to its end first, because an entry has a hash only once it is sealed.
     let entries = audit::seal(connection, u64::MAX).await?.entries;
     let to_stdout = args.file.as_os_str() == "-";

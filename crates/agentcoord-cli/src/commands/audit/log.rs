@@ -2,10 +2,9 @@
 
 use agentcoord::audit::Entry;
 use agentcoord::core::audit::{AppendAudit, AuditEntry};
+use agentcoord_caller::IfUnknown;
 
 use super::view::{self, EntryView, OneEntry};
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Stamp;
@@ -27,7 +26,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `INVALID` for empty fields.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliError> {
-    let speaker = principal::speaker(context, Unknown::Register).await?;
+    let speaker = context.invocation().principal(IfUnknown::Register).await?;
     let entry = Entry::new(speaker.name, args.decision_type, args.context, args.reason).encode()?;
     let append = context
         .connection()

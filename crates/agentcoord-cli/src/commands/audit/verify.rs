@@ -101,7 +101,7 @@ impl Render for View {
 /// # Errors
 /// `INVALID` for anchors that cannot be read.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let connection = context.staying().await?;
+    let connection = context.long_lived_connection().await?;
     let (settings, namespace) = (context.settings(), connection.namespace());
     // Anchors in the notes count without being named: the person who verifies may not know of them.
     let mut witnesses = anchors::of_notes(&settings.root, namespace)?;

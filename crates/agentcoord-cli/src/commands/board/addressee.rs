@@ -2,13 +2,12 @@
 
 use agentcoord::core::board::address;
 use agentcoord::core::store::Backend;
-use agentcoord::{Error, Noun};
+use agentcoord::{Error, Noun, suggest};
+use agentcoord_system::quote::shell_quote;
 use serde_json::json;
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::text::shell;
-use crate::suggest;
 
 /// The address of the people here.
 const PEOPLE: &str = "human:anyone";
@@ -68,12 +67,12 @@ pub(super) async fn explained(context: &Context, error: Error) -> CliError {
     let known = agents
         .iter()
         .flat_map(|agent| [agent.name.as_str(), agent.role.as_str()]);
-    let failure = match suggest::nearest(&name, known) {
+    let failure = match suggest::closest(&name, known) {
         Some(near) => CliError {
             details: json!({"noun": "agent", "id": id, "did_you_mean": near}),
             ..failure
         }
-        .next("did you mean", format!("--to {}", shell(&format!("@{near}")))),
+        .next("did you mean", format!("--to {}", shell_quote(&format!("@{near}")))),
         None => failure,
     };
     failure.next("the people here", "--to @human")

@@ -2,12 +2,11 @@
 
 use agentcoord::core::board::Posted;
 use agentcoord::core::op::Verb;
+use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 
 use super::view::ThreadView;
 use super::{addressee, show};
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, Tone};
@@ -28,7 +27,7 @@ pub(crate) struct PostedView {
 /// # Errors
 /// Those of the verb; `NOT_FOUND` with advice for an unknown addressee.
 pub(crate) async fn send(context: &Context, body: impl Verb<Reply = Posted>) -> Result<PostedView, CliError> {
-    let author = principal::speaker(context, Unknown::Register).await?;
+    let author = context.invocation().principal(IfUnknown::Register).await?;
     let posted = match context.connection().await?.run(&author.actor, body).await {
         Ok(posted) => posted,
         Err(error) => return Err(addressee::explained(context, error).await),

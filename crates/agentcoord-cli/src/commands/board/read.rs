@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use agentcoord::core::board::Mail;
+use agentcoord::duration;
+use agentcoord_caller::{IfUnknown, Principal};
 use serde::Serialize;
 use tokio::time::Instant;
 
 use super::view::MessageView;
-use crate::caller::identity::Unknown;
-use crate::caller::principal::{self, Speaker};
-use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -98,8 +97,8 @@ impl Render for View {
 /// # Errors
 /// `NO_AGENT` when an agent's shell does not name its agent.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    context.may_wait(args.wait.unwrap_or_default());
-    let Speaker { actor, name: reader } = principal::speaker(context, Unknown::Register).await?;
+    context.allow_backend_wait(args.wait.unwrap_or_default());
+    let Principal { actor, name: reader } = context.invocation().principal(IfUnknown::Register).await?;
     let connection = context.connection().await?;
     let deadline = Some(Instant::now() + args.wait.unwrap_or_default());
     let inbox = context

@@ -7,6 +7,8 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use agentcoord::cache_file;
+use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord_git::{Checkout, Interrupt, TreeId};
 use agentcoord_land::{
     CheckOutput, CheckRunner, Contents, Failure, PreparedWorktree, Purpose, Recipe, Slot, Step, Verdict,
@@ -16,12 +18,11 @@ use super::branch::commit_branch;
 use crate::commands::checks::{last_lines, require_recipe, scratch_settings, shell};
 use crate::commands::locks::run::{self, Held};
 use crate::commands::turns::{self, MachineSlots};
-use crate::config::LAND_TIMEOUT;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output;
 use crate::process::Signals;
-use crate::{memo, output};
 
 /// The agents of one checkout check one at a time, because tests that run together disturb each other.
 const LOCK: &str = "@check";
@@ -52,7 +53,10 @@ pub(crate) async fn check_tree(
     // The slot comes before the lock, because an agent that's already in a slot may be waiting for the lock.
     let mut signals = Signals::of_ending()?;
     let machine = MachineSlots::open(context.settings(), turns::enclosing_tokens(context.settings())).await;
-    let intent = format!("the check of {}", context.agent().unwrap_or("a commit"));
+    let intent = format!(
+        "the check of {}",
+        context.invocation().agent_name().unwrap_or("a commit")
+    );
     let slot = match &machine {
         None => Slot::default(),
         Some(machine) => tokio::select! {
@@ -94,7 +98,7 @@ async fn run_check(
     slot: &Slot,
 ) -> Result<Checked, CliError> {
     let settings = context.settings();
-    let time_limit = settings.span(LAND_TIMEOUT);
+    let time_limit = settings.duration(LAND_TIMEOUT);
     // HEAD is detached there, so that a check that runs `git commit` or `git reset` can't move the branch.
     let head = checkout.git.resolve(&commit_branch(checkout)?)?;
     let contents = Contents {
@@ -175,11 +179,11 @@ async fn run_check(
 
 /// The passes of `try` are only a cache, and `land` never reads them.
 fn has_passed(checkout: &Checkout, tree: &TreeId, recipe: &Recipe) -> bool {
-    memo::read::<Vec<String>>(&passes_file(checkout)).contains(&pass_key(tree, recipe))
+    cache_file::read::<Vec<String>>(&passes_file(checkout)).contains(&pass_key(tree, recipe))
 }
 
 fn record_pass(checkout: &Checkout, tree: &TreeId, recipe: &Recipe) {
-    memo::change(&passes_file(checkout), |passes: &mut Vec<String>| {
+    cache_file::update(&passes_file(checkout), |passes: &mut Vec<String>| {
         passes.push(pass_key(tree, recipe));
         passes.drain(..passes.len().saturating_sub(MAX_PASSES));
     });

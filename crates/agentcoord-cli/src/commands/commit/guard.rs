@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
+use agentcoord_caller::{LockOwner, is_in_owner_chain};
 use serde_json::json;
 
-use crate::caller::owner::{LockOwner, is_related};
 use crate::context::Context;
-use crate::environment::is_agents_shell;
 use crate::error::CliError;
 use crate::exit::Exit;
 
@@ -23,13 +22,13 @@ pub(super) async fn refuse_held(
 ) -> Result<(), CliError> {
     let (settings, store) = (context.settings(), context.store().await?);
     let own = match owner {
-        Some(owner) => Some(owner.locks(&store).await?.0),
+        Some(owner) => Some(owner.usable_locks(&store).await?.0),
         None => None,
     };
     let here = agentcoord::checkout(&settings.root, &settings.state_dir)?;
     let is_other = |lock: &Lock| {
         // An agent commits for its subagents, and a subagent for its agent.
-        let is_related = own.as_ref().is_some_and(|own| is_related(lock, own));
+        let is_related = own.as_ref().is_some_and(|own| is_in_owner_chain(lock, own));
         lock.mode == LockMode::Exclusive
             && !is_related
             && lock.checkout.as_ref().is_none_or(|checkout| *checkout == here)
@@ -80,7 +79,7 @@ pub(super) async fn refuse_held(
         .retryable();
     let error = error.next("commit only your files", "agentcoord commit -m MESSAGE");
     // Agents are not told how to get around it.
-    let is_agent = owner.is_some() || is_agents_shell();
+    let is_agent = owner.is_some() || context.environment().is_agent_shell();
     Err(if is_agent {
         error
     } else {

@@ -5,6 +5,8 @@
 
 use std::path::PathBuf;
 
+use agentcoord::environment::Environment;
+use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord_git::{Checkout, CommitId, Git, GitCommand, GitError, Interrupt, RepoPath, TreeId};
 use agentcoord_land::{Contents, PreparedWorktree, Purpose};
 use agentcoord_system::files::path_of;
@@ -14,7 +16,6 @@ use crate::commands::checks::scratch_settings;
 use crate::commands::init::git_hook;
 use crate::commands::locks::run::Held;
 use crate::commands::run::workspace;
-use crate::config::{LAND_TIMEOUT, config_home};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -141,7 +142,7 @@ fn prepare(
 ) -> Result<(Before, PreparedWorktree), CliError> {
     let git = &checkout.git;
     let settings = scratch_settings(context.settings());
-    let interrupt = Interrupt::after(context.settings().span(LAND_TIMEOUT));
+    let interrupt = Interrupt::after(context.settings().duration(LAND_TIMEOUT));
 
     for _ in 0..MAX_ATTEMPTS {
         let commit = git.resolve(branch)?;
@@ -218,7 +219,7 @@ fn lost_race() -> CliError {
 /// Writes a file that makes git ignore the `provided` paths, as well as what the user's own excludes name. The rules
 /// that hide them in the checkout may not be committed, and a hook that runs `git add --all` must not pick up a secret.
 fn write_excludes(checkout: &Checkout, provided: &[RepoPath]) -> Result<PathBuf, CliError> {
-    let default = || Some(config_home()?.join("git/ignore"));
+    let default = || Some(Environment::process().config_home()?.join("git/ignore"));
     let configured = checkout
         .git
         .command(["config", "--type=path", "core.excludesFile"])

@@ -15,7 +15,9 @@ use std::path::Path;
 use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::CompleteTask;
+use agentcoord::settings::keys::COMMIT_TRAILER;
 use agentcoord::{Error, Noun};
+use agentcoord_caller::{CallerError, IfUnknown, LockOwner};
 use agentcoord_git::{Checkout, CommitId, Git, RepoPath, TreeId};
 use agentcoord_system::programs;
 use serde::Serialize;
@@ -30,9 +32,6 @@ use super::locks::run::{self, Held};
 use super::tasks::held::Held as Claim;
 use super::tasks::next;
 use super::tasks::view::{MaybeTask, OneTask, went_on};
-use crate::caller::identity::Unknown;
-use crate::caller::owner::{self, LockOwner};
-use crate::config::COMMIT_TRAILER;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -194,9 +193,9 @@ impl Own {
 /// # Errors
 /// `LOCK_HELD` for files that another agent holds; `NOT_FOUND` when nothing has changed.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let owner = match owner::maybe(context, Unknown::NotFound).await {
+    let owner = match context.invocation().find_lock_owner(IfUnknown::Fail).await {
         // An agent that has never called holds nothing.
-        Err(error) if error.code == "NOT_FOUND" => None,
+        Err(CallerError::UnknownAgent { .. }) => None,
         owner => owner?,
     };
     let settings = context.settings();
@@ -398,7 +397,7 @@ pub(crate) async fn release_files(
     checkout: &Checkout,
     find_files: impl FnOnce() -> Result<Vec<RepoPath>, CliError>,
 ) -> Result<(), CliError> {
-    let Some(owner) = owner::maybe(context, Unknown::Register).await? else {
+    let Some(owner) = context.invocation().find_lock_owner(IfUnknown::Register).await? else {
         return Ok(());
     };
     if held(context, Some(&owner)).await?.is_empty() {

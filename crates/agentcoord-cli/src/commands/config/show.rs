@@ -1,8 +1,9 @@
 //! `config show`. It opens no connection, so it also works when the engine does not.
 
+use agentcoord::settings::keys::BACKEND;
 use serde::Serialize;
 
-use crate::config::{backend, keys};
+use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Grid, Page, Render, Tone, items};
@@ -38,8 +39,8 @@ impl Render for View {
         let mut grid = Grid::new(["KEY", "VALUE", "FROM"]).path("FROM");
         for item in &self.items {
             let value = item.value.as_deref().unwrap_or("-");
-            let value = if item.key == keys::BACKEND {
-                backend::display_name(value)
+            let value = if item.key == BACKEND.name {
+                display_name(value)
             } else {
                 value
             }
@@ -62,22 +63,21 @@ impl Render for View {
 /// # Errors
 /// None.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
-    let default = |name: &str| keys::find(name).and_then(|key| key.kind.default());
-    let items = context.settings().all.iter().map(|setting| Item {
-        key: setting.key.to_owned(),
+    let items = context.settings().all().iter().map(|setting| Item {
+        key: setting.key.name.to_owned(),
         value: setting
             .value
             .clone()
-            .or_else(|| default(setting.key))
+            .or_else(|| setting.key.kind.default_value())
             .map(|v| without_secret(&v)),
         origin: setting.origin.to_string(),
-        counts: setting.counts,
+        counts: setting.is_approved,
         warning: None,
     });
-    let unknown = context.settings().unknown_keys.iter().map(|unknown| Item {
+    let unknown = context.settings().unknown_keys().iter().map(|unknown| Item {
         warning: Some(format!("unknown key, ignored; {}", unknown.advice())),
         origin: unknown.file.display().to_string(),
-        key: unknown.key.clone(),
+        key: unknown.name.clone(),
         value: None,
         counts: false,
     });

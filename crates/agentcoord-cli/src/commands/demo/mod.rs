@@ -11,14 +11,15 @@ mod view;
 use std::path::{Path, PathBuf};
 
 use agentcoord::BackendChoice;
+use agentcoord::settings::keys::REDIS_URL;
 use agentcoord_system::files::real;
+use agentcoord_system::quote::shell_quote;
 
 use self::edit::STATE;
 use self::team::{Team, failed};
 use self::view::{Agent, Check, View};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::text::shell;
 use crate::process::search::is_installed;
 
 /// The size of the demo.
@@ -115,14 +116,14 @@ fn list_commands_to_explore(context: &Context, directory: &Path) -> Result<Vec<S
     let program = if is_installed("agentcoord") {
         "agentcoord".to_owned()
     } else {
-        shell(&std::env::current_exe().map_err(failed)?.display().to_string())
+        shell_quote(&std::env::current_exe().map_err(failed)?.display().to_string())
     };
-    let would_use_redis = settings.value("redis_url").is_some() || settings.backend != BackendChoice::Auto;
+    let would_use_redis = settings.value(REDIS_URL).is_some() || settings.backend != BackendChoice::Auto;
     let backend = if would_use_redis { " --backend sqlite" } else { "" };
 
     let commands = ["audit", "board", "tasks --status completed", "log"];
     let commands = commands.map(|command| format!("{program} --state-dir {STATE}{backend} {command}"));
-    Ok([format!("cd {}", shell(&directory.display().to_string()))]
+    Ok([format!("cd {}", shell_quote(&directory.display().to_string()))]
         .into_iter()
         .chain(commands)
         .collect())

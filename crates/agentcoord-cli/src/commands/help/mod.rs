@@ -4,13 +4,13 @@ mod overview;
 mod reference;
 mod settings;
 
+use agentcoord::suggest;
 use clap::{Arg, Command};
 use serde::Serialize;
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render};
-use crate::suggest;
 
 /// The text for an agent's instruction file.
 const AGENTS: &str = include_str!("agents.md");
@@ -60,7 +60,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     for word in &args.topic {
         let Some(found) = command.find_subcommand(word).cloned() else {
             let error = CliError::invalid(format!("there is no command `{}`", word.escape_debug()));
-            let near = suggest::nearest(word, command.get_subcommands().map(Command::get_name));
+            let near = suggest::closest(word, command.get_subcommands().map(Command::get_name));
             return Err(match near {
                 Some(near) => error.next("did you mean", format!("agentcoord help {near}")),
                 None => error.next("to list them", "agentcoord --help"),

@@ -1,6 +1,6 @@
 //! The page of all settings, as Markdown, from the same rows that read them: `help settings`.
 
-use crate::config::keys::{KEYS, Key, Kind, Right};
+use agentcoord::settings::{Key, Kind, Scope, keys};
 
 /// What stands before the table.
 const BEFORE: &str = "\
@@ -63,7 +63,7 @@ the folder of your own file. A key that a version does not know has no effect, a
 
 /// Returns the page.
 pub(super) fn markdown() -> String {
-    let rows = KEYS.iter().map(row);
+    let rows = keys::ALL.iter().map(row);
     [BEFORE.to_owned()]
         .into_iter()
         .chain(rows)
@@ -72,23 +72,27 @@ pub(super) fn markdown() -> String {
 }
 
 fn row(key: &Key) -> String {
-    let values = match key.kind {
-        Kind::Word(words) => words
+    let values = match *key.kind {
+        Kind::Choice(words) => words
             .iter()
             .map(|word| format!("`{word}`"))
             .collect::<Vec<_>>()
             .join(", "),
-        kind => kind.allowed().split(", such as").next().unwrap_or_default().to_owned(),
+        kind => kind.describe().split(", such as").next().unwrap_or_default().to_owned(),
     };
-    let default = key.kind.default().map(|value| format!("`{value}`")).unwrap_or_default();
-    let right = match key.right {
-        Right::Free => "yes",
-        Right::Asked => "after `agentcoord trust`",
-        Right::Own => "no",
-        Right::Never => "no file may set it",
+    let default = key
+        .kind
+        .default_value()
+        .map(|value| format!("`{value}`"))
+        .unwrap_or_default();
+    let scope = match key.scope {
+        Scope::AnyFile => "yes",
+        Scope::NeedsApproval => "after `agentcoord trust`",
+        Scope::UserFile => "no",
+        Scope::NoFile => "no file may set it",
     };
     format!(
-        "| `{}` | {} | {values} | {default} | {right} |\n",
+        "| `{}` | {} | {values} | {default} | {scope} |\n",
         key.name, key.purpose
     )
 }

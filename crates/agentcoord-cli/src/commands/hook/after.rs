@@ -7,6 +7,7 @@ use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::lock::{Lock, LockPath, ReleaseLock, RenewLock};
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Store};
+use agentcoord_caller::is_in_owner_chain;
 
 use super::before::TTL;
 use super::change::{Change, Shell};
@@ -14,7 +15,6 @@ use super::files::{changed_at, removed_at};
 use super::memory::now;
 use super::scene::{Scene, foreign_change, place, telling};
 use super::turn;
-use crate::caller::owner::is_related;
 use crate::error::CliError;
 use crate::output::Stamp;
 use crate::programs::Reply;
@@ -145,7 +145,7 @@ impl Scene<'_> {
                         // Its own command did it. Without this, `changed_by_others` would blame something else.
                         known.files.entry(place).and_modify(|touch| touch.seen = at);
                     });
-                } else if !is_related(lock, &own) && !self.is_by(lock, &place, at) {
+                } else if !is_in_owner_chain(lock, &own) && !self.is_by(lock, &place, at) {
                     texts.push(self.tell_of_change(root, &path, lock, at, what).await?);
                 }
             }

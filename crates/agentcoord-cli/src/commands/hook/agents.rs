@@ -8,14 +8,12 @@ use agentcoord::core::op::{Actor, sha256};
 use agentcoord::core::owner::{Lane, Owner};
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Store};
+use agentcoord_caller::variables::OWNER;
+use agentcoord_caller::{CallerError, CodingAgent, IfUnknown, nearest_coding_agent};
 
 use super::event::{Event, Subagent};
 use super::memory::Memory;
-use crate::caller::conversation::{self, Conversation};
-use crate::caller::identity::{self, Unknown};
-use crate::caller::{owner, recall};
 use crate::context::Context;
-use crate::environment::variable;
 use crate::error::CliError;
 
 /// An agent, and the part of its session that owns what hooks lock for it.
@@ -32,16 +30,21 @@ impl Agent {
     /// As [`owner::known`].
     #[boxed]
     pub(super) async fn of(context: &Context, event: &Event, memory: &Memory) -> Result<Self, CliError> {
-        let mut main = match owner::known(context, Unknown::Register).await {
+        let mut main = match context.invocation().lock_owner(IfUnknown::Register).await {
             Ok(known) => Self {
                 owner: known.owner,
                 name: known.name,
             },
             // A variable of the shell names an agent of another conversation, or a session that has ended.
-            Err(error) if matches!(error.code, "NAME_TAKEN" | "STALE") => Self::of_conversation(context).await?,
-            Err(error) => return Err(error),
+            Err(
+                CallerError::NameTaken { .. }
+                | CallerError::SessionEnded(_)
+                | CallerError::OwnerSessionEnded(_)
+                | CallerError::Backend(Error::Stale { .. }),
+            ) => Self::of_conversation(context).await?,
+            Err(error) => return Err(error.into()),
         };
-        if is_below_a_command() {
+        if is_below_a_command(context) {
             // The command may run several programs, which exclude each other too.
             let conversation = Subagent {
                 id: event.session.clone(),
@@ -60,12 +63,19 @@ impl Agent {
     /// # Errors
     /// Those of the registration.
     pub(super) async fn rebind(context: &Context) -> Result<(), CliError> {
-        let Some(conversation) = Conversation::current() else {
+        let Some(conversation) = context.invocation().conversation() else {
             return Ok(());
         };
-        let name = context.settings().value("agent").unwrap_or(&conversation.name);
-        if let Some(agent) = recall::live(context, name, &identity::host_key()).await? {
-            identity::register(context.connection().await?, identity::shell_agent(name, &agent.role)).await?;
+        let name = context.settings().agent().unwrap_or(&conversation.name);
+        if let Some(agent) = context
+            .invocation()
+            .find_live_agent(name, &context.invocation().host_key())
+            .await?
+        {
+            context
+                .invocation()
+                .register(context.invocation().new_registration(name, &agent.role))
+                .await?;
         }
         Ok(())
     }
@@ -76,10 +86,13 @@ impl Agent {
     /// # Errors
     /// When the engine cannot be reached.
     pub(super) async fn end_former(context: &Context) -> Result<(), CliError> {
-        let Some(process) = conversation::process_of_one_conversation() else {
+        let Some(process) = nearest_coding_agent()
+            .filter(CodingAgent::has_single_conversation)
+            .map(|agent| agent.process)
+        else {
             return Ok(());
         };
-        let (store, key) = (context.store().await?, identity::host_key());
+        let (store, key) = (context.store().await?, context.invocation().host_key());
         let agents = store.agents().list(false).await?;
         for agent in agents.iter().filter(|agent| agent.process.as_ref() == Some(&process)) {
             let is_subagent = store
@@ -96,17 +109,21 @@ impl Agent {
 
     /// Returns the agent of the conversation under its generated name, whatever the variables of the shell say.
     async fn of_conversation(context: &Context) -> Result<Self, CliError> {
-        let Some(conversation) = Conversation::current() else {
-            return Err(identity::no_agent());
+        let Some(conversation) = context.invocation().conversation() else {
+            return Err(CallerError::NoAgent.into());
         };
-        if let Some(agent) = recall::live(context, &conversation.name, &identity::host_key()).await? {
+        if let Some(agent) = context
+            .invocation()
+            .find_live_agent(&conversation.name, &context.invocation().host_key())
+            .await?
+        {
             return Ok(Self {
                 owner: agent.session.into(),
                 name: agent.name,
             });
         }
-        let body = identity::shell_agent(&conversation.name, "agent");
-        let caller = identity::register(context.connection().await?, body).await?;
+        let body = context.invocation().new_registration(&conversation.name, "agent");
+        let caller = context.invocation().register(body).await?;
         Ok(Self {
             owner: caller.session.into(),
             name: caller.name,
@@ -125,7 +142,11 @@ impl Agent {
             .take(40)
             .collect();
         let name = format!("{kind}-{}", &sha256(subagent.id.as_bytes())[..4]);
-        if let Some(agent) = recall::live(context, &name, &identity::host_key()).await? {
+        if let Some(agent) = context
+            .invocation()
+            .find_live_agent(&name, &context.invocation().host_key())
+            .await?
+        {
             return Ok(Self {
                 owner: agent.session.into(),
                 name: agent.name,
@@ -133,9 +154,9 @@ impl Agent {
         }
         let body = Register {
             parent: Some(self.owner),
-            ..identity::shell_agent(&name, "subagent")
+            ..context.invocation().new_registration(&name, "subagent")
         };
-        let caller = identity::register(context.connection().await?, body).await?;
+        let caller = context.invocation().register(body).await?;
         memory.change(|known| known.subagents.insert(caller.session.clone()));
         Ok(Self {
             owner: caller.session.into(),
@@ -187,11 +208,11 @@ pub(super) async fn end(context: &Context, event: &Event, memory: &Memory) -> Re
     for session in memory.change(|known| std::mem::take(&mut known.subagents)) {
         deregister(context, &session).await?;
     }
-    if is_below_a_command() {
+    if is_below_a_command(context) {
         // The session of the command goes on.
         return Ok(());
     }
-    match owner::maybe(context, Unknown::NotFound).await {
+    match context.invocation().find_lock_owner(IfUnknown::Fail).await {
         Ok(Some(known)) => deregister(context, &known.owner.session).await,
         // An agent that has never called has nothing to end.
         _ => Ok(()),
@@ -199,8 +220,8 @@ pub(super) async fn end(context: &Context, event: &Event, memory: &Memory) -> Re
 }
 
 /// Returns whether the program runs below `agentcoord run` or a similar command.
-fn is_below_a_command() -> bool {
-    variable("AGENTCOORD_SESSION").is_some() || variable(owner::OWNER).is_some()
+fn is_below_a_command(context: &Context) -> bool {
+    context.environment().variable("AGENTCOORD_SESSION").is_some() || context.environment().variable(OWNER).is_some()
 }
 
 async fn deregister(context: &Context, session: &Id) -> Result<(), CliError> {

@@ -3,6 +3,7 @@
 use std::cell::LazyCell;
 use std::path::Path;
 
+use agentcoord::activity::Activity;
 use agentcoord::core::agent::{Heartbeat, UpdateAgent};
 use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::boxed;
@@ -10,20 +11,20 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::limits::PATHS;
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, Lock, LockPath, ReleaseLock};
 use agentcoord::core::store::Backend;
+use agentcoord::escape::excerpt;
 use agentcoord::{Error, Noun, Store};
+use agentcoord_caller::is_in_owner_chain;
 use agentcoord_git::trial_merge;
+use agentcoord_system::quote::shell_quote as quoted;
 
 use super::change::Change;
 use super::files::changed_at;
 use super::memory::{Touch, now};
 use super::permission;
 use super::scene::{Scene, foreign_change, is_elsewhere, place, telling};
-use crate::caller::owner::is_related;
-use crate::commands::agents::asks::RUNS;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Stamp;
-use crate::output::text::{foreign, shell as quoted};
 use crate::programs::Reply;
 
 /// A command may run so long before its agent counts as stuck. The event after it ends this time.
@@ -96,7 +97,7 @@ impl Scene<'_> {
         let connection = self.context.connection().await?;
         if let Change::Shell(_) = self.event.change {
             // A command that runs is work, however long it takes.
-            let status = Some(format!("{RUNS}{}", permission::what(self.context, self.event)));
+            let status = Some(Activity::Running(&permission::what(self.context, self.event)).to_status());
             let body = UpdateAgent {
                 status,
                 busy_for: Some(COMMAND),
@@ -226,7 +227,7 @@ impl Scene<'_> {
                 .intent
                 .clone()
                 .or(work)
-                .map(|why| format!(" ({})", foreign(&why)))
+                .map(|why| format!(" ({})", excerpt(&why)))
                 .unwrap_or_default();
             let Conflict { path, name, .. } = conflict;
             if conflict.waiting {
@@ -271,7 +272,7 @@ impl Scene<'_> {
         for path in paths {
             let around = store.locks().around(path).await?;
             let holders = around.into_iter().flat_map(|(_, state)| state.holders);
-            for lock in holders.filter(|lock| is_elsewhere(lock, here) && !is_related(lock, &own)) {
+            for lock in holders.filter(|lock| is_elsewhere(lock, here) && !is_in_owner_chain(lock, &own)) {
                 if *can_merge && self.meets(root, path, &lock)? {
                     continue;
                 }

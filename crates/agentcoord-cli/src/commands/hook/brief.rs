@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use agentcoord::Store;
 use agentcoord::core::agent::Agent as Other;
 use agentcoord::core::store::Backend;
+use agentcoord::escape::escape_line;
 
 use super::agents::Agent;
 use super::often;
@@ -41,7 +42,7 @@ pub(super) async fn of(context: &Context, agent: &Agent) -> Result<String, CliEr
         // Git's hook is told about and not written again: it can belong to a hook manager, and a person may have removed it.
         let next = next.map(|next| format!("; run `{next}`")).unwrap_or_default();
         let gap = format!("AgentCoord is off for {name}: {why}{next}. Tell the user.");
-        text.push_str(&(crate::output::text::line(&gap) + "\n"));
+        text.push_str(&(escape_line(&gap) + "\n"));
     }
     let often = often::changed(&context.settings().root);
     if !often.is_empty() {
@@ -120,7 +121,7 @@ fn line(other: &Other, files: Option<&Vec<String>>) -> String {
 
 /// Adds a line, cut to its maximum length. Returns false when the text would become longer than `most`.
 fn push(text: &mut String, line: &str, most: usize) -> bool {
-    let line = crate::output::text::line(line);
+    let line = escape_line(line);
     let cut: String = if line.chars().count() > LINE {
         line.chars().take(LINE - 1).chain(['…']).collect()
     } else {

@@ -3,10 +3,10 @@
 
 use std::path::Path;
 
+use agentcoord::cache_file;
 use serde::{Deserialize, Serialize};
 
 use super::memory::now;
-use crate::memo;
 
 /// The note about calls that name no known program.
 pub(crate) const UNKNOWN: &str = "unknown";
@@ -38,7 +38,7 @@ impl Calls {
     }
 
     pub(crate) fn change<T>(state_dir: &Path, program: &str, change: impl FnOnce(&mut Self) -> T) -> T {
-        memo::change(&state_dir.join("hook-calls").join(program), change)
+        cache_file::update(&state_dir.join("hook-calls").join(program), change)
     }
 
     /// Adds a call, and the reason why it could not do its work.

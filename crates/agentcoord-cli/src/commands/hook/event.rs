@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
+use agentcoord_caller::session_id_from_process;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::change::{Change, Shell};
-use crate::caller::conversation;
 use crate::programs::{Fields, Moment, PROGRAMS, Program};
 
 /// What has happened, or is about to happen, in a conversation.
@@ -102,7 +102,7 @@ impl Event {
         let own = if is_named {
             word(session)
         } else {
-            conversation::session_of_process()
+            session_id_from_process()
         };
         let own = own.ok_or("an event named no session")?;
         // Copilot CLI gives a subagent a session of its own and names the parent. Cursor names the conversation itself

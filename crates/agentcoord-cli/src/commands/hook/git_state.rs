@@ -4,12 +4,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use agentcoord::cache_file;
 use agentcoord_git::{Checkout, Git, Operation};
 use serde::{Deserialize, Serialize};
 
 use super::scene::Scene;
-use crate::caller::conversation::Conversation;
-use crate::memo;
 
 /// Commits that are looked at.
 const MOST: &str = "--max-count=20";
@@ -132,7 +131,10 @@ impl Scene<'_> {
     }
 
     fn maker(&self) -> Maker {
-        let conversation = Conversation::current()
+        let conversation = self
+            .context
+            .invocation()
+            .conversation()
             .map(|conversation| conversation.key)
             .unwrap_or_default();
         Maker {
@@ -143,7 +145,7 @@ impl Scene<'_> {
 
     /// Reads and changes the note.
     fn git_state<T>(&self, change: impl FnOnce(&mut Known) -> T) -> T {
-        memo::change(&self.context.settings().state_dir.join("git-state"), change)
+        cache_file::update(&self.context.settings().state_dir.join("git-state"), change)
     }
 }
 

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use agentcoord::cache_file;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::core::time::millis;
@@ -16,7 +17,6 @@ use serde::{Deserialize, Serialize};
 
 use super::change::Change;
 use super::event::{Event, Subagent};
-use crate::memo;
 use crate::programs::Moment;
 
 /// The directory of the notes in the state directory.
@@ -104,7 +104,7 @@ impl Memory {
 
     /// Changes what is known. Other calls wait meanwhile, so `change` must be short.
     pub(super) fn change<T>(&self, change: impl FnOnce(&mut Known) -> T) -> T {
-        memo::change(&self.path, change)
+        cache_file::update(&self.path, change)
     }
 
     /// Returns whether texts wait for the model. Every event asks that, so it skips the many files of a long conversation.
@@ -113,14 +113,14 @@ impl Memory {
         struct Part {
             pending: Vec<String>,
         }
-        !memo::read::<Part>(&self.path).pending.is_empty()
+        !cache_file::read::<Part>(&self.path).pending.is_empty()
     }
 
     /// Returns the last changes of a file by all conversations of this host.
     pub(super) fn touches(&self, file: &str) -> Vec<Touch> {
         notes::all(&self.dir)
             .iter()
-            .filter_map(|path| memo::read::<Known>(path).files.swap_remove(file))
+            .filter_map(|path| cache_file::read::<Known>(path).files.swap_remove(file))
             .collect()
     }
 
@@ -135,7 +135,7 @@ impl Memory {
 /// Leaves a text, once for each `key`, for the conversations of this host in which an agent has changed a file.
 pub(super) fn leave(state_dir: &Path, name: &str, file: &str, key: &str, text: &str) {
     for note in notes::all(&state_dir.join(NOTES)) {
-        memo::change(&note, |known: &mut Known| {
+        cache_file::update(&note, |known: &mut Known| {
             let is_by = known.files.get(file).is_some_and(|touch| touch.by == name);
             if is_by && known.told.insert(key.to_owned()) {
                 known.pending.push(text.to_owned());

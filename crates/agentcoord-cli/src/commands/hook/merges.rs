@@ -12,20 +12,20 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath, PathState};
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
-use agentcoord::notes;
+use agentcoord::environment::Environment;
+use agentcoord::escape::excerpt;
+use agentcoord::settings::{Overrides, Settings};
+use agentcoord::{cache_file, notes};
+use agentcoord_caller::is_in_owner_chain;
 use agentcoord_git::{RepoPath, trial_merge};
 use agentcoord_system::signals::{apart, in_background};
 use serde::{Deserialize, Serialize};
 
 use super::memory::{self, now};
 use super::scene::{Scene, place};
-use crate::caller::owner::is_related;
-use crate::config::Settings;
-use crate::config::flags::Global;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::memo;
-use crate::output::text::foreign;
+use crate::flags::Options;
 use crate::process::runtime;
 
 /// The word with which a hook starts the trial of a pair, in the place of a program's name.
@@ -66,7 +66,7 @@ impl Scene<'_> {
                 .join(&0)
                 .as_slice(),
         );
-        memo::change(&self.pairs().join(&name[..32]), |pair: &mut Pair| {
+        cache_file::update(&self.pairs().join(&name[..32]), |pair: &mut Pair| {
             pair.roots = roots;
             pair.files.insert(path.to_string());
         });
@@ -77,7 +77,7 @@ impl Scene<'_> {
     /// after a trial is not lost: the next trial waits for the end of the pause.
     pub(super) fn try_merges(&self, root: &Path, paths: &BTreeSet<LockPath>) {
         for note in notes::all(&self.pairs()) {
-            let is_due = memo::change(&note, |pair: &mut Pair| {
+            let is_due = cache_file::update(&note, |pair: &mut Pair| {
                 let is_changed = paths.iter().any(|path| pair.files.contains(path.as_str()));
                 let is_due = is_changed && pair.roots.iter().any(|one| one == root) && pair.tried <= now();
                 if is_due {
@@ -114,7 +114,7 @@ impl Scene<'_> {
 /// # Errors
 /// When the store or git cannot be used.
 pub(super) fn attempt(note: &Path) -> Result<(), CliError> {
-    let read = || memo::change(note, |pair: &mut Pair| pair.clone());
+    let read = || cache_file::update(note, |pair: &mut Pair| pair.clone());
     std::thread::sleep(Duration::from_millis(read().tried.saturating_sub(now()).min(PAUSE)));
     // The next read would create the note and its directories again.
     if !note.exists() {
@@ -122,15 +122,12 @@ pub(super) fn attempt(note: &Path) -> Result<(), CliError> {
         return Ok(());
     }
     let Pair { roots, files, .. } = read();
-    let settings = Settings::resolve(&Global {
-        directory: Some(roots[0].clone()),
-        ..Global::default()
-    })?;
+    let settings = Settings::resolve(&Overrides::in_dir(&roots[0]), &Environment::process())?;
     let ids = [
         agentcoord::checkout(&roots[0], &settings.state_dir)?,
         agentcoord::checkout(&roots[1], &settings.state_dir)?,
     ];
-    let context = Context::collecting(settings);
+    let context = Context::collecting(settings, Options::default());
     let (held, agents) = runtime()?.block_on(async {
         let store = context.store().await?;
         Ok::<_, CliError>((store.locks().list().await?, store.agents().list(false).await?))
@@ -177,7 +174,7 @@ fn met<'a>((path, state): &'a (LockPath, PathState), checkouts: &[Id; 2]) -> Vec
         .iter()
         .flat_map(|one| theirs.iter().map(move |other| [*one, *other]));
     pairs
-        .filter(|[one, other]| !is_related(other, &one.owner))
+        .filter(|[one, other]| !is_in_owner_chain(other, &one.owner))
         .map(|locks| (path, locks))
         .collect()
 }
@@ -192,7 +189,7 @@ fn sentence(path: &LockPath, lines: &[String], other: &Lock, agents: &[Agent]) -
         .intent
         .clone()
         .or(work)
-        .map(|why| format!(" ({})", foreign(&why)))
+        .map(|why| format!(" ({})", excerpt(&why)))
         .unwrap_or_default();
     let lines = if lines.is_empty() {
         String::new()

@@ -31,6 +31,11 @@ use std::time::{Duration, Instant};
 
 use agentcoord::Workspace;
 use agentcoord::core::boxed;
+use agentcoord::environment::Environment;
+use agentcoord::escape::excerpt;
+use agentcoord::settings::keys::MAX_PROMPT_WAIT;
+use agentcoord::settings::{HookMode, Overrides, Settings};
+use agentcoord_caller::Conversation;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -39,15 +44,11 @@ use self::event::Event;
 use self::memory::Memory;
 use self::places::Area;
 use self::scene::{Case, telling};
-use crate::caller::conversation::Conversation;
 use crate::commands::turns::LONGEST;
-use crate::config::flags::Global;
-use crate::config::{HOOKS_MODE, LONGEST_PROMPT, Settings, state_home};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
-use crate::output::text::foreign;
 use crate::process::runtime;
 use crate::programs::{Answer, Moment, Program, Reply, SHELL};
 
@@ -123,7 +124,7 @@ pub(crate) fn answer(Args { program, rest }: &Args) -> Exit {
         Ok(respond(event, is_check, may_wait))
     });
     let waits = match moment.recv_timeout(LIMIT) {
-        Ok(Moment::Permission) => LONGEST_PROMPT,
+        Ok(Moment::Permission) => MAX_PROMPT_WAIT,
         Ok(Moment::Before) if may_wait => LONGEST + LIMIT,
         _ => Duration::ZERO,
     };
@@ -192,12 +193,11 @@ fn read(program: &'static Program, source: impl Read) -> Result<Option<Event>, &
 
 /// Returns the answer to an event, in the program's form; none: the program goes on.
 fn respond(mut event: Event, is_check: bool, may_wait: bool) -> Option<Answer> {
-    let home = Workspace::discover(&event.cwd, state_home().as_deref()).ok();
+    let home = Workspace::discover(&event.cwd, Environment::process().state_home().as_deref()).ok();
     if let Some(home) = &home {
         event = memory::with_agent(event, &home.state_dir);
     }
-    // All code below asks for the current conversation. The shell's variables can name another one.
-    let conversation = Conversation::adopt(event.sender, &event.session).key;
+    let conversation = Conversation::from_hook_event(event.sender, &event.session, &Environment::process());
     // Each repository locks its own files. If one refuses, the locks in the others stay until they expire.
     let replies = places::of(&event, home)
         .into_iter()
@@ -214,15 +214,11 @@ fn respond(mut event: Event, is_check: bool, may_wait: bool) -> Option<Answer> {
 }
 
 /// Waits for the turn of a heavy command. When that fails, the command runs at once.
-fn take_turn(event: &Event, conversation: &str) -> Option<Reply> {
-    let settings = Settings::resolve(&Global {
-        directory: Some(event.cwd.clone()),
-        ..Global::default()
-    })
-    .ok()?;
-    let words = turn::wanted(&settings, event).filter(|_| settings.value(HOOKS_MODE) != Some("off"))?;
-    let memory = Memory::new(&settings.state_dir, conversation);
-    let context = Context::collecting(settings);
+fn take_turn(event: &Event, conversation: &Conversation) -> Option<Reply> {
+    let settings = Settings::resolve(&Overrides::in_dir(&event.cwd), &Environment::process()).ok()?;
+    let words = turn::wanted(&settings, event).filter(|_| settings.hook_mode() != HookMode::Off)?;
+    let memory = Memory::new(&settings.state_dir, &conversation.key);
+    let context = Context::for_hook(settings, conversation.clone());
     runtime()
         .ok()?
         .block_on(turn::wait(&context, event, &memory, words))
@@ -239,25 +235,22 @@ fn both(one: Reply, other: Reply) -> Reply {
 }
 
 /// Answers what an event changes in one repository.
-fn reply(event: &Event, area: Area, conversation: &str, is_check: bool) -> Option<Reply> {
-    let settings = Settings::resolve(&Global {
-        directory: Some(area.directory.clone()),
-        ..Global::default()
-    });
+fn reply(event: &Event, area: Area, conversation: &Conversation, is_check: bool) -> Option<Reply> {
+    let settings = Settings::resolve(&Overrides::in_dir(&area.directory), &Environment::process());
     let settings = match settings {
         Ok(settings) => settings,
-        Err(error) => return unusable(event, &area, conversation, is_check, &error),
+        Err(error) => return unusable(event, &area, conversation, is_check, &error.into()),
     };
-    let asks_people = settings.permission_prompts().filter(|_| event.request.is_some());
-    if settings.value(HOOKS_MODE) == Some("off") {
+    let asks_people = settings.permission_prompt_wait().filter(|_| event.request.is_some());
+    if settings.hook_mode() == HookMode::Off {
         return None;
     }
     let (memory, state_dir) = (
-        Memory::new(&settings.state_dir, conversation),
+        Memory::new(&settings.state_dir, &conversation.key),
         settings.state_dir.clone(),
     );
     let case = Arc::new(Case {
-        context: Context::collecting(settings),
+        context: Context::for_hook(settings, conversation.clone()),
         event: event.clone(),
         area,
         memory,
@@ -326,7 +319,13 @@ async fn work(case: &Case, is_check: bool) -> (Result<Reply, CliError>, Option<S
 }
 
 /// Answers where the settings or the repository cannot be used.
-fn unusable(event: &Event, area: &Area, conversation: &str, is_check: bool, error: &CliError) -> Option<Reply> {
+fn unusable(
+    event: &Event,
+    area: &Area,
+    conversation: &Conversation,
+    is_check: bool,
+    error: &CliError,
+) -> Option<Reply> {
     let Ok(workspace) = Workspace::discover(&area.directory, None) else {
         // There is no place to note that it was told, such as in a repository of another user.
         let is_begin = event.moment == Moment::Begin && event.is_heard() && !is_check;
@@ -341,7 +340,7 @@ fn unusable(event: &Event, area: &Area, conversation: &str, is_check: bool, erro
     if is_check {
         return None;
     }
-    unprotected(event, &Memory::new(&workspace.state_dir, conversation), error)
+    unprotected(event, &Memory::new(&workspace.state_dir, &conversation.key), error)
 }
 
 /// Adds what the model has not been told yet to the answer, or keeps it for later.
@@ -386,7 +385,7 @@ fn unprotected(event: &Event, memory: &Memory, error: &CliError) -> Option<Reply
 }
 
 fn off(error: &CliError) -> Reply {
-    let message = foreign(error.message.trim_end_matches('.'));
+    let message = excerpt(error.message.trim_end_matches('.'));
     Reply::Tell(format!(
         "AgentCoord does not protect your edits at the moment: {message}. Tell the user."
     ))

@@ -2,22 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use agentcoord::activity::Activity;
 use agentcoord::core::board::{ReadInbox, ThreadPriority};
 use agentcoord::core::boxed;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
+use agentcoord::escape::excerpt;
 
 use super::agents::{self, Agent};
-use super::brief;
-use super::permission;
 use super::scene::{Case, Scene, is_elsewhere, telling};
-use crate::caller::conversation::Conversation;
-use crate::caller::mail;
-use crate::commands::agents::asks::{Asks, IDLE};
+use super::{brief, permission};
 use crate::commands::tasks;
 use crate::error::CliError;
 use crate::output::Render;
-use crate::output::text::foreign;
 use crate::programs::{Moment, Reply};
 
 /// Most messages that are shown at once.
@@ -61,7 +58,10 @@ pub(super) async fn act(
             if let Some(unseen) = context.connection().await?.unseen() {
                 context.note(unseen);
             }
-            let also_in = Conversation::current().and_then(|conversation| conversation.also_in);
+            let also_in = context
+                .invocation()
+                .conversation()
+                .and_then(|conversation| conversation.also_in);
             let twice = also_in.map(|process| {
                 format!(
                     "This conversation also runs in process {process}. You are two agents, and exclude each other. Tell the \
@@ -79,7 +79,7 @@ pub(super) async fn act(
         ))),
         Moment::Prompt => scene.prompt().await,
         Moment::Before => scene.before().await,
-        Moment::Permission if context.settings().permission_prompts().is_none() || event.request.is_none() => {
+        Moment::Permission if context.settings().permission_prompt_wait().is_none() || event.request.is_none() => {
             scene.asks().await
         }
         Moment::Permission => permission::ask(context, event, memory, &scene.agent).await,
@@ -105,7 +105,7 @@ impl Scene<'_> {
         let (connection, address) = (self.context.connection().await?, self.agent.address());
         // Between two prompts nothing counts as read, so that the next prompt has the other messages.
         let heard = if urgent {
-            mail::last(self.context, &self.agent.name).await
+            self.context.invocation().last_announced_message(&self.agent.name).await
         } else {
             None
         };
@@ -116,7 +116,10 @@ impl Scene<'_> {
             .inbox(&address, heard, MESSAGES)
             .await?;
         if !inbox.items.is_empty() {
-            mail::heard(self.context, &self.agent.name, inbox.up_to).await;
+            self.context
+                .invocation()
+                .mark_messages_announced(&self.agent.name, inbox.up_to)
+                .await;
         }
         let mut texts = Vec::new();
         for mail in &inbox.items {
@@ -132,7 +135,7 @@ impl Scene<'_> {
                 mail.message.author,
                 if is_person { "" } else { ", not from your user" },
                 mail.thread.key,
-                foreign(&mail.message.content)
+                excerpt(&mail.message.content)
             ));
         }
         if !urgent && !inbox.items.is_empty() {
@@ -185,7 +188,7 @@ impl Scene<'_> {
         self.memory.change(|known| {
             known
                 .wanted
-                .retain(|place| !free.iter().any(|(free, _)| *free == place))
+                .retain(|place| !free.iter().any(|(free, _)| *free == place));
         });
         // A file can be free in several checkouts.
         let paths: BTreeSet<&str> = free.iter().map(|(_, path)| *path).collect();
@@ -196,7 +199,7 @@ impl Scene<'_> {
     /// Shows in the status that the program asks its user, because the user may look at another terminal.
     async fn asks(&self) -> Result<Reply, CliError> {
         self.memory.change(|known| known.asks = true);
-        self.status(&Asks::status(&permission::what(self.context, self.event)))
+        self.status(&Activity::Asking(&permission::what(self.context, self.event)).to_status())
             .await?;
         Ok(Reply::Silence)
     }
@@ -213,7 +216,7 @@ impl Scene<'_> {
                 return Ok(Reply::Continue(reminder));
             }
         }
-        self.status(IDLE).await?;
+        self.status(&Activity::Idle.to_status()).await?;
         Ok(Reply::Silence)
     }
 

@@ -2,12 +2,12 @@
 
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
+use agentcoord::settings::HookMode;
 
 use super::agents::Agent;
 use super::before::TTL;
 use super::memory::now;
 use super::scene::{Case, is_elsewhere, place};
-use crate::config::{HOOKS_MODE, HOOKS_ON_ERROR};
 use crate::error::CliError;
 
 /// Returns the holder of a file of an edit, from a store that can be read and not written, such as one on a full disk.
@@ -48,7 +48,7 @@ pub(super) async fn held_in_store(
 /// if the settings ask for it.
 pub(super) fn refusal(case: &Case, held: Option<String>, error: &CliError) -> Option<String> {
     let settings = case.context.settings();
-    let warns = settings.value(HOOKS_MODE) == Some("warn");
+    let warns = settings.hook_mode() == HookMode::Warn;
     // Settings without approval and unknown arguments are no outage: these edits pass, and the agent is told.
     if !case.event.change.is_edit() || warns || matches!(error.code, "NOT_TRUSTED" | "UNREADABLE") {
         return None;
@@ -59,7 +59,7 @@ pub(super) fn refusal(case: &Case, held: Option<String>, error: &CliError) -> Op
             error.message
         ));
     }
-    (settings.value(HOOKS_ON_ERROR) == Some("closed")).then(|| {
+    settings.hooks_fail_closed().then(|| {
         format!(
             "AgentCoord's store is unavailable ({}), and hooks.on_error is `closed`. Nothing was changed.",
             error.message

@@ -5,8 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use agentcoord::activity::PERMISSION_ACTION;
 use agentcoord::core::approval::{ApprovalStatus, CancelApproval, Consumed, RequestApproval, Verdict};
 use agentcoord::core::op::Actor;
+use agentcoord::duration;
+use agentcoord::escape::escape_line;
 use agentcoord_system::signals::leave_terminal;
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
@@ -16,11 +19,8 @@ use super::change::Change;
 use super::event::{Event, Request};
 use super::memory::{Memory, Prompt};
 use super::patch;
-use crate::clock::duration;
-use crate::commands::agents::asks::PERMISSION_ACTION;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::text::line;
 use crate::process::Ending;
 use crate::programs::Reply;
 
@@ -34,7 +34,7 @@ const DESCRIPTION: usize = 500;
 /// # Errors
 /// When the store cannot be reached, and when the votes do not support the verdict.
 pub(super) async fn ask(context: &Context, event: &Event, memory: &Memory, agent: &Agent) -> Result<Reply, CliError> {
-    let Some((wait, request)) = context.settings().permission_prompts().zip(event.request.as_ref()) else {
+    let Some((wait, request)) = context.settings().permission_prompt_wait().zip(event.request.as_ref()) else {
         return Ok(Reply::Silence);
     };
     // Codex kills the process group of a hook. Outside of it, this process can still withdraw its request.
@@ -55,7 +55,7 @@ pub(super) async fn ask(context: &Context, event: &Event, memory: &Memory, agent
     let reply = tokio::select! {
         verdict = connection.verdict(&actor, &asked, Some(Instant::now() + wait)) => verdict.map(|verdict| answer(&verdict)),
         _ = ending.next() => Ok(None),
-        never = context.attend() => match never {},
+        never = context.run_housekeeping() => match never {},
     };
     memory.change(|known| known.prompts.remove(&id));
     // Otherwise, people could answer a prompt that is over.
@@ -80,7 +80,7 @@ fn answer(verdict: &Consumed) -> Option<Reply> {
 
 /// Withdraws the approvals of prompts that were answered in the program, as an event shows.
 pub(super) async fn withdraw(context: &Context, event: &Event, memory: &Memory) {
-    if context.settings().permission_prompts().is_none() {
+    if context.settings().permission_prompt_wait().is_none() {
         return;
     }
     let over = memory.change(|known| {
@@ -103,7 +103,7 @@ async fn cancel(context: &Context, actor: &Actor, approval: String) {
 
 pub(super) fn what(context: &Context, event: &Event) -> String {
     let what = changes(context, event)
-        .map(|what| line(&what))
+        .map(|what| escape_line(&what))
         .unwrap_or_else(|| "a question".to_owned());
     what.chars().take(SHORT).collect()
 }
@@ -124,7 +124,7 @@ fn changes(context: &Context, event: &Event) -> Option<String> {
 /// Returns the approval of a tool's run. Its digest covers all arguments.
 fn describe(context: &Context, event: &Event, Request { tool, input }: &Request) -> RequestApproval {
     let what = changes(context, event).unwrap_or_else(|| input.to_string());
-    let (mut text, mut input) = (line(&format!("{tool}: {what}")), input.clone());
+    let (mut text, mut input) = (escape_line(&format!("{tool}: {what}")), input.clone());
     if let Some((end, _)) = text.char_indices().nth(DESCRIPTION) {
         text.truncate(end);
         text.push_str("… (cut)");

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::Workspace;
 use agentcoord::core::lock::LockPath;
+use agentcoord::escape::excerpt;
 use agentcoord_system::files::real;
 
 use super::change::{Change, Shell};
 use super::event::Event;
 use super::shell::{self, Writes};
-use crate::output::text::foreign;
 use crate::programs::Moment;
 
 /// The changes in one repository, or in a directory without one.
@@ -81,7 +81,7 @@ pub(super) fn of(event: &Event, home: Option<Workspace>) -> Vec<Area> {
             } = shell::writes(command, *language, &event.directory());
             // What the agent itself does concerns the directory of the conversation first.
             places.area(&event.cwd).stays = stays || *is_background;
-            let shown = foreign(command);
+            let shown = excerpt(command);
             files.iter().for_each(|file| places.add(file, &shown));
             for (directory, sweep) in sweeps {
                 if let Some(workspace) = places.workspace(&directory) {

@@ -9,6 +9,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::sha256;
+use agentcoord::settings::HookMode;
 use agentcoord::{Error, Noun, Workspace};
 use agentcoord_git::checkout_roots;
 
@@ -16,7 +17,6 @@ use super::agents::Agent;
 use super::event::Event;
 use super::memory::Memory;
 use super::places::Area;
-use crate::config::HOOKS_MODE;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::programs::Reply;
@@ -75,7 +75,7 @@ impl Scene<'_> {
     }
 
     pub(super) fn only_warns(&self) -> bool {
-        self.context.settings().value(HOOKS_MODE) == Some("warn")
+        self.context.settings().hook_mode() == HookMode::Warn
     }
 
     /// Posts a message to another agent, once for each `key`.

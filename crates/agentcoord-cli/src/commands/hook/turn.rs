@@ -3,8 +3,12 @@
 
 use std::time::Duration;
 
+use agentcoord::activity::Activity;
 use agentcoord::core::agent::UpdateAgent;
 use agentcoord::core::lock::RenewLock;
+use agentcoord::settings::Settings;
+use agentcoord::settings::keys::HOOKS_HEAVY;
+use agentcoord_caller::find_command_parent;
 
 use super::agents::Agent;
 use super::before::TTL;
@@ -12,10 +16,7 @@ use super::change::{Change, Shell};
 use super::event::Event;
 use super::memory::Memory;
 use super::shell;
-use crate::caller::conversation::starter;
-use crate::commands::agents::asks::WAITS;
 use crate::commands::turns::{self, Answer, BUILD, Keeper, LONGEST, Watched, number};
-use crate::config::Settings;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::programs::Reply;
@@ -28,7 +29,7 @@ pub(super) fn wanted(settings: &Settings, event: &Event) -> Option<String> {
     let Change::Shell(Shell { command, language, .. }) = &event.change else {
         return None;
     };
-    shell::heavy(command, *language, &settings.heavy).filter(|_| number(settings, BUILD) > 0)
+    shell::heavy(command, *language, settings.list(HOOKS_HEAVY)).filter(|_| number(settings, BUILD) > 0)
 }
 
 /// Waits for the turn of a command, and leaves its slot to a keeper. Returns what the model should know.
@@ -57,7 +58,7 @@ pub(super) async fn wait(context: &Context, event: &Event, memory: &Memory, word
         Answer::Slot { waited_ms, behind, .. } => {
             // The command is no child of this hook: the program starts it after the answer.
             keeper.watch(&Watched::Below {
-                program: starter().unwrap_or_default(),
+                program: find_command_parent().unwrap_or_default(),
                 words,
             })?;
             Ok(behind.map_or(Reply::Silence, |behind| {
@@ -81,7 +82,7 @@ pub(super) fn end(settings: &Settings, event: &Event) {
         turns::end(
             settings,
             &Watched::Below {
-                program: starter().unwrap_or_default(),
+                program: find_command_parent().unwrap_or_default(),
                 words,
             },
         );
@@ -94,7 +95,7 @@ const NOTICEABLE: Duration = Duration::from_secs(1);
 /// Says that the agent waits, and keeps its files.
 async fn stay(context: &Context, agent: &Agent, words: &str) -> Result<(), CliError> {
     let connection = context.connection().await?;
-    let status = Some(format!("{WAITS}{words}"));
+    let status = Some(Activity::WaitingForSlot(words).to_status());
     // Until the renewal after the next one, so that a late one does not make the agent look stuck.
     let busy_for = Some(2 * u64::try_from(RENEWAL.as_millis()).unwrap_or_default());
     connection

@@ -3,10 +3,10 @@
 mod need;
 
 use agentcoord::core::store::Backend;
+use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
 pub(crate) use self::need::{Kind, Need, Needs};
-use crate::config::STUCK_AFTER;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -95,5 +95,5 @@ pub(crate) async fn read(context: &Context) -> Result<Vec<Need>, CliError> {
     let store = context.store().await?;
     let agents = store.agents();
     let (agents, needs) = tokio::try_join!(biased; agents.list(false), Needs::read(&store))?;
-    Ok(needs.with(&agents, context.settings().span(STUCK_AFTER)))
+    Ok(needs.with(&agents, context.settings().duration(STUCK_AFTER)))
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use agentcoord::activity::WaitingFor;
 use agentcoord::core::agent::{Agent, Suspect, Suspicion};
 use agentcoord::core::approval::{Approval, ApprovalStatus};
 use agentcoord::core::board::Mail;
@@ -10,13 +11,11 @@ use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{DependencyState, Task, TaskFilter, TaskStatus};
-use agentcoord::{Error, Store};
+use agentcoord::location::AgentLocation;
+use agentcoord::{Error, Store, duration};
 use futures_util::future::try_join_all;
 use serde::Serialize;
 
-use crate::caller::place::Place;
-use crate::clock::duration;
-use crate::commands::agents::asks::Asks;
 use crate::output::Stamp;
 use crate::output::text::brief;
 
@@ -149,10 +148,10 @@ impl Need {
     }
 
     /// Returns what an agent waits for in its terminal.
-    fn asked(agent: &Agent, asks: Asks) -> Self {
+    fn asked(agent: &Agent, asks: WaitingFor) -> Self {
         let (kind, what) = match asks {
-            Asks::Answer(what) => (Kind::Prompt, format!("asks: {what}")),
-            Asks::Turn => {
+            WaitingFor::Answer(what) => (Kind::Prompt, format!("asks: {what}")),
+            WaitingFor::NextPrompt => {
                 let work = agent
                     .doing
                     .as_ref()
@@ -161,7 +160,7 @@ impl Need {
                 (Kind::Turn, format!("its turn is over{work}"))
             }
         };
-        let place = Place::of(agent).map(|place| place.words());
+        let place = AgentLocation::from_agent(agent).map(|place| place.to_string());
         Self {
             place,
             ..Self::of(agent, kind, what, agent.last_progress)
@@ -315,7 +314,7 @@ impl Needs {
         needs.extend(self.questions.into_iter().map(Need::from));
         let asking: BTreeSet<String> = needs.iter().filter_map(|need| need.agent.clone()).collect();
         needs.extend(self.lost);
-        needs.extend(agents.iter().filter_map(|agent| match Asks::of(agent) {
+        needs.extend(agents.iter().filter_map(|agent| match WaitingFor::from_agent(agent) {
             Some(asks) => Some(Need::asked(agent, asks)),
             // An agent that has asked a person waits for the answer.
             None if asking.contains(&agent.name) => None,

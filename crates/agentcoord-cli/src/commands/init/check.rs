@@ -3,9 +3,10 @@
 
 use std::path::Path;
 
+use agentcoord::settings::keys::{CHECK, SETUP};
+use agentcoord::settings::{Key, REPOSITORY_FILE};
+
 use super::toml;
-use crate::config::keys::SETUP;
-use crate::config::{CHECK, REPOSITORY_FILE};
 
 /// All checks that can be found. [`written`] knows by them whether a person has changed the line.
 const CHECKS: [&str; 10] = [
@@ -88,17 +89,17 @@ fn read(root: &Path, name: &str) -> String {
 }
 
 /// Returns the commands that `init` has written into the settings, if their lines are unchanged.
-pub(super) fn written(root: &Path) -> Vec<(&'static str, String)> {
+pub(super) fn written(root: &Path) -> Vec<(Key, String)> {
     let settings = read(root, REPOSITORY_FILE);
     let checks = CHECKS.into_iter().map(|check| (CHECK, check.to_owned()));
     let setup = agentcoord_land::suggest_setup(root).map(|setup| (SETUP, setup));
     checks
         .chain(setup)
-        .filter(|(key, command)| settings.contains(&lines(key, command)))
+        .filter(|(key, command)| settings.contains(&lines(*key, command)))
         .collect()
 }
 
-fn lines(key: &str, command: &str) -> String {
+fn lines(key: Key, command: &str) -> String {
     format!(
         "{}{key} = \"{command}\"\n",
         if key == SETUP { ABOUT_SETUP } else { ABOUT }
@@ -110,9 +111,9 @@ fn lines(key: &str, command: &str) -> String {
 ///
 /// # Errors
 /// What is wrong with the file.
-pub(super) fn add(text: Option<&str>, key: &str, command: &str) -> Result<String, String> {
+pub(super) fn add(text: Option<&str>, key: Key, command: &str) -> Result<String, String> {
     let text = text.unwrap_or_default();
-    let has_one = toml::parse(text)?.contains_key(key);
+    let has_one = toml::parse(text)?.contains_key(key.name);
     Ok(if has_one {
         text.to_owned()
     } else {
@@ -121,7 +122,7 @@ pub(super) fn add(text: Option<&str>, key: &str, command: &str) -> Result<String
 }
 
 /// Returns the settings without a command; none when nothing is left of the file.
-pub(super) fn remove(text: &str, key: &str, command: &str) -> Option<String> {
+pub(super) fn remove(text: &str, key: Key, command: &str) -> Option<String> {
     Some(text.replacen(&lines(key, command), "", 1)).filter(|left| !left.is_empty())
 }
 
@@ -190,7 +191,7 @@ mod tests {
         ] {
             let added = add(Some(text), CHECK, "make test").expect("good settings");
             assert_eq!(
-                toml::parse(&added).expect("good settings")[CHECK].as_str(),
+                toml::parse(&added).expect("good settings")[CHECK.name].as_str(),
                 Some("make test")
             );
             assert_eq!(

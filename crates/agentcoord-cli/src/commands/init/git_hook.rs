@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use agentcoord::Workspace;
 use agentcoord_git::Git;
 use agentcoord_system::files::is_executable;
+use agentcoord_system::quote::shell_quote;
 
-use crate::output::text::shell;
 use crate::programs::finding;
 
 /// The command of the hook.
@@ -103,7 +103,7 @@ impl GitHook {
         }
         let is_ignored = self.run.metadata().is_ok_and(|meta| !is_executable(&meta));
         is_ignored.then(|| {
-            let file = shell(&self.run.to_string_lossy());
+            let file = shell_quote(&self.run.to_string_lossy());
             format!("git ignores the file, because it is not executable; run: chmod +x {file}")
         })
     }

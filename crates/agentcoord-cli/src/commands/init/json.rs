@@ -4,11 +4,11 @@
 //! them takes the same text away. A list that was created for a part begins with a line break. One that was empty before
 //! does not, and stays.
 
+use agentcoord::settings::keys::MAX_PROMPT_WAIT;
 use jsonc_parser::ast::{Array, Object, ObjectProp, Value};
 use jsonc_parser::common::{Range, Ranged};
 use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 
-use crate::config::LONGEST_PROMPT;
 use crate::programs::{Hooks, Moment, Program, SHELL};
 
 /// The key with the hooks, in the file and in each entry of an event.
@@ -18,7 +18,7 @@ const HOOKS: &str = "hooks";
 const USUAL: u64 = 10;
 
 /// The same for a hook that waits for a person, or for the turn of a shell command. The hook gives up before that.
-const WAITING: u64 = LONGEST_PROMPT.as_secs() + 100;
+const WAITING: u64 = MAX_PROMPT_WAIT.as_secs() + 100;
 
 /// The name of the MCP server.
 const SERVER: &str = "agentcoord";

@@ -12,15 +12,15 @@ pub(crate) mod unprotected;
 use std::path::{Path, PathBuf};
 
 use agentcoord::Workspace;
+use agentcoord::environment::Environment;
+use agentcoord::settings::keys::{CHECK, SETUP};
+use agentcoord::settings::{Key, Origin, Settings, approve_shown_commands};
 use agentcoord_system::machine::HOME;
 use serde::Serialize;
 
 use self::plan::{Change, Missing, Plan, Step};
 use self::unprotected::Unprotected;
-use crate::config::keys::SETUP;
-use crate::config::{CHECK, Origin, Settings, trust};
 use crate::context::{Context, input};
-use crate::environment::variable;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{self, Page, Render, Tone};
@@ -212,7 +212,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let mut plan = Plan::new(workspace.clone(), args.remove);
     hosts.into_iter().for_each(|host| plan.program(host));
     plan.git();
-    commands.iter().for_each(|(key, command)| plan.command(key, command));
+    commands.iter().for_each(|(key, command)| plan.command(*key, command));
     if args.remove {
         plan.files.retain(Step::is_changed);
     }
@@ -225,7 +225,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         if let Some(step) = plan.settings().filter(|_| !args.remove && !commands.is_empty()) {
             // Without an answer, `agentcoord trust` says why it cannot be stored.
             // The person has seen the command in the plan. An agent cannot agree for a person.
-            let is_agreed = trust::agree_to_commands(&commands, !settings.is_agent(), &workspace).unwrap_or(false);
+            let is_agreed = approve_shown_commands(&commands, !settings.is_agent(), &workspace, settings.environment())
+                .unwrap_or(false);
             step.next
                 .extend((!is_agreed).then(|| "a person approves the check once: agentcoord trust".to_owned()));
         }
@@ -239,7 +240,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         unprotected::find(settings)
     };
     // Agents and scripts would read a hint that only a person can follow.
-    let can_ask = written && !args.remove && settings.permission_prompts().is_none() && output::is_screen();
+    let can_ask = written && !args.remove && settings.permission_prompt_wait().is_none() && output::is_screen();
     let hint = files
         .iter()
         .flat_map(|step| &step.programs)
@@ -266,11 +267,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 }
 
 /// Proposes a check and a setup command, except where the person has set their own, which the repository's would replace.
-fn propose_commands(settings: &Settings, root: &Path) -> Vec<(&'static str, String)> {
+fn propose_commands(settings: &Settings, root: &Path) -> Vec<(Key, String)> {
     let is_own = |origin: &Origin| matches!(origin, Origin::Environment(_) | Origin::User(_));
-    let has_own = |key: &str| {
+    let has_own = |key: Key| {
         settings
-            .all
+            .all()
             .iter()
             .any(|setting| setting.key == key && is_own(&setting.origin))
     };
@@ -278,21 +279,21 @@ fn propose_commands(settings: &Settings, root: &Path) -> Vec<(&'static str, Stri
     let check = check::find(root).map(str::to_owned);
     let has_check = check.is_some()
         || settings
-            .all
+            .all()
             .iter()
             .any(|setting| setting.key == CHECK && setting.value.is_some());
     let setup = agentcoord_land::suggest_setup(root).filter(|_| has_check);
 
     let found = [(SETUP, setup), (CHECK, check)].into_iter();
     found
-        .filter(|(key, _)| !has_own(key))
+        .filter(|(key, _)| !has_own(*key))
         .filter_map(|(key, command)| Some((key, command?)))
         .collect()
 }
 
 /// Returns the programs that are in use here; to remove hooks, all.
 pub(crate) fn found(root: &Path, all: bool) -> Vec<&'static Program> {
-    let home = variable(HOME).map(PathBuf::from);
+    let home = Environment::process().variable(HOME).map(PathBuf::from);
     let is_found = |program: &&Program| {
         let folders = home.iter().map(PathBuf::as_path).chain([root]);
         all || is_installed(program.binary) || folders.into_iter().any(|dir| dir.join(program.folder).is_dir())

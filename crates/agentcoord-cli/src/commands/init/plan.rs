@@ -5,14 +5,13 @@ use std::io::Write;
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use agentcoord::Workspace;
+use agentcoord::settings::{Key, REPOSITORY_FILE};
 use agentcoord_system::files;
 use serde::Serialize;
 
-use super::check;
 use super::git_hook::{self, GitHook};
 use super::json::{self, Part};
-use super::toml;
-use crate::config::REPOSITORY_FILE;
+use super::{check, toml};
 use crate::programs::{Hooks, Program, SHELL, Servers};
 
 /// What happens to a file.
@@ -175,7 +174,7 @@ impl Plan {
     }
 
     /// Plans the setting `check` or `setup`.
-    pub(super) fn command(&mut self, key: &str, command: &str) {
+    pub(super) fn command(&mut self, key: Key, command: &str) {
         let remove = |text: &str| Ok(check::remove(text, key, command));
         self.change(
             REPOSITORY_FILE,

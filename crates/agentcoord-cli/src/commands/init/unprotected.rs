@@ -4,6 +4,8 @@
 use std::path::{Path, PathBuf};
 
 use agentcoord::Workspace;
+use agentcoord::environment::Environment;
+use agentcoord::settings::Settings;
 use agentcoord_git::checkout_roots;
 use agentcoord_system::files::free_space;
 use serde::Serialize;
@@ -11,7 +13,6 @@ use serde_json::Value;
 
 use super::git_hook::GitHook;
 use super::path;
-use crate::config::{Settings, place};
 use crate::programs::{Hooks, PROGRAMS, Program, Switch};
 
 /// A part of the protection that is off.
@@ -130,7 +131,7 @@ fn switched_off(root: &Path, program: &Program) -> Option<Unprotected> {
     };
     let (file, value) = files
         .iter()
-        .find_map(|file| Some((file, setting(&place(file, root), key)?)))?;
+        .find_map(|file| Some((file, setting(&Environment::process().expand_path(file, root), key)?)))?;
     let name = key.trim_start_matches('/').replace('/', ".");
     (value == off).then(|| Unprotected {
         part: program.title,

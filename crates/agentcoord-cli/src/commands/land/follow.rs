@@ -40,7 +40,7 @@ pub(super) async fn follow(
 
     loop {
         let is_running = queue.has_worker(&entry.branch);
-        if context.settings().verbose > 0 {
+        if context.options().verbose > 0 {
             show_new_output(&log, &mut shown_bytes);
         }
         if !is_running {

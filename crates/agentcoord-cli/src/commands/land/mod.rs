@@ -13,6 +13,9 @@ pub(crate) mod worker;
 
 use std::time::Duration;
 
+use agentcoord::duration;
+use agentcoord::settings::keys::LAND_ONTO;
+use agentcoord_caller::IfUnknown;
 use agentcoord_git::Checkout;
 use agentcoord_land::{Entry, LandError, Options, Outcome, Queue};
 use tokio::time::Instant;
@@ -22,9 +25,6 @@ use self::older::finish_older_landing;
 use self::submit::{DefaultTask, Submitted, submit};
 pub(crate) use self::view::View;
 use super::tasks::{next, show};
-use crate::caller::identity::{Unknown, caller};
-use crate::clock::duration;
-use crate::config::LAND_ONTO;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -97,7 +97,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let mut view = land(context, &checkout, &queue, options, deadline).await?;
     report_other_branches(context, &checkout, &queue, view.branch())?;
     if args.next && view.has_landed() {
-        view.set_next(next::after(context, &caller(context, Unknown::Register).await?).await?);
+        view.set_next(next::after(context, &context.invocation().caller(IfUnknown::Register).await?).await?);
     }
     Ok(view)
 }

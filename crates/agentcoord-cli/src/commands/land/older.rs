@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use agentcoord::settings::Settings;
+use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord_git::Checkout;
 use agentcoord_land::{Delivery, Position, Queue, Target};
 use agentcoord_system::signals::{Signal, send};
 use tokio::time::Instant;
 
 use super::view::View;
-use crate::config::{LAND_ONTO, Settings};
 use crate::error::CliError;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

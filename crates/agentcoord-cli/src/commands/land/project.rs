@@ -1,15 +1,15 @@
 //! Gives the merge queue the project's settings.
 
+use agentcoord::settings::keys::{
+    CHECK, LAND_TIMEOUT, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP,
+};
+use agentcoord::settings::{CommittedSettings, REPOSITORY_FILE, Settings};
 use agentcoord::{CoordinationClient, FileLock};
 use agentcoord_git::{Checkout, RepoPath, TreeId};
 use agentcoord_land::{Project, Recipe};
 
+use crate::commands::checks::find_recipe;
 use crate::commands::locks::run::lock_variables;
-use crate::config::keys::{
-    CHECK, LAND_TIMEOUT, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP,
-};
-use crate::config::recipe::CommittedSettings;
-use crate::config::{REPOSITORY_FILE, Settings};
 use crate::error::CliError;
 
 pub(super) struct ConfiguredProject<'a> {
@@ -21,7 +21,7 @@ pub(super) struct ConfiguredProject<'a> {
 impl Project for ConfiguredProject<'_> {
     fn recipe_for(&self, tree: &TreeId) -> Option<Recipe> {
         let committed = read_committed_settings(self.settings, self.checkout, tree.as_str());
-        let recipe = committed.and_then(|committed| self.settings.recipe(committed.as_ref()));
+        let recipe = committed.and_then(|committed| find_recipe(self.settings, committed.as_ref()));
         recipe
             .inspect_err(|error| tracing::warn!("{}", error.message))
             .ok()
@@ -47,7 +47,7 @@ pub(super) fn read_committed_settings(
 /// are the same.
 pub(super) fn batch_key(settings: &Settings, checkout: &Checkout) -> Result<String, CliError> {
     let values =
-        [CHECK, SETUP, LAND_TIMEOUT, SCRATCH_LFS].map(|key| (settings.value(key), settings.is_overridden(key)));
+        [CHECK, SETUP, LAND_TIMEOUT, SCRATCH_LFS].map(|key| (settings.value(key), settings.is_set_by_variable(key)));
     let lists = [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP].map(|key| settings.list(key));
     let signing = checkout.git.signing_settings()?;
 

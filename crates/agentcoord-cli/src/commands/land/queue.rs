@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use agentcoord::core::agent::Agent;
+use agentcoord::duration;
+use agentcoord::escape::escape_line;
+use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord_git::Checkout;
 use agentcoord_land::{Entry, Outcome, Queue};
 use serde::Serialize;
 
-use crate::clock::duration;
-use crate::config::LAND_ONTO;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::text::line;
 
 /// If a branch's worktree is gone, nobody will come to read why it didn't land, so it's only shown for this long.
 const MAX_ORPHAN_AGE: Duration = Duration::from_secs(24 * 3_600);
@@ -73,7 +73,7 @@ impl Landing {
             (State::Conflict, _) => "a conflict".to_owned(),
             (State::Error, _) => "didn't land".to_owned(),
             (State::Waits, _) if self.interrupted => "interrupted".to_owned(),
-            (State::Waits, Some(seconds)) => format!("checked for {}", duration::short(seconds * 1_000)),
+            (State::Waits, Some(seconds)) => format!("checked for {}", duration::format_short(seconds * 1_000)),
             (State::Waits, None) => "waits".to_owned(),
         };
         let agent = self
@@ -81,7 +81,7 @@ impl Landing {
             .as_ref()
             .map(|agent| format!("{agent}, "))
             .unwrap_or_default();
-        format!("{} ({agent}{state})", line(&self.branch))
+        format!("{} ({agent}{state})", escape_line(&self.branch))
     }
 }
 

@@ -5,6 +5,8 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use agentcoord::core::store::Backend;
+use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
+use agentcoord_caller::{Caller, IfUnknown};
 use agentcoord_git::{Checkout, Interrupt, branch_ref};
 use agentcoord_land::{Entry, LandError, Options, Outcome, Prepared, Queue, Request, prepare};
 use agentcoord_system::signals::in_background;
@@ -12,11 +14,9 @@ use tokio::time::Instant;
 
 use super::project::{batch_key, read_committed_settings};
 use super::view::View;
-use crate::caller::identity::{Caller, Unknown, maybe};
 use crate::commands::checks::require_recipe;
 use crate::commands::run::workspace;
 use crate::commands::turns;
-use crate::config::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -91,7 +91,7 @@ pub(super) async fn submit(
         read_committed_settings(settings, checkout, &branch_ref(&onto))?.as_ref(),
     )?;
 
-    let interrupt = Interrupt::after(settings.span(LAND_TIMEOUT));
+    let interrupt = Interrupt::after(settings.duration(LAND_TIMEOUT));
     let entry = match (prepare(checkout, queue, request, &interrupt), earlier) {
         (Ok(Prepared::NothingToLand(_)) | Err(LandError::OnTarget(_)), Some(earlier)) => {
             return Ok(Submitted::Queued(earlier));
@@ -118,8 +118,8 @@ pub(super) async fn submit(
             require_recipe(settings, checkout, committed.as_ref())?;
             for key in committed
                 .iter()
-                .flat_map(|committed| committed.unapproved())
-                .filter(|key| !settings.is_overridden(key))
+                .flat_map(|committed| committed.unapproved_commands())
+                .filter(|key| !settings.is_set_by_variable(*key))
             {
                 context.note(&format!(
                     "the `{key}` in the tree that lands isn't approved, so the working copy's settings apply; a person can \
@@ -183,7 +183,7 @@ async fn complete_entry(
     entry.batch_key = batch_key(context.settings(), checkout)?;
     entry.slot_tokens = turns::enclosing_tokens(context.settings());
 
-    if let Some(caller) = maybe(context, Unknown::Register).await? {
+    if let Some(caller) = context.invocation().find_caller(IfUnknown::Register).await? {
         if entry.options.task.is_none() && default_task == DefaultTask::OnlyClaimed {
             entry.options.task = find_only_task(context, queue, &caller, &entry.branch).await?;
         }
@@ -224,7 +224,7 @@ pub(super) async fn start_worker(
 ) -> Result<(), CliError> {
     let variables = workspace(context, context.connection().await?.namespace());
     // Its log is always kept, so that a later `land -v` can show it.
-    let verbosity = format!("-{}", "v".repeat(context.settings().verbose.max(1).into()));
+    let verbosity = format!("-{}", "v".repeat(context.options().verbose.max(1).into()));
 
     let start = || -> std::io::Result<()> {
         let mut command = Command::new(std::env::current_exe()?);

@@ -2,16 +2,18 @@
 
 use std::path::PathBuf;
 
+use agentcoord::duration;
+use agentcoord::escape::{escape_block, escape_line};
 use agentcoord_git::Checkout;
 use agentcoord_land::{AutoMerge, CheckRun, ConflictKind, Conflicts, Entry, Options, Outcome, Position};
+use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
-use crate::clock::duration;
 use crate::commands::checks::last_lines;
 use crate::commands::tasks::view::{MaybeTask, OneTask, went_on};
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::text::{block, count, line, shell};
+use crate::output::text::count;
 use crate::output::{Page, Render, Taken};
 
 #[derive(Debug, Serialize)]
@@ -201,7 +203,7 @@ impl View {
                     "{} was amended or rebased while it waited; nothing has landed",
                     entry.branch
                 );
-                let retry = format!("git switch {} && agentcoord land", shell(&entry.branch));
+                let retry = format!("git switch {} && agentcoord land", shell_quote(&entry.branch));
                 return Err(CliError::new(Exit::Refused, "REFUSED", message).next("to land the new version", retry));
             }
             Outcome::Error(error) => {
@@ -259,9 +261,9 @@ impl View {
             omitted_lines,
         } in &self.auto_merged
         {
-            page.line(format!("  Auto-merged {}, keeping both additions:", line(path)));
+            page.line(format!("  Auto-merged {}, keeping both additions:", escape_line(path)));
             for text in lines {
-                page.line(format!("    {}", block(text)));
+                page.line(format!("    {}", escape_block(text)));
             }
             if *omitted_lines > 0 {
                 page.line(format!("    ... and {}", count(*omitted_lines as u64, "more line")));
@@ -281,7 +283,7 @@ impl View {
             .max()
             .unwrap_or_default();
         for ConflictedFile { path, change, .. } in files {
-            page.line(format!("  {:width$}   {}", line(path), line(change)).trim_end());
+            page.line(format!("  {:width$}   {}", escape_line(path), escape_line(change)).trim_end());
         }
 
         let (own_side, sides, abort) = match stage {
@@ -298,12 +300,12 @@ impl View {
             ConflictStage::NotStarted => {
                 return page.line(format!(
                     "To resolve it: git switch {} && agentcoord land",
-                    shell(branch)
+                    shell_quote(branch)
                 ));
             }
         };
         for ConflictedFile { path, kind, .. } in files {
-            let (name, quoted) = (line(path), shell(path));
+            let (name, quoted) = (escape_line(path), shell_quote(path));
             match kind {
                 Some(ConflictKind::Deleted) => {
                     page.line(format!(
@@ -355,13 +357,13 @@ impl Render for View {
                         is_cached: true,
                         ..
                     }) => {
-                        page.line(format!("  `{}` had already passed on this tree", line(command)));
+                        page.line(format!("  `{}` had already passed on this tree", escape_line(command)));
                     }
                     Some(run) => {
                         let setup = if run.ran_setup { ", including setup" } else { "" };
                         page.line(format!(
                             "  `{}` passed in {}{setup}",
-                            line(&run.command),
+                            escape_line(&run.command),
                             in_words(run.seconds)
                         ));
                     }
@@ -394,12 +396,12 @@ impl Render for View {
                 if !check.command.is_empty() {
                     page.line(format!(
                         "  `{}` ran for {}",
-                        line(&check.command),
+                        escape_line(&check.command),
                         in_words(check.seconds)
                     ));
                 }
                 for text in tail {
-                    page.line(format!("  | {}", block(text)));
+                    page.line(format!("  | {}", escape_block(text)));
                 }
                 self.show_auto_merged(page);
                 page.line(format!("All output: {}", output.display()));
@@ -491,5 +493,5 @@ fn retry_command(options: &Options) -> String {
 }
 
 fn in_words(seconds: u64) -> String {
-    duration::short(seconds * 1_000)
+    duration::format_short(seconds * 1_000)
 }

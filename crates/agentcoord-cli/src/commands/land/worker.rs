@@ -4,6 +4,7 @@ use std::convert::Infallible;
 
 use agentcoord::CoordinationClient;
 use agentcoord::core::task::CompleteTask;
+use agentcoord::settings::keys::{LAND_ONTO, LAND_TIMEOUT};
 use agentcoord_git::{Checkout, CommitId, RepoPath};
 use agentcoord_land::{Entry, Environment, LandError, Landing, Outcome, Queue, WorkerError};
 use agentcoord_system::signals::leave_terminal;
@@ -14,7 +15,6 @@ use crate::commands::checks::{scratch_settings, shell};
 use crate::commands::tasks::held::{Held as Claim, Which};
 use crate::commands::turns::{Loan, MachineSlots};
 use crate::commands::{commit, run};
-use crate::config::{LAND_ONTO, LAND_TIMEOUT};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -120,7 +120,7 @@ async fn land(
         scratch: &scratch_settings(settings),
         slots: machine.as_ref().map(|machine| &machine.slots),
         shell: &shell(),
-        time_limit: settings.span(LAND_TIMEOUT),
+        time_limit: settings.duration(LAND_TIMEOUT),
     };
     let landing = Landing::new(environment, entry);
     let outcome = landing.run().await;
@@ -151,7 +151,7 @@ async fn land(
 }
 
 async fn open_session(context: &Context) -> Result<CoordinationClient, CliError> {
-    let connection = context.staying().await?.clone();
+    let connection = context.long_lived_connection().await?.clone();
     let (session, _) = run::below(context, "command", &["land".to_owned()]).await?;
     Ok(session.on(connection).await?)
 }

@@ -4,14 +4,13 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, LockMode, LockPath, ReleaseLock};
 use agentcoord::core::store::Backend;
+use agentcoord::duration;
+use agentcoord_caller::{IfUnknown, LockOwner};
 use agentcoord_git::{Git, RepoPath, split_nul};
 use serde::Serialize;
 
 use super::alike;
 use super::view::{ConflictView, GrantView, awaited, blocking, granted, words};
-use crate::caller::identity::Unknown;
-use crate::caller::owner::{self, LockOwner};
-use crate::clock::duration;
 use crate::commands::any;
 use crate::context::Context;
 use crate::error::CliError;
@@ -123,8 +122,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         ..AcquireLock::new(paths)
     };
     agentcoord::core::op::Verb::validate(&body)?;
-    context.may_wait(args.wait);
-    let owner = owner::known(context, Unknown::Register).await?;
+    context.allow_backend_wait(args.wait);
+    let owner = context.invocation().lock_owner(IfUnknown::Register).await?;
     body.lane = owner.owner.lane.clone();
     let (began, paths) = (Instant::now(), body.paths.clone());
     let (outcome, conflicts) = ask(context, &owner, body, args.any).await?;
@@ -179,7 +178,7 @@ async fn ask(
 ) -> Result<(Acquire, Vec<Conflict>), CliError> {
     let (connection, actor) = (context.connection().await?, owner.actor());
     let most = body.wait.filter(|wait| *wait > 0).map(Duration::from_millis);
-    let explain = |error| owner.explain(error);
+    let explain = |error| owner.explain_error(error);
     if any {
         // First without a wait: free files must not wait for taken ones.
         let (outcome, taken) = any::free(connection, &actor, &body).await.map_err(explain)?;
@@ -193,7 +192,7 @@ async fn ask(
     let store = connection.store().await?;
     // The store finds no deadlock between this command and the one that has started it, because that one waits outside
     // of the store.
-    owner.may_wait_for(&store, &body.paths).await?;
+    owner.check_for_deadlock(&store, &body.paths).await?;
     let awaited = awaited(&store, &body.paths, &owner.owner.session).await?;
     let asked_for = body.clone();
     let asked = async {

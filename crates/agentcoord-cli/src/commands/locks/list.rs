@@ -4,8 +4,8 @@ use agentcoord::core::store::Backend;
 use serde::Serialize;
 
 use super::view::{LockView, roles};
-use crate::caller::identity::Whose;
 use crate::context::Context;
+use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
 use crate::output::text::brief;
 use crate::output::{Grid, Page, Render, Tone, Total, ago, items};
@@ -15,7 +15,7 @@ use crate::output::{Grid, Page, Render, Tone, Total, ago, items};
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
-    whose: Whose,
+    whose: AgentFilter,
     /// Maximum number of rows
     #[arg(long, value_name = "N", default_value = "50")]
     limit: usize,

@@ -8,10 +8,9 @@ use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun};
+use agentcoord_caller::IfUnknown;
 use serde_json::json;
 
-use crate::caller::identity::Unknown;
-use crate::caller::owner;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -83,7 +82,7 @@ impl Which {
     /// Returns the selected locks, and the paths that the caller does not hold. A path selects the lock of the nearest
     /// owner: the caller, else one above it.
     async fn locks(&self, context: &Context) -> Result<(Vec<Meant>, Vec<LockPath>), CliError> {
-        let owner = owner::known(context, Unknown::NotFound).await?;
+        let owner = context.invocation().lock_owner(IfUnknown::Fail).await?;
         if let Some(id) = self.id {
             return Ok((
                 vec![Meant {
@@ -94,7 +93,7 @@ impl Which {
                 Vec::new(),
             ));
         }
-        let (path_of_owner, held) = owner.locks(&context.store().await?).await?;
+        let (path_of_owner, held) = owner.usable_locks(&context.store().await?).await?;
         let meant = |lock: &Lock, paths| Meant {
             actor: Actor::Session(lock.session.clone()),
             number: lock.number,

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use agentcoord::core::lock::RenewLock;
+use agentcoord::duration;
 use serde::Serialize;
 
 use super::release::{Meant, Which};
 use super::view::GrantView;
-use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, items};

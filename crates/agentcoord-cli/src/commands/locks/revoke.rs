@@ -3,10 +3,9 @@
 use agentcoord::audit::Entry;
 use agentcoord::core::lock::{RevokeLock, RevokedGrant};
 use agentcoord::core::op::Actor;
+use agentcoord_caller::{login_name, require_person};
 use serde::Serialize;
 
-use crate::caller::fence;
-use crate::caller::identity::human;
 use crate::commands::turns;
 use crate::context::{Context, SLOTS};
 use crate::error::CliError;
@@ -78,7 +77,7 @@ impl Render for View {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` when the path is not locked.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    fence::people_only(context.settings(), "locks revoke")?;
+    require_person(context.settings(), "locks revoke")?;
     let machine = turns::context(context.settings());
     // A slot of the machine is a lock in a store of its own.
     let context = if args.path.starts_with(SLOTS) {
@@ -87,7 +86,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         context
     };
     let path = context.lock_path(&args.path)?;
-    let by = human(args.by.as_deref());
+    let by = args.by.unwrap_or_else(|| login_name(context.environment()));
     // The entry is a part of the request, so that no revocation goes without one.
     let entry = Entry::new(
         format!("human:{by}"),

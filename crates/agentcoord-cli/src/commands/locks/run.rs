@@ -9,15 +9,14 @@ use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{AcquireLock, Grant, LockMode, ReleaseLock};
 use agentcoord::core::op::Actor;
 use agentcoord::core::owner::Owner;
-use agentcoord::{CoordinationClient, Error, Standing};
+use agentcoord::{CoordinationClient, Error, Standing, duration};
+use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER};
 use clap::ValueEnum;
 use tokio::process::Command;
 
 use super::view::{awaited, granted};
-use crate::caller::owner::OWNER;
-use crate::clock::duration;
 use crate::commands::{run, turns};
-use crate::context::{Context, FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK};
+use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
@@ -126,12 +125,14 @@ pub(crate) async fn holding<T>(
         ..AcquireLock::new(paths)
     };
     agentcoord::core::op::Verb::validate(&body)?;
-    context.may_wait(args.wait.unwrap_or(Duration::MAX));
-    let connection = context.staying().await?;
+    context.allow_backend_wait(args.wait.unwrap_or(Duration::MAX));
+    let connection = context.long_lived_connection().await?;
     let (session, above) = run::below(context, "command", &args.command).await?;
     // Without a wait there is no deadlock, and the answer names the holder.
     if let Some(above) = above.filter(|_| args.wait.is_none_or(|wait| !wait.is_zero())) {
-        above.may_wait_for(&connection.store().await?, &body.paths).await?;
+        above
+            .check_for_deadlock(&connection.store().await?, &body.paths)
+            .await?;
     }
     let client = session.on(connection.clone()).await?;
     let outcome = hold(context, &client, body, &args, work).await;

@@ -8,14 +8,15 @@ use agentcoord::core::error::Waits;
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::lock::{Acquire, Conflict, Grant, Lock, LockMode, LockPath, PathState, Waiter};
 use agentcoord::core::store::Backend;
+use agentcoord::escape::excerpt;
 use agentcoord::{Error, Store};
+use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 use serde_json::json;
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::text::{foreign, shell};
 use crate::output::{Page, Stamp, ago};
 
 /// Roles of agents, by key.
@@ -164,7 +165,7 @@ pub(super) async fn awaited(store: &Store, paths: &[LockPath], session: &Id) -> 
                 let why = lock
                     .intent
                     .as_ref()
-                    .map(|why| format!(": {}", foreign(why)))
+                    .map(|why| format!(": {}", excerpt(why)))
                     .unwrap_or_default();
                 add(&mut blocked, format!("{}{why}{place}", lock.name), held.to_string());
             }
@@ -275,7 +276,7 @@ impl ConflictView {
         let why = self
             .intent
             .as_ref()
-            .map(|why| format!(": {}", foreign(why)))
+            .map(|why| format!(": {}", excerpt(why)))
             .unwrap_or_default();
         format!("{} ({}{why})", self.path, self.holder.name)
     }
@@ -385,7 +386,7 @@ fn sentence(conflict: &Conflict, caller: &str) -> String {
 }
 
 pub(super) fn words(paths: &[String]) -> String {
-    paths.iter().map(|path| shell(path)).collect::<Vec<_>>().join(" ")
+    paths.iter().map(|path| shell_quote(path)).collect::<Vec<_>>().join(" ")
 }
 
 fn queue(paths: &[String]) -> String {

@@ -2,16 +2,14 @@
 
 use std::time::Duration;
 
-use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, LockPath, WaitLock};
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
+use agentcoord::{CoordinationClient, duration};
+use agentcoord_caller::IfUnknown;
 
 use super::view::{awaited, granted};
-use crate::caller::identity::Unknown;
-use crate::caller::owner;
-use crate::clock::duration;
 use crate::commands::run::close;
 use crate::context::Context;
 use crate::error::CliError;
@@ -38,12 +36,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let mut body = WaitLock::new(paths.clone());
     body.wait = args.wait.map(duration::millis);
     agentcoord::core::op::Verb::validate(&body)?;
-    context.may_wait(args.wait.unwrap_or(Duration::MAX));
+    context.allow_backend_wait(args.wait.unwrap_or(Duration::MAX));
     // Looked up first, because a wait needs a session, and free files need none.
     if !is_free(context, &paths).await? {
-        match owner::maybe(context, Unknown::Register).await? {
+        match context.invocation().find_lock_owner(IfUnknown::Register).await? {
             Some(owner) => {
-                owner.may_wait_for(&context.store().await?, &paths).await?;
+                owner.check_for_deadlock(&context.store().await?, &paths).await?;
                 body.lane = owner.owner.lane.clone();
                 wait(context, &owner.owner.session, body, &args.paths).await?;
             }
@@ -75,7 +73,7 @@ async fn is_free(context: &Context, paths: &[LockPath]) -> Result<bool, CliError
 
 /// Waits as an anonymous agent, which ends with this process.
 async fn alone(context: &Context, body: WaitLock, words: &[String]) -> Result<(), CliError> {
-    let connection = context.staying().await?;
+    let connection = context.long_lived_connection().await?;
     let session = CoordinationClient::session("locks wait")
         .role("command")
         .dir(&context.settings().cwd);

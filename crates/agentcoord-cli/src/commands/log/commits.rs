@@ -1,10 +1,10 @@
 //! The commits that changed some files.
 
 use agentcoord::core::lock::LockPath;
+use agentcoord::settings::keys::COMMIT_TRAILER;
 use agentcoord_git::{Git, RepoPath};
 
 use super::entry::Entry;
-use crate::config::COMMIT_TRAILER;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Stamp;

@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 
+use agentcoord::activity::PERMISSION_ACTION;
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::store::Backend;
 
 use super::message::{Message, repository};
-use crate::commands::agents::asks::PERMISSION_ACTION;
 use crate::commands::inbox::{Kind, Need};
 use crate::commands::panes;
 use crate::context::Context;

@@ -8,6 +8,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use agentcoord::environment::Environment;
 use serde::Deserialize;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use ureq::{Agent, RequestBuilder};
@@ -18,7 +19,6 @@ use super::phone::Phones;
 use super::topics::Topics;
 use super::webhook::Webhook;
 use super::{desktop, names};
-use crate::environment::variable;
 use crate::error::CliError;
 use crate::output::complain;
 use crate::process::start_thread;
@@ -50,12 +50,12 @@ impl Channel {
     /// # Errors
     /// When the token of the server cannot be one, or a thread cannot be started.
     pub(super) fn phone(server: &str, topics: &Topics) -> Result<Self, CliError> {
-        let login = variable(TOKEN).map(bearer).transpose()?;
+        let login = Environment::process().variable(TOKEN).map(bearer).transpose()?;
         let (answers, codes) = unbounded_channel();
         let url = format!("{server}/{}", topics.answers);
         let (stream, mine) = (format!("{url}/json"), login.clone());
         start_thread("agentcoord-answers", move || {
-            subscribe(&stream, mine.as_deref(), &answers)
+            subscribe(&stream, mine.as_deref(), &answers);
         })?;
         let phones = Phones {
             topic: topics.messages.clone(),

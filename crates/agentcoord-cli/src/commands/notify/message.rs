@@ -1,9 +1,9 @@
 //! A message to a person, and how it is shortened for a receiver that takes only so much.
 
+use agentcoord::escape::{escape_block, escape_line};
 use serde_json::Value;
 
 use crate::context::Context;
-use crate::output::text;
 
 /// The label of the button that approves an action.
 const APPROVE: &str = "Approve";
@@ -22,7 +22,7 @@ pub(super) struct Message {
 impl Message {
     /// Returns a message without buttons. Foreign text in it shows its invisible characters.
     pub(super) fn notice(title: &str, what: &str, instead: String) -> Self {
-        let (title, what) = (text::line(title), text::block(what));
+        let (title, what) = (escape_line(title), escape_block(what));
         Self {
             title,
             what,

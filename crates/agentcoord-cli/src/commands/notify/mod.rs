@@ -14,6 +14,8 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use agentcoord::settings::Settings;
+use agentcoord_caller::require_person;
 use futures_util::future::select_all;
 
 use self::approvals::Buttons;
@@ -22,12 +24,10 @@ use self::message::{Message, repository};
 use self::topics::Topics;
 use super::inbox::{self, Kind};
 use super::panes::{Feed, PAUSE};
-use crate::caller::fence;
-use crate::config::Settings;
-use crate::config::flags::Global;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::flags::Global;
 use crate::output::print;
 use crate::process::Signals;
 
@@ -70,7 +70,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell; those of the engine, except while it is unavailable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
-    fence::people_only(context.settings(), "notify")?;
+    require_person(context.settings(), "notify")?;
     let mut signals = Signals::of_ending()?;
     let others = args
         .repositories
@@ -91,7 +91,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     };
     let mut all = Vec::new();
     for context in std::iter::once(context).chain(&others) {
-        context.staying().await?;
+        context.long_lived_connection().await?;
         let buttons = Buttons::new(args.only.clone(), args.details);
         let feed = Feed::open(context).await?;
         all.push(Repository {
@@ -104,7 +104,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     }
     let attending = std::iter::once(context)
         .chain(&others)
-        .map(|context| Box::pin(context.attend()));
+        .map(|context| Box::pin(context.run_housekeeping()));
     let mut attending = select_all(attending);
     loop {
         for repository in &mut all {
@@ -139,14 +139,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
 }
 
 fn context_of(context: &Context, dir: &Path) -> Result<Context, CliError> {
-    let directory = Some(context.settings().cwd.join(dir));
-    // Other flags, such as `--namespace`, mean the workspace in which the command was started.
-    let settings = Settings::resolve(&Global {
-        directory,
-        quiet: context.settings().quiet,
+    // Other flags, such as `--namespace`, only apply to the workspace that the command was started in.
+    let global = Global {
+        directory: Some(context.settings().cwd.join(dir)),
+        quiet: context.options().quiet,
         ..Global::default()
-    })?;
-    Ok(Context::new(settings, context.command_line))
+    };
+    let settings = Settings::resolve(&global.overrides(), context.environment())?;
+
+    let options = global.options(&settings);
+    Ok(Context::new(settings, options, context.command_line))
 }
 
 struct Repository<'a> {

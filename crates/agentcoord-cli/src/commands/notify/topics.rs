@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 
 use agentcoord::core::ids::Id;
+use agentcoord::environment::Environment;
+use agentcoord::private_file;
 use qrcode::QrCode;
 use qrcode::render::unicode::Dense1x2;
 
 use super::address::without_login;
-use crate::config::{private, state_home};
 use crate::error::CliError;
 
 /// The topics. A process that knows them can read the messages and press their buttons.
@@ -39,7 +40,7 @@ impl Topics {
             messages: random(),
             answers: random(),
         };
-        private::replace(&path, &format!("{}\n{}\n", topics.messages, topics.answers))
+        private_file::write(&path, &format!("{}\n{}\n", topics.messages, topics.answers))
             .map_err(|cause| CliError::internal("the topics cannot be stored", cause))?;
         Ok(topics)
     }
@@ -73,7 +74,9 @@ fn link(url: &str) -> String {
 }
 
 fn path() -> Result<PathBuf, CliError> {
-    let home = state_home().ok_or_else(|| CliError::invalid("neither HOME nor XDG_STATE_HOME is set"))?;
+    let home = Environment::process()
+        .state_home()
+        .ok_or_else(|| CliError::invalid("neither HOME nor XDG_STATE_HOME is set"))?;
     Ok(home.join("agentcoord/notify"))
 }
 

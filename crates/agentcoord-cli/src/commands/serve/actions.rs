@@ -1,5 +1,6 @@
 //! What a person can do about a row, and what the page says afterwards.
 
+use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 use serde::Deserialize;
 
@@ -8,7 +9,6 @@ use crate::commands::panes::{self, Action, Text, actions, typed};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::text;
 
 #[derive(Deserialize)]
 pub(super) struct Deed {
@@ -28,8 +28,8 @@ pub(super) async fn run(context: &Context, is_writable: bool, view: &View, deed:
         panes::run(context, &words).await.map(|_| action)
     };
     match outcome.await {
-        Ok(action) => Ok(html! { p { strong { (past(action.name)) ":" } " " (text::line(&deed.title)) } }),
-        Err(error) => Err(html! { p.bad { strong { "Not done:" } " " (text::line(&error.message)) } }),
+        Ok(action) => Ok(html! { p { strong { (past(action.name)) ":" } " " (escape_line(&deed.title)) } }),
+        Err(error) => Err(html! { p.bad { strong { "Not done:" } " " (escape_line(&error.message)) } }),
     }
 }
 
@@ -67,11 +67,11 @@ pub(super) fn forms(
     let form = |action: &Action, field: &Markup| {
         let text = if action.text == Text::None { "" } else { "…" };
         html! {
-            form action=(address(opens, row)) data-action=(action.name) data-title=(text::line(title)) data-digest=[digest] {
+            form action=(address(opens, row)) data-action=(action.name) data-title=(escape_line(title)) data-digest=[digest] {
                 (field)
                 button.danger[is_destructive(action)] { (label(action)) }
                 @if action.text != Text::None { " " button type="reset" { "never mind" } }
-                code { (text::line(&typed(&action.words(row, digest, text)))) }
+                code { (escape_line(&typed(&action.words(row, digest, text)))) }
             }
         }
     };
@@ -116,7 +116,7 @@ fn field(text: Text, agents: &[String]) -> Option<Markup> {
         Text::Reason => Some(area("Reason (the agent will see it)")),
         Text::Message => Some(area("Your message")),
         Text::Agent => Some(html! {
-            select name="text" aria-label="Agent" { @for agent in agents { option value=(agent) { (text::line(agent)) } } }
+            select name="text" aria-label="Agent" { @for agent in agents { option value=(agent) { (escape_line(agent)) } } }
         }),
     }
 }

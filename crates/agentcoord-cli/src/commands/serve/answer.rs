@@ -1,11 +1,12 @@
 //! Answers of commands as HTML.
 
+use agentcoord::escape::{escape_block, escape_line};
 use maud::{Markup, html};
 
 use super::{html, table};
 use crate::output::grid::Row;
 use crate::output::page::Part;
-use crate::output::{Answer, Page, Tone, text};
+use crate::output::{Answer, Page, Tone};
 
 /// The names of the field that says what a row is about.
 const TITLES: [&str; 4] = ["title", "what", "name", "path"];
@@ -47,7 +48,7 @@ pub(super) fn parts(parts: &[Part]) -> Markup {
                 Part::Line(tone, line) => p class=(html::class(*tone)) { (fact(line)) },
                 Part::Gap => {},
                 Part::Fields(fields) => (list(fields.iter())),
-                Part::Block(_, lines) => pre tabindex="0" { (text::block(lines)) },
+                Part::Block(_, lines) => pre tabindex="0" { (escape_block(lines)) },
                 Part::Diff(_, lines) => pre.diff tabindex="0" { (diff(lines)) },
                 Part::Table(grid, _) => (table::of(grid, &grid.rows().iter().collect::<Vec<_>>())),
             }
@@ -73,12 +74,12 @@ fn fact(text: &str) -> String {
         .split(' ')
         .map(|word| word.strip_prefix("agent:").unwrap_or(word))
         .collect();
-    text::line(&words.join(" "))
+    escape_line(&words.join(" "))
 }
 
 /// Returns the lines of a diff. Neighbours of one tone share an element.
 fn diff(lines: &str) -> Markup {
-    let lines = text::block(lines);
+    let lines = escape_block(lines);
     let lines: Vec<(Tone, &str)> = lines
         .split_inclusive('\n')
         .map(|line| (Tone::of_diff(line), line))

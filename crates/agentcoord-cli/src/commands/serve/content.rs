@@ -1,5 +1,6 @@
 //! What each view shows: the answers of commands, and what a person can do about them.
 
+use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
 use super::frame::Content;
@@ -10,7 +11,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::grid::Row;
 use crate::output::page::Part;
-use crate::output::{Answer, Grid, text};
+use crate::output::{Answer, Grid};
 
 /// Things that need a person that the overview shows at once. They leave the agents in sight.
 const NEEDS: usize = 15;
@@ -70,7 +71,7 @@ impl Reader<'_> {
             Some(about) => match self.row(about.opens, &about.id).await {
                 Ok((_, main)) => main,
                 // It may have ended meanwhile.
-                Err(error) => html! { p.bad { (text::line(&error.message)) } },
+                Err(error) => html! { p.bad { (escape_line(&error.message)) } },
             },
             None => Markup::default(),
         };

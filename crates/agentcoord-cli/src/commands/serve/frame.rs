@@ -1,9 +1,9 @@
 //! Whole pages: the menu, the search, and the view below them.
 
+use agentcoord::escape::escape_line;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::view::{Choice, View};
-use crate::output::text;
 
 /// What a page shows below its menu.
 #[derive(Clone, Default)]
@@ -22,7 +22,7 @@ pub(super) fn frame(
     content: &Content,
 ) -> Markup {
     let list = view.list();
-    let heading = text::line(content.heading.as_deref().unwrap_or(view.title()));
+    let heading = escape_line(content.heading.as_deref().unwrap_or(view.title()));
     let count = if needs > 0 {
         format!("({needs}) ")
     } else {
@@ -31,7 +31,7 @@ pub(super) fn frame(
     html! {
         div #page data-title={ (count) (if *view == View::Overview { name } else { &heading }) " · AgentCoord" } {
             header {
-                strong { (text::line(name)) }
+                strong { (escape_line(name)) }
                 nav aria-label="Views" {
                     @for other in View::menu() {
                         @let current = (other == list).then_some("page");

@@ -1,9 +1,10 @@
 //! What all HTML of the page has in common: tones, and the colours of agents. `maud` escapes every text, and [`text`]
 //! shows characters that are invisible or change the direction.
 
+use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
-use crate::output::{Tone, text};
+use crate::output::Tone;
 
 /// The number of colours for agents.
 const HUES: u32 = 12;
@@ -15,7 +16,7 @@ pub(super) fn agent(name: &str) -> Markup {
     let sum = name
         .bytes()
         .fold(7_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-    html! { span class={ "agent h" (sum % HUES) } { (text::line(name)) } }
+    html! { span class={ "agent h" (sum % HUES) } { (escape_line(name)) } }
 }
 
 pub(super) fn class(tone: Tone) -> &'static str {

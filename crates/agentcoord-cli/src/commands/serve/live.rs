@@ -184,7 +184,7 @@ impl<'a> Live<'a> {
             let content = self.reader.read(view, choice, &inbox, &log).await;
             let trouble = match &content {
                 Err(error) => Some(text::error(error)),
-                Ok(_) => self.reader.context.fallback().await,
+                Ok(_) => self.reader.context.fallback_warning().await,
             };
             // Cloned, because a borrow would block the change of the value below.
             let last = pages.borrow().clone();

@@ -1,5 +1,6 @@
 //! The locks, grouped by agent and reason.
 
+use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
 use super::html;
@@ -56,8 +57,8 @@ fn entry(locks: &[Lock<'_>]) -> Markup {
         html! {
             @for lock in locks {
                 span.file {
-                    a href=(address("locks show", lock.path)) { (text::line(&lock.path[common.len()..])) }
-                    @if !lock.waiting.is_empty() { " " span.warn { (text::line(lock.waiting)) " waits" } }
+                    a href=(address("locks show", lock.path)) { (escape_line(&lock.path[common.len()..])) }
+                    @if !lock.waiting.is_empty() { " " span.warn { (escape_line(lock.waiting)) " waits" } }
                 }
             }
         }
@@ -66,12 +67,12 @@ fn entry(locks: &[Lock<'_>]) -> Markup {
     html! {
         div.line {
             @if first.holder == "-" { span.faint { "waited for" } } @else { (html::agent(first.holder)) }
-            span.what { (text::line(first.intent)) }
+            span.what { (escape_line(first.intent)) }
             span.faint { (text::count(i128::try_from(locks.len()).unwrap_or(0), "file")) }
             span.when { @if !first.ends.is_empty() { "ends " (first.ends) } }
         }
         div.paths {
-            @if !common.is_empty() { span.faint { (text::line(common)) } }
+            @if !common.is_empty() { span.faint { (escape_line(common)) } }
             (files(shown))
             @if !more.is_empty() { details { summary { (more.len()) " more" } (files(more)) } }
         }

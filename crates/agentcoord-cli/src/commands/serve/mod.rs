@@ -31,7 +31,6 @@ use self::live::Live;
 use self::name::Name;
 use super::panes::{self, Feed};
 use crate::context::Context;
-use crate::environment::variable;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
@@ -82,12 +81,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         let message = format!("--address: {address} stands for every address of this machine");
         return Err(CliError::invalid(message).next("name the one that browsers open", "--host NAME"));
     }
-    let context = panes::context(context.settings());
+    let context = panes::context(context);
     let feed = Feed::open(&context).await?;
     // A further name belongs to a proxy, and other machines may come through it.
     let is_local = address.ip().is_loopback() && args.hosts.is_empty();
     let is_writable = is_local || args.allow_changes;
-    let gate = Gate::new(address, &args.hosts, variable(TOKEN))?;
+    let gate = Gate::new(address, &args.hosts, context.environment().variable(TOKEN))?;
     if wanted.is_none() && address.port() != PORTS.start {
         output::complain(&format!(
             "port {} is in use, so this is {}\n",
@@ -104,7 +103,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         error = feed.publish(&sender) => Err(error),
         () = Live::new(&context, log, is_writable).answer(asked) => Ok(Exit::Done),
         served = serve.into_future() => served.map(|()| Exit::Done).map_err(unusable),
-        never = context.attend() => match never {},
+        never = context.run_housekeeping() => match never {},
         _ = signals.wait() => Ok(Exit::Done),
     }
 }

@@ -1,11 +1,11 @@
 //! What needs a person: a line for each thing, of which one can be open.
 
+use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
 use super::html;
 use super::view::{Choice, View};
 use crate::output::grid::Row;
-use crate::output::text;
 
 /// Returns rows of `inbox` for a view. `opened` is what the open one is about.
 pub(super) fn list(rows: &[&Row], (view, choice): (&View, &Choice), opened: &Markup) -> Markup {
@@ -15,10 +15,10 @@ pub(super) fn list(rows: &[&Row], (view, choice): (&View, &Choice), opened: &Mar
                 @let [kind, agent, what, since, expires, place] = [1, 2, 3, 4, 5, 6].map(|i| row.cells[i].as_str());
                 @let is_open = id(row) == choice.open;
                 // `page.js` knows the line by this id when others come before it.
-                li id={ "need-" (text::line(id(row))) } class=(html::name(kind)) {
+                li id={ "need-" (escape_line(id(row))) } class=(html::name(kind)) {
                     a.line href=(choice.opening(view, if is_open { "" } else { id(row) })) aria-expanded=(is_open) {
                         span.kind { (kind) }
-                        span.what { (text::line(brief(what))) @if !place.is_empty() { small { (text::line(place)) } } }
+                        span.what { (escape_line(brief(what))) @if !place.is_empty() { small { (escape_line(place)) } } }
                         span { @if !agent.is_empty() { (html::agent(agent)) } }
                         span.when { (since) @if !expires.is_empty() { span { (left(expires)) } } }
                     }

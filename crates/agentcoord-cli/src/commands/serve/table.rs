@@ -1,11 +1,12 @@
 //! Tables. A row is a link, and its title comes first.
 
+use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
 use super::html;
 use super::view::address;
+use crate::output::Grid;
 use crate::output::grid::Row;
-use crate::output::{Grid, text};
 
 /// Columns with names of agents.
 const AGENTS: [&str; 5] = ["NAME", "HOLDER", "AGENT", "CLAIMED BY", "BY"];
@@ -42,7 +43,7 @@ pub(super) fn grouped(grid: &Grid, groups: &[(Option<&str>, &[&Row])]) -> Markup
                 @for (name, rows) in groups {
                     tbody {
                         @if let Some(name) = name {
-                            tr.group { th colspan=(columns.len()) scope="rowgroup" { (text::line(name)) " " b { (rows.len()) } } }
+                            tr.group { th colspan=(columns.len()) scope="rowgroup" { (escape_line(name)) " " b { (rows.len()) } } }
                         }
                         @for row in *rows {
                             tr class=(html::class(row.tone)) {
@@ -60,7 +61,7 @@ pub(super) fn grouped(grid: &Grid, groups: &[(Option<&str>, &[&Row])]) -> Markup
 
 fn cell(row: &Row, cell: &str, column: &str, is_first: bool) -> Markup {
     let shown = html! {
-        @if cell.is_empty() {} @else if AGENTS.contains(&column) { (html::agent(cell)) } @else { (text::line(cell)) }
+        @if cell.is_empty() {} @else if AGENTS.contains(&column) { (html::agent(cell)) } @else { (escape_line(cell)) }
     };
     match &row.subject {
         Some(about) if is_first => html! { a href=(address(about.opens, &about.id)) { (shown) } },

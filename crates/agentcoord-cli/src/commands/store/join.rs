@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use agentcoord::core::agent::AgentRegistry;
+use agentcoord::escape::escape_line;
 use agentcoord::{BackendChoice, Config, Connection, Style};
+use agentcoord_caller::require_person;
 use serde_json::json;
 
-use crate::caller::fence;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Fact;
-use crate::output::text::line;
 
 /// Whether to join.
 #[derive(Debug, clap::Args)]
@@ -30,8 +30,8 @@ pub(crate) struct Args {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell; `UNCONFIRMED` without `--yes`; `REFUSED` while a session lives here.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    fence::people_only(context.settings(), "store join")?;
-    let config = context.settings().connection()?;
+    require_person(context.settings(), "store join")?;
+    let config = context.settings().connection_config()?;
     // The present workspace may be on files.
     let here = Connection::unopened(
         Config {
@@ -57,7 +57,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let agents = there.store().await?.list(false).await?;
     // The host that has founded the workspace counts also while it has no agent.
     let hosts: BTreeSet<String> = agents.into_iter().map(|agent| agent.host).chain([founder]).collect();
-    let hosts: Vec<String> = hosts.iter().map(|host| line(host)).collect();
+    let hosts: Vec<String> = hosts.iter().map(|host| escape_line(host)).collect();
     if !args.yes {
         let message = format!(
             "this clone would join namespace {namespace}, used by {}",

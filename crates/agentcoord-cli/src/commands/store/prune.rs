@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use agentcoord::core::history::{PruneHistory, Pruned};
 use agentcoord::core::op::Actor;
+use agentcoord::duration;
+use agentcoord_caller::{person_name, require_person};
 
-use crate::caller::fence;
-use crate::caller::principal;
-use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Fact;
@@ -36,8 +35,8 @@ pub(crate) struct Args {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    fence::people_only(context.settings(), "store prune")?;
-    let actor = Actor::Human(principal::person(None)?);
+    require_person(context.settings(), "store prune")?;
+    let actor = Actor::Human(person_name(None, context.environment())?);
     // The agents that prune in the background use the same settings.
     let set = context.settings().retention();
     let older_than = args.older_than.map_or(set.older_than, duration::millis);

@@ -3,15 +3,17 @@
 use agentcoord::core::record::Counts;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::purge::{Extent, Purge, Purged};
+use agentcoord::settings::keys::NAMESPACE;
+use agentcoord::settings::{Origin, Settings};
+use agentcoord_caller::require_person;
+use agentcoord_system::quote::shell_quote;
 use serde_json::json;
 
-use crate::caller::fence;
-use crate::config::{Origin, Settings};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Fact;
-use crate::output::text::{count, shell};
+use crate::output::text::count;
 
 /// The flag that must name the namespace.
 const NAMED_BY: &str = "--namespace";
@@ -36,10 +38,10 @@ pub(crate) struct Args {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell; `UNCONFIRMED` without `--yes`; `REFUSED` while a session lives.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    fence::people_only(context.settings(), "store purge")?;
+    require_person(context.settings(), "store purge")?;
     let name = named(context.settings())?;
     // An interrupted purge leaves a namespace that no connection can open, and that the next one must finish.
-    let purge = Purge::of(context.settings().connection()?)?;
+    let purge = Purge::of(context.settings().connection_config()?)?;
     if !args.yes {
         return Err(unconfirmed(&name, &purge.extent().await?));
     }
@@ -50,7 +52,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         directory,
     } = purge.run().await.map_err(|error| {
         let error = CliError::from(error);
-        let who = format!("agentcoord status {NAMED_BY} {}", shell(&name));
+        let who = format!("agentcoord status {NAMED_BY} {}", shell_quote(&name));
         if error.code == "REFUSED" {
             error.next("list the agents", who)
         } else {
@@ -73,14 +75,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
 
 /// Returns the namespace that the flag names.
 fn named(settings: &Settings) -> Result<String, CliError> {
-    let setting = settings.all.iter().find(|setting| setting.key == "namespace");
+    let setting = settings.setting(NAMESPACE);
     match setting.and_then(|setting| Some((setting.value.as_deref()?, &setting.origin))) {
         // Only from the flag: the person may not think of a name that is in the environment or in a file.
-        Some((name, Origin::Flag(_))) => Ok(name.to_owned()),
+        Some((name, Origin::Argument(_))) => Ok(name.to_owned()),
         found => {
             let message = format!("`store purge` needs the flag {NAMED_BY}, and deletes only that namespace");
             let name = found.map_or("NAME", |(name, _)| name);
-            let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell(name));
+            let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell_quote(name));
             Err(CliError::invalid(message).next("to delete one", command))
         }
     }
@@ -111,7 +113,7 @@ fn unconfirmed(name: &str, extent: &Extent) -> CliError {
         "namespace": name, "engine": extent.engine.word(), "redis": extent.redis, "directory": dir,
         "tasks": tasks, "threads": threads, "approvals": approvals, "sessions": sessions,
     });
-    let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell(name));
+    let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell_quote(name));
     CliError::new(Exit::Refused, "UNCONFIRMED", message)
         .details(details)
         .next("to delete it", command)

@@ -1,9 +1,8 @@
 //! `store recover`: starts a new workspace after its database was lost.
 
 use agentcoord::{Connection, Style};
+use agentcoord_caller::{require_person, shell_principal};
 
-use crate::caller::fence;
-use crate::caller::principal;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Fact;
@@ -24,10 +23,10 @@ pub(crate) struct Args;
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell; `REFUSED` when nothing is lost; `UNAVAILABLE` when Redis served last and is away.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
-    fence::people_only(context.settings(), "store recover")?;
+    require_person(context.settings(), "store recover")?;
     // Not opened, because without its database the workspace cannot be.
-    let connection = Connection::unopened(context.settings().connection()?, Style::OneShot)?;
-    connection.recover(&principal::of_shell()).await?;
+    let connection = Connection::unopened(context.settings().connection_config()?, Style::OneShot)?;
+    connection.recover(&shell_principal(context.environment())).await?;
     let serving = &connection.opened().await?.serving;
     let (engine, epoch) = (serving.engine.word(), serving.epoch.0);
     let line = format!("the workspace now uses {engine}, in epoch {epoch}");

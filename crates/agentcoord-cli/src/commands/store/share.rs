@@ -2,8 +2,8 @@
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::{Config, Connection, Style};
+use agentcoord_caller::{require_person, shell_principal};
 
-use crate::caller::{fence, principal};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -27,10 +27,10 @@ pub(crate) struct Args {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell; `REFUSED` while files serve; `UNAVAILABLE` when Redis does not answer.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    fence::people_only(context.settings(), "store share")?;
-    let config = context.settings().connection()?;
+    require_person(context.settings(), "store share")?;
+    let config = context.settings().connection_config()?;
     let here = Connection::unopened(config.clone(), Style::OneShot)?;
-    let by = principal::of_shell();
+    let by = shell_principal(context.environment());
     if !args.owner_is_gone {
         here.share(&by).await?;
         return Ok(shared(here.namespace()));

@@ -1,10 +1,9 @@
 //! `store` alone: the engine of the workspace, the state of the other one, and the places of the data.
 
-use agentcoord::{Connection, RedisNow, Style};
+use agentcoord::{Connection, RedisNow, Style, duration};
 use serde::Serialize;
 
-use crate::clock::duration;
-use crate::config::backend::display_name;
+use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::text::count;
@@ -145,8 +144,8 @@ impl Render for View {
 /// When the state directory cannot be read.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     let settings = context.settings();
-    let connection = Connection::unopened(settings.connection()?, Style::OneShot)?;
-    context.tell_of_copy(&connection);
+    let connection = Connection::unopened(settings.connection_config()?, Style::OneShot)?;
+    context.invocation().report_if_copied(&connection);
     let condition = match connection.condition().await? {
         Some(condition) if condition.degraded => {
             // A return to Redis may be due. The answer then shows its result.
@@ -171,7 +170,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
             "namespace {name} belongs to another repository, with the first commit {commit}"
         ));
     }
-    let return_after = duration::short(duration::millis(connection.config().return_after));
+    let return_after = duration::format_short(duration::millis(connection.config().return_after));
     let files = Files {
         serves: condition.engine != "redis",
         state_dir: settings.state_dir.display().to_string(),

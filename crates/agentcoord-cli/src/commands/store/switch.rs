@@ -2,9 +2,9 @@
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::{BackendChoice, Connection, Style};
+use agentcoord_caller::shell_principal;
 
-use crate::caller::principal;
-use crate::config::backend::{display_name, is_sqlite};
+use crate::backend_name::{display_name, is_sqlite};
 use crate::context::Context;
 use crate::context::progress::Progress;
 use crate::error::CliError;
@@ -36,15 +36,15 @@ fn parse_backend(word: &str) -> Result<EngineKind, String> {
 /// # Errors
 /// `REFUSED` when Redis holds foreign data; `UNAVAILABLE` when an engine cannot be reached, and then nothing has moved.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    let mut config = context.settings().connection()?;
+    let mut config = context.settings().connection_config()?;
     // The setting does not limit the switch.
     if config.backend == BackendChoice::Files {
         config.backend = BackendChoice::Auto;
     }
     // Not opened: after an interrupted move, no engine serves until this command has finished it.
     let connection = Connection::unopened(config, Style::OneShot)?;
-    context.tell_of_copy(&connection);
-    let by = principal::of_shell();
+    context.invocation().report_if_copied(&connection);
+    let by = shell_principal(context.environment());
     let moved = Progress::during(context, "moving the workspace", connection.switch(args.to, &by));
     let done = moved.await.map_err(|error| {
         let error = CliError::from(error);

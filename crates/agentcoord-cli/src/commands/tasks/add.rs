@@ -4,15 +4,13 @@ use std::time::Duration;
 
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
+use agentcoord::duration;
+use agentcoord_caller::IfUnknown;
 
 use super::view::OneTask;
 use super::{id, priority, show};
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
-use crate::clock::duration;
 use crate::clock::moment;
-use crate::context::Context;
-use crate::context::input;
+use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::output::Stamp;
 
@@ -94,7 +92,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         .collect();
     task.depends_on = context.store().await?.tasks().keys(&ids?).await?;
     task.key = args.key;
-    let actor = principal::speaker(context, Unknown::Register).await?.actor;
+    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let created = context
         .connection()
         .await?

@@ -6,12 +6,11 @@ use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::AssignTask;
+use agentcoord_caller::{login_name, require_person};
 
 use super::show;
 use super::view::OneTask;
-use crate::caller::fence;
-use crate::caller::identity::human;
-use crate::commands::agents::asks::Asks;
+use crate::commands::agents::view::idle_hint;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -30,7 +29,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell; `NOT_FOUND`; `WRONG_STATE` when the task cannot be claimed, or the agent has ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
-    fence::people_only(context.settings(), "tasks assign")?;
+    require_person(context.settings(), "tasks assign")?;
     let agent = context
         .store()
         .await?
@@ -48,7 +47,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
             agent.name
         ));
     }
-    if let Some(hint) = Asks::hint(&agent) {
+    if let Some(hint) = idle_hint(&agent) {
         context.note(&hint);
     }
     give(context, &args.id, Some(agent.session)).await
@@ -64,5 +63,5 @@ pub(super) async fn give(context: &Context, id: &str, to: Option<Id>) -> Result<
         to,
         fallback: Some(limits::SHELL_TASK_LEASE),
     };
-    show::changed(context, &Actor::Human(human(None)), id, body).await
+    show::changed(context, &Actor::Human(login_name(context.environment())), id, body).await
 }

@@ -1,11 +1,10 @@
 //! `tasks cancel`.
 
 use agentcoord::core::task::CancelTask;
+use agentcoord_caller::IfUnknown;
 
 use super::show;
 use super::view::OneTask;
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -25,7 +24,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND`; `WRONG_STATE` when it has ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
-    let actor = principal::speaker(context, Unknown::Register).await?.actor;
+    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     show::changed(context, &actor, &args.id, |key| CancelTask {
         key,
         reason: args.reason,

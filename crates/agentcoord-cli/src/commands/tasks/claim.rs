@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::ClaimTask;
+use agentcoord::duration;
+use agentcoord_caller::IfUnknown;
+use agentcoord_system::quote::shell_quote;
 
 use super::view::MaybeTask;
 use super::{next, show};
-use crate::caller::identity::{Unknown, caller};
-use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Render;
-use crate::output::text::shell;
 
 /// Which task, and how long to wait for it.
 #[derive(Debug, clap::Args)]
@@ -40,7 +40,10 @@ fn or_by_tag(error: CliError, word: &str) -> CliError {
     if word.starts_with('#') {
         return error;
     }
-    error.next("by its tag", format!("agentcoord tasks claim --tag {}", shell(word)))
+    error.next(
+        "by its tag",
+        format!("agentcoord tasks claim --tag {}", shell_quote(word)),
+    )
 }
 
 /// Claims a task.
@@ -49,8 +52,8 @@ fn or_by_tag(error: CliError, word: &str) -> CliError {
 /// `HELD` when a certain task is claimed already, `WRONG_STATE` when it is not pending, `REFUSED` when the agent lacks
 /// a required capability.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliError> {
-    context.may_wait(args.wait.unwrap_or_default());
-    let caller = caller(context, Unknown::Register).await?;
+    context.allow_backend_wait(args.wait.unwrap_or_default());
+    let caller = context.invocation().caller(IfUnknown::Register).await?;
     let mut body = ClaimTask::new(args.tags);
     body.id = match &args.id {
         Some(id) => Some(
@@ -69,7 +72,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
     let (claimed, held) = tokio::join!(biased; claim, store.tasks().of_session(&caller.session));
     let claimed = claimed.map_err(|error| match (error.code, args.id) {
         ("HELD" | "WRONG_STATE", Some(id)) => error
-            .next("show it", format!("agentcoord tasks show {}", shell(&id)))
+            .next("show it", format!("agentcoord tasks show {}", shell_quote(&id)))
             .next("claim another", "agentcoord tasks claim"),
         _ => error,
     })?;

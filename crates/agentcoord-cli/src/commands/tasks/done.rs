@@ -1,15 +1,13 @@
 //! `tasks done`.
 
 use agentcoord::core::task::{CompleteTask, SettleTask};
+use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 
 use super::held::{Held, Which};
 use super::view::{MaybeTask, OneTask, went_on};
 use super::{next, show};
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
-use crate::context::Context;
-use crate::context::input;
+use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::output::{Page, Render, Taken};
 
@@ -63,7 +61,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let held = match Held::find(context, args.which).await {
         // A person has claimed nothing, and may have done what no agent has begun.
         Err(error) if error.code == "NO_AGENT" && result.is_none() && !args.next => {
-            let actor = principal::speaker(context, Unknown::NotFound).await?.actor;
+            let actor = context.invocation().principal(IfUnknown::Fail).await?.actor;
             let done = show::changed(context, &actor, &typed, |key| SettleTask { key, note: None }).await?;
             return Ok(View { done, next: None });
         }

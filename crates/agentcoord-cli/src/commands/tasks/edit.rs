@@ -1,11 +1,10 @@
 //! `tasks edit`: changes what a task is about.
 
 use agentcoord::core::task::{NewTask, UpdateTask};
+use agentcoord_caller::IfUnknown;
 
 use super::show;
 use super::view::OneTask;
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
 use crate::context::{Context, input};
 use crate::error::CliError;
 
@@ -41,7 +40,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         Some(typed) => Some(input::text("description", typed)?).filter(|text| !text.trim().is_empty()),
         None => known.description,
     };
-    let actor = principal::speaker(context, Unknown::Register).await?.actor;
+    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     context
         .connection()
         .await?

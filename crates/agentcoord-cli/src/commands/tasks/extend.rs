@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use agentcoord::core::task::ExtendTask;
+use agentcoord::duration;
 
 use super::held::{Held, Which};
 use super::view::OneTask;
-use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
 

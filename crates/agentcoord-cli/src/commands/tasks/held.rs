@@ -4,11 +4,11 @@ use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::op::Verb;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskChanged, TaskRecord};
+use agentcoord_caller::{Caller, IfUnknown};
 use serde_json::json;
 
 use super::view::OneTask;
 use super::{id, show};
-use crate::caller::identity::{Caller, Unknown, caller};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -66,7 +66,7 @@ impl Held {
             let found = store.tasks().find(&id?).await;
             found.map_err(|error| id::explain(error.into(), &which.id))
         };
-        let (caller, task) = tokio::join!(biased; caller(context, Unknown::NotFound), task);
+        let (caller, task) = tokio::join!(biased; context.invocation().caller(IfUnknown::Fail), task);
         let (caller, task) = (caller?, task?);
         // Only the token of the caller's own claim: with that of another agent, the command would end the work of that
         // agent.
@@ -80,7 +80,7 @@ impl Held {
     /// # Errors
     /// `NOT_FOUND` when the caller has claimed no task, `AMBIGUOUS` when it has claimed several.
     pub(crate) async fn only(context: &Context) -> Result<Self, CliError> {
-        let caller = caller(context, Unknown::NotFound).await?;
+        let caller = context.invocation().caller(IfUnknown::Fail).await?;
         let mut tasks = context.store().await?.tasks().of_session(&caller.session).await?;
         if tasks.len() > 1 {
             let ids: Vec<&str> = tasks.iter().map(|task| task.key.as_str()).collect();

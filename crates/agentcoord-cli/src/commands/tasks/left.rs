@@ -3,9 +3,9 @@
 use agentcoord::Store;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
+use agentcoord_caller::Caller;
 use serde::Serialize;
 
-use crate::caller::identity::Caller;
 use crate::error::CliError;
 use crate::output::text::count;
 

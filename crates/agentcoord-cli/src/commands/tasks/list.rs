@@ -7,8 +7,8 @@ use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use serde::Serialize;
 
 use super::view::{TaskView, grid};
-use crate::caller::identity::Whose;
 use crate::context::Context;
+use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
 use crate::output::{Page, Render, Total, items};
 
@@ -23,7 +23,7 @@ pub(crate) struct Args {
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
     #[command(flatten)]
-    whose: Whose,
+    whose: AgentFilter,
     /// Only tasks with this text in the title
     #[arg(long, value_name = "TEXT")]
     text: Option<String>,

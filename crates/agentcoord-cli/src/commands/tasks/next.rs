@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use agentcoord::Connection;
 use agentcoord::core::limits;
 use agentcoord::core::task::ClaimTask;
+use agentcoord::{Connection, duration};
+use agentcoord_caller::Caller;
 
 use super::left::Left;
 use super::view::MaybeTask;
-use crate::caller::identity::Caller;
-use crate::clock::duration;
 use crate::context::Context;
 use crate::error::CliError;
 

@@ -1,11 +1,10 @@
 //! `tasks retry`.
 
 use agentcoord::core::task::RedriveTask;
+use agentcoord_caller::IfUnknown;
 
 use super::show;
 use super::view::OneTask;
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -22,6 +21,6 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND`; `WRONG_STATE` when it has not ended or is completed.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
-    let actor = principal::speaker(context, Unknown::Register).await?.actor;
+    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     show::changed(context, &actor, &args.id, |key| RedriveTask { key }).await
 }

@@ -1,5 +1,6 @@
 //! Draws the screen: panes, list, rows in full, questions, and the keys that work at the moment.
 
+use agentcoord::escape::escape_line;
 use ratatui::Frame;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -148,7 +149,7 @@ fn below(state: &State, width: usize) -> Vec<Line> {
         let commands = state.sheet.commands();
         lines = commands
             .iter()
-            .map(|words| (Tone::Warn, text::line(&panes::typed(words))))
+            .map(|words| (Tone::Warn, escape_line(&panes::typed(words))))
             .collect();
         lines.insert(0, (Tone::Strong, format!("{}?", question.action.name)));
         lines.extend(
@@ -156,7 +157,7 @@ fn below(state: &State, width: usize) -> Vec<Line> {
                 .action
                 .text
                 .label()
-                .map(|name| (Tone::Strong, format!("{name}: {}_", text::line(&question.text)))),
+                .map(|name| (Tone::Strong, format!("{name}: {}_", escape_line(&question.text)))),
         );
     }
     let lines: Vec<Line> = lines.iter().flat_map(|line| wrapped(line, width)).collect();
@@ -192,7 +193,7 @@ fn tabs(state: &State) -> Spans<'static> {
 fn keys(state: &State, width: usize) -> Spans<'static> {
     let mut keys: Vec<(&'static str, &'static str)> = Vec::new();
     if state.searching {
-        let filter = format!("/{}_", text::line(&state.list.filter));
+        let filter = format!("/{}_", escape_line(&state.list.filter));
         return Spans::from(vec![
             Span::raw(filter),
             Span::styled("   enter keep   esc clear", style(Tone::Faint)),
@@ -222,7 +223,7 @@ fn keys(state: &State, width: usize) -> Spans<'static> {
     }
     let mut narrowed = String::new();
     if !state.is_open && !state.list.filter.is_empty() {
-        narrowed += &format!("/{}   ", text::line(&state.list.filter));
+        narrowed += &format!("/{}   ", escape_line(&state.list.filter));
     }
     if !state.is_open && !state.list.marked.is_empty() {
         narrowed += &format!("{} marked   ", state.list.marked.len());

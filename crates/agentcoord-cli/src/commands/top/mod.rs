@@ -45,11 +45,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     if !is_screen() {
         return Err(CliError::invalid("`top` needs a terminal").next("without one", "agentcoord status"));
     }
-    if context.settings().verbose > 0 && is_watched() {
+    if context.options().verbose > 0 && is_watched() {
         let command = "agentcoord -v top 2> top.log";
         return Err(CliError::invalid("the log would be written over the screen").next("to a file", command));
     }
-    let context = panes::context(context.settings());
+    let context = panes::context(context);
     let feed = Feed::open(&context).await?;
     let (sender, log) = channel(Vec::new());
     let mut top = Top {
@@ -65,7 +65,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     tokio::select! {
         error = feed.publish(&sender) => Err(error),
         exit = top.show(state) => exit,
-        never = context.attend() => match never {},
+        never = context.run_housekeeping() => match never {},
     }
 }
 
@@ -170,7 +170,7 @@ async fn read(context: &Context, log: Receiver<Vec<String>>, wanted: Wanted) -> 
         answer,
         details,
         needs,
-        fallback: context.fallback().await,
+        fallback: context.fallback_warning().await,
         wanted,
     }
 }

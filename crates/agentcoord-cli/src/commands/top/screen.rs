@@ -104,14 +104,13 @@ mod tests {
     use rustix::termios::{LocalModes, tcgetattr};
 
     use super::*;
-    use crate::environment::variable;
 
     /// Tells the second process, which has a terminal, from the first one.
     const PANICS: &str = "AGENTCOORD_TEST_PANICS";
 
     #[test]
     fn terminal_is_restored_after_a_panic_and_shows_its_message() {
-        if variable(PANICS).is_some() {
+        if std::env::var_os(PANICS).is_some() {
             let _screen = Screen::open().unwrap();
             panic!("a fault");
         }

@@ -1,5 +1,6 @@
 //! What the screen shows, and how keys change it.
 
+use agentcoord::escape::escape_line;
 use crossterm::event::{Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 
 use super::help;
@@ -93,7 +94,7 @@ impl State {
             Ok(_) => {}
             Err(error) => {
                 // The last answer stays on the screen, below this.
-                self.trouble = Some(text::line(&error.message));
+                self.trouble = Some(escape_line(&error.message));
                 return;
             }
         }
@@ -112,7 +113,7 @@ impl State {
 
     pub(super) fn report(&mut self, outcomes: Vec<(String, Result<(), CliError>)>) {
         let lines = |(command, outcome): (String, Result<(), CliError>)| match outcome {
-            Ok(()) => vec![(Tone::Added, format!("done: {}", text::line(&command)))],
+            Ok(()) => vec![(Tone::Added, format!("done: {}", escape_line(&command)))],
             Err(error) => text::error(&error)
                 .lines()
                 .map(|line| (Tone::Bad, line.to_owned()))
@@ -271,9 +272,9 @@ impl State {
 
     fn step(&mut self, by: isize) {
         if self.is_open {
-            self.sheet.step(by)
+            self.sheet.step(by);
         } else {
-            self.list.step(by)
+            self.list.step(by);
         }
     }
 

@@ -2,19 +2,19 @@
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::store::Backend;
+use agentcoord::environment::Environment;
 use agentcoord::process;
+use agentcoord::settings::Settings;
 use agentcoord_land::SLOT_TOKENS;
 
 use super::kept::Kept;
 use super::machine::context as machine_of;
-use crate::config::Settings;
 use crate::context::SLOTS;
-use crate::environment::variable;
 use crate::error::CliError;
 
 /// Lists the tokens of the slots around this process. Some may have been released since.
 pub(crate) fn enclosing_tokens(settings: &Settings) -> Vec<Token> {
-    let inherited = variable(SLOT_TOKENS).unwrap_or_default();
+    let inherited = Environment::process().variable(SLOT_TOKENS).unwrap_or_default();
     let inherited = inherited.split(',').filter_map(|token| token.parse().ok()).map(Token);
 
     // A hook can't change the environment of the command that it takes a slot for.

@@ -7,6 +7,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Token;
+use agentcoord::settings::Settings;
 use agentcoord::{Error, Permit, PermitBuilder, process};
 use agentcoord_system::signals::{in_background, leave_terminal};
 use agentcoord_system::terminal::reader_gone;
@@ -18,7 +19,6 @@ use super::machine::context as machine_of;
 use super::session::open_semaphore;
 use super::standing::{self, Used};
 use super::watched::{self, Sight, Watch, Watched};
-use crate::config::Settings;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;

@@ -1,14 +1,13 @@
 //! The list of the slots that keepers hold, and the commands they hold them for.
 
-use agentcoord::Permit;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::ids::Token;
 use agentcoord::process::{self, Liveness};
+use agentcoord::settings::Settings;
+use agentcoord::{Permit, cache_file};
 use serde::{Deserialize, Serialize};
 
 use super::watched::Watched;
-use crate::config::Settings;
-use crate::memo;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Kept {
@@ -67,7 +66,7 @@ impl Kept {
     }
 
     fn change<T>(settings: &Settings, change: impl FnOnce(&mut Vec<Self>) -> T) -> T {
-        memo::change(&settings.of_machine().state_dir.join("turns"), |all: &mut Vec<Self>| {
+        cache_file::update(&settings.machine_dir().join("turns"), |all: &mut Vec<Self>| {
             // A keeper that was killed hasn't removed its entry.
             all.retain(|kept| process::is_alive(&kept.keeper) == Liveness::Alive);
             change(all)
@@ -79,12 +78,12 @@ impl Kept {
 pub(crate) fn end(settings: &Settings, watched: &Watched) {
     if has_been_used(settings) {
         Kept::change(settings, |all| {
-            all.iter_mut().for_each(|kept| kept.is_over |= kept.watched == *watched)
+            all.iter_mut().for_each(|kept| kept.is_over |= kept.watched == *watched);
         });
     }
 }
 
 /// Reading the list would create the directory.
 fn has_been_used(settings: &Settings) -> bool {
-    settings.of_machine().state_dir.exists()
+    settings.machine_dir().exists()
 }

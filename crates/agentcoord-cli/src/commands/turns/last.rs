@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::config::Settings;
-use crate::memo;
+use agentcoord::cache_file;
+use agentcoord::settings::Settings;
 
 /// The slots by checkout and name.
 type Known = BTreeMap<PathBuf, BTreeMap<String, usize>>;
@@ -14,13 +14,13 @@ const REMEMBERED: usize = 500;
 
 /// Returns the slot of a name that this checkout had last.
 pub(super) fn of(settings: &Settings, name: &str) -> Option<usize> {
-    memo::change(&note(settings), |known: &mut Known| {
+    cache_file::update(&note(settings), |known: &mut Known| {
         known.get(&settings.root)?.get(name).copied()
     })
 }
 
 pub(super) fn keep(settings: &Settings, name: &str, slot: usize) {
-    memo::change(&note(settings), |known: &mut Known| {
+    cache_file::update(&note(settings), |known: &mut Known| {
         // Worktrees come and go. To forget all of them costs some servers their port, once.
         if known.len() > REMEMBERED {
             known.clear();
@@ -33,5 +33,5 @@ pub(super) fn keep(settings: &Settings, name: &str, slot: usize) {
 }
 
 fn note(settings: &Settings) -> PathBuf {
-    settings.of_machine().state_dir.join("last-slots")
+    settings.machine_dir().join("last-slots")
 }

@@ -5,19 +5,19 @@
 
 use std::time::Duration;
 
+use agentcoord::cache_file;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
 use agentcoord::process::{self, Liveness};
+use agentcoord::settings::Settings;
+use agentcoord_caller::variables::LOCK;
 use serde::{Deserialize, Serialize};
 
 use super::enclosing::find_in_store;
-use crate::config::Settings;
-use crate::context::{Context, LOCK};
-use crate::environment::variable;
+use crate::context::Context;
 use crate::error::CliError;
-use crate::memo;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -57,7 +57,9 @@ impl Drop for Loan<'_> {
 
 /// Resolves to a slot's number and token once a command that waits for the lock around us offers one called `name`.
 pub(super) async fn borrow(context: &Context, name: &str) -> (usize, Token) {
-    let own_lock = variable(LOCK)
+    let own_lock = context
+        .environment()
+        .variable(LOCK)
         .and_then(|lock| lock.rsplit('/').next()?.parse().ok())
         .map(Token);
     let Some(own_lock) = own_lock else {
@@ -96,11 +98,8 @@ async fn find_offered(context: &Context, name: &str, own_lock: Token) -> Result<
 }
 
 fn change_offers<T>(settings: &Settings, change: impl FnOnce(&mut Vec<Offer>) -> T) -> T {
-    memo::change(
-        &settings.of_machine().state_dir.join("loans"),
-        |offers: &mut Vec<Offer>| {
-            offers.retain(|offer| process::is_alive(&offer.lender) == Liveness::Alive);
-            change(offers)
-        },
-    )
+    cache_file::update(&settings.machine_dir().join("loans"), |offers: &mut Vec<Offer>| {
+        offers.retain(|offer| process::is_alive(&offer.lender) == Liveness::Alive);
+        change(offers)
+    })
 }

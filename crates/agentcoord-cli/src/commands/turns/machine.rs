@@ -4,10 +4,11 @@ use std::thread::available_parallelism;
 use std::time::Duration;
 
 use agentcoord::process::memory;
+use agentcoord::settings::Settings;
 
-use crate::config::Settings;
 use crate::context::{Context, SLOTS};
 use crate::error::CliError;
+use crate::flags::Options;
 
 /// The name of the slots for builds and tests.
 pub(crate) const BUILD: &str = "build";
@@ -48,12 +49,12 @@ pub(crate) fn number(settings: &Settings, name: &str) -> usize {
         }
         _ => 1,
     };
-    settings.slots.get(name).copied().unwrap_or_else(default)
+    settings.slot_count(name).unwrap_or_else(default)
 }
 
 /// The longest wait for a turn. The programs of coding agents wait longer for their hooks.
 pub(crate) const LONGEST: Duration = Duration::from_secs(30 * 60);
 
 pub(crate) fn context(settings: &Settings) -> Context {
-    Context::collecting(settings.of_machine())
+    Context::collecting(settings.for_machine(), Options::default())
 }

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use agentcoord::core::ids::Token;
 use agentcoord::process::of;
+use agentcoord::settings::Settings;
+use agentcoord_caller::shell_principal;
 use agentcoord_land::SLOT_TOKENS;
 use tokio::process::Command;
 
@@ -13,8 +15,6 @@ use super::lending::borrow;
 use super::machine::number;
 use super::standing::{self, listed};
 use super::watched::Watched;
-use crate::caller::principal;
-use crate::config::Settings;
 use crate::context::{Context, SLOTS};
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -52,7 +52,9 @@ pub(crate) async fn run(
         }
         return Ok(process::supervise(command, &mut signals, std::future::pending()).await);
     }
-    let who = settings.value("agent").map_or_else(principal::of_shell, str::to_owned);
+    let who = settings
+        .agent()
+        .map_or_else(|| shell_principal(context.environment()), str::to_owned);
     let who = who.split_once(':').map_or(who.as_str(), |(_, name)| name);
     let intent = format!("{who} runs {}", intent.unwrap_or_else(|| words.join(" ")));
     let intent: String = intent.chars().take(200).collect();

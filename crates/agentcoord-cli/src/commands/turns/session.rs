@@ -1,11 +1,11 @@
 //! A session in the machine's workspace, through which this process takes slots itself.
 
 use agentcoord::core::ids::Token;
+use agentcoord::settings::Settings;
 use agentcoord::{CoordinationClient, Semaphore};
 use agentcoord_land::BuildSlots;
 
 use super::machine::{BUILD, context as machine_of, number};
-use crate::config::Settings;
 use crate::context::{Context, SLOTS};
 use crate::error::CliError;
 
@@ -44,7 +44,7 @@ pub(super) async fn open_semaphore(
     machine: &Context,
     name: &str,
 ) -> Result<(CoordinationClient, Semaphore), CliError> {
-    let connection = machine.staying().await?.clone();
+    let connection = machine.long_lived_connection().await?.clone();
     let client = CoordinationClient::session("turn")
         .role("command")
         .dir(&machine.settings().cwd)

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use agentcoord::core::store::Backend;
+use agentcoord::settings::Settings;
 use serde::{Deserialize, Serialize};
 
 use super::machine::{context as machine_of, number};
-use crate::config::Settings;
 use crate::context::{Context, SLOTS};
 use crate::error::CliError;
 use crate::output::{Stamp, ago};
@@ -58,7 +58,7 @@ pub(super) async fn read(machine: &Context, name: &str) -> Result<Standing, CliE
 
 /// Returns all slots that are used or wanted; none where nothing has ever taken a turn.
 pub(crate) async fn of(settings: &Settings) -> Vec<Standing> {
-    if !settings.of_machine().state_dir.exists() {
+    if !settings.machine_dir().exists() {
         return Vec::new();
     }
     // Without an answer, the other parts of a status still count.

@@ -9,8 +9,6 @@ use agentcoord::process::{self, Running};
 use agentcoord_system::programs;
 use serde::{Deserialize, Serialize};
 
-use crate::process::is_below;
-
 /// The time between two looks at the processes, before the command has begun and after.
 const PAUSES: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(500)];
 /// A command that has not begun after this time waits for a person, and the slot goes to others.
@@ -79,7 +77,8 @@ impl Watch {
                 // A process can become another program by `exec`, and its number can be given to another one.
                 let ours = all.iter().filter(|one| {
                     // What a killed program leaves behind has another parent.
-                    let is_new = || !self.before.contains(&one.pid) && (!has_program || is_below(one, *program, &all));
+                    let is_new =
+                        || !self.before.contains(&one.pid) && (!has_program || one.is_descendant_of(*program, &all));
                     contains(one, words) && (self.ours.contains(&one.pid) || is_new())
                 });
                 self.ours = ours.map(|one| one.pid).collect();

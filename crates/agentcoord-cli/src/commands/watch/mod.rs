@@ -54,7 +54,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
 pub(crate) async fn lines(context: &Context, mut stream: EventStream, nouns: Vec<String>) -> Result<Exit, CliError> {
     let mut teller = Teller::new(context, nouns);
     let mut ending = Ending::of_output()?;
-    let attending = context.attend();
+    let attending = context.run_housekeeping();
     tokio::pin!(attending);
     teller.remember(context.store().await?.locks().list().await?);
     loop {
@@ -92,7 +92,7 @@ pub(crate) async fn patiently<T>(
     context: &Context,
     mut act: impl AsyncFnMut() -> Result<T, CliError>,
 ) -> Result<T, CliError> {
-    let mut told = context.settings().quiet;
+    let mut told = context.options().quiet;
     loop {
         match act().await {
             Err(error) if error.exit == Exit::Unavailable => {

@@ -1,5 +1,6 @@
 //! The description of an event, in one line for people. It may contain foreign text, which callers must escape.
 
+use agentcoord::activity::Activity;
 use agentcoord::core::agent::SessionKind;
 use agentcoord::core::record::{
     ApprovalRecord, AuditRecord, Event, LockRecord, LockTicketRecord, SessionRecord, TaskRecord, TaskTicketRecord,
@@ -8,7 +9,6 @@ use agentcoord::core::record::{
 use agentcoord::core::table::Table;
 
 use super::known::{Known, paths, written};
-use crate::commands::agents::asks::{ASKS, IDLE, RUNS, WAITS};
 
 /// Returns the description of an event: the change, and its consequences. Some events have none.
 pub(super) fn of(event: &Event, by: &str, known: &Known) -> Option<String> {
@@ -75,13 +75,12 @@ fn agent(event: &Event, verb: &str, who: &str, known: &Known) -> Option<String> 
                 .clone()
                 .filter(|status| !matches!(status.as_str(), "" | "working"));
             // What the hooks say is a sentence about the agent.
-            let told = status.as_deref().and_then(|status| match status {
-                IDLE => Some("has ended its turn"),
-                status => [RUNS, WAITS, ASKS]
-                    .iter()
-                    .any(|begin| status.starts_with(begin))
-                    .then_some(status),
-            });
+            let told = status
+                .as_deref()
+                .and_then(|status| match Activity::from_status(status)? {
+                    Activity::Idle => Some("has ended its turn"),
+                    _ => Some(status),
+                });
             if let Some(told) = told.filter(|_| session.kind == SessionKind::Shell) {
                 return Some(format!("{who} {told}"));
             }

@@ -4,13 +4,13 @@ use agentcoord::Live;
 use agentcoord::core::lock::{LockPath, PathState};
 use agentcoord::core::record::Event;
 use agentcoord::core::table::Table;
+use agentcoord::escape::escape_line;
 use serde::Serialize;
 
 use super::known::Known;
 use super::sentence;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::text::line;
 use crate::output::{Format, Stamp, json};
 
 pub(crate) struct Teller<'a> {
@@ -53,7 +53,7 @@ impl<'a> Teller<'a> {
 
     /// Returns the text for an item of a stream; empty for a filtered event.
     pub(crate) async fn tell(&mut self, live: Live) -> Result<String, CliError> {
-        let format = self.context.settings().format;
+        let format = self.context.options().format;
         let missing = |what: &str, from: u64, to: u64| match format {
             Format::Table => format!("{what}: events {from} to {to}\n"),
             Format::Json | Format::Jsonl => format!("{{\"{what}\":{{\"from\":{from},\"to\":{to}}}}}\n"),
@@ -90,19 +90,19 @@ impl<'a> Teller<'a> {
         // Also for an event that is not shown: later ones need the names and paths in it.
         let (by, sentence) = self.describe(event).await?;
         // Events without a description are internal, so people do not see them.
-        let is_for_people = self.context.settings().format == Format::Table;
+        let is_for_people = self.context.options().format == Format::Table;
         if !wanted || is_for_people && sentence.is_none() {
             return Ok(String::new());
         }
         let text = sentence.unwrap_or_else(|| format!("{by}: {}", event.verb));
-        Ok(match self.context.settings().format {
+        Ok(match self.context.options().format {
             Format::Table => {
                 let at = Stamp(event.at).rfc3339();
                 format!(
                     "{}  {}  {}\n",
                     event.csn.0,
                     at.get(11..19).unwrap_or_default(),
-                    line(&text)
+                    escape_line(&text)
                 )
             }
             Format::Id => format!("{}\n", event.csn.0),

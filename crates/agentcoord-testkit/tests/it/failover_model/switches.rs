@@ -241,7 +241,7 @@ impl Scenario {
                 state.redis.meta = Some(Meta {
                     is_closed: false,
                     ..closed
-                })
+                });
             }
         }
         true

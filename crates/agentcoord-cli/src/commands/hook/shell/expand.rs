@@ -3,13 +3,12 @@
 use std::collections::HashMap;
 use std::path::PathBuf;
 
+use agentcoord::environment::Environment;
 use agentcoord_system::machine::HOME;
 use agentcoord_system::programs::path_in_sh;
-
 use glob::{MatchOptions, Pattern, glob_with};
 
 use super::words::{Word, plain, protected};
-use crate::environment::variable;
 
 /// Most files of one pattern that are named one by one. More stand for the directory that has them all.
 const FILES: usize = 512;
@@ -93,8 +92,16 @@ impl Surroundings {
         match self.variables.get(name) {
             Some(values) => values.clone(),
             None if name == "PWD" => self.cwd.iter().map(|cwd| protected(&cwd.to_string_lossy())).collect(),
-            None if name == "HOME" => variable(HOME).iter().map(|home| protected(home)).collect(),
-            None => variable(name).map(|value| protected(&value)).into_iter().collect(),
+            None if name == "HOME" => Environment::process()
+                .variable(HOME)
+                .iter()
+                .map(|home| protected(home))
+                .collect(),
+            None => Environment::process()
+                .variable(name)
+                .map(|value| protected(&value))
+                .into_iter()
+                .collect(),
         }
     }
 

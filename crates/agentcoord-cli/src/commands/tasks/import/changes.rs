@@ -2,10 +2,9 @@
 
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::task::{CancelTask, CreateTasks, NewTask, RedriveTask, SettleTask, UpdateTask};
+use agentcoord_caller::IfUnknown;
 
 use super::view::{Shown, View};
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -53,7 +52,7 @@ pub(super) async fn run(context: &Context, changes: Vec<Change>, dry_run: bool) 
     let actor = match dry_run {
         // A dry run writes nothing, and so must not register an agent.
         true => Actor::System,
-        false => principal::speaker(context, Unknown::Register).await?.actor,
+        false => context.invocation().principal(IfUnknown::Register).await?.actor,
     };
     for change in changes {
         let word = change.word();

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
-use agentcoord::Error;
 use agentcoord::core::op::{Verb, sha256};
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
+use agentcoord::{Error, duration};
 use serde::Deserialize;
 use serde_json::value::{Number, Value};
 
 use super::bad::Bad;
 use super::content::{clean_json, is_blank};
-use crate::clock::{duration, moment};
+use crate::clock::moment;
 use crate::commands::tasks::priority;
 use crate::context::Context;
 use crate::error::CliError;

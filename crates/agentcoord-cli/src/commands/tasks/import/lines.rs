@@ -10,6 +10,8 @@ use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, Created, NewTask};
 use agentcoord::{Connection, Error};
+use agentcoord_caller::IfUnknown;
+use agentcoord_system::quote::shell_quote;
 use serde_json::json;
 use tokio::task::JoinHandle;
 
@@ -18,8 +20,6 @@ use super::dependencies::{Dependencies, Named};
 use super::line::{self, Keys, Parsed};
 use super::source::{LINE_BYTES, Source};
 use super::view::{Shown, View};
-use crate::caller::identity::Unknown;
-use crate::caller::principal;
 use crate::context::Context;
 use crate::context::progress::Progress;
 use crate::error::CliError;
@@ -44,11 +44,11 @@ pub(super) async fn run(context: &Context, source: &mut Source, dry_run: bool) -
     if dry_run {
         return preview(context, source).await;
     }
-    let actor = principal::speaker(context, Unknown::Register).await?.actor;
+    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let connection = context.connection().await?;
     let progress = Progress::new(context, "import", total);
     // A table shows only numbers. Other formats need the ids, of which there may be a million.
-    let keeps_ids = context.settings().format != Format::Table;
+    let keeps_ids = context.options().format != Format::Table;
     let mut writing = Writing {
         connection,
         actor,
@@ -164,10 +164,8 @@ async fn check(context: &Context, source: &mut Source) -> Result<(u64, Named), C
 
 /// Returns the error for a line that was valid in the first check and has changed since.
 fn changed(name: &str, line: usize, why: &str) -> CliError {
-    CliError::invalid(format!("{name} was changed during the import: line {line}: {why}")).next(
-        "to continue",
-        format!("agentcoord tasks import {}", crate::output::text::shell(name)),
-    )
+    CliError::invalid(format!("{name} was changed during the import: line {line}: {why}"))
+        .next("to continue", format!("agentcoord tasks import {}", shell_quote(name)))
 }
 
 #[derive(Debug, Default)]

@@ -8,16 +8,17 @@ use std::time::Duration;
 
 use agentcoord::core::limits;
 use agentcoord::core::task::TaskDetail;
+use agentcoord::escape::escape_line;
 use agentcoord::{Failure, Task};
+use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, TASK_ID};
 use agentcoord_system::signals::{Signal, send_to_group};
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 
-use crate::caller::owner::OWNER;
 use crate::commands::tasks::view::TaskView;
-use crate::context::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, TASK_ID, input};
+use crate::context::input;
 use crate::exit::Exit;
 use crate::output;
 use crate::process::{self, Signals, exit_of};
@@ -181,7 +182,7 @@ impl Crew {
 
     /// Returns the failure for a command that cannot be started. The task is put back, and the worker ends.
     fn cannot_start(&self, error: &std::io::Error) -> Failure {
-        let program = output::text::line(self.words.first().map_or("", String::as_str));
+        let program = escape_line(self.words.first().map_or("", String::as_str));
         let exit = Exit::Code(if error.kind() == ErrorKind::NotFound { 127 } else { 126 });
         // Several tasks can fail here together, and all for the same reason.
         if self.running().exit.replace(exit).is_none() {

@@ -8,11 +8,11 @@ mod job;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::{Task, Worked};
+use agentcoord::escape::escape_line;
+use agentcoord::{Task, Worked, duration};
 use serde::Serialize;
 
 use self::job::{Crew, Order};
-use crate::clock::duration;
 use crate::commands::run;
 use crate::context::Context;
 use crate::error::CliError;
@@ -129,8 +129,13 @@ fn summary(worked: &Worked) -> String {
 
 /// Prints a task that has failed, and whether it is retried.
 fn tell(task: &Task, reason: &str, pause: Option<Duration>) {
-    let (title, reason) = (output::text::line(task.title()), output::text::line(reason));
-    let again = |pause| format!("next attempt in about {}", duration::short(duration::millis(pause)));
+    let (title, reason) = (escape_line(task.title()), escape_line(reason));
+    let again = |pause| {
+        format!(
+            "next attempt in about {}",
+            duration::format_short(duration::millis(pause))
+        )
+    };
     let fate = pause.map_or_else(|| "no further attempt".to_owned(), again);
     output::complain(&format!("{} {title}: {reason} ({fate})\n", task.id()));
 }
@@ -141,11 +146,7 @@ fn tell(task: &Task, reason: &str, pause: Option<Duration>) {
 /// `STALE` when the session was lost, and its tasks with it; `INVALID` for invalid tags.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Checked before anything registers an agent.
-    if let Some(name) = context
-        .settings()
-        .value("agent")
-        .filter(|_| !args.capabilities.is_empty())
-    {
+    if let Some(name) = context.settings().agent().filter(|_| !args.capabilities.is_empty()) {
         let message = format!("--capability applies only without an agent name; {name} has registered capabilities");
         let command = "agentcoord agents register --capability WORD";
         return Err(CliError::invalid(message).next("add a capability", command));
@@ -153,7 +154,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     // Caught before the session begins: a signal in between would end this process, and nothing would close the
     // session.
     let signals = Signals::of_ending()?;
-    let connection = context.staying().await?;
+    let connection = context.long_lived_connection().await?;
     let (mut session, _) = run::below(context, "worker", &args.command).await?;
     for capability in args.capabilities {
         session = session.capability(capability);
@@ -190,7 +191,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     // Closed before a failure is returned, so that the tasks go back to the queue at once.
     run::close(&client, "claimed tasks return to the queue when it expires").await;
     let worked = outcome?;
-    if !args.result && !context.settings().quiet {
+    if !args.result && !context.options().quiet {
         output::complain(&format!("{}\n", summary(&worked)));
     }
     Ok(View {

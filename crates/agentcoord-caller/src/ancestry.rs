@@ -1,0 +1,145 @@
+//! Recognises coding agents and shells among this process's ancestors.
+
+use agentcoord::core::agent::ProcessIdentity;
+use agentcoord::process;
+use agentcoord_system::programs;
+
+const CODING_AGENTS: [&str; 11] = [
+    "aider",
+    "amp",
+    "auggie",
+    "claude",
+    "cline",
+    "codex",
+    "copilot",
+    "cursor-agent",
+    "gemini",
+    "goose",
+    "opencode",
+];
+
+/// These run one conversation at a time per process. A new one replaces the last, though not all of them report that.
+const SINGLE_CONVERSATION_AGENTS: [&str; 3] = ["claude", "copilot", "gemini"];
+
+/// A running coding agent.
+#[derive(Clone, Debug)]
+pub struct CodingAgent {
+    /// The name of its executable, such as `claude`.
+    pub name: &'static str,
+    /// Its process.
+    pub process: ProcessIdentity,
+}
+
+impl CodingAgent {
+    /// Whether a new conversation in this process means that the earlier ones are over.
+    #[must_use]
+    pub fn has_single_conversation(&self) -> bool {
+        SINGLE_CONVERSATION_AGENTS.contains(&self.name)
+    }
+}
+
+/// Finds the closest ancestor that's a coding agent.
+#[must_use]
+pub fn nearest_coding_agent() -> Option<CodingAgent> {
+    ancestor_coding_agents().next()
+}
+
+/// Lists the ancestors that are coding agents, closest first.
+pub(crate) fn ancestor_coding_agents() -> impl Iterator<Item = CodingAgent> {
+    process::ancestors().filter_map(|(pid, command)| {
+        // The second word is the script, if the first is an interpreter.
+        let mut names = command.iter().take(2).map(|word| programs::name(word));
+        let name = names.find_map(|name| CODING_AGENTS.into_iter().find(|known| name == *known))?;
+        Some(CodingAgent {
+            name,
+            process: process::of(pid)?,
+        })
+    })
+}
+
+/// Finds the process that will start the commands a hook is asked about: the coding agent, or else whatever ran the
+/// hook.
+#[must_use]
+pub fn find_command_parent() -> Option<u32> {
+    nearest_coding_agent()
+        .map(|agent| agent.process.pid)
+        .or_else(nearest_non_shell)
+}
+
+/// Makes up a session id from the process that ran this hook, for coding agents whose events don't have one.
+#[must_use]
+pub fn session_id_from_process() -> Option<String> {
+    let pid = nearest_non_shell()?;
+    process::of(pid).map(|process| format!("process-{pid}-{}", process.started))
+}
+
+/// Finds the closest ancestor that will outlive this command, such as an interactive shell or a script.
+pub(crate) fn nearest_long_lived() -> Option<ProcessIdentity> {
+    let (pid, _) = process::ancestors().find(|(_, command)| !is_short_lived(command))?;
+    process::of(pid)
+}
+
+fn nearest_non_shell() -> Option<u32> {
+    process::ancestors()
+        .find(|(_, command)| classify(command) == ProcessKind::Other)
+        .map(|(pid, _)| pid)
+}
+
+/// Whether a process exists only to run one command, like `bash -c …` or `timeout 60 agentcoord me`.
+fn is_short_lived(command: &[String]) -> bool {
+    let runs_us = |word: &String| programs::name(word) == "agentcoord" || word.starts_with("npm exec agentcoord");
+    classify(command) == ProcessKind::NonInteractiveShell || command.iter().any(runs_us)
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum ProcessKind {
+    InteractiveShell,
+    NonInteractiveShell,
+    Other,
+}
+
+fn classify(command: &[String]) -> ProcessKind {
+    let Some((program, arguments)) = command.split_first() else {
+        return ProcessKind::Other;
+    };
+    let is_plain_option = |word: &String| word.starts_with("--") || word.starts_with('-') && !word.ends_with('c');
+    let has_option = |option: &str| arguments.iter().any(|word| word.eq_ignore_ascii_case(option));
+
+    // A login shell's name starts with a dash.
+    let is_interactive = match programs::name(program).trim_start_matches('-') {
+        "sh" | "bash" | "dash" | "zsh" | "fish" | "ksh" => arguments.iter().all(is_plain_option),
+        // Editor terminals give PowerShell a first command, and then keep it open.
+        "pwsh" | "powershell" | "cmd" => has_option("-noexit") || !["-c", "-command", "/c"].into_iter().any(has_option),
+        _ => return ProcessKind::Other,
+    };
+
+    if is_interactive {
+        ProcessKind::InteractiveShell
+    } else {
+        ProcessKind::NonInteractiveShell
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Two terminal tabs would become one agent if their shells counted as short-lived.
+    #[test]
+    fn shell_is_short_lived_only_when_it_runs_one_command() {
+        for (line, expected) in [
+            ("bash -lc make", true),
+            ("-zsh", false),
+            ("timeout 60 agentcoord me", true),
+            ("pwsh -NoProfile -Command make", true),
+            ("cmd /d /C make", true),
+            ("powershell -ExecutionPolicy Bypass", false),
+            ("pwsh -NoExit -Command prepare", false),
+            ("pwsh worker.ps1", false),
+            ("cmd /k prepare", false),
+        ] {
+            let command: Vec<String> = line.split(' ').map(str::to_owned).collect();
+            assert_eq!(is_short_lived(&command), expected, "{line}");
+        }
+    }
+}

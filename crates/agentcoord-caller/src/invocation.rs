@@ -1,0 +1,199 @@
+//! One run of a command or hook: its settings, the conversation it belongs to, and its connection.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use agentcoord::core::boxed;
+use agentcoord::environment::Environment;
+use agentcoord::settings::Settings;
+use agentcoord::{Connection, Store, Style};
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+
+use crate::conversation::Conversation;
+use crate::error::CallerError;
+use crate::notice::{Notice, Reporter};
+use crate::under_lock::{UnderLock, choose_lock};
+use crate::variables::SESSION;
+
+/// One run of a command or hook. It connects to the workspace on first use.
+#[derive(Debug)]
+pub struct Invocation {
+    settings: Settings,
+    reporter: Arc<dyn Reporter>,
+    under_lock: Option<UnderLock>,
+    /// The conversation named by a hook's event. It takes precedence over the shell's variables.
+    hook_conversation: Option<Conversation>,
+    connection: OnceCell<Connection>,
+    backend_wait: OnceLock<Duration>,
+    agent_name: OnceLock<String>,
+}
+
+impl Invocation {
+    /// Creates an invocation, without connecting yet.
+    pub fn new(settings: Settings, reporter: Arc<dyn Reporter>) -> Self {
+        Self {
+            settings,
+            reporter,
+            under_lock: None,
+            hook_conversation: None,
+            connection: OnceCell::new(),
+            backend_wait: OnceLock::new(),
+            agent_name: OnceLock::new(),
+        }
+    }
+
+    /// Makes writes depend on a lock still being held.
+    #[must_use]
+    pub fn under_lock(mut self, lock: Option<UnderLock>) -> Self {
+        self.under_lock = lock;
+        self
+    }
+
+    /// Marks this as a hook that's handling an event from `conversation`.
+    #[must_use]
+    pub fn for_hook(mut self, conversation: Conversation) -> Self {
+        self.hook_conversation = Some(conversation);
+        self
+    }
+
+    /// The settings that apply.
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// The environment that the command or hook runs in.
+    pub fn environment(&self) -> &Environment {
+        self.settings.environment()
+    }
+
+    pub(crate) fn is_hook(&self) -> bool {
+        self.hook_conversation.is_some()
+    }
+
+    /// The coding agent's conversation that this belongs to, or `None` in a person's terminal.
+    pub fn conversation(&self) -> Option<Conversation> {
+        self.hook_conversation
+            .clone()
+            .or_else(|| Conversation::detect(self.environment()))
+    }
+
+    /// The key that tells apart agents with the same name: the enclosing session, or else the conversation. It's empty
+    /// if neither is known.
+    pub fn host_key(&self) -> String {
+        let conversation_key = || self.conversation().map(|conversation| conversation.key);
+        self.environment()
+            .variable(SESSION)
+            .or_else(conversation_key)
+            .unwrap_or_default()
+    }
+
+    /// The name of the agent that this has acted as, once one has been looked up.
+    pub fn agent_name(&self) -> Option<&str> {
+        self.agent_name.get().map(String::as_str)
+    }
+
+    pub(crate) fn record_agent_name(&self, name: &str) {
+        self.agent_name.get_or_init(|| name.to_owned());
+    }
+
+    /// Returns false if the caller won't see the notice.
+    pub(crate) fn report(&self, notice: &Notice) -> bool {
+        self.reporter.report(notice)
+    }
+
+    /// Lets the first connection wait this long for an unavailable backend. A command that's willing to wait for a
+    /// lock may as well wait for Redis to restart. Call this before anything connects.
+    pub fn allow_backend_wait(&self, wait: Duration) {
+        self.backend_wait.get_or_init(|| wait);
+    }
+
+    /// Connects for a short command, or returns the existing connection.
+    pub async fn connection(&self) -> Result<&Connection, CallerError> {
+        self.connection.get_or_try_init(|| self.connect(Style::OneShot)).await
+    }
+
+    /// Connects for a command that keeps running, or returns the existing connection.
+    pub async fn long_lived_connection(&self) -> Result<&Connection, CallerError> {
+        self.connection
+            .get_or_try_init(|| self.connect(Style::LongRunning))
+            .await
+    }
+
+    /// The connection, if one has been opened.
+    pub fn existing_connection(&self) -> Option<&Connection> {
+        self.connection.get()
+    }
+
+    /// Connects, and returns a handle for reads.
+    #[boxed]
+    pub async fn store(&self) -> Result<Store, CallerError> {
+        Ok(self.connection().await?.store().await?)
+    }
+
+    #[boxed]
+    async fn connect(&self, style: Style) -> Result<Connection, CallerError> {
+        // Connecting creates the directory, so check first.
+        let is_new_workspace = !self.settings.state_dir.exists();
+
+        let connection = Connection::unopened(self.settings.connection_config()?, style)?;
+        let wait = self.backend_wait.get().copied().unwrap_or_default();
+        connection
+            .waiting_until(Instant::now().checked_add(wait))
+            .ready()
+            .await?;
+
+        self.report_if_copied(&connection);
+        if is_new_workspace && !self.is_in_repository() {
+            self.report(&Notice::NotARepository {
+                root: self.settings.root.clone(),
+            });
+        }
+
+        let serving = &connection.opened().await?.serving;
+        if serving.degraded {
+            self.report(&Notice::Fallback(serving.clone()));
+        }
+
+        // Redis's configuration is only known after a first reply. Only a workspace's first command pays for that.
+        if is_new_workspace {
+            connection.store().await?.now().await?;
+            self.report_redis_risks(&connection).await?;
+        }
+
+        match choose_lock(self.under_lock.as_ref(), connection.namespace(), self.environment())? {
+            Some(lock) => Ok(connection.under(lock)),
+            None => Ok(connection),
+        }
+    }
+
+    fn is_in_repository(&self) -> bool {
+        [".git", ".jj"]
+            .iter()
+            .any(|name| self.settings.root.join(name).exists())
+    }
+
+    /// Reports it if `connection` found that the state directory is a copy of another one.
+    pub fn report_if_copied(&self, connection: &Connection) {
+        if let Some(original) = connection.copied_from() {
+            self.report(&Notice::CopiedStateDir {
+                original: original.to_owned(),
+                copy: self.settings.state_dir.clone(),
+            });
+        }
+    }
+
+    /// Reports Redis settings that can lose data, and whether other machines can't see the workspace. Redis must
+    /// already have replied on `connection`.
+    #[boxed]
+    pub async fn report_redis_risks(&self, connection: &Connection) -> Result<(), CallerError> {
+        if let Some(reason) = connection.unseen() {
+            self.report(&Notice::NotShared(reason.to_owned()));
+        }
+
+        for risk in connection.opened().await?.risks() {
+            self.report(&Notice::RedisRisk(risk));
+        }
+        Ok(())
+    }
+}

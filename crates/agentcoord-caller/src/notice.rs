@@ -1,0 +1,142 @@
+//! Things that the caller should hear about, but that don't stop a command.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use agentcoord::duration::format_ago;
+use agentcoord::escape::excerpt;
+use agentcoord::{Risk, Serving};
+use agentcoord_system::quote::shell_quote;
+
+use crate::error::EndedSession;
+
+/// Something that the caller should hear about.
+#[derive(Debug)]
+#[expect(missing_docs, reason = "the variants explain their fields")]
+pub enum Notice {
+    /// The state directory was copied along with its repository, so it starts out empty.
+    CopiedStateDir { original: PathBuf, copy: PathBuf },
+    /// A workspace was created outside any repository, which is usually a mistake.
+    NotARepository { root: PathBuf },
+    /// SQLite is standing in for Redis.
+    Fallback(Serving),
+    /// Other machines can't see this workspace, for this reason.
+    NotShared(String),
+    /// Redis is configured in a way that can lose locks and tasks.
+    RedisRisk(Risk),
+    /// The shell has been given this agent name.
+    NameAssigned(String),
+    /// A new agent was registered, whose name differs from an existing one only in case or punctuation.
+    SimilarName { name: String, existing: String },
+    /// Another shell uses the same agent name.
+    NameShared { name: String, last_seen: u64 },
+    /// The agent's previous session has ended, so a new one starts.
+    SessionRestarted(EndedSession),
+    /// The backend recorded this for the agent, such as that one of its locks was revoked.
+    News(String),
+    /// A high-priority message has arrived.
+    UrgentMessage { author: String, text: String },
+    /// The agent has unread messages. If `has_more` is set, `count` is a lower bound.
+    NewMessages { count: usize, has_more: bool },
+}
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::CopiedStateDir { original, copy } => write!(
+                f,
+                "{copy} is a copy of {}, which still exists, so it starts as a separate, empty workspace; the copied \
+                 data is in {copy}/copied-*",
+                original.display(),
+                copy = copy.display(),
+            ),
+            Self::NotARepository { root } => {
+                write!(f, "not a git repository: {} is a separate workspace", root.display())
+            }
+            Self::Fallback(serving) => f.write_str(&describe_fallback(serving)),
+            Self::NotShared(text) | Self::News(text) => f.write_str(text),
+            Self::RedisRisk(risk) => write!(f, "{risk}; set `{}` there", risk.fix()),
+            Self::NameAssigned(name) => write!(f, "you are {name}; choose another name with --as, or AGENTCOORD_AGENT"),
+            Self::SimilarName { name, existing } => {
+                write!(
+                    f,
+                    "{name} is a new agent; to act as {existing}, add `--as {}`",
+                    shell_quote(existing)
+                )
+            }
+            Self::NameShared { name, last_seen } => write!(
+                f,
+                "another shell also uses the agent name {name} (last call: {}); to use another name, add `--as`",
+                format_ago(*last_seen)
+            ),
+            Self::SessionRestarted(ended) => write!(f, "{ended}; a new session begins"),
+            Self::UrgentMessage { author, text } => write!(f, "message from {author}: {}", excerpt(text)),
+            Self::NewMessages { count, has_more } => {
+                let at_least = if *has_more { "at least " } else { "" };
+                let noun = if *count == 1 { "message" } else { "messages" };
+                write!(f, "{at_least}{count} new {noun}: agentcoord board read")
+            }
+        }
+    }
+}
+
+/// Explains why SQLite is standing in for Redis, and what will end that.
+#[must_use]
+pub fn describe_fallback(serving: &Serving) -> String {
+    let url = serving.redis.as_deref().unwrap_or("Redis");
+
+    if let Some(person) = &serving.by_hand {
+        return format!(
+            "using the local file store, not {url}: {person} moved the workspace; to move it back: agentcoord store \
+             use redis"
+        );
+    }
+
+    let reason = serving
+        .reason
+        .as_deref()
+        .map(|reason| format!(" ({reason})"))
+        .unwrap_or_default();
+    format!("using the local file store, not {url}{reason}; agentcoord switches back when Redis is healthy again")
+}
+
+/// Receives notices as they come up.
+pub trait Reporter: fmt::Debug + Send + Sync {
+    /// Passes a notice on to the caller. Returns false if the caller won't see it, as with `--quiet`.
+    fn report(&self, notice: &Notice) -> bool;
+}
+
+/// A reporter that collects text to be included in a response, for callers that have no terminal.
+#[derive(Debug, Default)]
+pub struct NoticeLog(Mutex<BTreeSet<String>>);
+
+impl NoticeLog {
+    /// Adds some text. Returns false if it was already there.
+    pub fn add(&self, text: &str) -> bool {
+        self.lock().insert(text.to_owned())
+    }
+
+    /// Everything collected so far, sorted and without duplicates.
+    pub fn texts(&self) -> Vec<String> {
+        self.lock().iter().cloned().collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Reporter for NoticeLog {
+    fn report(&self, notice: &Notice) -> bool {
+        match notice {
+            // These are for the person who set up the workspace. A model can't act on them.
+            Notice::CopiedStateDir { .. } | Notice::NotARepository { .. } | Notice::Fallback(_) => false,
+            _ => {
+                self.add(&notice.to_string());
+                true
+            }
+        }
+    }
+}

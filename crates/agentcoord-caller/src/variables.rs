@@ -1,0 +1,28 @@
+//! The environment variables through which a command learns about the agent, session and lock around it.
+
+/// The name of the agent that commands act for.
+pub const AGENT: &str = "AGENTCOORD_AGENT";
+
+/// The session that `run` and `tasks work` open for their command.
+pub const SESSION: &str = "AGENTCOORD_SESSION";
+
+/// The owner of the locks that commands take, as `SESSION/LANE/`.
+pub const OWNER: &str = "AGENTCOORD_OWNER";
+
+/// The key of the conversation that an MCP server runs a command for.
+pub const CONVERSATION: &str = "AGENTCOORD_CONVERSATION";
+
+/// The lock that commands write under, as `NAMESPACE/ID`.
+pub const LOCK: &str = "AGENTCOORD_LOCK";
+
+/// The fencing token of the lock held by `locks run`, or of the claim held by `tasks work`.
+pub const FENCING_TOKEN: &str = "AGENTCOORD_FENCING_TOKEN";
+
+/// The older name of [`FENCING_TOKEN`].
+pub const FENCE: &str = "AGENTCOORD_FENCE";
+
+/// The namespace of the lock whose token is in [`FENCE`]. Together they're an older form of [`LOCK`].
+pub const FENCE_NAMESPACE: &str = "AGENTCOORD_FENCE_NAMESPACE";
+
+/// The task that `tasks work` runs a command for.
+pub const TASK_ID: &str = "AGENTCOORD_TASK_ID";

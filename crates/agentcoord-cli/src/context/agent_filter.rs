@@ -1,0 +1,28 @@
+//! The `--mine` and `--agent` options that listings share.
+
+use agentcoord_caller::IfUnknown;
+
+use super::Context;
+use crate::error::CliError;
+
+/// Filters a list by agent.
+#[derive(Debug, Default, clap::Args)]
+#[group(multiple = false)]
+pub(crate) struct AgentFilter {
+    /// Only show your own
+    #[arg(long)]
+    mine: bool,
+    /// Only show this agent's
+    #[arg(long = "agent", aliases = ["by", "claimed-by"], value_name = "NAME")]
+    name: Option<String>,
+}
+
+impl AgentFilter {
+    /// The name of the agent to filter by, or `None` to show everything.
+    pub(crate) async fn agent(&self, context: &Context) -> Result<Option<String>, CliError> {
+        if self.mine {
+            return Ok(Some(context.invocation().caller(IfUnknown::Fail).await?.name));
+        }
+        Ok(self.name.clone())
+    }
+}

@@ -1,0 +1,60 @@
+//! Turns path arguments into lock paths.
+
+use agentcoord::Error;
+use agentcoord::core::lock::LockPath;
+
+use super::Context;
+use crate::error::CliError;
+
+/// The prefix of the machine's slots, in arguments that otherwise name files.
+pub(crate) const SLOTS: &str = "@machine/";
+
+impl Context {
+    /// Resolves path arguments, expanding patterns.
+    pub(crate) fn lock_paths(&self, arguments: &[String]) -> Result<Vec<LockPath>, CliError> {
+        let settings = self.settings();
+
+        let mut paths = Vec::new();
+        for argument in arguments {
+            self.reject_machine_slot(argument)?;
+            let matches = agentcoord::lock_paths(&settings.root, &settings.cwd, &[argument]);
+            paths.extend(matches.map_err(|error| quote_argument(error, argument))?);
+        }
+        Ok(paths)
+    }
+
+    /// Resolves one path argument.
+    pub(crate) fn lock_path(&self, argument: &str) -> Result<LockPath, CliError> {
+        self.reject_machine_slot(argument)?;
+
+        let settings = self.settings();
+        agentcoord::lock_path(&settings.root, &settings.cwd, argument).map_err(|error| quote_argument(error, argument))
+    }
+
+    /// Slots live in the machine's workspace, so locking that name in a repository would protect nothing.
+    fn reject_machine_slot(&self, argument: &str) -> Result<(), CliError> {
+        let Some(slot) = argument.strip_prefix(SLOTS) else {
+            return Ok(());
+        };
+        if self.settings().root == self.settings().machine_dir() {
+            return Ok(());
+        }
+
+        let name = slot.split('/').next().unwrap_or_default();
+        let message = format!("`{argument}` is a slot of this machine, and belongs to the command that runs in it");
+        Err(CliError::invalid(message)
+            .next(
+                "run a command in its turn",
+                format!("agentcoord locks run {SLOTS}{name} -- COMMAND"),
+            )
+            .next("see what runs", "agentcoord status"))
+    }
+}
+
+/// Makes an error show what the user typed, rather than the resolved path.
+fn quote_argument(error: Error, argument: &str) -> CliError {
+    match error {
+        Error::Invalid { field, allowed, .. } => Error::invalid(field, argument, allowed).into(),
+        error => error.into(),
+    }
+}

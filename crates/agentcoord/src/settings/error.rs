@@ -1,0 +1,94 @@
+//! Why settings can't be used.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use agentcoord_core::Error;
+
+use super::keys::Key;
+use super::setting::Origin;
+
+/// The variable that holds an approved digest where no person can run `agentcoord trust`, such as in CI.
+pub const TRUST_VARIABLE: &str = "AGENTCOORD_TRUST";
+
+/// Why settings can't be resolved or used.
+#[derive(Clone, Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages explain the variants")]
+pub enum SettingsError {
+    #[error("the directory {} cannot be used: {cause}", path.display())]
+    Directory { path: PathBuf, cause: Arc<io::Error> },
+
+    #[error("{}: {problem}", path.display())]
+    InvalidFile { path: PathBuf, problem: String },
+
+    #[error(
+        "invalid {key}: `{}` (allowed: {}); it is set by {origin}",
+        given.escape_debug(),
+        key.kind.describe()
+    )]
+    InvalidValue { key: Key, given: String, origin: Origin },
+
+    #[error(
+        "{}: invalid {key}: `{}` (allowed: {}); for another path, set {}",
+        file.display(),
+        given.escape_debug(),
+        Self::ALLOWED_PATHS,
+        key.variable().unwrap_or_default()
+    )]
+    PathOutsideRepository { file: PathBuf, key: Key, given: String },
+
+    #[error(transparent)]
+    NotApproved(NotApproved),
+
+    #[error("the approval cannot be stored: {0}")]
+    ApprovalNotStored(Arc<io::Error>),
+
+    /// The workspace, or a file that the settings name, can't be read.
+    #[error(transparent)]
+    Workspace(Arc<Error>),
+}
+
+impl SettingsError {
+    /// Describes the paths that a repository's file may name.
+    pub const ALLOWED_PATHS: &str = "a path inside the worktree or its git directory";
+}
+
+impl From<Error> for SettingsError {
+    fn from(error: Error) -> Self {
+        Self::Workspace(Arc::new(error))
+    }
+}
+
+/// The repository's file has settings that no person has approved.
+#[derive(Clone, Debug, thiserror::Error)]
+pub struct NotApproved {
+    /// The repository's settings file.
+    pub file: PathBuf,
+    /// The names of the settings that need approval.
+    pub keys: Vec<&'static str>,
+    /// Whether [`TRUST_VARIABLE`] is set, but to a different digest.
+    pub has_other_digest: bool,
+    /// Whether the caller is an agent, which has to ask a person for the approval.
+    pub is_agent: bool,
+}
+
+impl std::fmt::Display for NotApproved {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "{} sets {}, which a person must approve first",
+            self.file.display(),
+            self.keys.join(", ")
+        )?;
+        if self.has_other_digest {
+            write!(f, " ({TRUST_VARIABLE} is the digest of other values)")?;
+        }
+
+        f.write_str("; nothing was read or written")?;
+        if self.is_agent {
+            f.write_str(". Ask a person to run `agentcoord trust`")?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,345 @@
+//! The settings that apply to one command or session.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentcoord_core::Error;
+use agentcoord_core::history::PruneHistory;
+use agentcoord_core::op::sha256;
+use agentcoord_fs::file_owner::accept_caller;
+use agentcoord_system::files::real;
+use agentcoord_system::machine;
+
+use super::error::SettingsError;
+use super::file::{SettingsFile, UnknownKey};
+use super::keys::{self, Key};
+use super::kind::Kind;
+use super::setting::{Origin, Setting};
+use super::sources::{Overrides, Sources};
+use super::trust::Trust;
+use crate::approver::{Approvers, KeyList};
+use crate::config::{BackendChoice, Config};
+use crate::duration::{self, millis};
+use crate::environment::Environment;
+use crate::workspace::Workspace;
+
+/// What hooks do about an edit to a file that another agent has locked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HookMode {
+    /// Refuse the edit.
+    Auto,
+    /// Allow it, with a warning.
+    Warn,
+    /// Do nothing at all.
+    Off,
+}
+
+/// The resolved settings. The default has no workspace, and is for commands that don't need one.
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    /// The worktree root.
+    pub root: PathBuf,
+    /// The canonical working directory.
+    pub cwd: PathBuf,
+    /// The workspace's state directory.
+    pub state_dir: PathBuf,
+    /// Which backends may be used.
+    pub backend: BackendChoice,
+    values: Vec<Setting>,
+    /// Lists combine both files, rather than one replacing the other.
+    lists: BTreeMap<&'static str, Vec<String>>,
+    slot_counts: BTreeMap<String, usize>,
+    trust: Option<Trust>,
+    unknown_keys: Vec<UnknownKey>,
+    environment: Environment,
+}
+
+impl Settings {
+    /// Resolves every setting from the overrides, the environment and the two settings files.
+    pub fn resolve(overrides: &Overrides, environment: &Environment) -> Result<Self, SettingsError> {
+        let cwd = real(&overrides.directory).map_err(|cause| SettingsError::Directory {
+            path: overrides.directory.clone(),
+            cause: Arc::new(cause),
+        })?;
+        if let Some(user) = environment.variable("SUDO_UID").and_then(|uid| uid.parse().ok()) {
+            accept_caller(user);
+        }
+
+        // A missing home directory isn't an error yet, because a setting may name the state directory.
+        let workspace = Workspace::discover(&cwd, Some(&environment.state_home().unwrap_or_default()))?;
+        let sources = Sources::read(overrides, environment, &cwd, &workspace)?;
+
+        let list_keys = keys::ALL.iter().filter(|key| key.kind.is_list());
+        let read_list = |&key: &Key| (key.name, sources.files().flat_map(|file| file.list(key)).collect());
+
+        let mut settings = Self {
+            root: workspace.root.clone(),
+            cwd,
+            state_dir: workspace.state_dir.clone(),
+            backend: BackendChoice::Auto,
+            values: keys::ALL
+                .iter()
+                .map(|&key| sources.resolve(key))
+                .collect::<Result<_, _>>()?,
+            lists: list_keys.map(read_list).collect(),
+            slot_counts: sources.user_file.iter().flat_map(SettingsFile::slot_counts).collect(),
+            unknown_keys: sources.files().flat_map(SettingsFile::unknown_keys).collect(),
+            trust: sources.trust,
+            environment: environment.clone(),
+        };
+        settings.choose_storage(&workspace)?;
+
+        settings.log_sources();
+        Ok(settings)
+    }
+
+    /// Settings with no workspace, for commands that work without one.
+    #[must_use]
+    pub fn without_workspace(environment: &Environment) -> Self {
+        Self {
+            environment: environment.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// Sets the backend and the state directory.
+    fn choose_storage(&mut self, workspace: &Workspace) -> Result<(), SettingsError> {
+        self.backend = self
+            .value(keys::BACKEND)
+            .and_then(BackendChoice::from_name)
+            .unwrap_or_default();
+
+        let can_use_redis =
+            matches!(self.backend, BackendChoice::Auto | BackendChoice::Redis) && self.value(keys::REDIS_URL).is_some();
+        let has_no_location = self.environment.state_home().is_none() && workspace.git_dir.is_none();
+
+        if let Some(configured) = self.path(keys::STATE_DIR) {
+            self.state_dir = configured;
+        } else if can_use_redis && (has_no_location || !workspace.can_keep_state()) {
+            // In a container with a read-only root, all state is in Redis. Files that may vanish must never take over.
+            self.backend = BackendChoice::Redis;
+            self.state_dir = temporary_state_dir(&self.root, &self.environment);
+        } else if has_no_location {
+            let allowed = "a directory: HOME is not set, so name one in AGENTCOORD_STATE_DIR";
+            return Err(Error::invalid("state-dir", "none", allowed).into());
+        }
+
+        // `agentcoord config` shows the directory that's actually used.
+        let setting = self.values.iter_mut().find(|setting| setting.key == keys::STATE_DIR);
+        if let Some(setting) = setting.filter(|setting| setting.is_approved) {
+            setting.value = Some(self.state_dir.display().to_string());
+        }
+        Ok(())
+    }
+
+    /// Values aren't logged, because a URL or a command can contain a password.
+    fn log_sources(&self) {
+        for Setting {
+            key,
+            origin,
+            is_approved,
+            ..
+        } in &self.values
+        {
+            if *origin != Origin::Default {
+                tracing::debug!(%key, %origin, is_approved, "resolved a setting");
+            }
+        }
+    }
+
+    /// The settings for the workspace that all of this user's repositories share on this machine.
+    #[must_use]
+    pub fn for_machine(&self) -> Self {
+        let dir = self.machine_dir();
+        Self {
+            root: dir.clone(),
+            cwd: dir.clone(),
+            state_dir: dir,
+            backend: BackendChoice::Files,
+            values: Vec::new(),
+            trust: None,
+            ..self.clone()
+        }
+    }
+
+    /// The state directory of the machine's workspace.
+    #[must_use]
+    pub fn machine_dir(&self) -> PathBuf {
+        let home = self
+            .environment
+            .state_home()
+            .unwrap_or_else(|| self.environment.temp_dir());
+        home.join("agentcoord/machine")
+    }
+
+    /// The environment that the settings were resolved in.
+    #[must_use]
+    pub fn environment(&self) -> &Environment {
+        &self.environment
+    }
+
+    /// Every setting with its origin, sorted by name.
+    #[must_use]
+    pub fn all(&self) -> &[Setting] {
+        &self.values
+    }
+
+    /// One setting with its origin, even if it hasn't been approved.
+    #[must_use]
+    pub fn setting(&self, key: Key) -> Option<&Setting> {
+        self.values.iter().find(|setting| setting.key == key)
+    }
+
+    /// The keys in either file that this version ignores.
+    #[must_use]
+    pub fn unknown_keys(&self) -> &[UnknownKey] {
+        &self.unknown_keys
+    }
+
+    /// The approval state of the repository's file, if anything in it needs approval.
+    #[must_use]
+    pub fn trust(&self) -> Option<&Trust> {
+        self.trust.as_ref()
+    }
+
+    /// A setting's value, if it's set and approved.
+    #[must_use]
+    pub fn value(&self, key: Key) -> Option<&str> {
+        self.setting(key)?.approved_value()
+    }
+
+    /// A setting's value as an absolute path.
+    #[must_use]
+    pub fn path(&self, key: Key) -> Option<PathBuf> {
+        self.setting(key)?.approved_path(&self.cwd, &self.environment)
+    }
+
+    /// A setting's value as a duration, or its default.
+    #[must_use]
+    pub fn duration(&self, key: Key) -> Duration {
+        let configured = self.value(key).and_then(|text| duration::parse(text).ok());
+        configured.unwrap_or(match *key.kind {
+            Kind::Duration { default, .. } => Duration::from_millis(default),
+            _ => Duration::ZERO,
+        })
+    }
+
+    /// The items of a list setting, from both files.
+    #[must_use]
+    pub fn list(&self, key: Key) -> &[String] {
+        self.lists.get(key.name).map_or(&[], Vec::as_slice)
+    }
+
+    /// The number of slots configured for `@machine/NAME`.
+    #[must_use]
+    pub fn slot_count(&self, name: &str) -> Option<usize> {
+        self.slot_counts.get(name).copied()
+    }
+
+    /// Whether an environment variable sets `key`, whatever the files say.
+    #[must_use]
+    pub fn is_set_by_variable(&self, key: Key) -> bool {
+        self.setting(key)
+            .is_some_and(|setting| matches!(setting.origin, Origin::Environment(_)))
+    }
+
+    /// The agent named by `--as` or `AGENTCOORD_AGENT`.
+    #[must_use]
+    pub fn agent(&self) -> Option<&str> {
+        self.value(keys::AGENT)
+    }
+
+    /// Whether the caller is an agent, because it names one or runs in an agent's shell.
+    #[must_use]
+    pub fn is_agent(&self) -> bool {
+        self.agent().is_some() || self.environment.is_agent_shell()
+    }
+
+    /// The `hooks.mode` setting.
+    #[must_use]
+    pub fn hook_mode(&self) -> HookMode {
+        match self.value(keys::HOOKS_MODE) {
+            Some("warn") => HookMode::Warn,
+            Some("off") => HookMode::Off,
+            _ => HookMode::Auto,
+        }
+    }
+
+    /// Whether hooks refuse edits while the backend is unavailable.
+    #[must_use]
+    pub fn hooks_fail_closed(&self) -> bool {
+        self.value(keys::HOOKS_ON_ERROR) == Some("closed")
+    }
+
+    /// How long a coding agent's permission prompt waits as an approval request, or `None` if that's turned off.
+    #[must_use]
+    pub fn permission_prompt_wait(&self) -> Option<Duration> {
+        Some(self.duration(keys::HOOKS_PROMPTS)).filter(|wait| !wait.is_zero())
+    }
+
+    /// How much history is kept.
+    #[must_use]
+    pub fn retention(&self) -> PruneHistory {
+        let keep = self.value(keys::RETAINED).and_then(|text| text.parse().ok());
+        PruneHistory {
+            older_than: millis(self.duration(keys::RETENTION)),
+            keep: keep.unwrap_or(PruneHistory::default().keep),
+        }
+    }
+
+    /// Builds the configuration for a connection.
+    ///
+    /// This fails while a value is waiting for approval, because ignoring it could mean using the wrong workspace. An
+    /// unapproved check or setup only stops the commands that would run it.
+    pub fn connection_config(&self) -> Result<Config, SettingsError> {
+        self.require_approval(|key| !key.is_command())?;
+
+        let approvers = self.key_list(keys::APPROVERS).map(|allowed_signers| Approvers {
+            allowed_signers,
+            revoked_keys: self.key_list(keys::REVOKED_APPROVERS),
+        });
+
+        Ok(Config {
+            namespace: self.value(keys::NAMESPACE).map(str::to_owned),
+            redis_url: self.value(keys::REDIS_URL).map(str::to_owned),
+            backend: self.backend,
+            retention: self.retention(),
+            detection: self.duration(keys::DETECTION),
+            return_after: self.duration(keys::RETURN_AFTER),
+            approvers,
+            ..Config::new(&self.root, &self.state_dir)
+        })
+    }
+
+    /// A repository's key list is the content that was approved, not whatever its file holds later.
+    fn key_list(&self, key: Key) -> Option<KeyList> {
+        let setting = self.setting(key).filter(|setting| setting.is_approved)?;
+
+        match (&setting.origin, &self.trust) {
+            (Origin::Repository(_), Some(trust)) => trust.key_list(key),
+            _ => self.path(key).map(KeyList::File),
+        }
+    }
+
+    /// Fails if any setting that `is_needed` selects is still waiting for approval.
+    pub(super) fn require_approval(&self, is_needed: impl Fn(Key) -> bool) -> Result<(), SettingsError> {
+        let is_waiting = self
+            .values
+            .iter()
+            .any(|setting| !setting.is_approved && is_needed(setting.key));
+
+        match &self.trust {
+            Some(trust) if is_waiting => Err(trust.refusal(self.is_agent())),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn temporary_state_dir(root: &Path, environment: &Environment) -> PathBuf {
+    let digest = sha256(root.as_os_str().as_encoded_bytes());
+    environment
+        .temp_dir()
+        .join(format!("agentcoord-{}-{}", machine::user(), &digest[..16]))
+}

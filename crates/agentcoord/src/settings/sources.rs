@@ -1,0 +1,154 @@
+//! The sources of settings, in order of precedence.
+
+use std::path::{Path, PathBuf};
+
+use super::error::SettingsError;
+use super::file::SettingsFile;
+use super::keys::{BACKEND, COLOR, Key, REDIS_URL, Scope};
+use super::setting::{Origin, Setting};
+use super::trust::Trust;
+use crate::config::BackendChoice;
+use crate::environment::Environment;
+use crate::workspace::Workspace;
+
+/// Values that a caller gives explicitly. They take precedence over variables and files.
+#[derive(Clone, Debug)]
+pub struct Overrides {
+    pub(super) directory: PathBuf,
+    values: Vec<Setting>,
+}
+
+impl Overrides {
+    /// Asks for the settings that apply in `directory`.
+    pub fn in_dir(directory: impl Into<PathBuf>) -> Self {
+        Self {
+            directory: directory.into(),
+            values: Vec::new(),
+        }
+    }
+
+    /// Overrides a setting, unless `value` is `None`. Errors name `argument` as the source.
+    #[must_use]
+    pub fn with(mut self, key: Key, value: Option<String>, argument: &'static str) -> Self {
+        if value.is_some() {
+            self.values.push(Setting::new(key, value, Origin::Argument(argument)));
+        }
+        self
+    }
+}
+
+/// Everything that can set a value.
+pub(super) struct Sources<'a> {
+    overrides: &'a Overrides,
+    environment: &'a Environment,
+    repository_file: Option<SettingsFile>,
+    pub(super) user_file: Option<SettingsFile>,
+    pub(super) trust: Option<Trust>,
+}
+
+impl<'a> Sources<'a> {
+    pub(super) fn read(
+        overrides: &'a Overrides,
+        environment: &'a Environment,
+        cwd: &Path,
+        workspace: &Workspace,
+    ) -> Result<Self, SettingsError> {
+        let repository_file = SettingsFile::read_repository_file(cwd, &workspace.root, environment)?;
+        let trust = repository_file
+            .as_ref()
+            .and_then(|file| Trust::load(file, workspace, environment));
+        let user_file = SettingsFile::read_user_file(environment)?;
+
+        Ok(Self {
+            overrides,
+            environment,
+            repository_file,
+            user_file,
+            trust,
+        })
+    }
+
+    pub(super) fn files(&self) -> impl Iterator<Item = &SettingsFile> {
+        self.repository_file.iter().chain(&self.user_file)
+    }
+
+    /// Takes a setting from the first source that has it, and validates it.
+    pub(super) fn resolve(&self, key: Key) -> Result<Setting, SettingsError> {
+        let setting = self
+            .find_override(key)
+            .or_else(|| self.find_in_environment(key))
+            .or_else(|| self.find_in_repository_file(key))
+            .or_else(|| self.find_in_user_file(key));
+
+        match setting {
+            Some(setting) => validate(setting),
+            None => Ok(Setting::new(key, None, Origin::Default)),
+        }
+    }
+
+    fn find_override(&self, key: Key) -> Option<Setting> {
+        self.overrides.values.iter().find(|setting| setting.key == key).cloned()
+    }
+
+    fn find_in_environment(&self, key: Key) -> Option<Setting> {
+        let setting = |value, name: &str| Setting::new(key, Some(value), Origin::Environment(name.to_owned()));
+
+        let name = key.variable()?;
+        if let Some(value) = self.environment.variable(&name)
+            && !(key.is_command() && value.trim().is_empty())
+        {
+            return Some(setting(value, &name));
+        }
+
+        // These conventional variables are shared with other programs.
+        match key {
+            REDIS_URL => self
+                .environment
+                .variable("REDIS_URL")
+                .map(|url| setting(url, "REDIS_URL")),
+            COLOR => self
+                .environment
+                .variable("NO_COLOR")
+                .map(|_| setting("never".to_owned(), "NO_COLOR")),
+            _ => None,
+        }
+    }
+
+    fn find_in_repository_file(&self, key: Key) -> Option<Setting> {
+        let file = self.repository_file.as_ref()?;
+
+        let mut setting = Setting::new(key, Some(file.value(key)?), Origin::Repository(file.path.clone()));
+        setting.is_approved = key.scope == Scope::AnyFile || self.trust.as_ref().is_none_or(|trust| trust.covers(key));
+        Some(setting)
+    }
+
+    fn find_in_user_file(&self, key: Key) -> Option<Setting> {
+        let file = self.user_file.as_ref()?;
+        Some(Setting::new(
+            key,
+            Some(file.value(key)?),
+            Origin::User(file.path.clone()),
+        ))
+    }
+}
+
+fn validate(mut setting: Setting) -> Result<Setting, SettingsError> {
+    let Some(value) = &setting.value else {
+        return Ok(setting);
+    };
+
+    // SQLite has two names, and JSON output has always used `files`.
+    if setting.key == BACKEND && BackendChoice::from_name(value) == Some(BackendChoice::Files) {
+        setting.value = Some(BackendChoice::Files.word().to_owned());
+        return Ok(setting);
+    }
+
+    if !setting.key.kind.accepts(value) {
+        return Err(SettingsError::InvalidValue {
+            key: setting.key,
+            given: value.clone(),
+            origin: setting.origin,
+        });
+    }
+    Ok(setting)
+}
