@@ -1,5 +1,6 @@
 //! `inbox`: what waits for a person. `status`, `top`, the web page and `notify` show the same list.
 
+#[path = "../../../agentcoord/src/attention/mod.rs"]
 mod need;
 
 use agentcoord::core::store::Backend;
