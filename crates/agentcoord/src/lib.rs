@@ -47,6 +47,8 @@ mod workspace;
 #[doc(hidden)]
 pub mod activity;
 #[doc(hidden)]
+pub mod attention;
+#[doc(hidden)]
 pub mod cache_file;
 #[doc(hidden)]
 pub mod duration;

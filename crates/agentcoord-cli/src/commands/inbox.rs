@@ -1,17 +1,14 @@
-//! `inbox`: what waits for a person. `status`, `top`, the web page and `notify` show the same list.
+//! `inbox`: lists what needs a person.
 
-#[path = "../../../agentcoord/src/attention/mod.rs"]
-mod need;
-
-use agentcoord::core::store::Backend;
+use agentcoord::attention;
 use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
-pub(crate) use self::need::{Kind, Need, Needs};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{Grid, Page, Render, Stamp, Tone, ago, items};
+use crate::output::needs::{self, NeedView};
+use crate::output::{Page, Render, items};
 
 /// Whether to check or to show the inbox.
 #[derive(Debug, clap::Args)]
@@ -21,49 +18,16 @@ pub(crate) struct Args {
     check: bool,
 }
 
-/// Everything that waits for a person, in the order of [`Kind`].
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
-    items: Vec<Need>,
+    items: Vec<NeedView>,
     #[serde(skip)]
     check: bool,
 }
 
-/// Adds the table with at most `most` rows, and the commands that settle what it shows.
-pub(crate) fn show(needs: &[Need], page: &mut Page, most: usize) {
-    let mut grid =
-        Grid::new(["ID", "NEEDS YOU", "AGENT", "WHAT", "SINCE", "EXPIRES", "WHERE"]).prose(["WHAT", "WHERE"]);
-    for need in needs {
-        // An agent is known by its name.
-        let is_agent = need.kind.shown_by() == "agents show";
-        let cells = [
-            if is_agent { String::new() } else { need.id.clone() },
-            need.kind.word().to_owned(),
-            need.agent.clone().unwrap_or_default(),
-            need.what.clone(),
-            ago(need.since),
-            need.expires_at.map(Stamp::ahead).unwrap_or_default(),
-            need.place.clone().unwrap_or_default(),
-        ];
-        let tone = if need.kind == Kind::Approval {
-            Tone::Warn
-        } else {
-            Tone::Bad
-        };
-        grid.row(tone, cells).about(need.kind.shown_by(), &need.id, need.state);
-    }
-    page.grid(grid.or_line("nothing needs you"), most, "agentcoord inbox");
-    let mut commands: Vec<&str> = needs.iter().take(most).map(|need| need.kind.commands()).collect();
-    // The needs are sorted by kind, so equal commands are neighbours.
-    commands.dedup();
-    for command in commands {
-        page.toned(Tone::Faint, command);
-    }
-}
-
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        show(&self.items, page, page.rows());
+        needs::add_table(page, &self.items, page.rows());
     }
 
     items!(|need| need.id.clone());
@@ -77,24 +41,12 @@ impl Render for View {
     }
 }
 
-/// Shows what waits for a person.
-///
-/// # Errors
-/// When the engine cannot be reached.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+    let store = context.store().await?;
+    let needs = attention::list_needs(&store, context.settings().duration(STUCK_AFTER)).await?;
+
     Ok(View {
-        items: read(context).await?,
+        items: needs.iter().map(NeedView::from).collect(),
         check: args.check,
     })
-}
-
-/// Returns what waits for a person.
-///
-/// # Errors
-/// When the engine cannot be reached.
-pub(crate) async fn read(context: &Context) -> Result<Vec<Need>, CliError> {
-    let store = context.store().await?;
-    let agents = store.agents();
-    let (agents, needs) = tokio::try_join!(biased; agents.list(false), Needs::read(&store))?;
-    Ok(needs.with(&agents, context.settings().duration(STUCK_AFTER)))
 }

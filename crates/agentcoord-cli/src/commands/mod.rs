@@ -20,7 +20,6 @@ mod export;
 pub(crate) mod help;
 pub(crate) mod hook;
 mod hung;
-#[path = "inbox.rs"]
 mod inbox;
 pub(crate) mod init;
 mod land;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::Serving;
+use agentcoord::attention::Backlog;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::settings::keys::STUCK_AFTER;
@@ -11,7 +12,6 @@ use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::agents::view::{self, AgentView};
-use super::inbox::{self, Need, Needs};
 use super::init::unprotected::{self, Unprotected};
 use super::land::queue::{Landing, landings};
 use super::turns::{self, Standing};
@@ -20,6 +20,7 @@ use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output::needs::{self, NeedView};
 use crate::output::text::count;
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, is_screen, rendered, write};
 use crate::process::{Ending, Signals};
@@ -40,7 +41,7 @@ pub(crate) struct Args {
 
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
-    needs: Vec<Need>,
+    needs: Vec<NeedView>,
     agents: Vec<AgentView>,
     locks: Locks,
     /// The number of tasks in each state, in the order of a task's life.
@@ -80,7 +81,7 @@ impl Render for View {
         if !self.needs.is_empty() {
             let most = (rows / 2).max(1);
             let before = page.len();
-            inbox::show(&self.needs, page, most);
+            needs::add_table(page, &self.needs, most);
             page.gap();
             rows = rows.saturating_sub(page.len() - before);
         }
@@ -210,8 +211,8 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let store = context.store().await?;
     let agents = store.agents();
     let connection = context.connection().await?;
-    let (agents, needs, mut state) = loop {
-        let read = tokio::try_join!(biased; agents.list(false), Needs::read(&store), store.state())?;
+    let (agents, backlog, mut state) = loop {
+        let read = tokio::try_join!(biased; agents.list(false), Backlog::read(&store), store.state())?;
         // The end of a session releases its locks and tasks, so what was read with it is outdated.
         if !connection.evict_ended(&read.0).await {
             break read;
@@ -222,10 +223,11 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let count = |n: i64| u64::try_from(n).unwrap_or(0);
     let landing = landings(context, &agents);
     let stuck_after = context.settings().duration(STUCK_AFTER);
+    let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
     Ok(View {
         landing,
         machine: turns::standing(context.settings()).await,
-        needs: needs.with(&agents, stuck_after),
+        needs: needs.iter().map(NeedView::from).collect(),
         locks: Locks {
             held: agents.iter().map(|a| a.locks.len()).sum(),
             waiting: count(state.counts.lock_waiters),

@@ -14,6 +14,7 @@ macro_rules! on_both_engines {
 }
 
 mod approvals;
+mod attention;
 mod board;
 mod child;
 mod claims;

@@ -3,15 +3,16 @@
 use std::collections::HashMap;
 
 use agentcoord::activity::PERMISSION_ACTION;
+use agentcoord::attention::{Need, NeedKind};
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::store::Backend;
 
 use super::message::{Message, repository};
-use crate::commands::inbox::{Kind, Need};
 use crate::commands::panes;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output::needs::show_command;
 
 #[derive(Clone, Debug)]
 struct Vote {
@@ -108,7 +109,11 @@ impl Buttons {
 
     /// Forgets the buttons of approvals that no longer wait.
     pub(super) fn keep(&mut self, needs: &[Need]) {
-        let waits = |id: &str| needs.iter().any(|need| need.kind == Kind::Approval && need.id == id);
+        let waits = |id: &str| {
+            needs
+                .iter()
+                .any(|need| need.kind() == NeedKind::Approval && need.id == id)
+        };
         // Their codes are kept, so that a late press is answered instead of ignored.
         self.spent
             .extend(self.votes.extract_if(|_, vote| !waits(&vote.approval)));
@@ -137,5 +142,5 @@ impl Buttons {
 
 /// Returns where the whole approval can be seen.
 fn look(approval: &str) -> String {
-    format!("see it all: agentcoord {} {approval}", Kind::Approval.shown_by())
+    format!("see it all: agentcoord {} {approval}", show_command(NeedKind::Approval))
 }

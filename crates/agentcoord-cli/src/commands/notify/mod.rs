@@ -14,7 +14,9 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use agentcoord::attention::{self, Need, NeedKind, Reason};
 use agentcoord::settings::Settings;
+use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord_caller::require_person;
 use futures_util::future::select_all;
 
@@ -22,12 +24,12 @@ use self::approvals::Buttons;
 use self::channel::Channel;
 use self::message::{Message, repository};
 use self::topics::Topics;
-use super::inbox::{self, Kind};
 use super::panes::{Feed, PAUSE};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::flags::Global;
+use crate::output::needs::{self, NeedView};
 use crate::output::print;
 use crate::process::Signals;
 
@@ -156,42 +158,66 @@ struct Repository<'a> {
     feed: Feed<'a>,
     buttons: Buttons,
     details: bool,
-    told: HashSet<(String, Kind)>,
+    told: HashSet<(String, NeedKind)>,
 }
 
 impl Repository<'_> {
     /// Sends a message about each new thing that waits for a person.
     async fn send(&mut self, channel: &Channel) -> Result<(), CliError> {
         let context = self.context;
-        let needs = inbox::read(context).await?;
+        let store = context.store().await?;
+        let needs = attention::list_needs(&store, context.settings().duration(STUCK_AFTER)).await?;
         self.buttons.keep(&needs);
         // What needs the person again later is a new message.
         self.told
-            .retain(|(id, kind)| needs.iter().any(|need| need.id == *id && need.kind == *kind));
+            .retain(|(id, kind)| needs.iter().any(|need| need.id == *id && need.kind() == *kind));
         for need in needs {
-            let known = (need.id.clone(), need.kind);
+            let known = (need.id.clone(), need.kind());
             if self.told.contains(&known) {
                 continue;
             }
-            channel.send(match need.kind {
-                Kind::Approval => match self.buttons.message(context, &need).await {
+            channel.send(match need.kind() {
+                NeedKind::Approval => match self.buttons.message(context, &need).await {
                     // It was deleted since.
                     Err(error) if error.exit == Exit::NotFound => continue,
                     message => message?,
                 },
-                kind => {
-                    let instead = format!("see it all: agentcoord {} {}", kind.shown_by(), need.id);
-                    let title = format!("{}: {}{}", need.subject, kind.word(), repository(context));
-                    let place = need.place.map(|place| format!("\n{place}")).unwrap_or_default();
-                    let what = kind
-                        .summary()
-                        .filter(|_| !self.details)
-                        .map_or(need.what, str::to_owned);
-                    Message::notice(&title, &(what + &place), instead)
-                }
+                _ => self.describe(&need),
             });
             self.told.insert(known);
         }
         Ok(())
+    }
+
+    fn describe(&self, need: &Need) -> Message {
+        let kind = need.kind();
+        let subject = match &need.reason {
+            Reason::FailedTask(task) | Reason::BlockingTask(task) => &task.title,
+            _ => need.agent.as_ref().unwrap_or(&need.id),
+        };
+        let title = format!("{subject}: {}{}", needs::label(kind), repository(self.context));
+
+        let view = NeedView::from(need);
+        let mut text = match redacted_description(kind) {
+            Some(redacted) if !self.details => redacted.to_owned(),
+            _ => view.description,
+        };
+        if let Some(location) = view.location {
+            text += &format!("\n{location}");
+        }
+
+        let instead = format!("see it all: agentcoord {} {}", needs::show_command(kind), need.id);
+        Message::notice(&title, &text, instead)
+    }
+}
+
+/// A stand-in for descriptions that may quote a prompt or a command, since those can contain secrets.
+fn redacted_description(kind: NeedKind) -> Option<&'static str> {
+    match kind {
+        NeedKind::Prompt => Some("is waiting for your answer in its terminal"),
+        NeedKind::TurnOver => Some("has finished its turn and still has work"),
+        NeedKind::Silent => Some("has stopped sending heartbeats"),
+        NeedKind::Stuck => Some("is making no progress"),
+        NeedKind::Approval | NeedKind::Question | NeedKind::FailedTask | NeedKind::BlockingTask => None,
     }
 }

@@ -1,0 +1,216 @@
+//! Describes what needs a person, as sentences, a table and JSON. `inbox`, `status` and notifications share this view.
+
+use agentcoord::attention::{HungAgent, Need, NeedKind, Reason, UnfinishedTask};
+use agentcoord::core::lock::LockPath;
+use serde::{Serialize, Serializer};
+
+use super::grid::Grid;
+use super::page::Page;
+use super::text::brief;
+use super::tone::Tone;
+use crate::clock::{Stamp, ago};
+
+/// One thing that needs a person, in words.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct NeedView {
+    /// The id of the approval, thread or task, or the name of the agent.
+    pub(crate) id: String,
+    #[serde(serialize_with = "serialize_kind")]
+    kind: NeedKind,
+    #[serde(rename = "what")]
+    pub(crate) description: String,
+    agent: Option<String>,
+    /// The state of the approval, thread, task or agent, which determines what a person can do with it.
+    #[serde(skip)]
+    state: &'static str,
+    since: Stamp,
+    /// Where to find an agent that's waiting in its terminal.
+    #[serde(rename = "place", skip_serializing_if = "Option::is_none")]
+    pub(crate) location: Option<String>,
+    expires_at: Option<Stamp>,
+}
+
+impl From<&Need> for NeedView {
+    fn from(need: &Need) -> Self {
+        let location = match &need.reason {
+            Reason::Prompt { location, .. } | Reason::TurnOver { location, .. } => location.as_ref(),
+            _ => None,
+        };
+        let expires_at = match need.reason {
+            Reason::Approval { expires_at, .. } => Some(Stamp(expires_at)),
+            _ => None,
+        };
+
+        Self {
+            id: need.id.clone(),
+            kind: need.kind(),
+            description: describe_reason(&need.reason),
+            agent: need.agent.clone(),
+            state: subject_state(&need.reason),
+            since: Stamp(need.since),
+            location: location.map(ToString::to_string),
+            expires_at,
+        }
+    }
+}
+
+/// Adds a table of at most `max_rows` needs to the page, followed by the commands that resolve them.
+pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], max_rows: usize) {
+    let header = ["ID", "NEEDS YOU", "AGENT", "WHAT", "SINCE", "EXPIRES", "WHERE"];
+    let mut grid = Grid::new(header).prose(["WHAT", "WHERE"]);
+    for need in needs {
+        add_row(&mut grid, need);
+    }
+    page.grid(grid.or_line("nothing needs you"), max_rows, "agentcoord inbox");
+
+    // Needs are sorted by kind, so any duplicates are next to each other.
+    let mut hints: Vec<&str> = needs
+        .iter()
+        .take(max_rows)
+        .map(|need| resolution_hint(need.kind))
+        .collect();
+    hints.dedup();
+    for hint in hints {
+        page.toned(Tone::Faint, hint);
+    }
+}
+
+fn add_row(grid: &mut Grid, need: &NeedView) {
+    // An agent's id is its name, which already has a column.
+    let is_about_agent = matches!(
+        need.kind,
+        NeedKind::Prompt | NeedKind::TurnOver | NeedKind::Silent | NeedKind::Stuck
+    );
+    let cells = [
+        if is_about_agent { String::new() } else { need.id.clone() },
+        label(need.kind).to_owned(),
+        need.agent.clone().unwrap_or_default(),
+        need.description.clone(),
+        ago(need.since),
+        need.expires_at.map(Stamp::ahead).unwrap_or_default(),
+        need.location.clone().unwrap_or_default(),
+    ];
+    let tone = match need.kind {
+        NeedKind::Approval => Tone::Warn,
+        _ => Tone::Bad,
+    };
+
+    grid.row(tone, cells)
+        .about(show_command(need.kind), &need.id, need.state);
+}
+
+/// The name that people see for a kind of need.
+pub(crate) fn label(kind: NeedKind) -> &'static str {
+    match kind {
+        NeedKind::TurnOver => "your turn",
+        _ => json_name(kind),
+    }
+}
+
+fn json_name(kind: NeedKind) -> &'static str {
+    match kind {
+        NeedKind::Approval => "approval",
+        NeedKind::Question => "question",
+        NeedKind::Prompt => "prompt",
+        NeedKind::TurnOver => "turn",
+        NeedKind::FailedTask => "failed",
+        NeedKind::BlockingTask => "blocked",
+        NeedKind::Silent => "silent",
+        NeedKind::Stuck => "stuck",
+    }
+}
+
+fn serialize_kind<S: Serializer>(kind: &NeedKind, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(json_name(*kind))
+}
+
+/// The subcommand that shows a need in full, given its id.
+pub(crate) fn show_command(kind: NeedKind) -> &'static str {
+    match kind {
+        NeedKind::Approval => "approvals show",
+        NeedKind::Question => "board show",
+        NeedKind::Prompt | NeedKind::TurnOver | NeedKind::Silent | NeedKind::Stuck => "agents show",
+        NeedKind::FailedTask | NeedKind::BlockingTask => "tasks show",
+    }
+}
+
+fn resolution_hint(kind: NeedKind) -> &'static str {
+    match kind {
+        NeedKind::Approval => "agentcoord approve ID, or reject ID -m WHY",
+        NeedKind::Question => "agentcoord board reply ID TEXT, or board resolve ID",
+        NeedKind::Prompt | NeedKind::TurnOver => "answer in its terminal; in tmux: tmux switch-client -t PANE",
+        NeedKind::FailedTask => "agentcoord tasks retry ID, or tasks cancel ID",
+        NeedKind::BlockingTask => "agentcoord tasks retry ID, or cancel what waits for it: agentcoord tasks",
+        NeedKind::Silent => "agentcoord agents evict AGENT --kill -m WHY",
+        NeedKind::Stuck => {
+            "agentcoord agents tell AGENT TEXT, or agents leave AGENT, or agents evict AGENT --kill -m WHY"
+        }
+    }
+}
+
+fn subject_state(reason: &Reason) -> &'static str {
+    match reason {
+        Reason::Approval { status, .. } => status.word(),
+        Reason::Question { status, .. } => status.word(),
+        Reason::Prompt { .. } | Reason::TurnOver { .. } => "waiting",
+        Reason::FailedTask(task) | Reason::BlockingTask(task) => task.status.word(),
+        Reason::Silent(_) => "silent",
+        Reason::Stuck(_) => "stuck",
+    }
+}
+
+fn describe_reason(reason: &Reason) -> String {
+    match reason {
+        Reason::Approval {
+            action_type,
+            description,
+            ..
+        } => format!("{action_type}: {description}"),
+        Reason::Question { title, message, .. } => describe_question(title, message),
+        Reason::Prompt { subject, .. } => format!("asks: {subject}"),
+        Reason::TurnOver { doing, .. } => with_detail("its turn is over", doing.as_deref()),
+        Reason::FailedTask(task) | Reason::BlockingTask(task) => describe_task(task),
+        Reason::Silent(agent) => describe_hung_agent("no heartbeat", agent),
+        Reason::Stuck(agent) => describe_hung_agent("no progress", agent),
+    }
+}
+
+fn describe_question(title: &str, message: &str) -> String {
+    if message == title {
+        title.to_owned()
+    } else if title.ends_with(['?', '!', '.', ':']) {
+        format!("{title} {message}")
+    } else {
+        format!("{title}: {message}")
+    }
+}
+
+fn describe_task(task: &UnfinishedTask) -> String {
+    let summary = with_detail(&task.title, task.error.as_deref());
+
+    match task.dependents.as_slice() {
+        [] => summary,
+        [only] => format!("{summary}; `{only}` waits for it"),
+        all @ [first, ..] => format!("{summary}; {} tasks wait for it, such as `{first}`", all.len()),
+    }
+}
+
+fn describe_hung_agent(symptom: &str, agent: &HungAgent) -> String {
+    let mut parts = vec![with_detail(symptom, agent.doing.as_deref())];
+
+    if !agent.locks.is_empty() {
+        let paths: Vec<&str> = agent.locks.iter().map(LockPath::as_str).collect();
+        parts.push(format!("holds {}", brief(&paths)));
+    }
+    if !agent.waiters.is_empty() {
+        parts.push(format!("{} waits for it", brief(&agent.waiters)));
+    }
+    parts.join("; ")
+}
+
+fn with_detail(summary: &str, detail: Option<&str>) -> String {
+    match detail {
+        Some(detail) => format!("{summary}: {detail}"),
+        None => summary.to_owned(),
+    }
+}

@@ -1,0 +1,99 @@
+//! Finds the agents that need a person: those waiting in their terminal, and those that hang.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use agentcoord_core::agent::{Agent, Suspect, Suspicion};
+use agentcoord_core::lock::{LockPath, PathState};
+use agentcoord_core::store::Backend;
+use agentcoord_core::time::WallMs;
+use agentcoord_core::{Result, Store};
+
+use super::need::{HungAgent, Need, Reason};
+use crate::activity::WaitingFor;
+use crate::duration;
+use crate::location::AgentLocation;
+
+/// The holders and waiters of each path.
+type LockTable = BTreeMap<LockPath, PathState>;
+
+/// Reports the agents that are waiting in their terminal or hung.
+///
+/// `requesters` names the agents with an open approval or question. They're waiting for the answer, so they aren't hung.
+pub(super) async fn find_needs(
+    store: &Store,
+    agents: &[Agent],
+    requesters: &BTreeSet<&str>,
+    stuck_after: Duration,
+) -> Result<Vec<Need>> {
+    let mut needs = Vec::new();
+    let mut suspects = Vec::new();
+    for agent in agents {
+        if let Some(waiting_for) = WaitingFor::from_agent(agent) {
+            needs.push(terminal_need(agent, waiting_for));
+        } else if !requesters.contains(agent.name.as_str()) {
+            suspects.extend(Suspect::of(agent, duration::millis(stuck_after)));
+        }
+    }
+
+    // Reading the locks costs extra round trips, so skip it in the usual case where no lock holder hangs.
+    let locks = if suspects.iter().any(|suspect| !suspect.agent.locks.is_empty()) {
+        store.locks().list().await?.into_iter().collect()
+    } else {
+        LockTable::new()
+    };
+
+    needs.extend(suspects.iter().map(|suspect| hung_need(suspect, agents, &locks)));
+    Ok(needs)
+}
+
+fn terminal_need(agent: &Agent, waiting_for: WaitingFor) -> Need {
+    let location = AgentLocation::from_agent(agent);
+    let reason = match waiting_for {
+        WaitingFor::Answer(subject) => Reason::Prompt { subject, location },
+        WaitingFor::NextPrompt => Reason::TurnOver {
+            doing: agent.doing.clone(),
+            location,
+        },
+    };
+
+    agent_need(agent, agent.last_progress, reason)
+}
+
+fn hung_need(Suspect { agent, verdict, .. }: &Suspect, agents: &[Agent], locks: &LockTable) -> Need {
+    let hung = HungAgent {
+        doing: agent.doing.clone(),
+        locks: agent.locks.clone(),
+        waiters: find_waiters(&agent.locks, agents, locks),
+    };
+
+    match verdict {
+        Suspicion::Silent => agent_need(agent, agent.last_heartbeat, Reason::Silent(hung)),
+        Suspicion::Stuck => agent_need(agent, agent.last_progress, Reason::Stuck(hung)),
+    }
+}
+
+/// Names each agent that's waiting for any of `paths`, in the order of `agents`.
+fn find_waiters(paths: &[LockPath], agents: &[Agent], locks: &LockTable) -> Vec<String> {
+    let waiter_ids: BTreeSet<&str> = paths
+        .iter()
+        .filter_map(|path| locks.get(path))
+        .flat_map(|state| &state.waiters)
+        .map(|waiter| waiter.agent.as_str())
+        .collect();
+
+    agents
+        .iter()
+        .filter(|agent| waiter_ids.contains(agent.key.as_str()))
+        .map(|agent| agent.name.clone())
+        .collect()
+}
+
+fn agent_need(agent: &Agent, since: WallMs, reason: Reason) -> Need {
+    Need {
+        id: agent.name.clone(),
+        agent: Some(agent.name.clone()),
+        since,
+        reason,
+    }
+}
