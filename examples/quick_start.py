@@ -1,6 +1,6 @@
 from agentcoord import CoordinationClient
 
-with CoordinationClient.session(name="heron") as coord:
+with CoordinationClient.session(name="heron", use_settings=True) as coord:
     coord.create_task("Add a /health endpoint")
 
     while task := coord.claim_task():

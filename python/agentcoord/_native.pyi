@@ -121,11 +121,12 @@ def open(
     working_on: str | None,
     capabilities: list[str],
     redis_url: str | None,
-    backend: str,
+    backend: str | None,
     namespace: str | None,
     directory: str,
     state_dir: str | None,
     state_home: str | None,
+    use_settings: bool | None,
 ) -> Call[Session]: ...
 
 def end() -> None: ...

@@ -21,6 +21,11 @@ def variable(*names: str) -> str | None:
     return next((value for name in names if (value := os.environ.get(name))), None)
 
 
+def no_variable(*names: str) -> str | None:
+    """Stands in for `variable` when the native module reads the environment itself."""
+    return None
+
+
 def state_home() -> str | None:
     """Returns the parent of the state directories of workspaces without git, as the command does."""
     home = os.environ.get("USERPROFILE" if os.name == "nt" else "HOME", "")

@@ -15,7 +15,7 @@ from typing import Any, Literal, ParamSpec, TypeVar
 from . import _native
 from ._waiting import Tool, check, lane, run
 from ._native import Message
-from ._session import Path, as_json, keep, named, state_home, variable, words
+from ._session import Path, as_json, keep, named, no_variable, state_home, variable, words
 from .errors import AgentCoordError, Denied
 
 __all__ = ["Approval", "CoordinationClient", "Lock", "Message", "Task"]
@@ -49,24 +49,31 @@ class CoordinationClient:
         directory: Path = ".",
         state_dir: Path | None = None,
         capabilities: Iterable[str] = (),
+        use_settings: bool | None = None,
     ) -> CoordinationClient:
         """Opens a session.
 
         Without Redis, the agents of this host share an embedded file. `redis_url`, `backend`, `namespace` and
         `state_dir` have the defaults of the command `agentcoord`: its variables, such as `AGENTCOORD_REDIS_URL`.
+
+        With `use_settings=True`, the session also follows the approved settings in `.agentcoord/config.toml` and your
+        own settings file, as the command and the hooks do. Explicit arguments take precedence.
         """
-        state = state_dir or variable("AGENTCOORD_STATE_DIR")
+        # The settings include these variables, so they're only read here for a session that doesn't use them.
+        default = no_variable if use_settings else variable
+        state = state_dir or default("AGENTCOORD_STATE_DIR")
         call = _native.open(
             name=name,
             role=role,
             working_on=working_on,
             capabilities=words(capabilities),
-            redis_url=redis_url or variable("AGENTCOORD_REDIS_URL", "REDIS_URL"),
-            backend=backend or variable("AGENTCOORD_BACKEND") or "auto",
-            namespace=namespace or variable("AGENTCOORD_NAMESPACE"),
+            redis_url=redis_url or default("AGENTCOORD_REDIS_URL", "REDIS_URL"),
+            backend=backend or default("AGENTCOORD_BACKEND"),
+            namespace=namespace or default("AGENTCOORD_NAMESPACE"),
             directory=os.fspath(directory),
             state_dir=None if state is None else os.fspath(state),
             state_home=state_home(),
+            use_settings=use_settings,
         )
         return cls(keep(run(call)))
 

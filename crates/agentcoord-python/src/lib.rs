@@ -11,6 +11,7 @@ mod lock;
 mod log;
 mod runtime;
 mod session;
+mod settings;
 mod task;
 
 use pyo3::prelude::*;

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use agentcoord::core::board::{Mail, ReadInbox, ThreadPriority};
-use agentcoord::{BackendChoice, CoordinationClient, Error, NewTask};
+use agentcoord::settings::keys;
+use agentcoord::{BackendChoice, CoordinationClient, Error, NewTask, SessionBuilder};
 use pyo3::prelude::*;
 
 use crate::approval::Approval;
@@ -13,56 +14,64 @@ use crate::duration::{patience, seconds};
 use crate::error::ended;
 use crate::lock::{Lock, Terms, Within};
 use crate::runtime::Owned;
+use crate::settings::warn_about_ignored_settings;
 use crate::task::Task;
 
-/// Opens a session.
+/// Opens a session. `use_settings` is `None` if the program hasn't said whether it wants the settings.
 #[pyfunction]
 #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
-#[pyo3(signature = (*, name, role, working_on, capabilities, redis_url, backend, namespace, directory, state_dir, state_home))]
+#[pyo3(signature = (*, name, role, working_on, capabilities, redis_url, backend, namespace, directory, state_dir, state_home, use_settings))]
 pub(crate) fn open(
     name: String,
     role: String,
     working_on: Option<String>,
     capabilities: Vec<String>,
     redis_url: Option<String>,
-    backend: String,
+    backend: Option<String>,
     namespace: Option<String>,
     directory: PathBuf,
     state_dir: Option<PathBuf>,
     state_home: Option<PathBuf>,
+    use_settings: Option<bool>,
 ) -> Call {
     Call::new(async move {
-        let backend = match backend.as_str() {
-            "auto" => BackendChoice::Auto,
-            "redis" => BackendChoice::Redis,
-            "fallback" => BackendChoice::Fallback,
-            "sqlite" | "files" => BackendChoice::Files,
-            _ => return Err(Error::invalid("backend", backend, "auto, sqlite, redis, fallback").into()),
-        };
-        let mut builder = CoordinationClient::session(name)
-            .role(role)
-            .backend(backend)
-            .dir(directory);
-        builder = capabilities
-            .into_iter()
-            .fold(builder, |builder, capability| builder.capability(capability));
+        let mut builder = CoordinationClient::session(name).role(role).dir(&directory);
+        builder = capabilities.into_iter().fold(builder, SessionBuilder::capability);
         if let Some(what) = working_on {
             builder = builder.working_on(what);
-        }
-        if let Some(url) = redis_url {
-            builder = builder.redis_url(url);
-        }
-        if let Some(namespace) = namespace {
-            builder = builder.namespace(namespace);
-        }
-        if let Some(dir) = state_dir {
-            builder = builder.state_dir(dir);
         }
         if let Some(dir) = state_home {
             builder = builder.state_home(dir);
         }
+        if use_settings == Some(true) {
+            builder = builder.use_settings();
+        }
+
+        let mut explicit = Vec::new();
+        if let Some(name) = backend {
+            let invalid = || Error::invalid("backend", &name, "auto, sqlite, redis, fallback");
+            builder = builder.backend(BackendChoice::from_name(&name).ok_or_else(invalid)?);
+            explicit.push(keys::BACKEND);
+        }
+        if let Some(url) = redis_url {
+            builder = builder.redis_url(url);
+            explicit.push(keys::REDIS_URL);
+        }
+        if let Some(namespace) = namespace {
+            builder = builder.namespace(namespace);
+            explicit.push(keys::NAMESPACE);
+        }
+        if let Some(dir) = state_dir {
+            builder = builder.state_dir(dir);
+            explicit.push(keys::STATE_DIR);
+        }
+
+        let client = builder.await?;
+        if use_settings.is_none() {
+            warn_about_ignored_settings(client.connection(), &directory, &explicit).await;
+        }
         Ok(Session {
-            client: Owned::new(builder.await?),
+            client: Owned::new(client),
         })
     })
 }

@@ -9,7 +9,7 @@
 //! # async fn example() -> agentcoord::Result<()> {
 //! use agentcoord::CoordinationClient;
 //!
-//! let coord = CoordinationClient::session("Agent-1").role("Engineer").await?;
+//! let coord = CoordinationClient::session("Agent-1").role("Engineer").use_settings().await?;
 //! if let Some(task) = coord.claim_task("backend").await? {
 //!     let lock = coord.lock_file("backend/main.py").intent(task.title()).await?;
 //!     // Safe to edit here.

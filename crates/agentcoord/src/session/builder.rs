@@ -17,13 +17,14 @@ use agentcoord_system::files::real;
 use tokio::sync::watch;
 
 use super::heartbeat::HeartbeatThread;
+use super::options::ConnectionOptions;
 use super::{CoordinationClient, Pending, Session, Standing};
 use crate::approver::Approvers;
-use crate::config::{BackendChoice, Config};
+use crate::config::BackendChoice;
 use crate::connection::Connection;
 use crate::engine::Style;
+use crate::environment::Environment;
 use crate::host::machine_name;
-use crate::workspace::Workspace;
 
 /// A session to be opened. Await it.
 #[derive(Clone, Debug)]
@@ -34,11 +35,8 @@ pub struct SessionBuilder {
     working_on: Option<String>,
     capabilities: Vec<String>,
     parent: Option<Owner>,
-    dir: PathBuf,
-    state_dir: Option<PathBuf>,
-    state_home: Option<PathBuf>,
-    /// Without its root and state directory, which are found when the session opens.
-    config: Config,
+    options: ConnectionOptions,
+    uses_settings: bool,
     connection: Option<Connection>,
 }
 
@@ -50,12 +48,26 @@ impl SessionBuilder {
             working_on: None,
             capabilities: Vec::new(),
             parent: None,
-            dir: PathBuf::from("."),
-            state_dir: None,
-            state_home: None,
-            config: Config::new(PathBuf::new(), PathBuf::new()),
+            options: ConnectionOptions {
+                dir: PathBuf::from("."),
+                ..ConnectionOptions::default()
+            },
+            uses_settings: false,
             connection: None,
         }
+    }
+
+    /// Follows the same settings as the `agentcoord` command and the hooks, so that they all share one workspace and
+    /// the same approvers.
+    ///
+    /// Settings come from `AGENTCOORD_*` variables, the repository's `.agentcoord/config.toml` and the user's own file.
+    /// Options set on this builder take precedence. Without this call, a session reads none of them.
+    ///
+    /// Opening the session fails with [`Error::Refused`] if it would use a value from the repository's file that no
+    /// person has approved with `agentcoord trust`.
+    pub fn use_settings(mut self) -> Self {
+        self.uses_settings = true;
+        self
     }
 
     /// Sets the agent's role; messages can be addressed to a role. Default: `agent`.
@@ -85,109 +97,113 @@ impl SessionBuilder {
 
     /// Sets the Redis URL. Default: that of the Redis that has served the workspace before, if any.
     pub fn redis_url(mut self, url: impl Into<String>) -> Self {
-        self.config.redis_url = Some(url.into());
+        self.options.redis_url = Some(url.into());
         self
     }
 
     /// Sets which engines may serve. Default: [`BackendChoice::Auto`].
     pub fn backend(mut self, backend: BackendChoice) -> Self {
-        self.config.backend = backend;
+        self.options.backend = Some(backend);
         self
     }
 
     /// Sets a directory inside the worktree; relative paths of locks start here. Default: the current directory.
     pub fn dir(mut self, dir: impl Into<PathBuf>) -> Self {
-        self.dir = dir.into();
+        self.options.dir = dir.into();
         self
     }
 
     /// Sets the state directory. Default: `agentcoord/` in the repository's git directory.
     pub fn state_dir(mut self, dir: impl Into<PathBuf>) -> Self {
-        self.state_dir = Some(dir.into());
+        self.options.state_dir = Some(dir.into());
         self
     }
 
     /// Sets the parent of state directories for directories outside of a git worktree.
     pub fn state_home(mut self, dir: impl Into<PathBuf>) -> Self {
-        self.state_home = Some(dir.into());
+        self.options.state_home = Some(dir.into());
         self
     }
 
     /// Sets the namespace. Default: a random one that the state directory keeps.
     pub fn namespace(mut self, namespace: impl Into<String>) -> Self {
-        self.config.namespace = Some(namespace.into());
+        self.options.namespace = Some(namespace.into());
         self
     }
 
     /// Sets how long the session lasts after its last heartbeat. Default: 30 s.
     pub fn ttl(mut self, ttl: Duration) -> Self {
-        self.config.session_ttl = ttl;
+        self.options.session_ttl = Some(ttl);
         self
     }
 
     /// Sets the approvers: only their signed votes count. Default: votes need no signature.
     pub fn approvers(mut self, approvers: Approvers) -> Self {
-        self.config.approvers = Some(approvers);
+        self.options.approvers = Some(approvers);
         self
     }
 
     /// Sets how long calls are retried while the engine is unreachable. Default: 5 s. A call that waits is retried
     /// until its own time is over.
     pub fn patience(mut self, patience: Duration) -> Self {
-        self.config.patience = patience;
+        self.options.patience = Some(patience);
         self
     }
 
     /// Sets how long Redis may be unreachable before files take over. Default: 1 s.
     pub fn detection(mut self, window: Duration) -> Self {
-        self.config.detection = window;
+        self.options.detection = Some(window);
         self
     }
 
     /// Sets how long Redis must be healthy before the workspace returns to it. Default: 10 s.
     pub fn return_after(mut self, health: Duration) -> Self {
-        self.config.return_after = health;
+        self.options.return_after = Some(health);
         self
     }
 
-    /// Uses an open connection instead of opening one; its [`Config`] applies, also the approvers and all times.
+    /// Uses an open connection instead of opening one; its [`Config`](crate::Config) applies, including the approvers and all times.
     pub fn on(mut self, connection: Connection) -> Self {
         self.connection = Some(connection);
         self
     }
 
-    fn config(&self) -> Result<Config> {
-        // With a state directory, no home is needed.
-        let home = self.state_home.as_deref().or(self.state_dir.as_deref());
-        let Workspace { root, state_dir, .. } = Workspace::discover(&self.dir, home)?;
-        Ok(Config {
-            root,
-            state_dir: self.state_dir.clone().unwrap_or(state_dir),
-            ..self.config.clone()
-        })
+    /// Opens a connection, or checks that the given one provides what the builder asks for.
+    async fn connect(&self) -> Result<Connection> {
+        let Some(connection) = &self.connection else {
+            let config = if self.uses_settings {
+                self.options.over_settings(&Environment::process())?
+            } else {
+                self.options.over_defaults()?
+            };
+            return Connection::open(config, Style::LongRunning).await;
+        };
+
+        // In both cases, votes could count without the signatures that the caller expects.
+        if self.uses_settings {
+            let allowed = "either `use_settings` or `on`, because an open connection is already configured";
+            return Err(Error::invalid("use_settings", "combined with a connection", allowed));
+        }
+        if self.options.approvers.is_some() && connection.config().approvers.is_none() {
+            let allowed = "those of the connection: set them in its `Config`";
+            return Err(Error::invalid(
+                "approvers",
+                "set beside a connection without any",
+                allowed,
+            ));
+        }
+        Ok(connection.clone())
     }
 
     async fn open(self) -> Result<CoordinationClient> {
-        let cwd = real(&self.dir).map_err(|e| {
+        let cwd = real(&self.options.dir).map_err(|e| {
             Error::invalid(
                 "dir",
-                self.dir.display().to_string(),
+                self.options.dir.display().to_string(),
                 format!("a directory that exists ({e})"),
             )
         })?;
-        let connection = match self.connection.clone() {
-            // Votes would count without the signatures that the caller has asked for.
-            Some(connection) if self.config.approvers.is_some() && connection.config().approvers.is_none() => {
-                let allowed = "those of the connection: set them in its `Config`";
-                return Err(Error::invalid(
-                    "approvers",
-                    "set beside a connection without any",
-                    allowed,
-                ));
-            }
-            Some(connection) => connection,
-            None => Connection::open(self.config()?, Style::LongRunning).await?,
-        };
+        let connection = self.connect().await?;
         if let Some(original) = connection.copied_from() {
             tracing::warn!(original = %original.display(), "the state directory is a copy, and starts as a separate \
              workspace");

@@ -2,6 +2,7 @@
 
 mod builder;
 mod heartbeat;
+mod options;
 mod reads;
 mod standing;
 
@@ -17,14 +18,13 @@ use agentcoord_core::op::{Actor, Verb};
 use agentcoord_core::owner::Owner;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Noun, Result, Store};
+pub use builder::SessionBuilder;
+use heartbeat::HeartbeatThread;
+pub use standing::Standing;
 use tokio::sync::watch;
 
 use crate::audit_entry::Entry;
 use crate::connection::Connection;
-use heartbeat::HeartbeatThread;
-pub use standing::Standing;
-
-pub use builder::SessionBuilder;
 
 /// The boxed future that builders return.
 pub(crate) type Pending<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;

@@ -60,6 +60,54 @@ impl From<Error> for SettingsError {
     }
 }
 
+/// Sessions report problems with settings through the library's one error type.
+impl From<SettingsError> for Error {
+    fn from(error: SettingsError) -> Self {
+        match error {
+            SettingsError::NotApproved(refusal) => Self::Refused {
+                policy: "not_trusted",
+                reason: NotApproved {
+                    is_agent: true,
+                    ..refusal
+                }
+                .to_string(),
+            },
+            SettingsError::InvalidValue { key, given, origin } => Self::invalid(
+                key.name,
+                given,
+                format!("{}; it is set by {origin}", key.kind.describe()),
+            ),
+            SettingsError::PathOutsideRepository { file, key, given } => {
+                let allowed = format!("{}; it is set by {}", SettingsError::ALLOWED_PATHS, file.display());
+                Self::invalid(key.name, given, allowed)
+            }
+            SettingsError::InvalidFile { path, problem } => Self::Invalid {
+                field: "settings",
+                given: path.display().to_string(),
+                allowed: format!("a valid settings file; {problem}"),
+            },
+            SettingsError::Directory { path, cause } => Self::invalid(
+                "dir",
+                path.display().to_string(),
+                format!("a directory that exists ({cause})"),
+            ),
+            SettingsError::ApprovalNotStored(cause) => Self::backend("could not store the approval", cause),
+            SettingsError::Workspace(shared) => match Arc::try_unwrap(shared) {
+                Ok(error) => error,
+                // The settings still hold it, which only happens for a key file that can't be read.
+                Err(shared) => match &*shared {
+                    Self::Invalid { field, given, allowed } => Self::Invalid {
+                        field,
+                        given: given.clone(),
+                        allowed: allowed.clone(),
+                    },
+                    _ => Self::backend("could not read the settings", shared),
+                },
+            },
+        }
+    }
+}
+
 /// The repository's file has settings that no person has approved.
 #[derive(Clone, Debug, thiserror::Error)]
 pub struct NotApproved {

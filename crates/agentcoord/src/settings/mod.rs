@@ -9,16 +9,20 @@
 mod commands;
 mod error;
 mod file;
+mod ignored;
 pub mod keys;
 mod kind;
 mod resolved;
 mod setting;
 mod sources;
+#[cfg(test)]
+pub(crate) mod testing;
 mod trust;
 
 pub use self::commands::CommittedSettings;
 pub use self::error::{NotApproved, SettingsError, TRUST_VARIABLE};
 pub use self::file::{REPOSITORY_FILE, UnknownKey};
+pub use self::ignored::find_ignored_settings;
 pub use self::keys::{Key, Scope};
 pub use self::kind::Kind;
 pub use self::resolved::{HookMode, Settings};

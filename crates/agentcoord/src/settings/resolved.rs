@@ -59,16 +59,23 @@ pub struct Settings {
 impl Settings {
     /// Resolves every setting from the overrides, the environment and the two settings files.
     pub fn resolve(overrides: &Overrides, environment: &Environment) -> Result<Self, SettingsError> {
+        // Under sudo, the repository belongs to the user who ran it.
+        if let Some(user) = environment.variable("SUDO_UID").and_then(|uid| uid.parse().ok()) {
+            accept_caller(user);
+        }
+        Self::read(overrides, environment)
+    }
+
+    /// Like [`Settings::resolve`], but has no effect on the process.
+    pub(super) fn read(overrides: &Overrides, environment: &Environment) -> Result<Self, SettingsError> {
         let cwd = real(&overrides.directory).map_err(|cause| SettingsError::Directory {
             path: overrides.directory.clone(),
             cause: Arc::new(cause),
         })?;
-        if let Some(user) = environment.variable("SUDO_UID").and_then(|uid| uid.parse().ok()) {
-            accept_caller(user);
-        }
 
         // A missing home directory isn't an error yet, because a setting may name the state directory.
-        let workspace = Workspace::discover(&cwd, Some(&environment.state_home().unwrap_or_default()))?;
+        let state_home = overrides.state_home.clone().or_else(|| environment.state_home());
+        let workspace = Workspace::discover(&cwd, Some(&state_home.clone().unwrap_or_default()))?;
         let sources = Sources::read(overrides, environment, &cwd, &workspace)?;
 
         let list_keys = keys::ALL.iter().filter(|key| key.kind.is_list());
@@ -89,7 +96,7 @@ impl Settings {
             trust: sources.trust,
             environment: environment.clone(),
         };
-        settings.choose_storage(&workspace)?;
+        settings.choose_storage(&workspace, state_home.as_deref())?;
 
         settings.log_sources();
         Ok(settings)
@@ -105,7 +112,7 @@ impl Settings {
     }
 
     /// Sets the backend and the state directory.
-    fn choose_storage(&mut self, workspace: &Workspace) -> Result<(), SettingsError> {
+    fn choose_storage(&mut self, workspace: &Workspace, state_home: Option<&Path>) -> Result<(), SettingsError> {
         self.backend = self
             .value(keys::BACKEND)
             .and_then(BackendChoice::from_name)
@@ -113,7 +120,7 @@ impl Settings {
 
         let can_use_redis =
             matches!(self.backend, BackendChoice::Auto | BackendChoice::Redis) && self.value(keys::REDIS_URL).is_some();
-        let has_no_location = self.environment.state_home().is_none() && workspace.git_dir.is_none();
+        let has_no_location = state_home.is_none() && workspace.git_dir.is_none();
 
         if let Some(configured) = self.path(keys::STATE_DIR) {
             self.state_dir = configured;
@@ -213,7 +220,8 @@ impl Settings {
     /// A setting's value as an absolute path.
     #[must_use]
     pub fn path(&self, key: Key) -> Option<PathBuf> {
-        self.setting(key)?.approved_path(&self.cwd, &self.environment)
+        let setting = self.setting(key).filter(|setting| setting.is_approved)?;
+        setting.to_path(&self.cwd, &self.environment)
     }
 
     /// A setting's value as a duration, or its default.
@@ -314,7 +322,7 @@ impl Settings {
     }
 
     /// A repository's key list is the content that was approved, not whatever its file holds later.
-    fn key_list(&self, key: Key) -> Option<KeyList> {
+    pub(crate) fn key_list(&self, key: Key) -> Option<KeyList> {
         let setting = self.setting(key).filter(|setting| setting.is_approved)?;
 
         match (&setting.origin, &self.trust) {
@@ -342,4 +350,59 @@ fn temporary_state_dir(root: &Path, environment: &Environment) -> PathBuf {
     environment
         .temp_dir()
         .join(format!("agentcoord-{}-{}", machine::user(), &digest[..16]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::testing::Project;
+
+    #[test]
+    fn first_source_that_sets_a_value_wins() -> Result<(), SettingsError> {
+        let project = Project::new("[land]\nonto = 'repository'");
+        project.write_user_file("[land]\nonto = 'user'\nremote = 'user'");
+        let with_variable = project.environment(&[("AGENTCOORD_LAND_ONTO", "variable")]);
+        let with_flag = Overrides::in_dir(&project.root).with(keys::LAND_ONTO, Some("flag".to_owned()), "--onto");
+
+        assert_eq!(
+            Settings::resolve(&with_flag, &with_variable)?.value(keys::LAND_ONTO),
+            Some("flag")
+        );
+        assert_eq!(
+            project
+                .resolve(&[("AGENTCOORD_LAND_ONTO", "variable")])?
+                .value(keys::LAND_ONTO),
+            Some("variable")
+        );
+        assert_eq!(project.resolve(&[])?.value(keys::LAND_ONTO), Some("repository"));
+        assert_eq!(project.resolve(&[])?.value(keys::LAND_REMOTE), Some("user"));
+        Ok(())
+    }
+
+    #[test]
+    fn lists_combine_both_files() -> Result<(), SettingsError> {
+        let project = Project::new("[hooks]\nheavy = ['./check.sh']");
+        project.write_user_file("[hooks]\nheavy = ['bazel']");
+
+        assert_eq!(project.resolve(&[])?.list(keys::HOOKS_HEAVY), ["./check.sh", "bazel"]);
+        Ok(())
+    }
+
+    #[test]
+    fn invalid_repository_file_is_refused_with_the_reason() {
+        for (file, reason) in [
+            ("agent = 'amber'", "cannot be set in a file"),
+            ("signing_key = 'key'", "is a personal setting"),
+            ("[machine]\nbuild = 2", "is a personal setting"),
+            ("check = true", "it must be a string"),
+            ("stuck_after = 'soon'", "invalid stuck_after: `soon`"),
+            ("state_dir = '../elsewhere'", "a path inside the worktree"),
+        ] {
+            let outcome = Project::new(file)
+                .resolve(&[])
+                .and_then(|settings| settings.connection_config());
+            let message = outcome.expect_err(file).to_string();
+            assert!(message.contains(reason), "{file}: {message}");
+        }
+    }
 }

@@ -72,9 +72,9 @@ impl Setting {
         if self.is_approved { self.value.as_deref() } else { None }
     }
 
-    /// The approved value as a path. It's relative to the file that sets it, or else to `cwd`.
-    pub(super) fn approved_path(&self, cwd: &Path, environment: &Environment) -> Option<PathBuf> {
+    /// The value as a path. It's relative to the file that sets it, or else to `cwd`.
+    pub(super) fn to_path(&self, cwd: &Path, environment: &Environment) -> Option<PathBuf> {
         let base = self.origin.base_dir().unwrap_or(cwd);
-        Some(environment.expand_path(self.approved_value()?, base))
+        Some(environment.expand_path(self.value.as_deref()?, base))
     }
 }

@@ -15,6 +15,7 @@ use crate::workspace::Workspace;
 #[derive(Clone, Debug)]
 pub struct Overrides {
     pub(super) directory: PathBuf,
+    pub(super) state_home: Option<PathBuf>,
     values: Vec<Setting>,
 }
 
@@ -23,6 +24,7 @@ impl Overrides {
     pub fn in_dir(directory: impl Into<PathBuf>) -> Self {
         Self {
             directory: directory.into(),
+            state_home: None,
             values: Vec::new(),
         }
     }
@@ -33,6 +35,20 @@ impl Overrides {
         if value.is_some() {
             self.values.push(Setting::new(key, value, Origin::Argument(argument)));
         }
+        self
+    }
+
+    /// Leaves a setting unset whatever the other sources say, for a caller that applies its own value.
+    #[must_use]
+    pub(crate) fn without(mut self, key: Key) -> Self {
+        self.values.push(Setting::new(key, None, Origin::Argument(key.name)));
+        self
+    }
+
+    /// Overrides the parent of the state directories for workspaces outside git.
+    #[must_use]
+    pub(crate) fn with_state_home(mut self, state_home: Option<PathBuf>) -> Self {
+        self.state_home = state_home;
         self
     }
 }

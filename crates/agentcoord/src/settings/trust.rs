@@ -269,3 +269,52 @@ fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
     }
     sha256(&bytes)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::REPOSITORY_FILE;
+    use crate::settings::keys::NAMESPACE;
+    use crate::settings::testing::Project;
+
+    const APPROVED: &str = "namespace = 'team'\ncheck = 'make test'\nsetup = 'make deps'\napprovers = 'keys'";
+
+    fn approved_keys(project: &Project) -> Vec<&'static str> {
+        let settings = project.resolve(&[]).expect("valid settings");
+        let approved = [NAMESPACE, CHECK, SETUP]
+            .into_iter()
+            .filter(|key| settings.value(*key).is_some());
+        approved.map(|key| key.name).collect()
+    }
+
+    #[test]
+    fn change_withdraws_the_approval_of_whatever_depends_on_it() {
+        for (file, contents, still_approved) in [
+            (
+                REPOSITORY_FILE,
+                APPROVED.to_owned(),
+                &["namespace", "check", "setup"][..],
+            ),
+            (
+                REPOSITORY_FILE,
+                APPROVED.replace("deps", "evil"),
+                &["namespace", "check"],
+            ),
+            (
+                REPOSITORY_FILE,
+                APPROVED.replace("test", "evil"),
+                &["namespace", "setup"],
+            ),
+            (REPOSITORY_FILE, APPROVED.replace("team", "evil"), &["setup"]),
+            ("keys", "another key".to_owned(), &["setup"]),
+        ] {
+            let project = Project::new(APPROVED);
+            project.write("keys", "a key");
+            assert_eq!(approved_keys(&project), [""; 0]);
+
+            project.approve();
+            project.write(file, &contents);
+            assert_eq!(approved_keys(&project), still_approved, "{contents}");
+        }
+    }
+}

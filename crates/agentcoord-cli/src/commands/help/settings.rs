@@ -41,6 +41,12 @@ The last column says when a repository's value counts. `yes`: in every clone. `a
 person who has [agreed](security.md#a-hostile-repository). `no`: never. Paths in a file are relative to the repository, or to \
 the folder of your own file. A key that a version does not know has no effect, and each command warns about it.
 
+## In Rust and Python
+
+A session follows these settings if it opts in: call `use_settings()` on the builder in Rust, or pass \
+`use_settings=True` in Python. Explicit arguments take the place of flags. If the session would use a value that \
+still needs `agentcoord trust`, it fails to open with `Refused`.
+
 ## Other variables
 
 | You set | For |

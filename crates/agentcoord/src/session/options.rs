@@ -1,0 +1,185 @@
+//! The connection options given to a session's builder, and how they combine with the user's settings.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use agentcoord_core::Result;
+
+use crate::approver::Approvers;
+use crate::config::{BackendChoice, Config};
+use crate::environment::Environment;
+use crate::settings::{Overrides, Settings, keys};
+use crate::workspace::Workspace;
+
+/// The options that a program has set explicitly. They always take precedence.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ConnectionOptions {
+    pub(super) dir: PathBuf,
+    pub(super) state_dir: Option<PathBuf>,
+    pub(super) state_home: Option<PathBuf>,
+    pub(super) namespace: Option<String>,
+    pub(super) redis_url: Option<String>,
+    pub(super) backend: Option<BackendChoice>,
+    pub(super) approvers: Option<Approvers>,
+    pub(super) session_ttl: Option<Duration>,
+    pub(super) patience: Option<Duration>,
+    pub(super) detection: Option<Duration>,
+    pub(super) return_after: Option<Duration>,
+}
+
+impl ConnectionOptions {
+    /// Fills in the remaining options with the library's defaults.
+    pub(super) fn over_defaults(&self) -> Result<Config> {
+        // With an explicit state directory, there's no need for a state home.
+        let state_home = self.state_home.as_deref().or(self.state_dir.as_deref());
+        let workspace = Workspace::discover(&self.dir, state_home)?;
+
+        Ok(self.apply_to(Config {
+            backend: self.backend.unwrap_or_default(),
+            ..Config::new(workspace.root, workspace.state_dir)
+        }))
+    }
+
+    /// Fills in the remaining options from the same settings that the CLI uses.
+    pub(super) fn over_settings(&self, environment: &Environment) -> Result<Config> {
+        let settings = Settings::resolve(&self.to_overrides(), environment)?;
+        let mut config = self.apply_to(settings.connection_config()?);
+
+        // Choosing other approvers doesn't bring revoked keys back.
+        if let Some(approvers) = &mut config.approvers
+            && approvers.revoked_keys.is_none()
+        {
+            approvers.revoked_keys = settings.key_list(keys::REVOKED_APPROVERS);
+        }
+        Ok(config)
+    }
+
+    /// A setting that's overridden doesn't need approval, just as with a command-line flag.
+    fn to_overrides(&self) -> Overrides {
+        let state_dir = self.state_dir.as_ref().map(|dir| dir.display().to_string());
+        let backend = self.backend.map(|backend| backend.word().to_owned());
+
+        let mut overrides = Overrides::in_dir(&self.dir)
+            .with_state_home(self.state_home.clone())
+            .with(keys::STATE_DIR, state_dir, "state_dir")
+            .with(keys::NAMESPACE, self.namespace.clone(), "namespace")
+            .with(keys::REDIS_URL, self.redis_url.clone(), "redis_url")
+            .with(keys::BACKEND, backend, "backend");
+
+        // These have no exact form as text, so `apply_to` sets them afterwards.
+        for (key, is_given) in [
+            (keys::APPROVERS, self.approvers.is_some()),
+            (keys::DETECTION, self.detection.is_some()),
+            (keys::RETURN_AFTER, self.return_after.is_some()),
+        ] {
+            if is_given {
+                overrides = overrides.without(key);
+            }
+        }
+        overrides
+    }
+
+    fn apply_to(&self, base: Config) -> Config {
+        Config {
+            state_dir: self.state_dir.clone().unwrap_or(base.state_dir),
+            namespace: self.namespace.clone().or(base.namespace),
+            redis_url: self.redis_url.clone().or(base.redis_url),
+            approvers: self.approvers.clone().or(base.approvers),
+            session_ttl: self.session_ttl.unwrap_or(base.session_ttl),
+            patience: self.patience.unwrap_or(base.patience),
+            detection: self.detection.unwrap_or(base.detection),
+            return_after: self.return_after.unwrap_or(base.return_after),
+            ..base
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use agentcoord_core::Error;
+
+    use super::*;
+    use crate::approver::KeyList;
+    use crate::settings::testing::Project;
+
+    fn options(project: &Project) -> ConnectionOptions {
+        ConnectionOptions {
+            dir: project.root.clone(),
+            ..ConnectionOptions::default()
+        }
+    }
+
+    #[test]
+    fn approved_settings_apply_only_to_a_session_that_opts_in() -> Result<()> {
+        let project = Project::new("namespace = 'team'\napprovers = 'keys'\ndetection = '3s'");
+        project.write("keys", "");
+        project.approve();
+
+        let config = options(&project).over_settings(&project.environment(&[]))?;
+        assert_eq!(config.namespace.as_deref(), Some("team"));
+        assert_eq!(config.detection, Duration::from_secs(3));
+        assert!(config.approvers.is_some());
+
+        let config = options(&project).over_defaults()?;
+        assert_eq!((config.namespace, config.approvers), (None, None));
+        Ok(())
+    }
+
+    #[test]
+    fn unapproved_setting_is_refused_unless_an_option_replaces_it() -> Result<()> {
+        let project = Project::new("namespace = 'team'\ndetection = '3s'");
+        let environment = project.environment(&[("AGENTCOORD_NAMESPACE", "from-variable")]);
+
+        let refused = options(&project).over_settings(&environment);
+        assert!(
+            matches!(
+                refused,
+                Err(Error::Refused {
+                    policy: "not_trusted",
+                    ..
+                })
+            ),
+            "{refused:?}"
+        );
+
+        // The option is below the minimum that settings allow.
+        let explicit = ConnectionOptions {
+            namespace: Some("mine".to_owned()),
+            detection: Some(Duration::from_millis(5)),
+            ..options(&project)
+        };
+        let config = explicit.over_settings(&environment)?;
+        assert_eq!(config.namespace.as_deref(), Some("mine"));
+        assert_eq!(config.detection, Duration::from_millis(5));
+        Ok(())
+    }
+
+    #[test]
+    fn explicit_approvers_keep_the_revoked_keys_from_the_settings() -> Result<()> {
+        let project = Project::new("approvers = 'keys'\nrevoked_approvers = 'revoked'");
+        project.write("keys", "");
+        project.write("revoked", "a key");
+        project.approve();
+
+        let allowed_signers = KeyList::File(project.root.join("other-keys"));
+        let approvers = Approvers {
+            allowed_signers: allowed_signers.clone(),
+            revoked_keys: None,
+        };
+        let explicit = ConnectionOptions {
+            approvers: Some(approvers),
+            ..options(&project)
+        };
+
+        let revoked_keys = Some(KeyList::Read(project.root.join("revoked"), b"a key".to_vec()));
+        let config = explicit.over_settings(&project.environment(&[]))?;
+        assert_eq!(
+            config.approvers,
+            Some(Approvers {
+                allowed_signers,
+                revoked_keys
+            })
+        );
+        Ok(())
+    }
+}
