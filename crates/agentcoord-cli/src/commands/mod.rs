@@ -45,6 +45,7 @@ mod top;
 mod trust;
 mod r#try;
 mod turn_keeper;
+#[path = "../../../agentcoord-build-queue/src/lib.rs"]
 pub(crate) mod turns;
 mod version;
 mod watch;

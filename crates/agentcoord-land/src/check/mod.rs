@@ -2,6 +2,7 @@
 
 mod recipe;
 mod runner;
+#[path = "../../../agentcoord-build-queue/src/in_process.rs"]
 mod slots;
 
 pub use recipe::Recipe;
