@@ -1,60 +1,47 @@
-//! The slots that a machine has, and the workspace with their locks.
+//! How many slots a machine has.
 
 use std::thread::available_parallelism;
-use std::time::Duration;
 
-use agentcoord::process::memory;
-use agentcoord::settings::Settings;
+use agentcoord::process;
 
-use crate::context::{Context, SLOTS};
-use crate::error::CliError;
-use crate::flags::Options;
+use crate::names::BUILD;
+use crate::queue::BuildQueue;
 
-/// The name of the slots for builds and tests.
-pub(crate) const BUILD: &str = "build";
-/// Cores and memory that one build needs.
-const CORES: usize = 4;
-const MEMORY: u64 = 8 << 30;
+const CORES_PER_BUILD: usize = 4;
+const MEMORY_BYTES_PER_BUILD: u64 = 8 << 30;
 
-/// Returns the name of the slots that a command line asks for; none when it names files.
-///
-/// # Errors
-/// `INVALID` for several names, or for files beside one: they are in different stores.
-pub(crate) fn named(paths: &[String]) -> Result<Option<&str>, CliError> {
-    let mut names = paths.iter().filter_map(|path| path.strip_prefix(SLOTS));
-    let Some(name) = names.next() else { return Ok(None) };
-    let fits = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
-    if name.is_empty() || !name.chars().all(fits) {
-        let allowed = "letters, digits, dots and dashes after @machine/, such as @machine/build";
-        return Err(CliError::invalid(format!(
-            "`{SLOTS}{name}` is no name of slots (allowed: {allowed})"
-        )));
-    }
-    if paths.len() > 1 {
-        let message = format!("{SLOTS}{name} belongs to the machine, and the other names to this repository");
-        return Err(CliError::invalid(message).next(
-            "one inside the other",
-            format!("agentcoord locks run FILE -- agentcoord locks run {SLOTS}{name} -- COMMAND"),
-        ));
-    }
-    Ok(Some(name))
-}
-
-/// Returns the number of slots of a name; 0 is off.
-pub(crate) fn number(settings: &Settings, name: &str) -> usize {
-    let default = || match name {
-        BUILD => {
-            let by_memory = usize::try_from(memory() / MEMORY).unwrap_or(usize::MAX);
-            available_parallelism().map_or(1, |cores| (cores.get() / CORES).min(by_memory).max(1))
+impl BuildQueue<'_> {
+    /// Returns how many slots are called `name`. Zero means that their queue is turned off.
+    pub fn slot_count(self, name: &str) -> usize {
+        match self.settings.slot_count(name) {
+            Some(configured) => configured,
+            None if name == BUILD => {
+                let cores = available_parallelism().map_or(1, usize::from);
+                default_build_slots(cores, process::memory())
+            }
+            None => 1,
         }
-        _ => 1,
-    };
-    settings.slot_count(name).unwrap_or_else(default)
+    }
 }
 
-/// The longest wait for a turn. The programs of coding agents wait longer for their hooks.
-pub(crate) const LONGEST: Duration = Duration::from_secs(30 * 60);
+fn default_build_slots(cores: usize, memory_bytes: u64) -> usize {
+    let by_cores = cores / CORES_PER_BUILD;
+    let by_memory = usize::try_from(memory_bytes / MEMORY_BYTES_PER_BUILD).unwrap_or(usize::MAX);
+    by_cores.min(by_memory).max(1)
+}
 
-pub(crate) fn context(settings: &Settings) -> Context {
-    Context::collecting(settings.for_machine(), Options::default())
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scarcer_resource_decides_the_default() {
+        for (cores, gibibytes, slots) in [(2, 4, 1), (8, 16, 2), (32, 16, 2), (8, 128, 2), (15, 64, 3), (64, 0, 1)] {
+            assert_eq!(
+                default_build_slots(cores, gibibytes << 30),
+                slots,
+                "{cores} cores, {gibibytes} GiB"
+            );
+        }
+    }
 }

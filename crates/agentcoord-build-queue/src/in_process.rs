@@ -1,27 +1,43 @@
-//! Gets a check its build slot, without deadlocking against the commands around it.
-//!
-//! A slot is identified by the fencing token of its permit. Tokens are passed down in the environment, so a command
-//! inside a slot can use that slot rather than wait for itself.
+//! Holds a build slot in this process, as checks do, without deadlocking against the commands around it.
 
 use std::time::Duration;
 
+use agentcoord::Permit;
 use agentcoord::core::ids::Token;
-use agentcoord::{Permit, Semaphore};
 
-/// The variable that lists, separated by commas, the tokens of the slots that a command runs inside.
-pub const SLOT_TOKENS: &str = "AGENTCOORD_SLOT_TOKENS";
+use crate::names::BUILD;
+use crate::queue::BuildQueue;
+use crate::variables::{SLOT_TOKENS, format_tokens};
+use crate::workspace::{MachineWorkspace, SlotSession};
 
 /// After this long, a check runs without a slot.
-const MAX_WAIT: Duration = Duration::from_secs(30 * 60);
+const MAX_CHECK_WAIT: Duration = Duration::from_secs(30 * 60);
 const LENDER_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The machine's build slots.
-#[derive(Clone, Debug)]
+impl BuildQueue<'_> {
+    /// Opens a session through which this process can take build slots. `enclosing` lists the slots that it runs
+    /// inside, or did when it started.
+    ///
+    /// Returns `None` if build slots are turned off or can't be used, as in a sandbox. Checks then run at once.
+    pub async fn open_build_slots(self, enclosing: Vec<Token>) -> Option<BuildSlots> {
+        if self.slot_count(BUILD) == 0 {
+            return None;
+        }
+
+        let session = MachineWorkspace::new(self)
+            .open_session(BUILD)
+            .await
+            .inspect_err(|error| tracing::info!("no build slots: {error}"))
+            .ok()?;
+        Some(BuildSlots { session, enclosing })
+    }
+}
+
+/// The machine's build slots, and the session that takes them for this process.
+#[derive(Debug)]
 pub struct BuildSlots {
-    /// Hands out the slots.
-    pub semaphore: Semaphore,
-    /// The slots that this process runs inside, or did when it started.
-    pub enclosing: Vec<Token>,
+    session: SlotSession,
+    enclosing: Vec<Token>,
 }
 
 /// The right to run a build. Dropping it frees the slot, unless it was borrowed.
@@ -34,14 +50,7 @@ pub struct Slot {
 impl Slot {
     /// Returns the variable that lets commands inside this slot use it too.
     pub fn variable(&self) -> (String, String) {
-        (
-            SLOT_TOKENS.to_owned(),
-            self.tokens
-                .iter()
-                .map(ToString::to_string)
-                .collect::<Vec<_>>()
-                .join(","),
-        )
+        (SLOT_TOKENS.to_owned(), format_tokens(&self.tokens))
     }
 
     /// Frees the slot and waits until that's done.
@@ -76,7 +85,7 @@ impl BuildSlots {
             }
         };
         let permit = tokio::select! {
-            permit = self.semaphore.acquire().intent(intent).wait(MAX_WAIT) => {
+            permit = self.session.semaphore.acquire().intent(intent).wait(MAX_CHECK_WAIT) => {
                 permit.inspect_err(|error| tracing::info!("running without a build slot: {error}")).ok()
             }
             token = borrow => {
@@ -89,11 +98,20 @@ impl BuildSlots {
         Slot { permit, tokens }
     }
 
+    /// Closes the session.
+    pub async fn close(self) {
+        // If this fails, the session still ends when this process exits.
+        drop(self.session.client.close().await);
+    }
+
+    /// Returns a token among `candidates` that currently holds a slot.
     async fn find_held(&self, candidates: &[Token]) -> Option<Token> {
         if candidates.is_empty() {
             return None;
         }
-        let holders = self.semaphore.holders().await.ok()?;
+
+        // After an error, we simply keep waiting in line.
+        let holders = self.session.semaphore.holders().await.ok()?;
         holders
             .iter()
             .map(|(_, lock)| lock.token)

@@ -1,36 +1,32 @@
-//! Turns: what all repositories of this user share on this machine, such as its cores, has a number of slots. A command that
-//! needs one waits for its turn.
+//! Shares a machine's build slots among the commands of all repositories.
 //!
-//! The slots of a name are a semaphore in a workspace that belongs to the machine. A check holds its own permit. For any
-//! other command, a [`keeper`] process holds it for as long as the command runs.
+//! This crate is internal to AgentCoord, and its API may change in any release.
+//!
+//! A resource that all of a user's repositories compete for, such as the machine's cores, has a name and a number of
+//! slots. Those slots are a semaphore in a workspace that belongs to the machine. Everything starts from a
+//! [`BuildQueue`], which offers two ways to hold one:
+//!
+//! - [`BuildQueue::open_build_slots`] holds it in this process. Checks do that.
+//! - [`BuildQueue::start_keeper`] starts a [`Keeper`] process that holds it for as long as some other command runs.
+//!
+//! Commands can be nested, so before joining the queue, look for an [enclosing slot](BuildQueue::enclosing_slot), and
+//! while waiting for a lock, [lend](BuildQueue::lend_slots) yours to the lock's holder.
 
-#[path = "nesting/enclosing.rs"]
-mod enclosing;
-#[path = "keeper/server.rs"]
+mod capacity;
+mod error;
+mod in_process;
 mod keeper;
-#[path = "keeper/registry.rs"]
-mod kept;
-#[path = "keeper/last_slot.rs"]
-mod last;
-#[path = "nesting/lending.rs"]
-mod lending;
-#[path = "capacity.rs"]
-mod machine;
-#[path = "../../agentcoord-cli/src/commands/locks/run_in_slot.rs"]
-mod run;
-#[path = "workspace.rs"]
-mod session;
-#[path = "usage.rs"]
-mod standing;
-#[path = "keeper/watch.rs"]
-mod watched;
+mod names;
+mod nesting;
+mod queue;
+mod usage;
+pub mod variables;
+mod workspace;
 
-pub(crate) use self::enclosing::enclosing_tokens;
-pub(crate) use self::keeper::{Answer, Args as KeeperArgs, Keeper, run as keep};
-pub(crate) use self::kept::end;
-pub(crate) use self::lending::Loan;
-pub(crate) use self::machine::{BUILD, LONGEST, context, named, number};
-pub(crate) use self::run::run;
-pub(crate) use self::session::MachineSlots;
-pub(crate) use self::standing::{Standing, listed, of as standing};
-pub(crate) use self::watched::Watched;
+pub use self::error::BuildQueueError;
+pub use self::in_process::{BuildSlots, Slot};
+pub use self::keeper::{Busy, Keeper, KeeperReply, KeptSlot, MAX_HOOK_WAIT, SlotRequest, WatchedCommand};
+pub use self::names::{BUILD, SLOT_PREFIX, SlotNameError, find_slot_name};
+pub use self::nesting::{HeldSlot, Loan};
+pub use self::queue::BuildQueue;
+pub use self::usage::{BusySlot, SlotUsage, describe_busy_slots};

@@ -1,95 +1,122 @@
-//! Which commands use the slots of the machine, and how many wait.
+//! Which commands are using the machine's slots, and how many are waiting.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
+use agentcoord::core::boxed;
 use agentcoord::core::store::Backend;
-use agentcoord::settings::Settings;
+use agentcoord::duration::format_ago;
 use serde::{Deserialize, Serialize};
 
-use super::machine::{context as machine_of, number};
-use crate::context::{Context, SLOTS};
-use crate::error::CliError;
-use crate::output::{Stamp, ago};
+use crate::error::BuildQueueError;
+use crate::names::SLOT_PREFIX;
+use crate::queue::BuildQueue;
+use crate::workspace::MachineWorkspace;
 
-/// A slot that a command uses.
+/// A slot that a command is using.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Used {
-    pub(crate) slot: String,
-    /// The agent, and what it runs.
-    pub(crate) intent: String,
-    /// When it began, in milliseconds since 1970.
-    pub(crate) since_ms: u64,
+pub struct BusySlot {
+    /// The slot's number.
+    pub slot: String,
+    /// The agent, and what it's running.
+    pub intent: String,
+    /// When the command got the slot, in milliseconds since the Unix epoch.
+    pub since_ms: u64,
 }
 
-/// Names the commands in some slots, and when each began.
-pub(crate) fn listed(running: &[Used]) -> String {
-    running
+/// How busy the slots of one name are.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct SlotUsage {
+    /// The name, without the `@machine/` prefix.
+    pub name: String,
+    /// How many slots there are.
+    pub slots: usize,
+    /// The slots that are in use.
+    pub running: Vec<BusySlot>,
+    /// How many commands are waiting for one.
+    pub waiting: usize,
+}
+
+impl fmt::Display for SlotUsage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{SLOT_PREFIX}{} {} of {} used, {} waiting",
+            self.name,
+            self.running.len(),
+            self.slots,
+            self.waiting
+        )?;
+
+        if !self.running.is_empty() {
+            write!(f, ": {}", describe_busy_slots(&self.running))?;
+        }
+        Ok(())
+    }
+}
+
+/// Lists the commands in these slots and when each one started, on one line.
+pub fn describe_busy_slots(slots: &[BusySlot]) -> String {
+    slots
         .iter()
-        .map(|used| format!("{}, {}", used.intent, ago(Stamp(used.since_ms))))
+        .map(|slot| format!("{}, {}", slot.intent, format_ago(slot.since_ms)))
         .collect::<Vec<_>>()
         .join("; ")
 }
 
-/// The slots of a name.
-#[derive(Clone, Debug, Default, Serialize)]
-pub(crate) struct Standing {
-    pub(crate) name: String,
-    pub(crate) slots: usize,
-    pub(crate) running: Vec<Used>,
-    pub(crate) waiting: usize,
-}
+impl BuildQueue<'_> {
+    /// Lists the usage of each name whose slots are in use or being waited for.
+    ///
+    /// This only adds detail to a status or a note, so the list is empty if the machine's workspace can't be read.
+    pub async fn usage(self) -> Vec<SlotUsage> {
+        if !self.has_been_used() {
+            return Vec::new();
+        }
 
-impl Standing {
-    pub(crate) fn words(&self) -> String {
-        let (used, list) = (self.running.len(), listed(&self.running));
-        let colon = if used == 0 { "" } else { ": " };
-        format!(
-            "{SLOTS}{} {used} of {} used, {} waiting{colon}{list}",
-            self.name, self.slots, self.waiting
-        )
+        let by_name = read_usage_by_name(&MachineWorkspace::new(self))
+            .await
+            .inspect_err(|error| tracing::debug!(%error, "could not read the build queue"))
+            .unwrap_or_default();
+
+        by_name
+            .into_values()
+            .map(|usage| SlotUsage {
+                // The running commands may have been started with a higher setting.
+                slots: self.slot_count(&usage.name).max(usage.running.len()),
+                ..usage
+            })
+            .collect()
     }
 }
 
-/// # Errors
-/// When the store of the machine cannot be read.
-pub(super) async fn read(machine: &Context, name: &str) -> Result<Standing, CliError> {
-    Ok(all(machine).await?.remove(name).unwrap_or_default())
+/// Reads who is using and waiting for the slots called `name`. It doesn't fill in how many slots there are.
+pub(crate) async fn read_usage(workspace: &MachineWorkspace<'_>, name: &str) -> Result<SlotUsage, BuildQueueError> {
+    Ok(read_usage_by_name(workspace).await?.remove(name).unwrap_or_default())
 }
 
-/// Returns all slots that are used or wanted; none where nothing has ever taken a turn.
-pub(crate) async fn of(settings: &Settings) -> Vec<Standing> {
-    if !settings.machine_dir().exists() {
-        return Vec::new();
-    }
-    // Without an answer, the other parts of a status still count.
-    let all = all(&machine_of(settings)).await.unwrap_or_default();
-    all.into_values()
-        .map(|one| Standing {
-            slots: number(settings, &one.name).max(one.running.len()),
-            ..one
-        })
-        .collect()
-}
+#[boxed]
+async fn read_usage_by_name(workspace: &MachineWorkspace<'_>) -> Result<BTreeMap<String, SlotUsage>, BuildQueueError> {
+    let mut by_name: BTreeMap<String, SlotUsage> = BTreeMap::new();
 
-async fn all(machine: &Context) -> Result<BTreeMap<String, Standing>, CliError> {
-    let mut all: BTreeMap<String, Standing> = BTreeMap::new();
-    for (path, state) in machine.store().await?.locks().list().await? {
-        let Some(name) = path.as_str().strip_prefix(SLOTS) else {
+    for (path, state) in workspace.store().await?.locks().list().await? {
+        let Some(name_and_slot) = path.as_str().strip_prefix(SLOT_PREFIX) else {
             continue;
         };
-        let (name, slot) = name.split_once('/').unwrap_or((name, ""));
-        let standing = all.entry(name.to_owned()).or_default();
-        standing.name = name.to_owned();
+        let (name, slot) = name_and_slot.split_once('/').unwrap_or((name_and_slot, ""));
+
+        let usage = by_name.entry(name.to_owned()).or_default();
+        usage.name = name.to_owned();
+
         if slot.is_empty() {
-            // The holder of the queue waits for a slot.
-            standing.waiting += state.holders.len() + state.waiters.len();
-            continue;
+            // This lock is the queue itself. Its holder is first in line, and is still waiting for a slot.
+            usage.waiting += state.holders.len() + state.waiters.len();
+        } else {
+            usage.running.extend(state.holders.into_iter().map(|lock| BusySlot {
+                slot: slot.to_owned(),
+                since_ms: lock.since,
+                intent: lock.record.intent.unwrap_or_default(),
+            }));
         }
-        standing.running.extend(state.holders.into_iter().map(|lock| Used {
-            slot: slot.to_owned(),
-            since_ms: lock.since,
-            intent: lock.record.intent.unwrap_or_default(),
-        }));
     }
-    Ok(all)
+    Ok(by_name)
 }

@@ -1,59 +1,54 @@
-//! A session in the machine's workspace, through which this process takes slots itself.
+//! The workspace that belongs to the machine, where the slots of all repositories are locked.
 
-use agentcoord::core::ids::Token;
-use agentcoord::settings::Settings;
-use agentcoord::{CoordinationClient, Semaphore};
-use agentcoord_land::BuildSlots;
+use std::sync::Arc;
 
-use super::machine::{BUILD, context as machine_of, number};
-use crate::context::{Context, SLOTS};
-use crate::error::CliError;
+use agentcoord::core::boxed;
+use agentcoord::{CoordinationClient, Semaphore, Store};
+use agentcoord_caller::{Invocation, NoticeLog};
 
-/// The machine's build slots, for a check.
-pub(crate) struct MachineSlots {
-    client: CoordinationClient,
-    pub(crate) slots: BuildSlots,
+use crate::error::BuildQueueError;
+use crate::names::SLOT_PREFIX;
+use crate::queue::BuildQueue;
+
+/// The machine's workspace. It connects on first use.
+#[derive(Debug)]
+pub(crate) struct MachineWorkspace<'a> {
+    queue: BuildQueue<'a>,
+    invocation: Invocation,
 }
 
-impl MachineSlots {
-    /// Returns `None` if build slots are turned off or can't be used, as in a sandbox. Checks then run at once.
-    pub(crate) async fn open(settings: &Settings, enclosing: Vec<Token>) -> Option<Self> {
-        if number(settings, BUILD) == 0 {
-            return None;
-        }
-
-        let opened = open_semaphore(settings, &machine_of(settings), BUILD).await;
-        let (client, semaphore) = opened
-            .inspect_err(|error| tracing::info!("no build slots: {}", error.message))
-            .ok()?;
-        Some(Self {
-            client,
-            slots: BuildSlots { semaphore, enclosing },
-        })
-    }
-
-    pub(crate) async fn close(self) {
-        // The session ends with this process anyway.
-        drop(self.client.close().await);
-    }
+/// A session in the machine's workspace, and the semaphore through which it takes slots.
+#[derive(Debug)]
+pub(crate) struct SlotSession {
+    pub(crate) client: CoordinationClient,
+    pub(crate) semaphore: Semaphore,
 }
 
-/// Opens a session in the machine's workspace, which all repositories share, and returns the slots called `name`.
-pub(super) async fn open_semaphore(
-    settings: &Settings,
-    machine: &Context,
-    name: &str,
-) -> Result<(CoordinationClient, Semaphore), CliError> {
-    let connection = machine.long_lived_connection().await?.clone();
-    let client = CoordinationClient::session("turn")
-        .role("command")
-        .dir(&machine.settings().cwd)
-        .on(connection)
-        .await?;
+impl<'a> MachineWorkspace<'a> {
+    pub(crate) fn new(queue: BuildQueue<'a>) -> Self {
+        // Notices such as "not a repository" are meant for a project's workspace, so nobody reads these.
+        let notices = Arc::new(NoticeLog::default());
+        let invocation = Invocation::new(queue.settings.for_machine(), notices);
+        Self { queue, invocation }
+    }
 
-    let semaphore = client.semaphore(
-        format!("{}{name}", SLOTS.trim_start_matches('@')),
-        number(settings, name).max(1),
-    );
-    Ok((client, semaphore))
+    pub(crate) async fn store(&self) -> Result<Store, BuildQueueError> {
+        Ok(self.invocation.store().await?)
+    }
+
+    /// Opens a session for taking the slots called `name`.
+    #[boxed]
+    pub(crate) async fn open_session(&self, name: &str) -> Result<SlotSession, BuildQueueError> {
+        let connection = self.invocation.long_lived_connection().await?.clone();
+        let client = CoordinationClient::session("turn")
+            .role("command")
+            .dir(&self.invocation.settings().cwd)
+            .on(connection)
+            .await?;
+
+        // A semaphore adds the `@` itself.
+        let semaphore_name = format!("{}{name}", SLOT_PREFIX.trim_start_matches('@'));
+        let semaphore = client.semaphore(semaphore_name, self.queue.slot_count(name).max(1));
+        Ok(SlotSession { client, semaphore })
+    }
 }

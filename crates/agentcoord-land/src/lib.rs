@@ -33,7 +33,7 @@ mod target;
 
 pub use auto_merge::AutoMerge;
 pub use batch::{Environment, Project};
-pub use check::{BuildSlots, CheckOutput, CheckRunner, Failure, Recipe, SLOT_TOKENS, Slot, Step, Verdict};
+pub use check::{CheckOutput, CheckRunner, Failure, Recipe, Step, Verdict};
 pub use conflict::{ConflictKind, ConflictedFile, Conflicts};
 pub use error::{LandError, Result};
 pub use landing::Landing;

@@ -25,17 +25,17 @@ const LIMITS: &str = "
 
 // Turns and landings
 /// Cores for each build that a machine runs at a time, by default.
--cli/src/commands/turns/machine.rs CORES;
+-build-queue/src/capacity.rs CORES_PER_BUILD;
 /// Memory for each of these builds.
--cli/src/commands/turns/machine.rs MEMORY; // bytes
+-build-queue/src/capacity.rs MEMORY_BYTES_PER_BUILD; // bytes
 /// Longest wait for a turn in a hook.
--cli/src/commands/turns/machine.rs LONGEST; // ms
+-build-queue/src/keeper/client.rs MAX_HOOK_WAIT; // ms
 /// Time in which a command must begin to keep its slot.
--cli/src/commands/turns/watched.rs BEGINS; // ms
+-build-queue/src/keeper/watch.rs START_GRACE_PERIOD; // ms
 /// Most branches that one check lands.
 -land/src/batch/stack.rs MAX_BATCH;
 /// Longest wait of a check for a build slot, after which it runs without one.
--land/src/check/slots.rs MAX_WAIT; // ms
+-build-queue/src/in_process.rs MAX_CHECK_WAIT; // ms
 /// Longest wait of a landing for the lock on the merge queue.
 -land/src/landing.rs MAX_QUEUE_WAIT; // ms
 /// Most rounds of checks for one landing, while its target keeps moving.

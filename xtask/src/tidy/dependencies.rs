@@ -24,15 +24,25 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("agentcoord-caller", &["agentcoord", "agentcoord-system"]),
+    (
+        "agentcoord-build-queue",
+        &["agentcoord", "agentcoord-caller", "agentcoord-system"],
+    ),
     ("agentcoord-git", &["agentcoord-system"]),
     (
         "agentcoord-land",
-        &["agentcoord", "agentcoord-git", "agentcoord-system"],
+        &[
+            "agentcoord",
+            "agentcoord-build-queue",
+            "agentcoord-git",
+            "agentcoord-system",
+        ],
     ),
     (
         "agentcoord-cli",
         &[
             "agentcoord",
+            "agentcoord-build-queue",
             "agentcoord-caller",
             "agentcoord-git",
             "agentcoord-land",

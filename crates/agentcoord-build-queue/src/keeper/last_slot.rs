@@ -1,37 +1,36 @@
-//! The slots that checkouts had last. A development server then keeps its port.
+//! Remembers which slot each checkout had last, so that a development server keeps its port across restarts.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use agentcoord::cache_file;
-use agentcoord::settings::Settings;
 
-/// The slots by checkout and name.
-type Known = BTreeMap<PathBuf, BTreeMap<String, usize>>;
+use crate::queue::BuildQueue;
 
-/// Most checkouts that are remembered.
-const REMEMBERED: usize = 500;
+/// Slot numbers by checkout and name.
+type LastSlots = BTreeMap<PathBuf, BTreeMap<String, usize>>;
 
-/// Returns the slot of a name that this checkout had last.
-pub(super) fn of(settings: &Settings, name: &str) -> Option<usize> {
-    cache_file::update(&note(settings), |known: &mut Known| {
-        known.get(&settings.root)?.get(name).copied()
-    })
-}
+const MAX_REMEMBERED_CHECKOUTS: usize = 500;
 
-pub(super) fn keep(settings: &Settings, name: &str, slot: usize) {
-    cache_file::update(&note(settings), |known: &mut Known| {
-        // Worktrees come and go. To forget all of them costs some servers their port, once.
-        if known.len() > REMEMBERED {
-            known.clear();
-        }
-        known
-            .entry(settings.root.clone())
-            .or_default()
-            .insert(name.to_owned(), slot);
-    });
-}
+impl BuildQueue<'_> {
+    /// Returns the number of the slot called `name` that this checkout had last.
+    pub(super) fn last_slot(self, name: &str) -> Option<usize> {
+        self.update_last_slots(|slots| slots.get(&self.settings.root)?.get(name).copied())
+    }
 
-fn note(settings: &Settings) -> PathBuf {
-    settings.machine_dir().join("last-slots")
+    pub(super) fn remember_slot(self, name: &str, number: usize) {
+        self.update_last_slots(|slots| {
+            // Worktrees come and go. Forgetting all of them only costs some servers their port, once.
+            if slots.len() > MAX_REMEMBERED_CHECKOUTS {
+                slots.clear();
+            }
+
+            let by_name = slots.entry(self.settings.root.clone()).or_default();
+            by_name.insert(name.to_owned(), number);
+        });
+    }
+
+    fn update_last_slots<T>(self, change: impl FnOnce(&mut LastSlots) -> T) -> T {
+        cache_file::update(&self.settings.machine_dir().join("last-slots"), change)
+    }
 }

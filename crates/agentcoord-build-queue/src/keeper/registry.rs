@@ -1,89 +1,110 @@
-//! The list of the slots that keepers hold, and the commands they hold them for.
+//! The state file that lists the running keepers, with their slots and the commands they hold them for.
+
+use std::path::PathBuf;
 
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::ids::Token;
 use agentcoord::process::{self, Liveness};
-use agentcoord::settings::Settings;
 use agentcoord::{Permit, cache_file};
 use serde::{Deserialize, Serialize};
 
-use super::watched::Watched;
+use super::watch::WatchedCommand;
+use crate::queue::BuildQueue;
 
+/// One keeper's entry in the registry.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Kept {
+pub(crate) struct KeeperEntry {
     keeper: ProcessIdentity,
-    pub(super) name: String,
-    pub(super) slot: usize,
-    /// The permit's token, which keepers of 45eb191e didn't store.
+    pub(crate) name: String,
+    pub(crate) slot: usize,
+    /// The permit's token, which older keepers didn't store.
     #[serde(default)]
-    pub(super) token: Option<Token>,
-    watched: Watched,
+    pub(crate) token: Option<Token>,
+    #[serde(rename = "watched")]
+    command: WatchedCommand,
     /// Whether the coding agent has reported that the command has finished.
-    #[serde(default)]
-    is_over: bool,
+    #[serde(default, rename = "is_over")]
+    reported_finished: bool,
 }
 
-impl Kept {
-    /// Adds this keeper's entry, or replaces it.
-    pub(super) fn enter(settings: &Settings, name: &str, permit: &Permit, watched: Watched) {
-        let keeper = process::own_identity();
-        let token = Some(permit.token());
-        let kept = Self {
-            keeper,
+impl BuildQueue<'_> {
+    /// Tells the keepers of `command` that its coding agent has reported it as finished. That releases the slot of a
+    /// command that was too quick for its keeper to see.
+    pub fn report_finished(self, command: &WatchedCommand) {
+        if !self.has_been_used() {
+            return;
+        }
+
+        Registry::new(self).update(|entries| {
+            for entry in entries.iter_mut().filter(|entry| entry.command == *command) {
+                entry.reported_finished = true;
+            }
+        });
+    }
+
+    /// Lists the keepers whose command is this process or one of its ancestors.
+    pub(crate) fn enclosing_keepers(self) -> Vec<KeeperEntry> {
+        if !self.has_been_used() {
+            return Vec::new();
+        }
+
+        let mut entries = Registry::new(self).update(|entries| entries.clone());
+        entries.retain(|entry| entry.command.encloses_this_process());
+        entries
+    }
+}
+
+/// The list of running keepers.
+#[derive(Clone)]
+pub(super) struct Registry {
+    path: PathBuf,
+}
+
+impl Registry {
+    pub(super) fn new(queue: BuildQueue<'_>) -> Self {
+        Self {
+            path: queue.settings.machine_dir().join("turns"),
+        }
+    }
+
+    /// Adds this process's entry, or replaces it.
+    pub(super) fn register(&self, name: &str, permit: &Permit, command: WatchedCommand) {
+        let entry = KeeperEntry {
+            keeper: process::own_identity(),
             name: name.to_owned(),
             slot: permit.slot(),
-            token,
-            watched,
-            is_over: false,
+            token: Some(permit.token()),
+            command,
+            reported_finished: false,
         };
-        Self::change(settings, |all| {
-            all.retain(|other| other.keeper != kept.keeper);
-            all.push(kept);
+
+        self.update(|entries| {
+            entries.retain(|other| other.keeper != entry.keeper);
+            entries.push(entry);
         });
     }
 
-    pub(super) fn leave(settings: &Settings) {
-        let own = process::own_identity();
-        Self::change(settings, |all| all.retain(|kept| kept.keeper != own));
+    /// Removes this process's entry.
+    pub(super) fn unregister(&self) {
+        let this_process = process::own_identity();
+        self.update(|entries| entries.retain(|entry| entry.keeper != this_process));
     }
 
-    pub(super) fn is_over(settings: &Settings) -> bool {
-        let own = process::own_identity();
-        Self::change(settings, |all| {
-            all.iter().any(|kept| kept.keeper == own && kept.is_over)
+    /// Whether the command that this process holds a slot for has been reported as finished.
+    pub(super) fn is_reported_finished(&self) -> bool {
+        let this_process = process::own_identity();
+        self.update(|entries| {
+            entries
+                .iter()
+                .any(|entry| entry.keeper == this_process && entry.reported_finished)
         })
     }
 
-    /// Lists the slots whose command is this process or one of its ancestors.
-    pub(super) fn above(settings: &Settings) -> Vec<Self> {
-        let mut all = if has_been_used(settings) {
-            Self::change(settings, |all| all.clone())
-        } else {
-            Vec::new()
-        };
-        all.retain(|kept| kept.watched.is_above());
-        all
-    }
-
-    fn change<T>(settings: &Settings, change: impl FnOnce(&mut Vec<Self>) -> T) -> T {
-        cache_file::update(&settings.machine_dir().join("turns"), |all: &mut Vec<Self>| {
+    fn update<T>(&self, change: impl FnOnce(&mut Vec<KeeperEntry>) -> T) -> T {
+        cache_file::update(&self.path, |entries: &mut Vec<KeeperEntry>| {
             // A keeper that was killed hasn't removed its entry.
-            all.retain(|kept| process::is_alive(&kept.keeper) == Liveness::Alive);
-            change(all)
+            entries.retain(|entry| process::is_alive(&entry.keeper) == Liveness::Alive);
+            change(entries)
         })
     }
-}
-
-/// Tells a command's keepers that its coding agent has reported its end.
-pub(crate) fn end(settings: &Settings, watched: &Watched) {
-    if has_been_used(settings) {
-        Kept::change(settings, |all| {
-            all.iter_mut().for_each(|kept| kept.is_over |= kept.watched == *watched);
-        });
-    }
-}
-
-/// Reading the list would create the directory.
-fn has_been_used(settings: &Settings) -> bool {
-    settings.machine_dir().exists()
 }

@@ -1,4 +1,4 @@
-//! The command that has a slot, as the keeper finds it: by its process, or below the program that is about to start it.
+//! Finds the command that a slot is held for among the machine's processes, and notices when it has exited.
 
 use std::collections::BTreeSet;
 use std::path::is_separator;
@@ -9,121 +9,204 @@ use agentcoord::process::{self, Running};
 use agentcoord_system::programs;
 use serde::{Deserialize, Serialize};
 
-/// The time between two looks at the processes, before the command has begun and after.
-const PAUSES: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(500)];
-/// A command that has not begun after this time waits for a person, and the slot goes to others.
-const BEGINS: Duration = Duration::from_secs(10);
-/// The longest time in which a command may still begin.
-const MAY_BEGIN: Duration = Duration::from_secs(600);
+const POLL_INTERVAL_BEFORE_START: Duration = Duration::from_millis(100);
+const POLL_INTERVAL_AFTER_START: Duration = Duration::from_millis(500);
+/// How long one poll waits for a known process to exit.
+const EXIT_POLL_TIMEOUT: Duration = Duration::from_secs(60);
+/// A command that hasn't started by now is probably waiting for a person, so its slot goes to others.
+const START_GRACE_PERIOD: Duration = Duration::from_secs(10);
+/// A command that hasn't started by now never will. Without a limit, a refused permission prompt would leave its
+/// keeper running forever.
+const START_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The command that has a slot.
+/// The command that a keeper holds a slot for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Watched {
-    /// A process.
+pub enum WatchedCommand {
+    /// A process that's already running.
+    #[serde(rename = "process")]
     Process(ProcessIdentity),
-    /// The next process below a program with these words in its command line.
-    Below { program: u32, words: String },
+    /// A command that a coding agent is about to start.
+    #[serde(rename = "below")]
+    Upcoming {
+        /// The process that it will be a descendant of.
+        #[serde(rename = "program")]
+        ancestor: u32,
+        /// The words that its command line will contain, separated by spaces.
+        words: String,
+    },
 }
 
-/// What the keeper does next.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Sight {
-    /// It runs.
-    Runs,
-    /// It has not begun, and may wait for a person.
-    Late,
-    /// It has ended, or will not begin.
-    Ended,
-}
+impl WatchedCommand {
+    /// Whether this process is the command or one of its descendants, and so already has a slot.
+    pub(super) fn encloses_this_process(&self) -> bool {
+        let is_ancestor = |wanted: u32| process::ancestors().any(|(pid, _)| pid == wanted);
 
-pub(super) fn running() -> BTreeSet<u32> {
-    process::all().iter().map(|process| process.pid).collect()
-}
-
-/// Looks at a command again and again.
-pub(super) struct Watch {
-    watched: Watched,
-    /// Processes that ran before.
-    before: BTreeSet<u32>,
-    ours: BTreeSet<u32>,
-    began: Instant,
-    has_begun: bool,
-}
-
-impl Watch {
-    /// Watches a command. `before` are the processes that ran before it.
-    pub(super) fn new(watched: Watched, before: BTreeSet<u32>) -> Self {
-        Self {
-            watched,
-            before,
-            ours: BTreeSet::new(),
-            began: Instant::now(),
-            has_begun: false,
-        }
-    }
-
-    /// Waits for a moment, and returns what has become of the command. `is_over` says that the program has told its end, which
-    /// counts only if nothing of it runs.
-    pub(super) fn look(&mut self, is_over: impl Fn() -> bool) -> Sight {
-        match &self.watched {
-            Watched::Process(process) if process::ends_within(process, Duration::from_secs(60)) => Sight::Ended,
-            Watched::Process(_) => Sight::Runs,
-            Watched::Below { program, words } => {
-                std::thread::sleep(PAUSES[usize::from(self.has_begun)]);
-                let is_over = is_over();
-                let all = process::all();
-                let has_program = all.iter().any(|one| one.pid == *program);
-                // A process can become another program by `exec`, and its number can be given to another one.
-                let ours = all.iter().filter(|one| {
-                    // What a killed program leaves behind has another parent.
-                    let is_new =
-                        || !self.before.contains(&one.pid) && (!has_program || one.is_descendant_of(*program, &all));
-                    contains(one, words) && (self.ours.contains(&one.pid) || is_new())
-                });
-                self.ours = ours.map(|one| one.pid).collect();
-                self.has_begun |= !self.ours.is_empty();
-                match (self.ours.is_empty(), self.has_begun) {
-                    (false, _) => Sight::Runs,
-                    (true, true) => Sight::Ended,
-                    _ if is_over => Sight::Ended,
-                    // Without its program, the command is not started. Without an end, a refused prompt would keep the
-                    // watch forever.
-                    _ if !has_program || self.began.elapsed() > MAY_BEGIN => Sight::Ended,
-                    _ if self.began.elapsed() > BEGINS => Sight::Late,
-                    _ => Sight::Runs,
-                }
+        match self {
+            Self::Process(process) => process.pid == std::process::id() || is_ancestor(process.pid),
+            Self::Upcoming { ancestor, words } => {
+                let mut between = process::ancestors().take_while(|(pid, _)| pid != ancestor);
+                between.any(|(_, command_line)| contains_words(&command_line, words)) && is_ancestor(*ancestor)
             }
         }
     }
 }
 
-fn contains(process: &Running, words: &str) -> bool {
-    // Keepers and hooks name the commands of others.
-    let is_ours = |word: &String| {
-        word.contains(is_separator) && programs::name(word) == "agentcoord" || word.contains("agentcoord hook")
-    };
-    is_in(&process.command, words) && !process.command.iter().any(is_ours)
+/// What has become of a watched command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CommandState {
+    /// It's running, or is expected to start at any moment.
+    Active,
+    /// It still hasn't started, and may be waiting for a person's permission.
+    Delayed,
+    /// It has exited, or will never start.
+    Finished,
 }
 
-/// Returns whether a command line has all of these words. A program can start itself again with other words between them.
-fn is_in(command: &[String], words: &str) -> bool {
+/// The ids of the processes that were running at some moment.
+pub(super) struct ProcessSnapshot(BTreeSet<u32>);
+
+impl ProcessSnapshot {
+    pub(super) fn take() -> Self {
+        Self(process::all().iter().map(|process| process.pid).collect())
+    }
+}
+
+/// Follows a command from before it starts until it exits.
+pub(super) struct Watcher {
+    command: WatchedCommand,
+    /// These were running before the command could start, so they aren't part of it.
+    earlier_processes: ProcessSnapshot,
+    /// The command's processes, as of the last poll.
+    pids: BTreeSet<u32>,
+    watching_since: Instant,
+    has_started: bool,
+}
+
+impl Watcher {
+    pub(super) fn new(command: WatchedCommand, earlier_processes: ProcessSnapshot) -> Self {
+        Self {
+            command,
+            earlier_processes,
+            pids: BTreeSet::new(),
+            watching_since: Instant::now(),
+            has_started: false,
+        }
+    }
+
+    pub(super) fn command(&self) -> &WatchedCommand {
+        &self.command
+    }
+
+    /// Blocks for a while, and then returns the command's state. A coding agent's report that the command has finished
+    /// only counts if none of its processes are running.
+    pub(super) fn poll(&mut self, is_reported_finished: impl FnOnce() -> bool) -> CommandState {
+        let (ancestor, words) = match &self.command {
+            WatchedCommand::Upcoming { ancestor, words } => (*ancestor, words),
+            WatchedCommand::Process(process) if process::ends_within(process, EXIT_POLL_TIMEOUT) => {
+                return CommandState::Finished;
+            }
+            WatchedCommand::Process(_) => return CommandState::Active,
+        };
+
+        std::thread::sleep(if self.has_started {
+            POLL_INTERVAL_AFTER_START
+        } else {
+            POLL_INTERVAL_BEFORE_START
+        });
+
+        let reported_finished = is_reported_finished();
+        let processes = process::all();
+        let ancestor_is_alive = processes.iter().any(|process| process.pid == ancestor);
+
+        // If the ancestor was killed, the processes that it left behind have been given another parent.
+        let is_new = |process: &Running| {
+            !self.earlier_processes.0.contains(&process.pid)
+                && (!ancestor_is_alive || process.is_descendant_of(ancestor, &processes))
+        };
+        // Known processes are matched again, because they may have called `exec`, and ids get reused.
+        self.pids = processes
+            .iter()
+            .filter(|process| runs_command(&process.command, words))
+            .filter(|process| self.pids.contains(&process.pid) || is_new(process))
+            .map(|process| process.pid)
+            .collect();
+
+        if !self.pids.is_empty() {
+            self.has_started = true;
+            return CommandState::Active;
+        }
+
+        let waited = self.watching_since.elapsed();
+        if self.has_started || reported_finished || !ancestor_is_alive || waited > START_TIMEOUT {
+            CommandState::Finished
+        } else if waited > START_GRACE_PERIOD {
+            CommandState::Delayed
+        } else {
+            CommandState::Active
+        }
+    }
+}
+
+/// Whether a process with this command line is running the command with these words. Our own keepers and hooks only
+/// mention other commands, so they don't count.
+fn runs_command(command_line: &[String], words: &str) -> bool {
+    let is_agentcoord = |argument: &String| {
+        (argument.contains(is_separator) && programs::name(argument) == "agentcoord")
+            || argument.contains("agentcoord hook")
+    };
+    contains_words(command_line, words) && !command_line.iter().any(is_agentcoord)
+}
+
+/// The words don't have to be adjacent, because a program may restart itself with other arguments between them.
+fn contains_words(command_line: &[String], words: &str) -> bool {
     words
         .split(' ')
-        .all(|wanted| command.iter().any(|word| word.contains(wanted)))
+        .all(|word| command_line.iter().any(|argument| argument.contains(word)))
 }
 
-impl Watched {
-    /// Returns whether this process is the command or runs below it, which then has a slot already.
-    pub(super) fn is_above(&self) -> bool {
-        let mut above = process::ancestors();
-        match self {
-            Self::Process(process) => process.pid == std::process::id() || above.any(|(pid, _)| pid == process.pid),
-            Self::Below { program, words } => {
-                let below: Vec<_> = above.take_while(|(pid, _)| pid != program).collect();
-                below.iter().any(|(_, command)| is_in(command, words))
-                    && process::ancestors().any(|(pid, _)| pid == *program)
-            }
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn upcoming(ancestor: u32, words: &str) -> WatchedCommand {
+        let words = words.to_owned();
+        WatchedCommand::Upcoming { ancestor, words }
+    }
+
+    #[test]
+    fn command_is_recognized_by_its_words() {
+        let cases: [(&[&str], bool); 7] = [
+            (&["cargo", "test"], true),
+            (&["sh", "-c", "cd api && cargo test"], true),
+            (&["/opt/rust/cargo", "+stable", "test"], true),
+            (&["cargo", "test", "-p", "agentcoord"], true),
+            (&["cargo", "build"], false),
+            (
+                &["/bin/agentcoord", "turn-keeper", "--intent", "ann runs cargo test"],
+                false,
+            ),
+            (&["sh", "-c", "echo cargo test | agentcoord hook"], false),
+        ];
+
+        for (command_line, expected) in cases {
+            let command_line: Vec<String> = command_line.iter().map(ToString::to_string).collect();
+            assert_eq!(runs_command(&command_line, "cargo test"), expected, "{command_line:?}");
         }
+    }
+
+    #[test]
+    fn command_that_was_never_seen_finishes_when_it_is_reported() {
+        let command = upcoming(std::process::id(), "no-such-program");
+        let mut watcher = Watcher::new(command, ProcessSnapshot::take());
+
+        assert_ne!(watcher.poll(|| false), CommandState::Finished);
+        assert_eq!(watcher.poll(|| true), CommandState::Finished);
+    }
+
+    #[test]
+    fn upcoming_command_keeps_its_released_form() {
+        let json = serde_json::to_string(&upcoming(7, "make test")).expect("it serializes");
+
+        assert_eq!(json, r#"{"below":{"program":7,"words":"make test"}}"#);
     }
 }

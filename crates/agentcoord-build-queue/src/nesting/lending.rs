@@ -7,99 +7,118 @@ use std::time::Duration;
 
 use agentcoord::cache_file;
 use agentcoord::core::agent::ProcessIdentity;
+use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
+use agentcoord::environment::Environment;
 use agentcoord::process::{self, Liveness};
-use agentcoord::settings::Settings;
+use agentcoord_caller::Invocation;
 use agentcoord_caller::variables::LOCK;
 use serde::{Deserialize, Serialize};
 
-use super::enclosing::find_in_store;
-use crate::context::Context;
-use crate::error::CliError;
+use super::enclosing::HeldSlot;
+use crate::error::BuildQueueError;
+use crate::queue::BuildQueue;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const OFFER_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Serialize, Deserialize)]
 struct Offer {
     lender: ProcessIdentity,
-    /// What the lender is waiting for.
+    /// The locks that the lender is waiting for.
     paths: Vec<LockPath>,
     slots: Vec<Token>,
 }
 
-/// Offers slots to the holders of some locks, until it's dropped.
-pub(crate) struct Loan<'a>(&'a Settings);
-
-impl<'a> Loan<'a> {
-    /// Returns `None` if there are no slots to lend.
-    pub(crate) fn offer(settings: &'a Settings, paths: &[LockPath], slots: Vec<Token>) -> Option<Self> {
-        if slots.is_empty() {
-            return None;
-        }
-        let offer = Offer {
-            lender: process::own_identity(),
-            paths: paths.to_vec(),
-            slots,
-        };
-        change_offers(settings, |offers| offers.push(offer));
-        Some(Self(settings))
-    }
-}
+/// An offer of slots to the holders of some locks. Dropping it withdraws the offer.
+#[derive(Debug)]
+pub struct Loan<'a>(BuildQueue<'a>);
 
 impl Drop for Loan<'_> {
     fn drop(&mut self) {
-        let own = process::own_identity();
-        change_offers(self.0, |offers| offers.retain(|offer| offer.lender != own));
+        let this_process = process::own_identity();
+        self.0
+            .update_offers(|offers| offers.retain(|offer| offer.lender != this_process));
     }
 }
 
-/// Resolves to a slot's number and token once a command that waits for the lock around us offers one called `name`.
-pub(super) async fn borrow(context: &Context, name: &str) -> (usize, Token) {
-    let own_lock = context
-        .environment()
-        .variable(LOCK)
-        .and_then(|lock| lock.rsplit('/').next()?.parse().ok())
-        .map(Token);
-    let Some(own_lock) = own_lock else {
-        return std::future::pending().await;
-    };
-
-    loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
-        // After an error, we simply keep waiting in line.
-        if let Ok(Some(slot)) = find_offered(context, name, own_lock).await {
-            return slot;
+impl<'a> BuildQueue<'a> {
+    /// Offers `slots` to whoever holds the locks on `awaited`. Returns `None` if there are no slots to lend.
+    pub fn lend_slots(self, slots: Vec<Token>, awaited: &[LockPath]) -> Option<Loan<'a>> {
+        if slots.is_empty() {
+            return None;
         }
-    }
-}
 
-async fn find_offered(context: &Context, name: &str, own_lock: Token) -> Result<Option<(usize, Token)>, CliError> {
-    let mut offered = Vec::new();
-    for offer in change_offers(context.settings(), |offers| offers.clone()) {
-        for path in &offer.paths {
-            let locks = context.store().await?.locks().around(path).await?;
-            if locks
-                .iter()
-                .flat_map(|(_, state)| &state.holders)
-                .any(|lock| lock.number == own_lock)
-            {
-                offered.extend(&offer.slots);
+        let offer = Offer {
+            lender: process::own_identity(),
+            paths: awaited.to_vec(),
+            slots,
+        };
+        self.update_offers(|offers| offers.push(offer));
+        Some(Loan(self))
+    }
+
+    /// Waits until a command that wants the lock around `invocation` offers a slot called `name`. That may never
+    /// happen, so race it against the queue.
+    pub async fn borrow_slot(self, invocation: &Invocation, name: &str) -> HeldSlot {
+        let Some(own_lock) = enclosing_lock(invocation.environment()) else {
+            return std::future::pending().await;
+        };
+
+        loop {
+            tokio::time::sleep(OFFER_POLL_INTERVAL).await;
+
+            // After an error, we simply keep waiting in line.
+            if let Ok(Some(slot)) = self.find_offered_slot(invocation, name, own_lock).await {
+                tracing::info!("borrowing slot {} from a command that waits for our lock", slot.number);
+                return slot;
             }
         }
     }
 
-    if offered.is_empty() {
-        Ok(None)
-    } else {
-        find_in_store(context.settings(), name, &offered).await
+    #[boxed]
+    async fn find_offered_slot(
+        &self,
+        invocation: &Invocation,
+        name: &str,
+        own_lock: Token,
+    ) -> Result<Option<HeldSlot>, BuildQueueError> {
+        let mut offered = Vec::new();
+        for offer in self.update_offers(|offers| offers.clone()) {
+            for path in &offer.paths {
+                let locks = invocation.store().await?.locks().around(path).await?;
+                let waits_for_us = locks
+                    .iter()
+                    .flat_map(|(_, state)| &state.holders)
+                    .any(|lock| lock.number == own_lock);
+
+                if waits_for_us {
+                    offered.extend(&offer.slots);
+                }
+            }
+        }
+
+        if offered.is_empty() {
+            return Ok(None);
+        }
+        self.find_held_slot(name, &offered).await
+    }
+
+    fn update_offers<T>(self, change: impl FnOnce(&mut Vec<Offer>) -> T) -> T {
+        let path = self.settings.machine_dir().join("loans");
+
+        cache_file::update(&path, |offers: &mut Vec<Offer>| {
+            // A lender that was killed hasn't withdrawn its offer.
+            offers.retain(|offer| process::is_alive(&offer.lender) == Liveness::Alive);
+            change(offers)
+        })
     }
 }
 
-fn change_offers<T>(settings: &Settings, change: impl FnOnce(&mut Vec<Offer>) -> T) -> T {
-    cache_file::update(&settings.machine_dir().join("loans"), |offers: &mut Vec<Offer>| {
-        offers.retain(|offer| process::is_alive(&offer.lender) == Liveness::Alive);
-        change(offers)
-    })
+/// Returns the number of the lock that this process runs under.
+fn enclosing_lock(environment: &Environment) -> Option<Token> {
+    let lock = environment.variable(LOCK)?;
+    let number = lock.rsplit('/').next()?;
+    number.parse().ok().map(Token)
 }

@@ -45,8 +45,6 @@ mod top;
 mod trust;
 mod r#try;
 mod turn_keeper;
-#[path = "../../../agentcoord-build-queue/src/lib.rs"]
-pub(crate) mod turns;
 mod version;
 mod watch;
 
@@ -124,8 +122,6 @@ macro_rules! noun {
         }
     };
 }
-use noun;
-
 #[cfg(not(feature = "mcp"))]
 // A command that this build leaves out stays in the list, and its answer says how to get it.
 use absent as mcp;
@@ -136,6 +132,7 @@ use absent as serve;
 #[cfg(not(feature = "top"))]
 use absent as top;
 use demo::agent as demo_agent;
+use noun;
 
 commands! {
     /// What to do.

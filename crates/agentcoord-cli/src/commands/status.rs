@@ -7,6 +7,7 @@ use agentcoord::attention::Backlog;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::settings::keys::STUCK_AFTER;
+use agentcoord_build_queue::{BuildQueue, SlotUsage};
 use agentcoord_system::signals::Signal;
 use indexmap::IndexMap;
 use serde::Serialize;
@@ -14,7 +15,6 @@ use serde::Serialize;
 use super::agents::view::{self, AgentView};
 use super::init::unprotected::{self, Unprotected};
 use super::land::queue::{Landing, landings};
-use super::turns::{self, Standing};
 use super::watch;
 use crate::backend_name::display_name;
 use crate::context::Context;
@@ -51,7 +51,7 @@ pub(crate) struct View {
     landing: Vec<Landing>,
     /// What commands use and wait for on this machine.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    machine: Vec<Standing>,
+    machine: Vec<SlotUsage>,
     audit: Audit,
     /// The parts of the protection that are off.
     unprotected: Vec<Unprotected>,
@@ -111,8 +111,8 @@ impl Render for View {
                 self.landing.iter().map(Landing::words).collect::<Vec<_>>().join(", ")
             ));
         }
-        for used in &self.machine {
-            page.line(format!("machine {}", used.words()));
+        for usage in &self.machine {
+            page.line(format!("machine {usage}"));
         }
         if self.audit.entries > 0 {
             page.line(format!(
@@ -226,7 +226,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
     Ok(View {
         landing,
-        machine: turns::standing(context.settings()).await,
+        machine: BuildQueue::new(context.settings()).usage().await,
         needs: needs.iter().map(NeedView::from).collect(),
         locks: Locks {
             held: agents.iter().map(|a| a.locks.len()).sum(),

@@ -1,4 +1,45 @@
-//! `turn-keeper`, hidden: the process that holds a slot of the machine. The table of commands names one module for each
-//! command.
+//! `turn-keeper`, a hidden command: the process that holds a build slot for another command.
 
-pub(crate) use super::turns::{KeeperArgs as Args, keep as run};
+use std::io::{BufReader, stdin};
+use std::time::Duration;
+
+use agentcoord_build_queue::{BuildQueue, SlotRequest};
+use agentcoord_system::signals::leave_terminal;
+use agentcoord_system::terminal::reader_gone;
+
+use crate::context::Context;
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::output;
+use crate::process::in_thread;
+
+/// Which slots, and for what.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// The name of the slots
+    name: String,
+    /// The agent, and what it runs
+    #[arg(long)]
+    intent: String,
+    /// The longest wait, in milliseconds
+    #[arg(long = "most", value_name = "MOST")]
+    max_wait_ms: u64,
+}
+
+/// Waits for a slot, and holds it while the command named on stdin runs.
+pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
+    // Signals that are sent to the terminal or to the command's process group mustn't stop the keeper.
+    leave_terminal();
+
+    let request = SlotRequest {
+        name: &args.name,
+        intent: &args.intent,
+        max_wait: Duration::from_millis(args.max_wait_ms),
+    };
+    let caller_gone = in_thread("agentcoord-caller", reader_gone)?;
+
+    BuildQueue::new(context.settings())
+        .run_keeper(request, BufReader::new(stdin()), output::stdout(), caller_gone)
+        .await?;
+    Ok(Exit::Done)
+}

@@ -17,7 +17,6 @@ use agentcoord::{Connection, Store, duration};
 use agentcoord_caller::{Conversation, Invocation, describe_fallback};
 
 use self::notes::{Mode, Notes};
-pub(crate) use self::paths::SLOTS;
 use crate::error::CliError;
 use crate::flags::Options;
 use crate::output::{self, Form, Format, Meta, Stamp, logging};

@@ -2,12 +2,10 @@
 
 use agentcoord::Error;
 use agentcoord::core::lock::LockPath;
+use agentcoord_build_queue::SLOT_PREFIX;
 
 use super::Context;
 use crate::error::CliError;
-
-/// The prefix of the machine's slots, in arguments that otherwise name files.
-pub(crate) const SLOTS: &str = "@machine/";
 
 impl Context {
     /// Resolves path arguments, expanding patterns.
@@ -33,7 +31,7 @@ impl Context {
 
     /// Slots live in the machine's workspace, so locking that name in a repository would protect nothing.
     fn reject_machine_slot(&self, argument: &str) -> Result<(), CliError> {
-        let Some(slot) = argument.strip_prefix(SLOTS) else {
+        let Some(slot) = argument.strip_prefix(SLOT_PREFIX) else {
             return Ok(());
         };
         if self.settings().root == self.settings().machine_dir() {
@@ -45,7 +43,7 @@ impl Context {
         Err(CliError::invalid(message)
             .next(
                 "run a command in its turn",
-                format!("agentcoord locks run {SLOTS}{name} -- COMMAND"),
+                format!("agentcoord locks run {SLOT_PREFIX}{name} -- COMMAND"),
             )
             .next("see what runs", "agentcoord status"))
     }

@@ -2,6 +2,7 @@
 //!
 //! Commands add the next steps, because these depend on what was asked for.
 
+mod build_queue;
 mod caller;
 mod landing;
 

@@ -3,11 +3,12 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use agentcoord::FileLock;
+use agentcoord_build_queue::Slot;
 use agentcoord_git::{CommitId, Interrupt};
 
 use super::environment::Environment;
 use super::stack::Stacked;
-use crate::check::{CheckOutput, CheckRunner, Slot, Step, Verdict};
+use crate::check::{CheckOutput, CheckRunner, Step, Verdict};
 use crate::error::{LandError, Result};
 use crate::queue::{CheckRun, FailedCheck, RunningCheck};
 use crate::scratch::{Contents, PreparedWorktree, Purpose};

@@ -4,9 +4,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::{CoordinationClient, FileLock};
+use agentcoord_build_queue::BuildSlots;
 use agentcoord_git::{Checkout, TreeId};
 
-use crate::check::{BuildSlots, Recipe};
+use crate::check::Recipe;
 use crate::queue::Queue;
 use crate::scratch::ScratchSettings;
 

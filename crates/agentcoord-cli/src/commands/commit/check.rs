@@ -9,15 +9,13 @@ use std::time::Duration;
 
 use agentcoord::cache_file;
 use agentcoord::settings::keys::LAND_TIMEOUT;
+use agentcoord_build_queue::{BuildQueue, Slot};
 use agentcoord_git::{Checkout, Interrupt, TreeId};
-use agentcoord_land::{
-    CheckOutput, CheckRunner, Contents, Failure, PreparedWorktree, Purpose, Recipe, Slot, Step, Verdict,
-};
+use agentcoord_land::{CheckOutput, CheckRunner, Contents, Failure, PreparedWorktree, Purpose, Recipe, Step, Verdict};
 
 use super::branch::commit_branch;
 use crate::commands::checks::{last_lines, require_recipe, scratch_settings, shell};
 use crate::commands::locks::run::{self, Held};
-use crate::commands::turns::{self, MachineSlots};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -52,7 +50,8 @@ pub(crate) async fn check_tree(
 
     // The slot comes before the lock, because an agent that's already in a slot may be waiting for the lock.
     let mut signals = Signals::of_ending()?;
-    let machine = MachineSlots::open(context.settings(), turns::enclosing_tokens(context.settings())).await;
+    let queue = BuildQueue::new(context.settings());
+    let machine = queue.open_build_slots(queue.enclosing_tokens()).await;
     let intent = format!(
         "the check of {}",
         context.invocation().agent_name().unwrap_or("a commit")
@@ -60,7 +59,7 @@ pub(crate) async fn check_tree(
     let slot = match &machine {
         None => Slot::default(),
         Some(machine) => tokio::select! {
-            slot = machine.slots.acquire(&intent, Vec::new) => slot,
+            slot = machine.acquire(&intent, Vec::new) => slot,
             never = announce_wait(context) => match never {},
             exit = signals.next() => return Err(CliError::new(exit, "INTERRUPTED", "interrupted")),
         },

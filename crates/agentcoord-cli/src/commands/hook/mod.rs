@@ -35,6 +35,7 @@ use agentcoord::environment::Environment;
 use agentcoord::escape::excerpt;
 use agentcoord::settings::keys::MAX_PROMPT_WAIT;
 use agentcoord::settings::{HookMode, Overrides, Settings};
+use agentcoord_build_queue::MAX_HOOK_WAIT;
 use agentcoord_caller::Conversation;
 use serde::Deserialize;
 use serde_json::Value;
@@ -44,7 +45,6 @@ use self::event::Event;
 use self::memory::Memory;
 use self::places::Area;
 use self::scene::{Case, telling};
-use crate::commands::turns::LONGEST;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -125,7 +125,7 @@ pub(crate) fn answer(Args { program, rest }: &Args) -> Exit {
     });
     let waits = match moment.recv_timeout(LIMIT) {
         Ok(Moment::Permission) => MAX_PROMPT_WAIT,
-        Ok(Moment::Before) if may_wait => LONGEST + LIMIT,
+        Ok(Moment::Before) if may_wait => MAX_HOOK_WAIT + LIMIT,
         _ => Duration::ZERO,
     };
     let outcome = answer.and_then(|it| {

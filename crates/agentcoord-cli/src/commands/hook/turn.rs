@@ -8,6 +8,10 @@ use agentcoord::core::agent::UpdateAgent;
 use agentcoord::core::lock::RenewLock;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::HOOKS_HEAVY;
+use agentcoord_build_queue::{
+    BUILD, BuildQueue, BuildQueueError, Busy, KeeperReply, MAX_HOOK_WAIT, SlotRequest, WatchedCommand,
+    describe_busy_slots,
+};
 use agentcoord_caller::find_command_parent;
 
 use super::agents::Agent;
@@ -16,7 +20,6 @@ use super::change::{Change, Shell};
 use super::event::Event;
 use super::memory::Memory;
 use super::shell;
-use crate::commands::turns::{self, Answer, BUILD, Keeper, LONGEST, Watched, number};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::programs::Reply;
@@ -29,7 +32,8 @@ pub(super) fn wanted(settings: &Settings, event: &Event) -> Option<String> {
     let Change::Shell(Shell { command, language, .. }) = &event.change else {
         return None;
     };
-    shell::heavy(command, *language, settings.list(HOOKS_HEAVY)).filter(|_| number(settings, BUILD) > 0)
+    shell::heavy(command, *language, settings.list(HOOKS_HEAVY))
+        .filter(|_| BuildQueue::new(settings).slot_count(BUILD) > 0)
 }
 
 /// Waits for the turn of a command, and leaves its slot to a keeper. Returns what the model should know.
@@ -40,11 +44,19 @@ pub(super) async fn wait(context: &Context, event: &Event, memory: &Memory, word
     let agent = Agent::of(context, event, memory).await?;
     let settings = context.settings();
     let intent = format!("{} runs {words}", agent.name);
+    let executable = std::env::current_exe().map_err(BuildQueueError::StartKeeper)?;
+    let request = SlotRequest {
+        name: BUILD,
+        intent: &intent,
+        max_wait: MAX_HOOK_WAIT,
+    };
     // The wait is in the keeper, so this process can renew the agent's locks meanwhile.
-    let answered = Keeper::start(settings, BUILD, &intent, LONGEST)?.answered();
+    let answered = BuildQueue::new(settings)
+        .start_keeper(&executable, request)?
+        .wait_for_slot();
     tokio::pin!(answered);
     let mut has_told = false;
-    let (keeper, answer) = loop {
+    let answer = loop {
         tokio::select! {
             answer = &mut answered => break answer?,
             () = tokio::time::sleep(if has_told { RENEWAL } else { NOTICEABLE }) => {
@@ -55,23 +67,24 @@ pub(super) async fn wait(context: &Context, event: &Event, memory: &Memory, word
         }
     };
     match answer {
-        Answer::Slot { waited_ms, behind, .. } => {
+        KeeperReply::Granted(slot) => {
+            let seconds = slot.waited.as_secs();
+            let behind = slot.waited_behind.clone();
             // The command is no child of this hook: the program starts it after the answer.
-            keeper.watch(&Watched::Below {
-                program: find_command_parent().unwrap_or_default(),
+            slot.hold_for(&WatchedCommand::Upcoming {
+                ancestor: find_command_parent().unwrap_or_default(),
                 words,
             })?;
             Ok(behind.map_or(Reply::Silence, |behind| {
-                let seconds = waited_ms / 1_000;
                 Reply::Tell(format!(
                     "This command waited {seconds} s for its turn on this machine, because {behind}."
                 ))
             }))
         }
-        Answer::Busy { running, waiting } => Ok(Reply::Refuse(format!(
+        KeeperReply::Busy(Busy { running, waiting }) => Ok(Reply::Refuse(format!(
             "This machine is busy: {}, and {waiting} more commands wait. Do something else, and run the same command \
                  again later.",
-            turns::listed(&running)
+            describe_busy_slots(&running)
         ))),
     }
 }
@@ -79,13 +92,10 @@ pub(super) async fn wait(context: &Context, event: &Event, memory: &Memory, word
 /// Gives the slot of a command back that has ended before its keeper has seen it.
 pub(super) fn end(settings: &Settings, event: &Event) {
     if let Some(words) = wanted(settings, event) {
-        turns::end(
-            settings,
-            &Watched::Below {
-                program: find_command_parent().unwrap_or_default(),
-                words,
-            },
-        );
+        BuildQueue::new(settings).report_finished(&WatchedCommand::Upcoming {
+            ancestor: find_command_parent().unwrap_or_default(),
+            words,
+        });
     }
 }
 

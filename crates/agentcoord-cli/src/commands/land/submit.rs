@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
+use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::{Caller, IfUnknown};
 use agentcoord_git::{Checkout, Interrupt, branch_ref};
 use agentcoord_land::{Entry, LandError, Options, Outcome, Prepared, Queue, Request, prepare};
@@ -16,7 +17,6 @@ use super::project::{batch_key, read_committed_settings};
 use super::view::View;
 use crate::commands::checks::require_recipe;
 use crate::commands::run::workspace;
-use crate::commands::turns;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -181,7 +181,7 @@ async fn complete_entry(
     default_task: DefaultTask,
 ) -> Result<Box<Entry>, CliError> {
     entry.batch_key = batch_key(context.settings(), checkout)?;
-    entry.slot_tokens = turns::enclosing_tokens(context.settings());
+    entry.slot_tokens = BuildQueue::new(context.settings()).enclosing_tokens();
 
     if let Some(caller) = context.invocation().find_caller(IfUnknown::Register).await? {
         if entry.options.task.is_none() && default_task == DefaultTask::OnlyClaimed {

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use agentcoord::CoordinationClient;
 use agentcoord::core::task::CompleteTask;
 use agentcoord::settings::keys::{LAND_ONTO, LAND_TIMEOUT};
+use agentcoord_build_queue::BuildQueue;
 use agentcoord_git::{Checkout, CommitId, RepoPath};
 use agentcoord_land::{Entry, Environment, LandError, Landing, Outcome, Queue, WorkerError};
 use agentcoord_system::signals::leave_terminal;
@@ -13,7 +14,6 @@ use serde_json::json;
 use super::project::ConfiguredProject;
 use crate::commands::checks::{scratch_settings, shell};
 use crate::commands::tasks::held::{Held as Claim, Which};
-use crate::commands::turns::{Loan, MachineSlots};
 use crate::commands::{commit, run};
 use crate::context::Context;
 use crate::error::CliError;
@@ -97,13 +97,11 @@ async fn land(
 ) -> Result<Outcome, CliError> {
     let settings = context.settings();
     let client = open_session(context).await?;
-    let machine = MachineSlots::open(settings, entry.slot_tokens.clone()).await;
+    let build_queue = BuildQueue::new(settings);
+    let slots = build_queue.open_build_slots(entry.slot_tokens.clone()).await;
 
-    let _loan = Loan::offer(
-        settings,
-        &[context.lock_path(&entry.target.lock_name())?],
-        entry.slot_tokens.clone(),
-    );
+    let queue_lock = context.lock_path(&entry.target.lock_name())?;
+    let _loan = build_queue.lend_slots(entry.slot_tokens.clone(), &[queue_lock]);
 
     // The agent may remove its worktree while the branch waits.
     let main = checkout.main_checkout();
@@ -118,7 +116,7 @@ async fn land(
             client: &client,
         },
         scratch: &scratch_settings(settings),
-        slots: machine.as_ref().map(|machine| &machine.slots),
+        slots: slots.as_ref(),
         shell: &shell(),
         time_limit: settings.duration(LAND_TIMEOUT),
     };
@@ -144,8 +142,8 @@ async fn land(
     }
 
     run::close(&client, "its locks are released when it expires").await;
-    if let Some(machine) = machine {
-        machine.close().await;
+    if let Some(slots) = slots {
+        slots.close().await;
     }
     Ok(outcome?)
 }

@@ -7,6 +7,7 @@ mod release;
 mod renew;
 mod revoke;
 pub(crate) mod run;
+mod run_in_slot;
 mod show;
 mod verify;
 mod view;

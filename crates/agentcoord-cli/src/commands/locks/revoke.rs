@@ -3,12 +3,13 @@
 use agentcoord::audit::Entry;
 use agentcoord::core::lock::{RevokeLock, RevokedGrant};
 use agentcoord::core::op::Actor;
+use agentcoord_build_queue::SLOT_PREFIX;
 use agentcoord_caller::{login_name, require_person};
 use serde::Serialize;
 
-use crate::commands::turns;
-use crate::context::{Context, SLOTS};
+use crate::context::Context;
 use crate::error::CliError;
+use crate::flags::Options;
 use crate::output::{Page, Render};
 
 /// Which file, and why.
@@ -78,9 +79,9 @@ impl Render for View {
 /// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` when the path is not locked.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     require_person(context.settings(), "locks revoke")?;
-    let machine = turns::context(context.settings());
-    // A slot of the machine is a lock in a store of its own.
-    let context = if args.path.starts_with(SLOTS) {
+    let machine = Context::collecting(context.settings().for_machine(), Options::default());
+    // Build slots are locks in the machine's workspace.
+    let context = if args.path.starts_with(SLOT_PREFIX) {
         &machine
     } else {
         context

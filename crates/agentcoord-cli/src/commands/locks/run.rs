@@ -10,12 +10,14 @@ use agentcoord::core::lock::{AcquireLock, Grant, LockMode, ReleaseLock};
 use agentcoord::core::op::Actor;
 use agentcoord::core::owner::Owner;
 use agentcoord::{CoordinationClient, Error, Standing, duration};
+use agentcoord_build_queue::{BuildQueue, find_slot_name};
 use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER};
 use clap::ValueEnum;
 use tokio::process::Command;
 
+use super::run_in_slot::{QueuedCommand, run_in_slot};
 use super::view::{awaited, granted};
-use crate::commands::{run, turns};
+use crate::commands::run;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -87,16 +89,17 @@ impl Args {
 /// # Errors
 /// `LOCK_HELD` when the files were not free in time; the command is not started then.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
-    if let Some(name) = turns::named(&args.paths)? {
-        let Args {
-            command,
-            intent,
-            wait,
-            conflict_exit_code,
-            ..
-        } = &args;
-        return turns::run(context, name, command, intent.clone(), *wait, *conflict_exit_code).await;
+    if let Some(slot_name) = find_slot_name(&args.paths)? {
+        let queued = QueuedCommand {
+            slot_name,
+            words: &args.command,
+            intent: args.intent.as_deref(),
+            max_wait: args.wait,
+            conflict_exit: Exit::Code(args.conflict_exit_code),
+        };
+        return run_in_slot(context, queued).await;
     }
+
     let mut command = process::command(&args.command);
     command.current_dir(&context.settings().cwd);
     holding(context, args, async |held| Ok(held.supervise(command).await)).await
@@ -203,11 +206,8 @@ async fn hold<T>(
     // Signals are caught from here on: one between the grant and the command's start still reaches the command.
     let signals = Signals::of_forwarding()?;
     let awaited = awaited(&connection.store().await?, &body.paths, client.session_id()).await?;
-    let loan = turns::Loan::offer(
-        context.settings(),
-        &body.paths,
-        turns::enclosing_tokens(context.settings()),
-    );
+    let queue = BuildQueue::new(context.settings());
+    let loan = queue.lend_slots(queue.enclosing_tokens(), &body.paths);
     let outcome = context
         .interruptible(&awaited, args.wait, connection.acquire(&actor, body))
         .await?;

@@ -1,119 +1,155 @@
-//! `locks run @machine/NAME`: runs a command when it is its turn.
+//! `locks run @machine/NAME`: runs a command in one of the machine's slots.
 
+use std::convert::Infallible;
+use std::future::pending;
 use std::time::Duration;
 
 use agentcoord::core::ids::Token;
-use agentcoord::process::of;
-use agentcoord::settings::Settings;
+use agentcoord_build_queue::variables::{SLOT, SLOT_TOKENS, format_tokens};
+use agentcoord_build_queue::{
+    BuildQueue, BuildQueueError, HeldSlot, KeeperReply, KeptSlot, SLOT_PREFIX, SlotRequest, WatchedCommand,
+    describe_busy_slots,
+};
 use agentcoord_caller::shell_principal;
-use agentcoord_land::SLOT_TOKENS;
 use tokio::process::Command;
 
-use super::enclosing::{enclosing_slot, enclosing_tokens};
-use super::keeper::{Answer, Keeper};
-use super::lending::borrow;
-use super::machine::number;
-use super::standing::{self, listed};
-use super::watched::Watched;
-use crate::context::{Context, SLOTS};
+use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::process::{self, Signals};
 
-/// Variable with the number of the slot, for ports and databases.
-const SLOT: &str = "AGENTCOORD_SLOT";
-/// A wait without a limit, in practice.
-const FOREVER: Duration = Duration::from_secs(365 * 24 * 3_600);
+/// A keeper needs a time limit, so this stands in for none.
+const UNLIMITED_WAIT: Duration = Duration::from_secs(365 * 24 * 3_600);
+/// A wait that's shorter than this isn't mentioned.
+const NOTICEABLE_WAIT: Duration = Duration::from_secs(1);
+const MAX_INTENT_CHARS: usize = 200;
 
-/// Runs the command. Below a command that has a slot, it uses the same one. Where no turn can be taken, it runs at once.
-///
-/// # Errors
-/// `LOCK_HELD` with this exit code when no slot was free in time; the command is not started then.
-pub(crate) async fn run(
-    context: &Context,
-    name: &str,
-    words: &[String],
-    intent: Option<String>,
-    wait: Option<Duration>,
-    conflict_exit_code: u8,
-) -> Result<Exit, CliError> {
-    let settings = context.settings();
-    let mut signals = Signals::of_forwarding()?;
-    let mut command = process::command(words);
-    command.current_dir(&settings.cwd);
-    let known = if number(settings, name) == 0 {
-        Some(0)
-    } else {
-        enclosing_slot(settings, name).await
-    };
-    if let Some(slot) = known {
-        if slot > 0 {
-            command.env(SLOT, slot.to_string());
-        }
-        return Ok(process::supervise(command, &mut signals, std::future::pending()).await);
-    }
-    let who = settings
-        .agent()
-        .map_or_else(|| shell_principal(context.environment()), str::to_owned);
-    let who = who.split_once(':').map_or(who.as_str(), |(_, name)| name);
-    let intent = format!("{who} runs {}", intent.unwrap_or_else(|| words.join(" ")));
-    let intent: String = intent.chars().take(200).collect();
-    let keeper = Keeper::start(settings, name, &intent, wait.unwrap_or(FOREVER))?;
-    let told = async {
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        for standing in standing::of(settings)
-            .await
-            .into_iter()
-            .filter(|standing| standing.name == name)
-        {
-            let ahead = standing.waiting.saturating_sub(1);
-            context.note(&format!(
-                "waiting for {SLOTS}{name}: {}; {ahead} ahead of you",
-                listed(&standing.running)
-            ));
-        }
-        std::future::pending::<std::convert::Infallible>().await
-    };
-    let answered = tokio::select! {
-        answered = keeper.answered() => answered,
-        (slot, token) = borrow(context, name) => {
-            set_slot_variables(&mut command, settings, slot, Some(token));
-            return Ok(process::supervise(command, &mut signals, std::future::pending()).await);
-        }
-        never = told => match never {},
-        // The keeper gives up when this process ends.
-        exit = signals.next() => return Err(CliError::new(exit, "INTERRUPTED", "interrupted")),
-    };
-    let (keeper, answer) = match answered {
-        Ok(answered) => answered,
-        // Such as in the sandbox of a coding agent, which may write only to the repository.
-        Err(error) => {
-            context.note(&format!("the command runs at once, without a turn: {}", error.message));
-            return Ok(process::supervise(command, &mut signals, std::future::pending()).await);
-        }
-    };
-    let (slot, token) = match answer {
-        Answer::Slot { slot, token, .. } => (slot, token),
-        Answer::Busy { running, .. } => {
-            let message = format!("no slot of {SLOTS}{name} was free in time: {}", listed(&running));
-            return Err(CliError::new(Exit::Code(conflict_exit_code), "LOCK_HELD", message).retryable());
-        }
-    };
-    set_slot_variables(&mut command, settings, slot, token);
-    let began = |pid| {
-        // Without the keeper, the command has no slot, and runs all the same.
-        if let Some(process) = of(pid) {
-            drop(keeper.watch(&Watched::Process(process)));
-        }
-    };
-    Ok(process::supervise_telling(command, &mut signals, std::future::pending(), began).await)
+/// A command that needs a slot.
+pub(super) struct QueuedCommand<'a> {
+    pub(super) slot_name: &'a str,
+    pub(super) words: &'a [String],
+    pub(super) intent: Option<&'a str>,
+    pub(super) max_wait: Option<Duration>,
+    /// The exit code if no slot becomes free in time.
+    pub(super) conflict_exit: Exit,
 }
 
-fn set_slot_variables(command: &mut Command, settings: &Settings, slot: usize, token: Option<Token>) {
-    let tokens: Vec<String> = enclosing_tokens(settings)
-        .iter()
-        .chain(&token)
-        .map(ToString::to_string)
-        .collect();
-    command.env(SLOT, slot.to_string()).env(SLOT_TOKENS, tokens.join(","));
+/// The slot that a command gets to run in.
+enum Admission {
+    /// The queue is turned off or can't be used.
+    WithoutSlot,
+    /// This process already runs inside the slot with this number.
+    Enclosing(usize),
+    Borrowed(HeldSlot),
+    Kept(KeptSlot),
+}
+
+/// Waits for a slot, and runs the command in it. Fails with `LOCK_HELD` if none becomes free in time.
+pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) -> Result<Exit, CliError> {
+    let queue = BuildQueue::new(context.settings());
+    let mut signals = Signals::of_forwarding()?;
+    let admission = wait_for_admission(context, &queued, &mut signals).await?;
+
+    let mut command = process::command(queued.words);
+    command.current_dir(&context.settings().cwd);
+    match &admission {
+        Admission::WithoutSlot => {}
+        Admission::Enclosing(number) => {
+            command.env(SLOT, number.to_string());
+        }
+        Admission::Borrowed(slot) => export_slot(&mut command, queue, slot.number, Some(slot.token)),
+        Admission::Kept(slot) => export_slot(&mut command, queue, slot.number, slot.token),
+    }
+
+    let tell_keeper = |pid| {
+        if let Admission::Kept(slot) = admission
+            && let Some(process) = agentcoord::process::of(pid)
+        {
+            // If the keeper is gone, the command has lost its slot, but that's no reason to stop it.
+            drop(slot.hold_for(&WatchedCommand::Process(process)));
+        }
+    };
+    Ok(process::supervise_telling(command, &mut signals, pending(), tell_keeper).await)
+}
+
+async fn wait_for_admission(
+    context: &Context,
+    queued: &QueuedCommand<'_>,
+    signals: &mut Signals,
+) -> Result<Admission, CliError> {
+    let queue = BuildQueue::new(context.settings());
+    let name = queued.slot_name;
+
+    if queue.slot_count(name) == 0 {
+        return Ok(Admission::WithoutSlot);
+    }
+    if let Some(number) = queue.enclosing_slot(name).await {
+        tracing::info!("already running inside slot {number} of {SLOT_PREFIX}{name}");
+        return Ok(Admission::Enclosing(number));
+    }
+
+    let executable = std::env::current_exe().map_err(BuildQueueError::StartKeeper)?;
+    let request = SlotRequest {
+        name,
+        intent: &describe_intent(context, queued),
+        max_wait: queued.max_wait.unwrap_or(UNLIMITED_WAIT),
+    };
+    let keeper = queue.start_keeper(&executable, request)?;
+
+    let reply = tokio::select! {
+        reply = keeper.wait_for_slot() => reply,
+        slot = queue.borrow_slot(context.invocation(), name) => return Ok(Admission::Borrowed(slot)),
+        never = announce_wait(context, name) => match never {},
+        // The keeper leaves the queue when this process exits.
+        exit = signals.next() => return Err(CliError::new(exit, "INTERRUPTED", "interrupted")),
+    };
+
+    match reply {
+        Ok(KeeperReply::Granted(slot)) => Ok(Admission::Kept(slot)),
+        Ok(KeeperReply::Busy(busy)) => {
+            let running = describe_busy_slots(&busy.running);
+            let message = format!("no slot of {SLOT_PREFIX}{name} was free in time: {running}");
+            Err(CliError::new(queued.conflict_exit, "LOCK_HELD", message).retryable())
+        }
+        // This happens in a coding agent's sandbox, which may only write to the repository.
+        Err(error) => {
+            context.note(&format!("the command runs at once, without a turn: {error}"));
+            Ok(Admission::WithoutSlot)
+        }
+    }
+}
+
+/// Says who is running what, for the commands that have to wait for this one.
+fn describe_intent(context: &Context, queued: &QueuedCommand<'_>) -> String {
+    let principal = context
+        .settings()
+        .agent()
+        .map_or_else(|| shell_principal(context.environment()), str::to_owned);
+    let who = principal.split_once(':').map_or(principal.as_str(), |(_, name)| name);
+    let what = queued.intent.map_or_else(|| queued.words.join(" "), str::to_owned);
+
+    format!("{who} runs {what}").chars().take(MAX_INTENT_CHARS).collect()
+}
+
+async fn announce_wait(context: &Context, name: &str) -> Infallible {
+    tokio::time::sleep(NOTICEABLE_WAIT).await;
+
+    let all_usage = BuildQueue::new(context.settings()).usage().await;
+    if let Some(usage) = all_usage.iter().find(|usage| usage.name == name) {
+        let running = describe_busy_slots(&usage.running);
+        let ahead = usage.waiting.saturating_sub(1);
+        context.note(&format!(
+            "waiting for {SLOT_PREFIX}{name}: {running}; {ahead} ahead of you"
+        ));
+    }
+    pending().await
+}
+
+fn export_slot(command: &mut Command, queue: BuildQueue<'_>, number: usize, token: Option<Token>) {
+    let mut tokens = queue.enclosing_tokens();
+    tokens.extend(token);
+
+    command
+        .env(SLOT, number.to_string())
+        .env(SLOT_TOKENS, format_tokens(&tokens));
 }
