@@ -31,21 +31,26 @@ mod mcp;
 mod me;
 mod named;
 #[cfg(feature = "notify")]
+#[path = "../ui/notifications/mod.rs"]
 mod notify;
+#[path = "../ui/panes/actions.rs"]
 mod panes;
 mod reject;
 mod run;
 #[cfg(feature = "serve")]
+#[path = "../ui/dashboard/mod.rs"]
 mod serve;
 mod status;
 mod store;
 pub(crate) mod tasks;
 #[cfg(feature = "top")]
+#[path = "../ui/top/mod.rs"]
 mod top;
 mod trust;
 mod r#try;
 mod turn_keeper;
 mod version;
+#[path = "watch.rs"]
 mod watch;
 
 use futures_util::future::LocalBoxFuture;

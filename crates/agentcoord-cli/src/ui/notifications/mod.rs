@@ -1,13 +1,22 @@
 //! `notify`: sends what waits for a person to a phone, with buttons that vote, to a webhook, or to the desktop.
 
+#[path = "channels/url.rs"]
 mod address;
+#[path = "approvals.rs"]
 mod approvals;
+#[path = "channels/http.rs"]
 mod channel;
+#[path = "channels/desktop.rs"]
 mod desktop;
+#[path = "message.rs"]
 mod message;
+#[path = "channels/resolver.rs"]
 mod names;
+#[path = "channels/ntfy.rs"]
 mod phone;
+#[path = "channels/topics.rs"]
 mod topics;
+#[path = "channels/webhook.rs"]
 mod webhook;
 
 use std::collections::HashSet;

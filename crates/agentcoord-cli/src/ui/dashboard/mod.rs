@@ -3,21 +3,37 @@
 //! A page shows the answers of commands, and its buttons run commands. Each request passes the [`gate`] first. One task
 //! has the connection to the store ([`live`]); requests ask it through a channel.
 
+#[path = "actions.rs"]
 mod actions;
+#[path = "html/output.rs"]
 mod answer;
+#[path = "server/compression.rs"]
 mod compress;
+#[path = "content.rs"]
 mod content;
+#[path = "html/layout.rs"]
 mod frame;
+#[path = "server/auth.rs"]
 mod gate;
+#[path = "html/style.rs"]
 mod html;
+#[path = "html/lists.rs"]
 mod lists;
+#[path = "worker.rs"]
 mod live;
+#[path = "html/locks.rs"]
 mod locks;
+#[path = "metrics.rs"]
 mod metrics;
+#[path = "server/host_name.rs"]
 mod name;
+#[path = "html/needs.rs"]
 mod needs;
+#[path = "server/routes.rs"]
 mod routes;
+#[path = "html/table.rs"]
 mod table;
+#[path = "view.rs"]
 mod view;
 
 use std::io::{self, ErrorKind};

@@ -31,8 +31,8 @@ const WAIT: Duration = Duration::from_secs(10);
 /// connections to a server, and all its pages share them.
 const WAITING: usize = 3;
 
-const CSS: &str = include_str!("page.css");
-const SCRIPT: &str = include_str!("page.js");
+const CSS: &str = include_str!("../assets/page.css");
+const SCRIPT: &str = include_str!("../assets/page.js");
 
 #[derive(Clone)]
 struct Server {

@@ -3,8 +3,11 @@
 //! It reports events that the log no longer keeps, and events that the store has lost. While the engine is unavailable,
 //! it waits.
 
+#[path = "../events/name_cache.rs"]
 mod known;
+#[path = "../events/sentences.rs"]
 mod sentence;
+#[path = "../events/formatter.rs"]
 mod teller;
 
 use agentcoord::core::ids::Csn;

@@ -2,13 +2,21 @@
 //!
 //! It shows the answers of commands and runs commands. It has no other access to the store.
 
+#[path = "draw.rs"]
 mod draw;
+#[path = "help.rs"]
 mod help;
+#[path = "keyboard.rs"]
 mod keyboard;
+#[path = "list.rs"]
 mod list;
+#[path = "screen.rs"]
 mod screen;
+#[path = "details.rs"]
 mod sheet;
+#[path = "state.rs"]
 mod state;
+#[path = "wrap.rs"]
 mod wrap;
 
 use std::time::Duration;
