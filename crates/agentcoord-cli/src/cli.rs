@@ -1,10 +1,10 @@
-//! The root of the command line: global flags. The commands themselves are listed in [`crate::commands`].
+//! The root of the command line: global flags. The commands themselves are listed in [`crate::command_table`].
 
 use std::ffi::OsString;
 
 use clap::{CommandFactory, FromArgMatches, Parser};
 
-use crate::commands::Command;
+use crate::command_table::Command;
 use crate::flags::Global;
 use crate::synonyms;
 

@@ -3,7 +3,10 @@
 //! This file contains only that sequence. Each module imports only modules below it:
 //!
 //! - [`cli`]: the command line
+//! - [`command_table`]: the top-level commands
+//! - [`ui`]: the dashboard, `top` and notifications, which present and run commands
 //! - [`commands`]: what each command does
+//! - [`events`]: following and describing the events of the workspace
 //! - [`context`]: what every command gets: settings, options, a connection and input
 //! - [`flags`]: the global options
 //! - [`process`]: child processes and signals
@@ -19,9 +22,11 @@
 mod backend_name;
 mod cli;
 mod clock;
+mod command_table;
 mod commands;
 mod context;
 mod error;
+mod events;
 mod exit;
 mod flags;
 mod output;
@@ -30,6 +35,7 @@ mod programs;
 #[cfg(test)]
 mod released;
 mod synonyms;
+mod ui;
 
 use std::ffi::OsString;
 use std::process::ExitCode;

@@ -20,3 +20,15 @@ pub(crate) async fn run(_: &Context, _: Args) -> Result<Exit, CliError> {
     let error = CliError::invalid("this program was built without this command");
     Err(error.next("build all commands", "cargo install --path crates/agentcoord-cli"))
 }
+
+/// The same stand-in for a user interface, which takes one more argument.
+#[cfg(not(all(feature = "notify", feature = "serve", feature = "top")))]
+pub(crate) mod ui {
+    pub(crate) use super::Args;
+    use super::{CliError, Context, Exit};
+    use crate::commands::Dispatch;
+
+    pub(crate) async fn run(context: &Context, args: Args, _: Dispatch) -> Result<Exit, CliError> {
+        super::run(context, args).await
+    }
+}

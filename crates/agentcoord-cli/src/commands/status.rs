@@ -15,10 +15,10 @@ use serde::Serialize;
 use super::agents::view::{self, AgentView};
 use super::init::unprotected::{self, Unprotected};
 use super::land::queue::{Landing, landings};
-use super::watch;
 use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::events;
 use crate::exit::Exit;
 use crate::output::needs::{self, NeedView};
 use crate::output::text::count;
@@ -164,7 +164,7 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
     stream.begin().await?;
     loop {
         let answer = tokio::select! {
-            answer = watch::patiently(context, async || look(context).await) => answer?,
+            answer = events::retry_while_unavailable(context, async || look(context).await) => answer?,
             exit = ending.next() => return Ok(exit),
         };
         let text = rendered(&answer, &context.meta().await, context.form())
@@ -174,13 +174,13 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
             return Ok(exit);
         }
         if !is_screen() && context.options().format == Format::Table {
-            return watch::lines(context, stream, Vec::new()).await;
+            return events::print_events(context, stream, Vec::new()).await;
         }
         let change = async {
             tokio::time::sleep(PAUSE).await;
             if stream.ready().is_none() {
                 tokio::select! {
-                    next = watch::next(context, &mut stream) => drop(next?),
+                    next = events::next_event(context, &mut stream) => drop(next?),
                     // The ages on the screen grow even without events.
                     () = tokio::time::sleep(AGES), if is_screen() => {}
                 }

@@ -1,120 +1,126 @@
-//! Names and paths from earlier events, because later events contain only their keys.
+//! Remembers agent names and lock paths from earlier events, because later events only contain their keys.
 
 use std::collections::HashMap;
 
+use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{LockPath, PathState};
 use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::record::{Event, LockRecord, SessionRecord};
-use agentcoord::core::table::{Record, Table};
+use agentcoord::core::table::Table;
 
+use super::records::written_records;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// The most names, and the most locks, that are remembered.
-const REMEMBERED: usize = 20_000;
+/// A map that grows beyond this is cleared, since `watch` can run for weeks. Missing names are looked up again.
+const MAX_ENTRIES: usize = 20_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Known {
-    /// Names of agents by session.
-    names: HashMap<String, String>,
-    /// Paths of locks by token.
-    locks: HashMap<String, String>,
-    /// What agents work on, by session.
-    work: HashMap<String, String>,
+pub(super) struct NameCache {
+    names_by_session: HashMap<String, String>,
+    paths_by_token: HashMap<String, String>,
+    /// What each agent last said it was working on.
+    work_by_session: HashMap<String, String>,
 }
 
-impl Known {
-    /// Returns the principal that acted, as records name it.
-    pub(super) fn actor(&self, actor: &Actor) -> String {
+impl NameCache {
+    /// Remembers the locks that already exist, because the event that releases a lock doesn't contain its paths.
+    pub(super) fn add_held_locks(&mut self, locks: Vec<(LockPath, PathState)>) {
+        for lock in locks.into_iter().flat_map(|(_, state)| state.holders) {
+            self.paths_by_token
+                .insert(lock.number.to_string(), join_paths(&lock.paths));
+        }
+    }
+
+    /// Learns the names and paths that are needed to describe an event.
+    pub(super) async fn prepare_for_event(&mut self, context: &Context, event: &Event) -> Result<(), CliError> {
+        for image in event.images.iter().filter(|image| !image.record.is_empty()) {
+            match image.table {
+                Table::Session => {
+                    let session: SessionRecord = decode(&image.record, "session")?;
+                    self.names_by_session.insert(image.key.clone(), session.name);
+                }
+                Table::Lock => {
+                    let lock: LockRecord = decode(&image.record, "lock")?;
+                    self.names_by_session.insert(lock.session.to_string(), lock.name);
+                    self.paths_by_token.insert(image.key.clone(), join_paths(&lock.paths));
+                }
+                _ => {}
+            }
+        }
+
+        // The actor's session may have started before the first event that we saw.
+        if let Actor::Session(session) = &event.actor
+            && !self.names_by_session.contains_key(session.as_str())
+            && let Some(name) = fetch_agent_name(context, session).await?
+        {
+            self.names_by_session.insert(session.to_string(), name);
+        }
+        Ok(())
+    }
+
+    /// Forgets the locks that an event released, and remembers the work it announced. Call this after describing the
+    /// event, because the description needs the state from before.
+    pub(super) fn finish_event(&mut self, event: &Event) {
+        for session in written_records::<SessionRecord>(event) {
+            self.work_by_session
+                .insert(session.key, session.record.working_on.unwrap_or_default());
+        }
+        for image in event.images.iter().filter(|image| image.record.is_empty()) {
+            self.paths_by_token.remove(&image.key);
+        }
+
+        for map in [
+            &mut self.names_by_session,
+            &mut self.paths_by_token,
+            &mut self.work_by_session,
+        ] {
+            if map.len() > MAX_ENTRIES {
+                map.clear();
+            }
+        }
+    }
+
+    /// Names an actor the way records do, such as `agent:finch` or `human:ada`.
+    pub(super) fn actor_name(&self, actor: &Actor) -> String {
         match actor {
             Actor::Human(name) => format!("human:{name}"),
             Actor::System => "system".to_owned(),
-            Actor::Session(id) => match self.names.get(id.as_str()) {
+            Actor::Session(id) => match self.names_by_session.get(id.as_str()) {
                 Some(name) => format!("agent:{name}"),
                 None => format!("session:{id}"),
             },
         }
     }
 
-    /// Remembers the names and paths in an event, and looks up the actor's name if it is unknown.
-    pub(super) async fn learn(&mut self, context: &Context, event: &Event) -> Result<(), CliError> {
-        for image in event.images.iter().filter(|image| !image.record.is_empty()) {
-            match image.table {
-                Table::Session => {
-                    let session: SessionRecord = decode(&image.record, "session")?;
-                    self.names.insert(image.key.clone(), session.name);
-                }
-                Table::Lock => {
-                    let lock: LockRecord = decode(&image.record, "lock")?;
-                    self.names.insert(lock.session.to_string(), lock.name);
-                    self.locks.insert(image.key.clone(), paths(&lock.paths));
-                }
-                _ => {}
-            }
-        }
-        // The session may have begun before the first event of this watch.
-        if let Actor::Session(id) = &event.actor
-            && !self.names.contains_key(id.as_str())
-        {
-            let store = context.store().await?;
-            let found = store.engine().fetch(Table::Session, &[id.to_string()]).await?;
-            if let Some(bytes) = found.into_iter().flatten().next() {
-                let session: SessionRecord = decode(&bytes, "session")?;
-                self.names.insert(id.to_string(), session.name);
-            }
-        }
-        Ok(())
-    }
-
-    /// Remembers the existing locks, because the events that end them contain no paths.
-    pub(super) fn remember(&mut self, held: Vec<(LockPath, PathState)>) {
-        for lock in held.into_iter().flat_map(|(_, state)| state.holders) {
-            self.locks.insert(lock.number.to_string(), paths(&lock.paths));
+    /// Names a lock by its paths, or by its token if they aren't known.
+    pub(super) fn lock_name(&self, token: &str) -> String {
+        match self.paths_by_token.get(token) {
+            Some(paths) => paths.clone(),
+            None => format!("lock {token}"),
         }
     }
 
-    pub(super) fn lock(&self, token: &str) -> String {
-        self.locks
-            .get(token)
-            .cloned()
-            .unwrap_or_else(|| format!("lock {token}"))
-    }
-
-    /// Returns whether a session has told before that it works on this.
-    pub(super) fn has_told(&self, session: &str, work: &str) -> bool {
-        self.work.get(session).is_some_and(|known| known == work)
-    }
-
-    /// Forgets the locks that an event has ended, and remembers what it has told about the work of agents.
-    pub(super) fn forget(&mut self, event: &Event) {
-        for (session, record) in written::<SessionRecord>(event) {
-            self.work
-                .insert(session.to_owned(), record.working_on.unwrap_or_default());
-        }
-        for image in event.images.iter().filter(|image| image.record.is_empty()) {
-            self.locks.remove(&image.key);
-        }
-        // A watch can run for weeks. Names that are missing are looked up again.
-        let all = [&mut self.names, &mut self.locks, &mut self.work];
-        all.into_iter()
-            .filter(|known| known.len() > REMEMBERED)
-            .for_each(HashMap::clear);
+    /// Whether a session has already announced that it's working on `work`.
+    pub(super) fn has_announced(&self, session: &str, work: &str) -> bool {
+        self.work_by_session
+            .get(session)
+            .is_some_and(|announced| announced == work)
     }
 }
 
-/// Returns paths as a list for people.
-pub(super) fn paths(list: &[LockPath]) -> String {
-    list.iter().map(LockPath::as_str).collect::<Vec<_>>().join(", ")
+/// Formats paths as a comma-separated list.
+pub(super) fn join_paths(paths: &[LockPath]) -> String {
+    paths.iter().map(LockPath::as_str).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns the records of one table that an event has written, with their keys.
-pub(crate) fn written<T: Record>(event: &Event) -> Vec<(&str, T)> {
-    let images = event
-        .images
-        .iter()
-        .filter(|image| image.table == T::TABLE && !image.record.is_empty());
-    // An unreadable record is left out of the description.
-    images
-        .filter_map(|image| Some((image.key.as_str(), decode(&image.record, T::TABLE.name()).ok()?)))
-        .collect()
+async fn fetch_agent_name(context: &Context, session: &Id) -> Result<Option<String>, CliError> {
+    let store = context.store().await?;
+    let records = store.engine().fetch(Table::Session, &[session.to_string()]).await?;
+    let Some(bytes) = records.into_iter().flatten().next() else {
+        return Ok(None);
+    };
+
+    let record: SessionRecord = decode(&bytes, "session")?;
+    Ok(Some(record.name))
 }

@@ -1,4 +1,4 @@
-//! The description of an event, in one line for people. It may contain foreign text, which callers must escape.
+//! Describes an event in one line, for people. The line may contain untrusted text, which callers must escape.
 
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::SessionKind;
@@ -6,208 +6,225 @@ use agentcoord::core::record::{
     ApprovalRecord, AuditRecord, Event, LockRecord, LockTicketRecord, SessionRecord, TaskRecord, TaskTicketRecord,
     ThreadRecord,
 };
-use agentcoord::core::table::Table;
+use agentcoord::core::table::Keyed;
 
-use super::known::{Known, paths, written};
+use super::name_cache::{NameCache, join_paths};
+use super::records::{deleted_keys, written_records};
 
-/// Returns the description of an event: the change, and its consequences. Some events have none.
-pub(super) fn of(event: &Event, by: &str, known: &Known) -> Option<String> {
-    let who = by.strip_prefix("agent:").unwrap_or(by);
-    let mut parts: Vec<String> = headline(event, who, known).into_iter().collect();
-    for (_, session) in written::<SessionRecord>(event) {
-        // The headline says this already.
-        let expected = matches!(event.verb.as_str(), "agent/deregister" | "agent/evict");
-        if let Some(reason) = session.reason.filter(|_| session.ended_at.is_some() && !expected) {
-            parts.push(format!("the session of {} ended ({reason})", session.name));
-        }
-    }
-    for (_, lock) in written::<LockRecord>(event)
-        .into_iter()
-        .filter(|(_, lock)| lock.offer.is_some())
-    {
-        parts.push(format!("{} is offered the lock on {}", lock.name, paths(&lock.paths)));
-    }
-    for (key, task) in written::<TaskRecord>(event)
-        .into_iter()
-        .filter(|(_, task)| task.offer.is_some())
-    {
-        parts.push(format!("{key} is offered to {}", task.name.unwrap_or_default()));
-    }
+/// Describes what `actor` did and what followed from it. Internal events have no description.
+pub(super) fn describe_event(event: &Event, actor: &str, names: &NameCache) -> Option<String> {
+    let who = actor.strip_prefix("agent:").unwrap_or(actor);
+
+    let mut parts: Vec<String> = describe_action(event, who, names).into_iter().collect();
+    parts.extend(describe_side_effects(event));
+
     (!parts.is_empty()).then(|| parts.join("; "))
 }
 
-fn headline(event: &Event, who: &str, known: &Known) -> Option<String> {
+fn describe_action(event: &Event, who: &str, names: &NameCache) -> Option<String> {
     let (noun, verb) = event.verb.split_once('/').unwrap_or((&event.verb, ""));
+
     match noun {
-        "agent" => agent(event, verb, who, known),
-        "lock" => lock(event, verb, who, known),
-        "task" => task(event, verb, who),
-        "board" => board(event, verb, who),
-        "approval" => approval(event, verb, who),
-        "audit" => audit(event, who),
+        "agent" => describe_agent_event(event, verb, who, names),
+        "lock" => describe_lock_event(event, verb, who, names),
+        "task" => describe_task_event(event, verb, who),
+        "board" => describe_board_event(event, verb, who),
+        "approval" => describe_approval_event(event, verb, who),
+        "audit" => describe_audit_event(event, who),
         _ => None,
     }
 }
 
-fn agent(event: &Event, verb: &str, who: &str, known: &Known) -> Option<String> {
-    let sessions = written::<SessionRecord>(event);
-    let (id, session) = sessions.first()?;
+/// Describes the sessions that ended along the way, and the locks and tasks that were offered to waiting agents.
+fn describe_side_effects(event: &Event) -> Vec<String> {
+    let mut effects = Vec::new();
+
+    // For these two verbs, the action itself already says that the session ended.
+    if !matches!(event.verb.as_str(), "agent/deregister" | "agent/evict") {
+        for session in written_records::<SessionRecord>(event) {
+            if session.ended_at.is_some()
+                && let Some(reason) = &session.reason
+            {
+                effects.push(format!("the session of {} ended ({reason})", session.name));
+            }
+        }
+    }
+
+    for lock in written_records::<LockRecord>(event).filter(|lock| lock.offer.is_some()) {
+        effects.push(format!(
+            "{} is offered the lock on {}",
+            lock.name,
+            join_paths(&lock.paths)
+        ));
+    }
+    for task in written_records::<TaskRecord>(event).filter(|task| task.offer.is_some()) {
+        effects.push(format!(
+            "{} is offered to {}",
+            task.key,
+            task.name.as_deref().unwrap_or_default()
+        ));
+    }
+    effects
+}
+
+fn describe_agent_event(event: &Event, verb: &str, who: &str, names: &NameCache) -> Option<String> {
+    let session = written_records::<SessionRecord>(event).next()?;
+    let name = &session.name;
+
     Some(match verb {
-        "register" => {
-            let role = session
-                .role
-                .as_ref()
-                .map(|role| format!(" ({role})"))
-                .unwrap_or_default();
-            format!("{} registered{role}", session.name)
-        }
+        "register" => match &session.role {
+            Some(role) => format!("{name} registered ({role})"),
+            None => format!("{name} registered"),
+        },
         "deregister" => format!("{who} ended its session"),
-        "evict" => format!("{who} ended the session of {}", session.name),
-        "leave" => format!("{who} leaves {} alone for a time", session.name),
-        "update" => {
-            let work = session
-                .working_on
-                .clone()
-                .filter(|work| !work.is_empty() && !known.has_told(id, work));
-            // The hooks of coding agents say at each step that the agent works.
-            let status = session
-                .status
-                .clone()
-                .filter(|status| !matches!(status.as_str(), "" | "working"));
-            // What the hooks say is a sentence about the agent.
-            let told = status
-                .as_deref()
-                .and_then(|status| match Activity::from_status(status)? {
-                    Activity::Idle => Some("has ended its turn"),
-                    _ => Some(status),
-                });
-            if let Some(told) = told.filter(|_| session.kind == SessionKind::Shell) {
-                return Some(format!("{who} {told}"));
-            }
-            let facts: Vec<String> = [status, work].into_iter().flatten().collect();
-            if facts.is_empty() {
-                return None;
-            }
-            format!("{who}: {}", facts.join(", "))
-        }
+        "evict" => format!("{who} ended the session of {name}"),
+        "leave" => format!("{who} leaves {name} alone for a time"),
+        "update" => describe_agent_update(&session, who, names)?,
         _ => return None,
     })
 }
 
-fn lock(event: &Event, verb: &str, who: &str, known: &Known) -> Option<String> {
-    let why = |intent: &Option<String>| intent.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-    let ended: Vec<String> = event
-        .images
-        .iter()
-        .filter(|image| image.table == Table::Lock && image.record.is_empty())
-        .map(|image| known.lock(&image.key))
-        .collect();
-    match verb {
-        "acquire" | "confirm" => {
-            let granted = written::<LockRecord>(event)
-                .into_iter()
-                .find(|(_, lock)| lock.offer.is_none());
-            if let Some((_, lock)) = granted {
-                return Some(format!(
-                    "{} locked {}{}",
-                    lock.name,
-                    paths(&lock.paths),
-                    why(&lock.intent)
-                ));
-            }
-            let (_, ticket) = written::<LockTicketRecord>(event).into_iter().next()?;
-            Some(format!(
-                "{} waits for {}{}",
-                ticket.name,
-                paths(&ticket.paths),
-                why(&ticket.intent)
-            ))
-        }
-        "renew" => {
-            let (_, lock) = written::<LockRecord>(event).into_iter().next()?;
-            Some(format!("{who} renewed {}", paths(&lock.paths)))
-        }
-        "release" | "revoke" if !ended.is_empty() => {
-            let verb = if verb == "release" { "released" } else { "revoked" };
-            Some(format!("{who} {verb} {}", ended.join(", ")))
-        }
-        "release" => Some(format!("{who} released a part of a lock")),
-        "withdraw" => Some(format!("{who} no longer waits for a lock")),
-        _ => None,
+fn describe_agent_update(session: &Keyed<SessionRecord>, who: &str, names: &NameCache) -> Option<String> {
+    // Hooks set the status to "working" at every step, which isn't worth reporting.
+    let status = session
+        .status
+        .as_deref()
+        .filter(|status| !matches!(*status, "" | "working"));
+
+    // A status that a hook wrote reads as a sentence about the agent.
+    if session.kind == SessionKind::Shell
+        && let Some(status) = status
+        && let Some(activity) = Activity::from_status(status)
+    {
+        return Some(match activity {
+            Activity::Idle => format!("{who} has ended its turn"),
+            _ => format!("{who} {status}"),
+        });
     }
+
+    let new_work = session
+        .working_on
+        .as_deref()
+        .filter(|work| !work.is_empty() && !names.has_announced(&session.key, work));
+    let facts: Vec<&str> = [status, new_work].into_iter().flatten().collect();
+
+    (!facts.is_empty()).then(|| format!("{who}: {}", facts.join(", ")))
 }
 
-fn task(event: &Event, verb: &str, who: &str) -> Option<String> {
-    let mut tasks = written::<TaskRecord>(event);
-    if matches!(verb, "claim" | "confirm") {
-        // The others are those that the claim has passed over.
-        tasks.retain(|(_, task)| task.session.is_some());
+fn describe_lock_event(event: &Event, verb: &str, who: &str, names: &NameCache) -> Option<String> {
+    let removed: Vec<String> = deleted_keys::<LockRecord>(event)
+        .map(|token| names.lock_name(token))
+        .collect();
+
+    Some(match verb {
+        "acquire" | "confirm" => describe_lock_request(event)?,
+        "renew" => {
+            let lock = written_records::<LockRecord>(event).next()?;
+            format!("{who} renewed {}", join_paths(&lock.paths))
+        }
+        "release" if removed.is_empty() => format!("{who} released a part of a lock"),
+        "release" => format!("{who} released {}", removed.join(", ")),
+        "revoke" if !removed.is_empty() => format!("{who} revoked {}", removed.join(", ")),
+        "withdraw" => format!("{who} no longer waits for a lock"),
+        _ => return None,
+    })
+}
+
+/// Describes a request for a lock, which was either granted or queued.
+fn describe_lock_request(event: &Event) -> Option<String> {
+    if let Some(lock) = written_records::<LockRecord>(event).find(|lock| lock.offer.is_none()) {
+        let sentence = format!("{} locked {}", lock.name, join_paths(&lock.paths));
+        return Some(with_reason(sentence, lock.intent.as_deref()));
     }
+
+    let ticket = written_records::<LockTicketRecord>(event).next()?;
+    let sentence = format!("{} waits for {}", ticket.name, join_paths(&ticket.paths));
+    Some(with_reason(sentence, ticket.intent.as_deref()))
+}
+
+fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
+    let mut tasks: Vec<_> = written_records::<TaskRecord>(event).collect();
+    if matches!(verb, "claim" | "confirm") {
+        // A claim also writes the tasks that it skipped.
+        tasks.retain(|task| task.session.is_some());
+    }
+
     if verb == "create" && tasks.len() > 1 {
         return Some(format!("{who} added {} tasks", tasks.len()));
     }
-    let Some((key, task)) = tasks.first() else {
-        let waits = !written::<TaskTicketRecord>(event).is_empty();
-        return waits.then(|| format!("{who} waits for a task"));
+    let Some(task) = tasks.first() else {
+        let is_waiting = written_records::<TaskTicketRecord>(event).next().is_some();
+        return is_waiting.then(|| format!("{who} waits for a task"));
     };
-    let named = format!("{key} {}", task.title);
+
+    let label = format!("{} {}", task.key, task.title);
     Some(match verb {
-        "create" => format!("{who} added {named}"),
-        "claim" | "confirm" => format!("{who} claimed {named}"),
-        "start" => format!("{who} started {named}"),
+        "create" => format!("{who} added {label}"),
+        "claim" | "confirm" => format!("{who} claimed {label}"),
+        "start" => format!("{who} started {label}"),
         "progress" => {
             let percent = task.percent.map(|percent| format!("{percent} %"));
             let facts: Vec<String> = [percent, task.note.clone()].into_iter().flatten().collect();
-            format!("{named}: {}", facts.join(", "))
+            format!("{label}: {}", facts.join(", "))
         }
-        "extend" => format!("{who} extended the claim of {named}"),
-        "complete" => format!("{who} completed {named}"),
-        "fail" => {
-            let why = task.error.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-            format!("{who} failed {named}, now {}{why}", task.status.word())
-        }
-        "release" | "withdraw" => format!("{who} returned {named}"),
+        "extend" => format!("{who} extended the claim of {label}"),
+        "complete" => format!("{who} completed {label}"),
+        "fail" => with_reason(
+            format!("{who} failed {label}, now {}", task.status.word()),
+            task.error.as_deref(),
+        ),
+        "release" | "withdraw" => format!("{who} returned {label}"),
         "assign" if task.session.is_some() => {
-            format!("{who} gave {named} to {}", task.name.as_deref().unwrap_or_default())
+            format!("{who} gave {label} to {}", task.name.as_deref().unwrap_or_default())
         }
-        "assign" => format!("{who} gave {named} back to the queue"),
-        "update" => format!("{who} changed {named}"),
-        "cancel" => format!("{who} cancelled {named}"),
-        "redrive" => format!("{who} queued {named} again"),
+        "assign" => format!("{who} gave {label} back to the queue"),
+        "update" => format!("{who} changed {label}"),
+        "cancel" => format!("{who} cancelled {label}"),
+        "redrive" => format!("{who} queued {label} again"),
         _ => return None,
     })
 }
 
-fn board(event: &Event, verb: &str, who: &str) -> Option<String> {
+fn describe_board_event(event: &Event, verb: &str, who: &str) -> Option<String> {
     if verb == "read" {
         return Some(format!("{who} read new messages"));
     }
-    let threads = written::<ThreadRecord>(event);
-    let (key, thread) = threads.first()?;
+
+    let thread = written_records::<ThreadRecord>(event).next()?;
+    let label = format!("{} {}", thread.key, thread.title);
+
     Some(match verb {
-        "open" => format!("{who} opened {key} {}", thread.title),
-        "post" => format!("{who} posted in {key} {}", thread.title),
-        "update" => format!("{who} changed {key} {}: {}", thread.title, thread.status.word()),
+        "open" => format!("{who} opened {label}"),
+        "post" => format!("{who} posted in {label}"),
+        "update" => format!("{who} changed {label}: {}", thread.status.word()),
         _ => return None,
     })
 }
 
-fn approval(event: &Event, verb: &str, who: &str) -> Option<String> {
-    let approvals = written::<ApprovalRecord>(event);
-    let (key, approval) = approvals.first()?;
-    let named = format!("{key} {}: {}", approval.action_type, approval.description);
+fn describe_approval_event(event: &Event, verb: &str, who: &str) -> Option<String> {
+    let approval = written_records::<ApprovalRecord>(event).next()?;
+    let label = format!("{} {}: {}", approval.key, approval.action_type, approval.description);
+
     Some(match verb {
-        "request" => format!("{who} requested approval {named}"),
-        "vote" => format!("{who} voted on {named}, now {}", approval.status.word()),
-        "cancel" => format!("{who} cancelled {named}"),
-        "consume" => format!("{who} used approval {named}"),
+        "request" => format!("{who} requested approval {label}"),
+        "vote" => format!("{who} voted on {label}, now {}", approval.status.word()),
+        "cancel" => format!("{who} cancelled {label}"),
+        "consume" => format!("{who} used approval {label}"),
         _ => return None,
     })
 }
 
-fn audit(event: &Event, who: &str) -> Option<String> {
-    let entries = written::<AuditRecord>(event);
-    let (_, record) = entries.first()?;
+fn describe_audit_event(event: &Event, who: &str) -> Option<String> {
+    let record = written_records::<AuditRecord>(event).next()?;
+    // Reporting a damaged entry is the job of `audit verify`.
     let entry = agentcoord::audit::Entry::decode(&record.entry).ok()?;
+
     Some(format!("{who} logged {}: {}", entry.decision_type, entry.context))
+}
+
+fn with_reason(sentence: String, reason: Option<&str>) -> String {
+    match reason {
+        Some(reason) => format!("{sentence}: {reason}"),
+        None => sentence,
+    }
 }

@@ -5,9 +5,9 @@ use agentcoord::core::lock::{LockPath, LockRecord};
 use agentcoord::core::record::Event;
 
 use super::entry::Entry;
-use crate::commands::watch::{Teller, written};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::events::{Description, EventFormatter, written_records};
 use crate::output::Stamp;
 
 /// Events that are read at once.
@@ -24,7 +24,7 @@ pub(super) async fn read(
     limit: usize,
 ) -> Result<Vec<Entry>, CliError> {
     let store = context.store().await?;
-    let mut teller = Teller::new(context, Vec::new());
+    let mut formatter = EventFormatter::new(context);
     let (mut found, mut end): (Vec<Entry>, _) = (Vec::new(), store.state().await?.csn.0);
     while end > 0 && found.len() < limit {
         let begin = end.saturating_sub(PAGE);
@@ -41,7 +41,11 @@ pub(super) async fn read(
         for event in events.into_iter().filter(|event| event.at >= since.0) {
             if !paths.is_empty() {
                 page.extend(edits(&event, paths));
-            } else if let (by, Some(what)) = teller.describe(&event).await? {
+            } else if let Description {
+                actor: by,
+                sentence: Some(what),
+            } = formatter.describe(&event).await?
+            {
                 // The name has a column of its own.
                 let name = by.split_once(':').map_or(by.as_str(), |(_, name)| name);
                 let rest = what.strip_prefix(&by).or_else(|| what.strip_prefix(name));
@@ -70,9 +74,8 @@ fn edits(event: &Event, wanted: &[LockPath]) -> Vec<Entry> {
     if !matches!(event.verb.as_str(), "lock/acquire" | "lock/confirm") {
         return Vec::new();
     }
-    let granted = written::<LockRecord>(event)
-        .into_iter()
-        .map(|(_, lock)| lock)
+    let granted = written_records::<LockRecord>(event)
+        .map(|lock| lock.record)
         .filter(|lock| lock.offer.is_none());
     let entry = |lock: LockRecord| {
         let paths: Vec<String> = lock

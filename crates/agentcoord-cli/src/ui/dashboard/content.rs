@@ -1,200 +1,191 @@
-//! What each view shows: the answers of commands, and what a person can do about them.
+//! Loads the content of each view, by running commands and rendering their output.
 
 use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
-use super::frame::Content;
-use super::view::{Choice, View};
-use super::{actions, answer, lists, locks, needs, table};
-use crate::commands::panes::{self, PANES, Pane, Text, showing};
-use crate::context::Context;
+use super::html::forms::ActionForms;
+use super::html::layout::Content;
+use super::html::output::{self, DetailsPage};
+use super::html::{lists, locks, log, needs, table};
+use super::view::{View, ViewParams, command_noun};
 use crate::error::CliError;
 use crate::output::grid::Row;
 use crate::output::page::Part;
 use crate::output::{Answer, Grid};
+use crate::ui::panes::actions::{Access, Input, approval_digest, available_actions};
+use crate::ui::panes::{Pane, details_command};
+use crate::ui::runner::{CommandResult, CommandRunner};
 
-/// Things that need a person that the overview shows at once. They leave the agents in sight.
-const NEEDS: usize = 15;
-/// Agents that the overview shows.
-const AGENTS: usize = 20;
-/// Rows among which a person searches.
-const SEARCHED: &str = "1000";
+/// How many needs the overview shows. Any more would push the agents out of sight.
+const MAX_OVERVIEW_NEEDS: usize = 15;
+const MAX_OVERVIEW_AGENTS: usize = 20;
 
-#[derive(Clone, Copy)]
-pub(super) struct Reader<'a> {
-    pub(super) context: &'a Context,
-    /// Whether pages may change things.
-    pub(super) is_writable: bool,
+/// Loads the content of views for one refresh.
+pub(super) struct ContentLoader<'a> {
+    pub(super) runner: CommandRunner<'a>,
+    pub(super) access: Access,
+    /// The result of `inbox`, which all views share.
+    pub(super) inbox: &'a CommandResult,
+    /// Recent events, newest first.
+    pub(super) log: &'a [String],
 }
 
-impl Reader<'_> {
-    /// Returns what a view shows. `inbox` is what needs a person, and `log` has the last events, newest first.
-    pub(super) async fn read(
-        self,
-        view: &View,
-        choice: &Choice,
-        inbox: &Result<Box<dyn Answer>, CliError>,
-        log: &[String],
-    ) -> Result<Content, CliError> {
+impl ContentLoader<'_> {
+    pub(super) async fn load(&self, view: &View, params: &ViewParams) -> Result<Content, CliError> {
         match view {
-            &(View::Overview | View::INBOX) => {
-                let inbox = inbox.as_ref().map_err(Clone::clone)?;
-                self.needs(view, choice, inbox.as_ref()).await
-            }
-            View::Pane(pane) => Ok(Content {
-                heading: None,
-                main: self.pane(*pane, choice).await?,
-            }),
-            View::Log => Ok(Content {
-                heading: None,
-                main: events(log, choice),
-            }),
-            View::Row(opens, row) => {
-                let (title, main) = self.row(opens, row).await?;
+            View::Overview => {
+                let inbox = self.load_inbox(view, params, MAX_OVERVIEW_NEEDS).await?;
+                let agents = self.load_overview_agents(params).await?;
                 Ok(Content {
-                    heading: Some(title),
-                    main,
+                    heading: inbox.heading,
+                    body: html! { (inbox.body) (agents) },
                 })
             }
+            View::Pane(Pane::Inbox) => self.load_inbox(view, params, usize::MAX).await,
+            View::Pane(pane) => self.load_pane(*pane, params).await.map(Content::without_heading),
+            View::Log => Ok(Content::without_heading(log::render_log(self.log, params))),
+            View::Details { show_command, id } => self.load_details(show_command, id).await,
         }
     }
 
-    /// Returns what needs a person; in the overview the first things, and then the agents.
-    async fn needs(self, view: &View, choice: &Choice, inbox: &dyn Answer) -> Result<Content, CliError> {
-        let page = answer::whole(inbox);
-        let all: Vec<&Row> = answer::rows(&page).collect();
-        let opened = match all
-            .iter()
-            .filter_map(|row| row.subject.as_ref())
-            .find(|about| about.id == choice.open)
-        {
-            Some(about) => match self.row(about.opens, &about.id).await {
-                Ok((_, main)) => main,
-                // It may have ended meanwhile.
-                Err(error) => html! { p.bad { (escape_line(&error.message)) } },
-            },
-            None => Markup::default(),
-        };
-        let heading = match all.len() {
+    /// Loads the first `max_rows` things that need a person, and the details of the expanded one.
+    async fn load_inbox(&self, view: &View, params: &ViewParams, max_rows: usize) -> Result<Content, CliError> {
+        let inbox = self.inbox.as_deref().map_err(Clone::clone)?;
+        let page = output::to_full_page(inbox);
+        let mut rows: Vec<&Row> = output::table_rows(&page).collect();
+
+        let details = self.load_expanded_need(&rows, params).await;
+        let heading = match rows.len() {
             0 => "Nothing needs you".to_owned(),
             1 => "1 thing needs you".to_owned(),
-            n => format!("{n} things need you"),
+            count => format!("{count} things need you"),
         };
-        let is_whole = *view == View::INBOX;
-        let rows: Vec<&Row> = all.into_iter().filter(|row| choice.finds(row.cells.iter())).collect();
-        let (shown, more) = rows.split_at(if is_whole { rows.len() } else { rows.len().min(NEEDS) });
-        let main = html! {
-            @if !shown.is_empty() { (needs::list(shown, (view, choice), &opened)) }
-            @if !more.is_empty() { (more_of(&View::INBOX, choice, more.len())) }
-            @if !is_whole { (self.agents(choice).await?) }
-        };
+
+        rows.retain(|row| params.matches(&row.cells));
+        let (shown, hidden) = rows.split_at(rows.len().min(max_rows));
+
         Ok(Content {
             heading: Some(heading),
-            main,
+            body: html! {
+                @if !shown.is_empty() { (needs::render_needs(shown, view, params, &details)) }
+                (render_more_link(&View::INBOX, params, hidden.len()))
+            },
         })
     }
 
-    /// Returns the first agents, with a heading.
-    async fn agents(self, choice: &Choice) -> Result<Markup, CliError> {
-        let (pane, all) = (PANES[1], View::Pane(PANES[1]));
-        let show = |_: &dyn Answer, grid: &Grid, rows: Vec<&Row>| {
-            let (number, more) = (rows.len(), rows.len().saturating_sub(AGENTS));
+    async fn load_expanded_need(&self, rows: &[&Row], params: &ViewParams) -> Markup {
+        let mut subjects = rows.iter().filter_map(|row| row.subject.as_ref());
+        let Some(subject) = subjects.find(|subject| subject.id == params.expanded_id) else {
+            return Markup::default();
+        };
+
+        match self.load_details(subject.opens, &subject.id).await {
+            Ok(details) => details.body,
+            // It may have disappeared since the inbox was read.
+            Err(error) => html! { p.bad { (escape_line(&error.message)) } },
+        }
+    }
+
+    async fn load_overview_agents(&self, params: &ViewParams) -> Result<Markup, CliError> {
+        let agents = self.list_rows(Pane::Agents, params).await?;
+        let agents_view = View::Pane(Pane::Agents);
+
+        Ok(render_with_search(agents.as_ref(), params, |grid, rows| {
+            let count = rows.len();
             html! {
-                @if number > 0 { h2 { a href=(all.address()) { "Agents" } " " b { (number) } } }
-                (lists::agents(grid, rows, AGENTS))
-                @if more > 0 { (more_of(&all, choice, more)) }
+                @if count > 0 { h2 { a href=(agents_view.url()) { "Agents" } " " b { (count) } } }
+                (lists::render_agents(grid, rows, MAX_OVERVIEW_AGENTS))
+                (render_more_link(&agents_view, params, count.saturating_sub(MAX_OVERVIEW_AGENTS)))
             }
+        }))
+    }
+
+    async fn load_pane(&self, pane: Pane, params: &ViewParams) -> Result<Markup, CliError> {
+        let list = self.list_rows(pane, params).await?;
+
+        Ok(render_with_search(list.as_ref(), params, |grid, rows| match pane {
+            Pane::Agents => lists::render_agents(grid, rows, usize::MAX),
+            Pane::Locks => locks::render_locks(&rows),
+            Pane::Tasks => lists::render_tasks(list.as_ref(), grid, rows),
+            Pane::Inbox | Pane::Board => table::render_table(grid, &rows),
+        }))
+    }
+
+    /// Loads one row in full, with a form for each action on it.
+    async fn load_details(&self, show_command: &str, id: &str) -> Result<Content, CliError> {
+        let details = self.runner.run(&details_command(show_command, id)).await?;
+        let page = output::to_full_page(details.as_ref());
+        let DetailsPage { title, body } = output::render_details(&page, id);
+
+        let actions = match self.access {
+            Access::ReadWrite => available_actions(show_command, page.state()),
+            Access::ReadOnly => Vec::new(),
         };
-        self.table(pane, choice, show).await
-    }
+        let agent_names = if actions.iter().any(|action| action.input == Some(Input::AgentName)) {
+            self.list_agent_names().await?
+        } else {
+            Vec::new()
+        };
 
-    async fn pane(self, pane: Pane, choice: &Choice) -> Result<Markup, CliError> {
-        match pane.title {
-            "Agents" => {
-                self.table(pane, choice, |_, grid, rows| lists::agents(grid, rows, usize::MAX))
-                    .await
-            }
-            "Locks" => self.table(pane, choice, |_, _, rows| locks::of(&rows)).await,
-            "Tasks" => self.table(pane, choice, lists::tasks).await,
-            _ => self.table(pane, choice, |_, grid, rows| table::of(grid, &rows)).await,
-        }
-    }
+        let digest = approval_digest(details.as_ref());
+        let forms = ActionForms {
+            show_command,
+            id,
+            title,
+            digest: digest.as_deref(),
+            agent_names: &agent_names,
+        };
 
-    /// Returns the answer of a pane, with the rows of its table that a person looks for.
-    async fn table(
-        self,
-        pane: Pane,
-        choice: &Choice,
-        show: impl Fn(&dyn Answer, &Grid, Vec<&Row>) -> Markup,
-    ) -> Result<Markup, CliError> {
-        let mut words: Vec<String> = pane.command.split(' ').map(str::to_owned).collect();
-        if let Some(limit) = words
-            .iter()
-            .position(|word| word == "--limit")
-            .filter(|_| !choice.find.is_empty())
-        {
-            // The search also finds rows beyond the limit of the pane.
-            words[limit + 1] = SEARCHED.to_owned();
-        }
-        let answer = panes::run(self.context, &words).await?;
-        let page = answer::whole(answer.as_ref());
-        Ok(html! {
-            @for part in page.parts() {
-                @if let Part::Table(grid, _) = part {
-                    @let rows: Vec<&Row> = grid.rows().iter().filter(|row| choice.finds(row.cells.iter())).collect();
-                    @if rows.is_empty() && !choice.find.is_empty() { p.faint { "nothing found" } }
-                    (show(answer.as_ref(), grid, rows))
-                } @else {
-                    (answer::parts(std::slice::from_ref(part)))
-                }
-            }
+        Ok(Content {
+            heading: Some(title.to_owned()),
+            body: html! { article class=(command_noun(show_command)) { (body) (forms.render(&actions)) } },
         })
     }
 
-    /// Returns the title of a row, and everything about it.
-    async fn row(self, opens: &str, row: &str) -> Result<(String, Markup), CliError> {
-        let details = panes::run(self.context, &showing(opens, row)).await?;
-        let page = answer::whole(details.as_ref());
-        let (title, main) = answer::titled(row, &page);
-        let digest = panes::digest(details.as_ref());
-        let offered = if self.is_writable {
-            panes::actions(opens, page.state())
+    async fn list_rows(&self, pane: Pane, params: &ViewParams) -> CommandResult {
+        let command = if params.search.is_empty() {
+            pane.list_command()
         } else {
-            Vec::new()
+            pane.search_command()
         };
-        let agents = if offered.iter().any(|action| action.text == Text::Agent) {
-            self.names().await?
-        } else {
-            Vec::new()
-        };
-        let forms = actions::forms((opens, row), title, digest.as_deref(), &offered, &agents);
-        Ok((
-            title.to_owned(),
-            html! { article class=(opens.split(' ').next().unwrap_or_default()) { (main) (forms) } },
-        ))
+        self.runner.run(&command).await
     }
 
-    async fn names(self) -> Result<Vec<String>, CliError> {
-        let agents = panes::run(self.context, &[PANES[1].command.to_owned()]).await?;
-        let page = answer::whole(agents.as_ref());
-        Ok(answer::rows(&page)
-            .filter_map(|row| Some(row.subject.as_ref()?.id.clone()))
-            .collect())
+    async fn list_agent_names(&self) -> Result<Vec<String>, CliError> {
+        let agents = self.runner.run(&Pane::Agents.list_command()).await?;
+        let page = output::to_full_page(agents.as_ref());
+
+        let subjects = output::table_rows(&page).filter_map(|row| row.subject.as_ref());
+        Ok(subjects.map(|subject| subject.id.clone()).collect())
     }
 }
 
-fn more_of(view: &View, choice: &Choice, more: usize) -> Markup {
-    html! { p.more { a href=(choice.opening(view, "")) { (more) " more" } } }
-}
+/// Renders a command's output, passing the table rows that match the search to `render_rows`.
+fn render_with_search(
+    list: &dyn Answer,
+    params: &ViewParams,
+    render_rows: impl Fn(&Grid, Vec<&Row>) -> Markup,
+) -> Markup {
+    let page = output::to_full_page(list);
 
-fn events(lines: &[String], choice: &Choice) -> Markup {
     html! {
-        @if lines.is_empty() { p.faint { "no events yet" } }
-        ol.log {
-            @for line in lines.iter().filter(|line| choice.finds([*line].into_iter())) {
-                @let parts: Vec<&str> = line.splitn(3, "  ").collect();
-                li { @if let [_, time, event] = parts[..] { time { (time) } " " (event) } @else { (line) } }
+        @for part in page.parts() {
+            @if let Part::Table(grid, _) = part {
+                @let rows: Vec<&Row> = grid.rows().iter().filter(|row| params.matches(&row.cells)).collect();
+                @if rows.is_empty() && !params.search.is_empty() { p.faint { "nothing found" } }
+                (render_rows(grid, rows))
+            } @else {
+                (output::render_part(part))
             }
+        }
+    }
+}
+
+/// Links to the view that has the rest of the rows, if any were left out.
+fn render_more_link(view: &View, params: &ViewParams, hidden_rows: usize) -> Markup {
+    html! {
+        @if hidden_rows > 0 {
+            p.more { a href=(view.url_with(&params.collapsed())) { (hidden_rows) " more" } }
         }
     }
 }

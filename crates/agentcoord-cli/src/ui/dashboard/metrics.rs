@@ -1,74 +1,123 @@
-//! The numbers of `status` in the text format of Prometheus.
+//! Exposes the numbers from `status` in Prometheus's text format.
+
+use std::fmt;
 
 use serde_json::Value;
 
-use super::lists::STATES;
-use crate::commands::panes;
-use crate::context::Context;
+use super::html::lists::AGENT_STATES;
 use crate::error::CliError;
+use crate::output::Meta;
+use crate::ui::runner::{CommandLine, CommandRunner};
 
-/// Reads the numbers.
-///
-/// # Errors
-/// When the engine cannot be reached.
-pub(super) async fn read(context: &Context) -> Result<String, CliError> {
-    // The numbers come from the command, so they are those that people see.
-    let status = panes::run(context, &["status".to_owned()]).await?;
-    let events = context.store().await?.state().await?.csn.0;
-    let meta = context.meta().await;
-    let failed = |cause| CliError::internal("the status cannot be read as JSON", cause);
-    let status: Value = serde_json::from_str(&status.json().map_err(failed)?).map_err(failed)?;
-    let count = |list: &str, field: &str, word: &str| {
-        status[list]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter(|item| item[field] == word)
-            .count()
-    };
-    let numbers = |noun: &str| -> Vec<(String, u64)> {
-        let all = status[noun].as_object().into_iter().flatten();
-        all.map(|(state, number)| (format!("state=\"{state}\""), number.as_u64().unwrap_or(0)))
-            .collect()
-    };
-    let agents = STATES.map(|state| (format!("state=\"{state}\""), count("agents", "state", state) as u64));
-    let engine = format!("engine=\"{}\"", meta.backend.unwrap_or("none"));
-    let one = |number: u64| vec![(String::new(), number)];
+/// Reads the current metrics, formatted for Prometheus.
+pub(super) async fn read_metrics(runner: CommandRunner<'_>) -> Result<String, CliError> {
+    // Take the numbers from the command, so that they match what people see.
+    let status = runner.run(&CommandLine::new("status")).await?;
+    let event_count = runner.context().store().await?.state().await?.csn.0;
+    let meta = runner.context().meta().await;
 
-    let mut text = String::new();
-    for (name, help, kind, samples) in [
-        ("agents", "Agents with a session.", "gauge", agents.to_vec()),
-        (
-            "locks",
-            "Files that are locked, and requests that wait for one.",
-            "gauge",
-            numbers("locks"),
-        ),
-        ("tasks", "Tasks.", "gauge", numbers("tasks")),
-        (
-            "approvals_pending",
-            "Approvals without a decision.",
-            "gauge",
-            one(count("needs", "kind", "approval") as u64),
-        ),
-        ("events_total", "Changes of the workspace.", "counter", one(events)),
-        ("engine_info", "The engine that serves.", "gauge", vec![(engine, 1)]),
-        (
-            "degraded",
-            "1 while files serve instead of Redis.",
-            "gauge",
-            one(meta.degraded.unwrap_or(false).into()),
-        ),
-    ] {
-        text += &format!("# HELP agentcoord_{name} {help}\n# TYPE agentcoord_{name} {kind}\n");
-        for (labels, number) in samples {
-            let labels = if labels.is_empty() {
-                labels
-            } else {
-                format!("{{{labels}}}")
-            };
-            text += &format!("agentcoord_{name}{labels} {number}\n");
+    let status: Value = status
+        .json()
+        .and_then(|json| serde_json::from_str(&json))
+        .map_err(|cause| CliError::internal("the status cannot be read as JSON", cause))?;
+
+    Ok(build_metrics(&status, event_count, &meta)
+        .iter()
+        .map(Metric::to_string)
+        .collect())
+}
+
+fn build_metrics(status: &Value, event_count: u64, meta: &Meta) -> [Metric; 7] {
+    let agents =
+        AGENT_STATES.map(|state| Sample::labelled("state", state, count_items(&status["agents"], "state", state)));
+    let locks = samples_by_state(&status["locks"]);
+    let tasks = samples_by_state(&status["tasks"]);
+    let approvals = Sample::unlabelled(count_items(&status["needs"], "kind", "approval"));
+    let events = Sample::unlabelled(event_count);
+    let backend = Sample::labelled("engine", meta.backend.unwrap_or("none"), 1);
+    let degraded = Sample::unlabelled(meta.degraded.unwrap_or(false).into());
+
+    [
+        Metric::gauge("agents", "Agents with a session.", agents),
+        Metric::gauge("locks", "Files that are locked, and requests that wait for one.", locks),
+        Metric::gauge("tasks", "Tasks.", tasks),
+        Metric::gauge("approvals_pending", "Approvals without a decision.", [approvals]),
+        Metric::counter("events_total", "Changes of the workspace.", [events]),
+        Metric::gauge("engine_info", "The engine that serves.", [backend]),
+        Metric::gauge("degraded", "1 while files serve instead of Redis.", [degraded]),
+    ]
+}
+
+/// Counts the objects in a JSON array whose `field` has this value.
+fn count_items(array: &Value, field: &str, value: &str) -> u64 {
+    let items = array.as_array().into_iter().flatten();
+    items.filter(|item| item[field] == value).count() as u64
+}
+
+/// Converts a JSON object that maps states to counts.
+fn samples_by_state(counts: &Value) -> Vec<Sample> {
+    let entries = counts.as_object().into_iter().flatten();
+    entries
+        .map(|(state, count)| Sample::labelled("state", state, count.as_u64().unwrap_or(0)))
+        .collect()
+}
+
+struct Metric {
+    name: &'static str,
+    help: &'static str,
+    metric_type: &'static str,
+    samples: Vec<Sample>,
+}
+
+impl Metric {
+    fn gauge(name: &'static str, help: &'static str, samples: impl Into<Vec<Sample>>) -> Self {
+        Self {
+            name,
+            help,
+            metric_type: "gauge",
+            samples: samples.into(),
         }
     }
-    Ok(text)
+
+    fn counter(name: &'static str, help: &'static str, samples: impl Into<Vec<Sample>>) -> Self {
+        Self {
+            metric_type: "counter",
+            ..Self::gauge(name, help, samples)
+        }
+    }
+}
+
+impl fmt::Display for Metric {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = format!("agentcoord_{}", self.name);
+        writeln!(f, "# HELP {name} {}", self.help)?;
+        writeln!(f, "# TYPE {name} {}", self.metric_type)?;
+
+        for Sample { labels, value } in &self.samples {
+            writeln!(f, "{name}{labels} {value}")?;
+        }
+        Ok(())
+    }
+}
+
+struct Sample {
+    /// The labels with their braces, or nothing.
+    labels: String,
+    value: u64,
+}
+
+impl Sample {
+    fn unlabelled(value: u64) -> Self {
+        Self {
+            labels: String::new(),
+            value,
+        }
+    }
+
+    fn labelled(label: &str, label_value: &str, value: u64) -> Self {
+        Self {
+            labels: format!("{{{label}=\"{label_value}\"}}"),
+            value,
+        }
+    }
 }

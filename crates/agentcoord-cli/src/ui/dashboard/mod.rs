@@ -1,63 +1,40 @@
-//! `serve`: the workspace as a web page.
+//! `serve`: shows the workspace as a web dashboard.
 //!
-//! A page shows the answers of commands, and its buttons run commands. Each request passes the [`gate`] first. One task
-//! has the connection to the store ([`live`]); requests ask it through a channel.
+//! The [`server`] authenticates each request and hands it to the [`worker`], the one task that talks to the store. The
+//! worker loads the [`content`] of a [`view`] by running commands, renders it as [`html`], and runs [`actions`].
 
-#[path = "actions.rs"]
 mod actions;
-#[path = "html/output.rs"]
-mod answer;
-#[path = "server/compression.rs"]
-mod compress;
-#[path = "content.rs"]
 mod content;
-#[path = "html/layout.rs"]
-mod frame;
-#[path = "server/auth.rs"]
-mod gate;
-#[path = "html/style.rs"]
 mod html;
-#[path = "html/lists.rs"]
-mod lists;
-#[path = "worker.rs"]
-mod live;
-#[path = "html/locks.rs"]
-mod locks;
-#[path = "metrics.rs"]
 mod metrics;
-#[path = "server/host_name.rs"]
-mod name;
-#[path = "html/needs.rs"]
-mod needs;
-#[path = "server/routes.rs"]
-mod routes;
-#[path = "html/table.rs"]
-mod table;
-#[path = "view.rs"]
+mod server;
 mod view;
+mod worker;
 
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::sync::Arc;
 
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
-use self::gate::Gate;
-use self::live::Live;
-use self::name::Name;
-use super::panes::{self, Feed};
+use self::server::{Authenticator, HostName, TOKEN_VARIABLE, build_router};
+use self::worker::Worker;
+use super::feed::{EventFeed, EventLog};
+use super::panes::actions::Access;
+use super::runner::{CommandRunner, embedded_context};
+use crate::commands::Dispatch;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
 use crate::process::Signals;
 
-/// Variable with the token of scripts.
-const TOKEN: &str = "AGENTCOORD_SERVE_TOKEN";
-/// The ports of servers without `--address`: one for each repository.
-const PORTS: std::ops::Range<u16> = 7177..7277;
-/// Requests that wait for the task with the connection.
-const WAITING: usize = 64;
+const DEFAULT_HOST: &str = "127.0.0.1";
+/// The ports to try without `--address`. Each repository's dashboard takes the next free one.
+const DEFAULT_PORTS: Range<u16> = 7177..7277;
+/// How many requests can queue up for the worker.
+const MAX_QUEUED_REQUESTS: usize = 64;
 
 /// Where to serve, and what pages may do.
 #[derive(Debug, clap::Args)]
@@ -71,86 +48,92 @@ pub(crate) struct Args {
     address: Option<String>,
     /// Another name under which browsers open the page, such as that of a proxy, or its whole address; repeat for several
     #[arg(long = "host", value_name = "NAME")]
-    hosts: Vec<Name>,
+    hosts: Vec<HostName>,
     /// Let pages change things although other machines can open them
     #[arg(long)]
     allow_changes: bool,
 }
 
-/// Serves until a signal arrives.
-///
-/// # Errors
-/// When the address cannot be used, and when the engine cannot be reached at the start.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
+/// Serves the dashboard until a signal arrives.
+pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Result<Exit, CliError> {
     let mut signals = Signals::of_ending()?;
-    let wanted = args.address.as_deref();
-    let unusable = |cause| {
-        CliError::invalid(format!(
-            "--address: {} cannot be used: {cause}",
-            wanted.unwrap_or("127.0.0.1")
-        ))
+
+    let requested = args.address.as_deref();
+    let address_error = |cause| {
+        let address = requested.unwrap_or(DEFAULT_HOST);
+        CliError::invalid(format!("--address: {address} cannot be used: {cause}"))
     };
-    let listener = listen(wanted).await.map_err(unusable)?;
-    let address = listener.local_addr().map_err(unusable)?;
-    // The gate knows a request by its `Host`, and here it could not tell which names are those of this machine.
+    let listener = bind_listener(requested).await.map_err(address_error)?;
+    let address = listener.local_addr().map_err(address_error)?;
+
+    // Requests are checked by their `Host` header, and there's no way to know which names refer to this machine.
     if address.ip().is_unspecified() && args.hosts.is_empty() {
         let message = format!("--address: {address} stands for every address of this machine");
         return Err(CliError::invalid(message).next("name the one that browsers open", "--host NAME"));
     }
-    let context = panes::context(context);
-    let feed = Feed::open(&context).await?;
-    // A further name belongs to a proxy, and other machines may come through it.
+
+    // An extra host name means that there's a proxy, and other machines may connect through it.
     let is_local = address.ip().is_loopback() && args.hosts.is_empty();
-    let is_writable = is_local || args.allow_changes;
-    let gate = Gate::new(address, &args.hosts, context.environment().variable(TOKEN))?;
-    if wanted.is_none() && address.port() != PORTS.start {
+    let access = if is_local || args.allow_changes {
+        Access::ReadWrite
+    } else {
+        Access::ReadOnly
+    };
+
+    let context = embedded_context(context);
+    let feed = EventFeed::open(&context).await?;
+    let auth = Authenticator::new(address, &args.hosts, context.environment().variable(TOKEN_VARIABLE))?;
+
+    if requested.is_none() && address.port() != DEFAULT_PORTS.start {
         output::complain(&format!(
             "port {} is in use, so this is {}\n",
-            PORTS.start,
+            DEFAULT_PORTS.start,
             address.port()
         ));
     }
-    output::complain(&welcome(&gate, is_writable));
+    output::complain(&startup_message(&auth, access));
 
-    let (sender, log) = watch::channel(Vec::new());
-    let (asks, asked) = mpsc::channel(WAITING);
-    let serve = axum::serve(listener, routes::all(Arc::new(gate), asks));
+    let (log_sender, log) = watch::channel(EventLog::new());
+    let (request_sender, requests) = mpsc::channel(MAX_QUEUED_REQUESTS);
+    let worker = Worker::new(CommandRunner::new(&context, dispatch), log, access);
+    let server = axum::serve(listener, build_router(Arc::new(auth), request_sender));
+
     tokio::select! {
-        error = feed.publish(&sender) => Err(error),
-        () = Live::new(&context, log, is_writable).answer(asked) => Ok(Exit::Done),
-        served = serve.into_future() => served.map(|()| Exit::Done).map_err(unusable),
+        error = feed.publish(&log_sender) => Err(error),
+        () = worker.run(requests) => Ok(Exit::Done),
+        result = server.into_future() => result.map(|()| Exit::Done).map_err(address_error),
         never = context.run_housekeeping() => match never {},
         _ = signals.wait() => Ok(Exit::Done),
     }
 }
 
-/// Listens at an address, else at the first free port.
-async fn listen(address: Option<&str>) -> io::Result<TcpListener> {
-    if let Some(address) = address {
+/// Binds to the requested address, or else to the first free default port.
+async fn bind_listener(requested: Option<&str>) -> io::Result<TcpListener> {
+    if let Some(address) = requested {
         return TcpListener::bind(address).await;
     }
-    let mut ports = PORTS;
-    loop {
-        // When all ports of the range are in use, port 0 lets the system choose one.
-        let listener = TcpListener::bind(("127.0.0.1", ports.next().unwrap_or(0))).await;
-        if !listener
-            .as_ref()
-            .is_err_and(|error| error.kind() == ErrorKind::AddrInUse)
-        {
-            return listener;
+
+    for port in DEFAULT_PORTS {
+        match TcpListener::bind((DEFAULT_HOST, port)).await {
+            Err(error) if error.kind() == ErrorKind::AddrInUse => {}
+            result => return result,
         }
     }
+
+    // They're all taken, so let the system choose.
+    TcpListener::bind((DEFAULT_HOST, 0)).await
 }
 
-fn welcome(gate: &Gate, is_writable: bool) -> String {
+fn startup_message(auth: &Authenticator, access: Access) -> String {
     let mut text = format!(
         "{}\nThis address signs in one browser. Ctrl-C stops the server.\n",
-        gate.invitation()
+        auth.sign_in_url()
     );
-    if !gate.is_private() {
+
+    if !auth.is_connection_private() {
         text += "warning: the connection is not encrypted, so others on the network can read what you read\n";
     }
-    if !is_writable {
+    if access == Access::ReadOnly {
         text += "Pages show everything and change nothing; with --allow-changes, they have buttons.\n";
     }
     text

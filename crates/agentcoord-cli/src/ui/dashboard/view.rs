@@ -1,128 +1,13 @@
-//! What a page shows, and the address of each.
+//! The views that a page can show, and their URLs.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
 
-use crate::commands::panes::{KINDS, PANES, Pane};
+use crate::ui::panes::Pane;
+use crate::ui::panes::actions::ROW_TYPES;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum View {
-    /// What needs a person, then the agents.
-    Overview,
-    Pane(Pane),
-    /// The last events.
-    Log,
-    /// What a row stands for: the command that shows it, and its argument.
-    Row(&'static str, String),
-}
-
-/// What a person has chosen in a view. It is the query of the address.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub(super) struct Choice {
-    /// The words that rows must contain.
-    pub(super) find: String,
-    /// The row of the inbox that is shown in full.
-    pub(super) open: String,
-}
-
-impl View {
-    /// Returns the view at an address, without its first slash. That of a row begins with the noun of its command.
-    pub(super) fn at(path: &str) -> Option<Self> {
-        if let Some((noun, row)) = path.split_once('/') {
-            // Only commands that show a row are found here. An address cannot run another one.
-            let command = KINDS
-                .iter()
-                .map(|kind| kind.opens)
-                .find(|opens| self::noun(opens) == noun);
-            return command.map(|command| Self::Row(command, row.to_owned()));
-        }
-        Self::menu()
-            .chain([Self::INBOX])
-            .find(|view| view.address() == format!("/{path}"))
-    }
-
-    /// All that needs a person. The overview begins with it.
-    pub(super) const INBOX: Self = Self::Pane(PANES[0]);
-
-    /// Returns the views that every page links to.
-    pub(super) fn menu() -> impl Iterator<Item = Self> {
-        [Self::Overview]
-            .into_iter()
-            .chain(PANES.into_iter().skip(1).map(Self::Pane))
-            .chain([Self::Log])
-    }
-
-    /// Returns the view of the menu that a view belongs to, such as the list of a row.
-    pub(super) fn list(&self) -> Self {
-        let opens = match self {
-            Self::Row(opens, _) => opens,
-            _ if *self == Self::INBOX => return Self::Overview,
-            _ => return self.clone(),
-        };
-        let is_list = |view: &Self| matches!(view, Self::Pane(pane) if noun(pane.command) == noun(opens));
-        Self::menu().find(is_list).unwrap_or(Self::Overview)
-    }
-
-    pub(super) fn address(&self) -> String {
-        match self {
-            Self::Overview => "/".to_owned(),
-            Self::Pane(pane) => format!("/{}", pane.title.to_lowercase()),
-            Self::Log => "/log".to_owned(),
-            Self::Row(opens, row) => address(opens, row),
-        }
-    }
-
-    pub(super) fn title(&self) -> &str {
-        match self {
-            Self::Overview => "Overview",
-            Self::Pane(pane) => pane.title,
-            Self::Log => "Log",
-            Self::Row(_, row) => row,
-        }
-    }
-}
-
-impl Choice {
-    /// Returns the address of a view with another row in full, or with none.
-    pub(super) fn opening(&self, view: &View, row: &str) -> String {
-        let pairs = [("find", self.find.as_str()), ("open", row)]
-            .into_iter()
-            .filter(|(_, value)| !value.is_empty());
-        let pairs: Vec<String> = pairs
-            .map(|(name, value)| format!("{name}={}", encoded(value)))
-            .collect();
-        if pairs.is_empty() {
-            view.address()
-        } else {
-            format!("{}?{}", view.address(), pairs.join("&"))
-        }
-    }
-
-    /// Returns whether these texts have all the words that a person looks for.
-    pub(super) fn finds<'a>(&self, texts: impl Iterator<Item = &'a String>) -> bool {
-        if self.find.is_empty() {
-            return true;
-        }
-        let all = texts.map(|text| text.to_lowercase()).collect::<Vec<_>>().join("\n");
-        self.find
-            .to_lowercase()
-            .split_whitespace()
-            .all(|word| all.contains(word))
-    }
-}
-
-fn noun(command: &str) -> &str {
-    command.split(' ').next().unwrap_or_default()
-}
-
-/// Returns the address of what a row stands for, by the command that shows it.
-pub(super) fn address(opens: &str, id: &str) -> String {
-    format!("/{}/{}", noun(opens), encoded(id))
-}
-
-/// What stands in an address as it is. The path of a lock is the rest of its address, so its `/` stay.
-const PLAIN: AsciiSet = NON_ALPHANUMERIC
+/// The characters to percent-encode. A lock's path is the rest of its URL, so slashes are left alone.
+const ENCODED_CHARACTERS: AsciiSet = NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'_')
     .remove(b'.')
@@ -130,8 +15,149 @@ const PLAIN: AsciiSet = NON_ALPHANUMERIC
     .remove(b'/')
     .remove(b'@');
 
-fn encoded(text: &str) -> PercentEncode<'_> {
-    utf8_percent_encode(text, &PLAIN)
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum View {
+    /// The start of the inbox, followed by the agents.
+    Overview,
+    Pane(Pane),
+    /// Recent events.
+    Log,
+    /// One row in full.
+    Details {
+        /// The subcommand that shows it, such as `tasks show`.
+        show_command: &'static str,
+        id: String,
+    },
+}
+
+impl View {
+    pub(super) const INBOX: Self = Self::Pane(Pane::Inbox);
+
+    /// Finds the view at a URL path, which is given without its leading slash.
+    pub(super) fn from_path(path: &str) -> Option<Self> {
+        let Some((noun, id)) = path.split_once('/') else {
+            return Self::menu()
+                .chain([Self::INBOX])
+                .find(|view| view.url() == format!("/{path}"));
+        };
+
+        // This only finds commands that show a row, so a URL can't run anything else.
+        let row_type = ROW_TYPES
+            .iter()
+            .find(|row_type| command_noun(row_type.show_command) == noun)?;
+        Some(Self::Details {
+            show_command: row_type.show_command,
+            id: id.to_owned(),
+        })
+    }
+
+    /// Lists the views that every page links to. The overview stands in for the inbox.
+    pub(super) fn menu() -> impl Iterator<Item = Self> {
+        let panes = Pane::ALL
+            .into_iter()
+            .filter(|pane| *pane != Pane::Inbox)
+            .map(Self::Pane);
+        [Self::Overview].into_iter().chain(panes).chain([Self::Log])
+    }
+
+    /// The menu entry that this view belongs to, such as the list that a row came from.
+    pub(super) fn menu_entry(&self) -> Self {
+        match self {
+            Self::Details { show_command, .. } => Pane::ALL
+                .into_iter()
+                .find(|pane| pane.subcommand() == command_noun(show_command))
+                .map_or(Self::Overview, Self::Pane),
+            Self::Pane(Pane::Inbox) => Self::Overview,
+            _ => self.clone(),
+        }
+    }
+
+    pub(super) fn url(&self) -> String {
+        match self {
+            Self::Overview => "/".to_owned(),
+            Self::Pane(pane) => format!("/{}", pane.subcommand()),
+            Self::Log => "/log".to_owned(),
+            Self::Details { show_command, id } => details_url(show_command, id),
+        }
+    }
+
+    /// The view's URL with a query string.
+    pub(super) fn url_with(&self, params: &ViewParams) -> String {
+        let pairs: Vec<String> = [("find", &params.search), ("open", &params.expanded_id)]
+            .into_iter()
+            .filter(|(_, value)| !value.is_empty())
+            .map(|(name, value)| format!("{name}={}", percent_encode(value)))
+            .collect();
+
+        if pairs.is_empty() {
+            self.url()
+        } else {
+            format!("{}?{}", self.url(), pairs.join("&"))
+        }
+    }
+
+    pub(super) fn title(&self) -> &str {
+        match self {
+            Self::Overview => "Overview",
+            Self::Pane(pane) => pane.title(),
+            Self::Log => "Log",
+            Self::Details { id, .. } => id,
+        }
+    }
+}
+
+/// The query string of a view.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub(super) struct ViewParams {
+    /// The words that a row must contain to be shown.
+    #[serde(rename = "find")]
+    pub(super) search: String,
+    /// The inbox row that's shown in full, or empty for none.
+    #[serde(rename = "open")]
+    pub(super) expanded_id: String,
+}
+
+impl ViewParams {
+    /// The same search, with this row expanded.
+    pub(super) fn with_expanded(&self, id: &str) -> Self {
+        Self {
+            search: self.search.clone(),
+            expanded_id: id.to_owned(),
+        }
+    }
+
+    /// The same search, with no row expanded.
+    pub(super) fn collapsed(&self) -> Self {
+        self.with_expanded("")
+    }
+
+    /// Whether each word of the search appears in at least one of the cells.
+    pub(super) fn matches(&self, cells: &[String]) -> bool {
+        if self.search.is_empty() {
+            return true;
+        }
+
+        let text = cells.join("\n").to_lowercase();
+        self.search
+            .to_lowercase()
+            .split_whitespace()
+            .all(|word| text.contains(word))
+    }
+}
+
+/// The URL that shows a row in full, such as `/tasks/3f`.
+pub(super) fn details_url(show_command: &str, id: &str) -> String {
+    format!("/{}/{}", command_noun(show_command), percent_encode(id))
+}
+
+/// The first word of a subcommand, such as `tasks` in `tasks show`.
+pub(super) fn command_noun(subcommand: &str) -> &str {
+    subcommand.split(' ').next().unwrap_or_default()
+}
+
+fn percent_encode(text: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(text, &ENCODED_CHARACTERS)
 }
 
 #[cfg(test)]
@@ -139,26 +165,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_view_is_found_at_its_address() {
+    fn every_view_is_found_at_its_url() {
         for view in View::menu() {
-            assert_eq!(View::at(&view.address()[1..]), Some(view));
+            assert_eq!(View::from_path(&view.url()[1..]), Some(view));
         }
-        let task = View::Row("tasks show", "3f".to_owned());
-        assert_eq!(task.list().address(), "/tasks");
-        assert_eq!(View::at("tasks/3f"), Some(task));
-        assert_eq!(View::at("store/purge"), None);
-        assert_eq!(address("locks show", "src/ä b?.rs"), "/locks/src/%C3%A4%20b%3F.rs");
+
+        let task = View::Details {
+            show_command: "tasks show",
+            id: "3f".to_owned(),
+        };
+        assert_eq!(task.menu_entry().url(), "/tasks");
+        assert_eq!(View::from_path("tasks/3f"), Some(task));
+
+        assert_eq!(View::from_path("store/purge"), None);
+        assert_eq!(details_url("locks show", "src/ä b?.rs"), "/locks/src/%C3%A4%20b%3F.rs");
     }
 
     #[test]
-    fn all_words_are_found_in_any_cell() {
+    fn search_finds_all_words_in_any_cell() {
         let row = ["heron", "Rotate the KEYS"].map(str::to_owned);
-        for (find, is_found) in [("", true), ("keys heron", true), (" ro ", true), ("keys teal", false)] {
-            let choice = Choice {
-                find: find.to_owned(),
-                ..Choice::default()
+
+        for (search, is_match) in [("", true), ("keys heron", true), (" ro ", true), ("keys teal", false)] {
+            let params = ViewParams {
+                search: search.to_owned(),
+                ..ViewParams::default()
             };
-            assert_eq!(choice.finds(row.iter()), is_found, "{find}");
+            assert_eq!(params.matches(&row), is_match, "{search}");
         }
     }
 }

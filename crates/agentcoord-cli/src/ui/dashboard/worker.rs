@@ -1,210 +1,242 @@
-//! The task that has the connection to the store. It renders a view once for all pages that show it, and only while
-//! there is such a page.
+//! The one task that talks to the store.
+//!
+//! It renders each view once for all the pages that show it, and only for as long as a page does.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 
-use maud::Markup;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::actions::{self, Deed};
-use super::content::Reader;
-use super::frame::{self, Content};
-use super::metrics;
-use super::view::{Choice, View};
-use crate::commands::panes::{self, PANES};
-use crate::context::Context;
+use super::actions::{ActionForm, ActionOutcome, run_action};
+use super::content::ContentLoader;
+use super::html::layout::{Content, Frame};
+use super::metrics::read_metrics;
+use super::view::{View, ViewParams};
+use crate::error::CliError;
 use crate::output::text;
+use crate::ui::feed::EventLog;
+use crate::ui::panes::Pane;
+use crate::ui::panes::actions::Access;
+use crate::ui::runner::{CommandLine, CommandRunner};
 
-/// The longest time between two forms of a view: ages grow and agents hang without events.
-const AGES: Duration = Duration::from_secs(10);
-/// How long the last answer of a view is kept that no page shows. During an outage, its page may come late.
-const KEPT: Duration = Duration::from_secs(600);
+/// The longest time between two refreshes. Ages grow and agents hang without causing an event.
+const MAX_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+/// How long to keep the content of a view that no page is showing. A page may come back for it during an outage.
+const IDLE_VIEW_TTL: Duration = Duration::from_secs(600);
 
-/// A question to the task. Answers go through the channel in it.
-pub(super) enum Ask {
-    /// What a view shows, now and later.
-    See(View, Choice, oneshot::Sender<watch::Receiver<Shown>>),
-    /// Run an action on the row of a view. The answer is a part of a page.
-    Act(View, Deed, oneshot::Sender<Result<Markup, Markup>>),
-    /// The numbers for Prometheus, or why there are none.
-    Measure(oneshot::Sender<Result<String, String>>),
-    /// Report that a one-time code was used again.
-    Replayed(oneshot::Sender<()>),
+/// A request from the HTTP server.
+pub(super) enum Request {
+    /// Follow what a view shows, now and after each change.
+    Subscribe {
+        view: View,
+        params: ViewParams,
+        reply: oneshot::Sender<watch::Receiver<RenderedView>>,
+    },
+    /// Run an action on the row that a view shows.
+    RunAction {
+        view: View,
+        form: ActionForm,
+        reply: oneshot::Sender<ActionOutcome>,
+    },
+    /// Read the metrics for Prometheus.
+    ReadMetrics {
+        reply: oneshot::Sender<Result<String, CliError>>,
+    },
+    /// Record in the audit log that a sign-in code was used twice.
+    AuditReplayedCode { reply: oneshot::Sender<()> },
 }
 
-/// A form of a view.
+/// One version of a view.
 #[derive(Clone, Default)]
-pub(super) struct Shown {
+pub(super) struct RenderedView {
     pub(super) html: String,
-    /// Differs between forms that differ.
-    pub(super) mark: String,
-    /// The last answer. It stays while the store does not answer.
+    /// A hash of the HTML.
+    pub(super) etag: String,
+    /// The last content that could be loaded. It stays on the page while the backend is unavailable.
     content: Content,
-    /// How many things need a person, as far as known.
-    needs: usize,
+    /// The last known number of things that need a person.
+    need_count: usize,
 }
 
-/// A view that pages show.
-struct Open {
+/// A view that a page has asked for.
+struct CachedView {
     view: View,
-    choice: Choice,
-    pages: watch::Sender<Shown>,
-    /// When a page has last asked for it.
-    asked: Instant,
+    params: ViewParams,
+    rendered: watch::Sender<RenderedView>,
+    last_requested: Instant,
 }
 
-impl Open {
-    /// Returns whether no page shows it.
-    fn is_idle(&self) -> bool {
-        self.pages.receiver_count() == 0 && self.asked.elapsed() >= AGES
+impl CachedView {
+    /// Whether a page is waiting for this view to change, or asked for it a moment ago.
+    fn is_watched(&self) -> bool {
+        self.rendered.receiver_count() > 0 || self.last_requested.elapsed() < MAX_REFRESH_INTERVAL
     }
 }
 
-pub(super) struct Live<'a> {
-    reader: Reader<'a>,
-    log: watch::Receiver<Vec<String>>,
-    open: Vec<Open>,
+pub(super) struct Worker<'a> {
+    runner: CommandRunner<'a>,
+    log: watch::Receiver<EventLog>,
+    access: Access,
+    views: Vec<CachedView>,
 }
 
-impl<'a> Live<'a> {
-    /// Creates the task. `log` has the last events, newest first.
-    pub(super) fn new(context: &'a Context, log: watch::Receiver<Vec<String>>, is_writable: bool) -> Self {
+impl<'a> Worker<'a> {
+    pub(super) fn new(runner: CommandRunner<'a>, log: watch::Receiver<EventLog>, access: Access) -> Self {
         Self {
-            reader: Reader { context, is_writable },
+            runner,
             log,
-            open: Vec::new(),
+            access,
+            views: Vec::new(),
         }
     }
 
-    /// Answers questions, and renders the open views again after each change.
-    pub(super) async fn answer(mut self, mut asks: mpsc::Receiver<Ask>) {
+    /// Handles requests, and refreshes the watched views after every change, until the server stops.
+    pub(super) async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
         loop {
             tokio::select! {
-                ask = asks.recv() => match ask {
-                    Some(ask) => self.reply(ask).await,
+                request = requests.recv() => match request {
+                    Some(request) => self.handle_request(request).await,
                     None => return,
                 },
-                _ = tokio::time::timeout(AGES, self.log.changed()) => {
-                    self.open.retain(|open| !open.is_idle() || open.asked.elapsed() < KEPT);
-                    self.render(None).await;
+                _ = tokio::time::timeout(MAX_REFRESH_INTERVAL, self.log.changed()) => {
+                    self.views.retain(|cached| cached.is_watched() || cached.last_requested.elapsed() < IDLE_VIEW_TTL);
+                    self.refresh_watched_views().await;
                 }
             }
         }
     }
 
-    async fn reply(&mut self, ask: Ask) {
-        // A closed channel is a request that was given up.
-        match ask {
-            Ask::See(view, choice, answer) => drop(answer.send(self.see(view, choice).await)),
-            Ask::Act(view, deed, answer) => {
-                let Reader { context, is_writable } = self.reader;
-                let outcome = actions::run(context, is_writable, &view, &deed).await;
-                // Before the answer, so that the page shows the change together with the outcome.
-                self.render(None).await;
-                drop(answer.send(outcome));
+    async fn handle_request(&mut self, request: Request) {
+        match request {
+            Request::Subscribe { view, params, reply } => send_reply(reply, self.subscribe(view, params).await),
+            Request::RunAction { view, form, reply } => {
+                let outcome = run_action(self.runner, self.access, &view, &form).await;
+
+                // Refresh first, so that the page shows the change together with the outcome.
+                self.refresh_watched_views().await;
+                send_reply(reply, outcome);
             }
-            Ask::Measure(answer) => {
-                drop(
-                    answer.send(
-                        metrics::read(self.reader.context)
-                            .await
-                            .map_err(|error| text::error(&error)),
-                    ),
-                );
-            }
-            Ask::Replayed(answer) => {
-                let words = [
-                    "audit",
-                    "log",
-                    "security",
-                    "sign-in to agentcoord serve",
-                    "a one-time address was used twice",
-                ];
-                // The refusal does not depend on the entry.
-                drop(panes::run(self.reader.context, &words.map(str::to_owned)).await);
-                answer.send(()).unwrap_or_default();
+            Request::ReadMetrics { reply } => send_reply(reply, read_metrics(self.runner).await),
+            Request::AuditReplayedCode { reply } => {
+                self.audit_replayed_code().await;
+                send_reply(reply, ());
             }
         }
     }
 
-    async fn see(&mut self, view: View, choice: Choice) -> watch::Receiver<Shown> {
-        let known = self
-            .open
+    async fn subscribe(&mut self, view: View, params: ViewParams) -> watch::Receiver<RenderedView> {
+        let existing = self
+            .views
             .iter()
-            .position(|open| open.view == view && open.choice == choice);
-        let is_fresh = known.is_some_and(|at| !self.open[at].is_idle());
-        let at = known.unwrap_or_else(|| {
-            let pages = watch::Sender::new(Shown::default());
-            self.open.push(Open {
+            .position(|cached| cached.view == view && cached.params == params);
+
+        // A watched view is refreshed after every change, so it's already up to date.
+        let is_fresh = existing.is_some_and(|index| self.views[index].is_watched());
+
+        let index = existing.unwrap_or_else(|| {
+            self.views.push(CachedView {
                 view,
-                choice,
-                pages,
-                asked: Instant::now(),
+                params,
+                rendered: watch::Sender::new(RenderedView::default()),
+                last_requested: Instant::now(),
             });
-            self.open.len() - 1
+            self.views.len() - 1
         });
-        self.open[at].asked = Instant::now();
-        let page = self.open[at].pages.subscribe();
-        // A view that a page shows is rendered after each change, and needs nothing here.
+        self.views[index].last_requested = Instant::now();
+
+        let cached = &self.views[index];
+        let receiver = cached.rendered.subscribe();
         if !is_fresh {
-            self.render(Some(at)).await;
+            self.refresh_views(&[cached]).await;
         }
-        page
+        receiver
     }
 
-    /// Renders one view, or else all that pages show.
-    async fn render(&self, only: Option<usize>) {
-        let is_wanted = |(at, open): &(usize, &Open)| only.map_or_else(|| !open.is_idle(), |only| only == *at);
-        let open: Vec<&Open> = self
-            .open
-            .iter()
-            .enumerate()
-            .filter(is_wanted)
-            .map(|(_, open)| open)
-            .collect();
-        if open.is_empty() {
-            return;
+    async fn refresh_watched_views(&self) {
+        let watched: Vec<&CachedView> = self.views.iter().filter(|cached| cached.is_watched()).collect();
+
+        if !watched.is_empty() {
+            self.refresh_views(&watched).await;
         }
-        // Read once for all views, because the menu of each has the number of needs.
-        let inbox = panes::run(self.reader.context, &[PANES[0].command.to_owned()]).await;
-        let name = self
-            .reader
-            .context
-            .settings()
-            .root
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy();
+    }
+
+    async fn refresh_views(&self, views: &[&CachedView]) {
+        // Every view needs the inbox, because the menu shows how many things are in it.
+        let inbox = self.runner.run(&Pane::Inbox.list_command()).await;
         let log = self.log.borrow().clone();
-        for Open {
-            view, choice, pages, ..
-        } in open
-        {
-            let content = self.reader.read(view, choice, &inbox, &log).await;
-            let trouble = match &content {
-                Err(error) => Some(text::error(error)),
-                Ok(_) => self.reader.context.fallback_warning().await,
-            };
-            // Cloned, because a borrow would block the change of the value below.
-            let last = pages.borrow().clone();
-            let content = content.unwrap_or(last.content);
-            let needs = inbox.as_ref().map_or(last.needs, |inbox| inbox.ids().len());
-            let html = frame::frame((view, choice), &name, needs, trouble.as_deref(), &content).into_string();
-            let mut hasher = DefaultHasher::new();
-            html.hash(&mut hasher);
-            let mark = format!("{:x}", hasher.finish());
-            // An equal form wakes no waiting page.
-            pages.send_if_modified(|shown| {
-                let is_new = shown.mark != mark;
-                *shown = Shown {
-                    html,
-                    mark,
-                    content,
-                    needs,
-                };
-                is_new
+        let loader = ContentLoader {
+            runner: self.runner,
+            access: self.access,
+            inbox: &inbox,
+            log: &log,
+        };
+
+        for cached in views {
+            let next = render_view(&loader, cached).await;
+
+            // Only wake the waiting pages if they'd see a difference.
+            cached.rendered.send_if_modified(|current| {
+                let has_changed = current.etag != next.etag;
+                *current = next;
+                has_changed
             });
         }
     }
+
+    async fn audit_replayed_code(&self) {
+        let command = CommandLine::new("audit log").args([
+            "security",
+            "sign-in to agentcoord serve",
+            "a one-time address was used twice",
+        ]);
+
+        // The sign-in is refused whether or not the entry can be written.
+        drop(self.runner.run(&command).await);
+    }
+}
+
+/// Renders the next version of a view. Whatever can't be loaded is taken from the previous version.
+async fn render_view(loader: &ContentLoader<'_>, cached: &CachedView) -> RenderedView {
+    let context = loader.runner.context();
+    let (content, warning) = match loader.load(&cached.view, &cached.params).await {
+        Ok(content) => (content, context.fallback_warning().await),
+        Err(error) => (cached.rendered.borrow().content.clone(), Some(text::error(&error))),
+    };
+    let need_count = match loader.inbox {
+        Ok(inbox) => inbox.ids().len(),
+        Err(_) => cached.rendered.borrow().need_count,
+    };
+
+    let repository = context
+        .settings()
+        .root
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy();
+    let frame = Frame {
+        view: &cached.view,
+        params: &cached.params,
+        repository: &repository,
+        need_count,
+        warning: warning.as_deref(),
+    };
+    let html = frame.render(&content).into_string();
+
+    RenderedView {
+        etag: compute_etag(&html),
+        html,
+        content,
+        need_count,
+    }
+}
+
+fn compute_etag(html: &str) -> String {
+    let mut hasher = DefaultHasher::new();
+    html.hash(&mut hasher);
+    format!("{:x}", hasher.finish())
+}
+
+fn send_reply<T>(reply: oneshot::Sender<T>, value: T) {
+    // This only fails if the browser has given up on its request.
+    drop(reply.send(value));
 }

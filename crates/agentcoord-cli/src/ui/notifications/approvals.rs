@@ -1,146 +1,185 @@
-//! Messages about approvals, and the codes of their buttons.
+//! Writes the messages for approvals, and turns presses of their buttons into votes.
 
 use std::collections::HashMap;
 
 use agentcoord::activity::PERMISSION_ACTION;
 use agentcoord::attention::{Need, NeedKind};
+use agentcoord::core::approval::ApprovalDetail;
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::store::Backend;
 
-use super::message::{Message, repository};
-use crate::commands::panes;
+use super::message::{Button, Decision, Disclosure, Message, details_hint, title_with_repository};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::needs::show_command;
+use crate::ui::runner::{CommandLine, CommandRunner};
 
-#[derive(Clone, Debug)]
-struct Vote {
-    command: &'static str,
-    approval: String,
-    digest: String,
-}
-
-impl Vote {
-    /// Returns the command line. The digest binds the vote to the action that the message shows.
-    fn words(&self) -> Vec<String> {
-        let words = [
-            self.command,
-            &self.approval,
-            "--digest",
-            &self.digest,
-            "-m",
-            "with a button on the phone",
-        ];
-        words.map(str::to_owned).to_vec()
-    }
-}
-
-/// The buttons of this process. A code is random and works once.
+/// The buttons that this process has sent. Each has a random code that works once.
 #[derive(Debug)]
-pub(super) struct Buttons {
-    /// Types of actions that can be approved; empty: all.
-    only: Vec<String>,
-    details: bool,
-    votes: HashMap<String, Vote>,
-    /// Codes of approvals that are decided.
-    spent: HashMap<String, Vote>,
+pub(super) struct ApprovalButtons {
+    /// The types of action that can be approved with a button. If this is empty, all of them can.
+    approvable_types: Vec<String>,
+    /// The votes for pending approvals, by code.
+    active: HashMap<String, Vote>,
+    /// The votes for approvals that have been decided, by code. They're kept so that a late press gets a response.
+    expired: HashMap<String, Vote>,
 }
 
-impl Buttons {
-    pub(super) fn new(only: Vec<String>, details: bool) -> Self {
+impl ApprovalButtons {
+    pub(super) fn new(approvable_types: Vec<String>) -> Self {
         Self {
-            only,
-            details,
-            votes: HashMap::new(),
-            spent: HashMap::new(),
+            approvable_types,
+            active: HashMap::new(),
+            expired: HashMap::new(),
         }
     }
 
-    /// Returns the message about an approval. It offers `Approve` only if it shows the whole action.
-    pub(super) async fn message(&mut self, context: &Context, need: &Need) -> Result<Message, CliError> {
-        let detail = context
-            .store()
-            .await?
-            .approvals()
-            .show(&IdPrefix::parse("id", &need.id)?)
-            .await?;
-        let approval = &detail.approval;
-        let (mut text, mut hidden) = (approval.description.clone(), Vec::new());
-        // The description of a permission prompt quotes the command.
-        if approval.action_type == PERMISSION_ACTION && !self.details {
-            text = "A coding agent is asking for permission to use a tool.".to_owned();
-            hidden.push("a command");
-        }
-        for (part, name) in [(&detail.payload, "details"), (&detail.diff, "a diff")] {
-            match part {
-                Some(part) if self.details => text += &format!("\n\n{part}"),
-                Some(_) => hidden.push(name),
-                None => {}
-            }
-        }
-        let (from, id) = (need.agent.as_deref().unwrap_or("an agent"), &approval.key);
-        let mut instead = format!("{}\nto approve it: agentcoord approve {id}", look(id));
-        if !hidden.is_empty() {
-            let parts = hidden.join(" and ");
-            instead = format!("It has {parts}: read it on the computer, or start notify with --details.\n{instead}");
-        }
-        let [approve, reject] = ["approve", "reject"].map(|command| {
-            let code = Id::random().to_string();
-            self.votes.insert(
-                code.clone(),
-                Vote {
-                    command,
-                    approval: id.clone(),
-                    digest: detail.digest(),
-                },
-            );
-            code
-        });
-        let title = format!("{from} asks: {}{}", approval.action_type, repository(context));
-        let message = Message::notice(&title, &text, instead).with_buttons(approve, reject);
-        let is_offered = self.only.is_empty() || self.only.contains(&approval.action_type);
-        Ok(if hidden.is_empty() && is_offered {
-            message
+    /// Writes the message for an approval. It only has an Approve button if it shows the whole action.
+    pub(super) async fn compose_message(
+        &mut self,
+        context: &Context,
+        need: &Need,
+        disclosure: Disclosure,
+    ) -> Result<Message, CliError> {
+        let store = context.store().await?;
+        let detail = store.approvals().show(&IdPrefix::parse("id", &need.id)?).await?;
+        let action_type = &detail.approval.action_type;
+
+        let agent = need.agent.as_deref().unwrap_or("an agent");
+        let title = title_with_repository(&format!("{agent} asks: {action_type}"), context);
+        let body = ApprovalBody::new(&detail, disclosure);
+        let buttons = [Decision::Approve, Decision::Reject].map(|decision| self.create_button(decision, &detail));
+        let message = Message::new(&title, &body.text, body.fallback_hint(&detail.approval.key)).with_buttons(buttons);
+
+        let is_approvable = self.approvable_types.is_empty() || self.approvable_types.contains(action_type);
+        if is_approvable && body.withheld.is_empty() {
+            Ok(message)
         } else {
-            message.without_approval()
-        })
+            Ok(message.without_approve_button())
+        }
     }
 
-    /// Forgets the buttons of approvals that no longer wait.
-    pub(super) fn keep(&mut self, needs: &[Need]) {
-        let waits = |id: &str| {
+    /// Expires the buttons of every approval that's no longer among `needs`.
+    pub(super) fn expire_decided(&mut self, needs: &[Need]) {
+        let is_pending = |id: &str| {
             needs
                 .iter()
                 .any(|need| need.kind() == NeedKind::Approval && need.id == id)
         };
-        // Their codes are kept, so that a late press is answered instead of ignored.
-        self.spent
-            .extend(self.votes.extract_if(|_, vote| !waits(&vote.approval)));
+
+        let decided = self.active.extract_if(|_, vote| !is_pending(&vote.approval_id));
+        self.expired.extend(decided);
     }
 
-    /// Casts the vote of a button. Returns a notice when nothing was changed; none for codes of other processes.
-    pub(super) async fn press(&mut self, context: &Context, code: &str) -> Option<Message> {
-        let Some(vote) = self.votes.remove(code) else {
-            let late = self.spent.remove(code)?;
-            let text = "This approval was decided already, so the button did nothing.";
-            return Some(Message::notice(
-                &format!("{} {}", late.command, late.approval),
-                text,
-                look(&late.approval),
-            ));
+    /// Casts the vote behind a button's code. If that changes nothing, this returns a message that explains why.
+    ///
+    /// Unknown codes are ignored, because they belong to other repositories or processes.
+    pub(super) async fn cast_vote(&mut self, runner: CommandRunner<'_>, code: &str) -> Option<Message> {
+        let Some(vote) = self.active.remove(code) else {
+            let vote = self.expired.remove(code)?;
+            let body = "This approval was decided already, so the button did nothing.";
+            return Some(Message::new(&vote.label(), body, vote.details_hint()));
         };
-        let error = panes::run(context, &vote.words()).await.err()?;
+
+        let Err(error) = runner.run(&vote.command()).await else {
+            return None;
+        };
+
+        let title = format!("{} did not work", vote.label());
+        let notice = Message::new(&title, &error.message, vote.details_hint());
         if error.exit == Exit::Unavailable {
-            // The vote was not cast, so the button must work again.
-            self.votes.insert(code.to_owned(), vote.clone());
+            // The vote wasn't cast, so the button has to keep working.
+            self.active.insert(code.to_owned(), vote);
         }
-        let title = format!("{} {} did not work", vote.command, vote.approval);
-        Some(Message::notice(&title, &error.message, look(&vote.approval)))
+        Some(notice)
+    }
+
+    fn create_button(&mut self, decision: Decision, detail: &ApprovalDetail) -> Button {
+        let code = Id::random().to_string();
+        let vote = Vote {
+            decision,
+            approval_id: detail.approval.key.clone(),
+            digest: detail.digest(),
+        };
+
+        self.active.insert(code.clone(), vote);
+        Button { decision, code }
     }
 }
 
-/// Returns where the whole approval can be seen.
-fn look(approval: &str) -> String {
-    format!("see it all: agentcoord {} {approval}", show_command(NeedKind::Approval))
+/// What pressing a button does.
+#[derive(Debug)]
+struct Vote {
+    decision: Decision,
+    approval_id: String,
+    /// Binds the vote to the action that the message showed.
+    digest: String,
+}
+
+impl Vote {
+    fn subcommand(&self) -> &'static str {
+        match self.decision {
+            Decision::Approve => "approve",
+            Decision::Reject => "reject",
+        }
+    }
+
+    fn command(&self) -> CommandLine {
+        CommandLine::new(self.subcommand())
+            .args([&self.approval_id])
+            .args(["--digest", &self.digest])
+            .args(["-m", "with a button on the phone"])
+    }
+
+    fn label(&self) -> String {
+        format!("{} {}", self.subcommand(), self.approval_id)
+    }
+
+    fn details_hint(&self) -> String {
+        details_hint(NeedKind::Approval, &self.approval_id)
+    }
+}
+
+/// The part of an approval that may be sent.
+struct ApprovalBody {
+    text: String,
+    /// Names the parts that were left out, such as "a diff".
+    withheld: Vec<&'static str>,
+}
+
+impl ApprovalBody {
+    fn new(detail: &ApprovalDetail, disclosure: Disclosure) -> Self {
+        let mut text = detail.approval.description.clone();
+        let mut withheld = Vec::new();
+
+        // The description of a permission prompt quotes the command.
+        if detail.approval.action_type == PERMISSION_ACTION && disclosure == Disclosure::Redacted {
+            text = "A coding agent is asking for permission to use a tool.".to_owned();
+            withheld.push("a command");
+        }
+
+        for (attachment, name) in [(&detail.payload, "details"), (&detail.diff, "a diff")] {
+            let Some(attachment) = attachment else { continue };
+            match disclosure {
+                Disclosure::Full => text += &format!("\n\n{attachment}"),
+                Disclosure::Redacted => withheld.push(name),
+            }
+        }
+
+        Self { text, withheld }
+    }
+
+    /// Explains how to read and approve the action on the computer.
+    fn fallback_hint(&self, id: &str) -> String {
+        let commands = format!(
+            "{}\nto approve it: agentcoord approve {id}",
+            details_hint(NeedKind::Approval, id)
+        );
+        if self.withheld.is_empty() {
+            return commands;
+        }
+
+        let parts = self.withheld.join(" and ");
+        format!("It has {parts}: read it on the computer, or start notify with --details.\n{commands}")
+    }
 }

@@ -1,109 +1,140 @@
-//! A message to a person, and how it is shortened for a receiver that takes only so much.
+//! A message to a person, and how it's shortened for a service that limits its size.
 
+use agentcoord::attention::NeedKind;
 use agentcoord::escape::{escape_block, escape_line};
-use serde_json::Value;
 
 use crate::context::Context;
+use crate::output::needs::show_command;
 
-/// The label of the button that approves an action.
-const APPROVE: &str = "Approve";
+/// Whether messages may contain payloads, diffs, commands and prompts, all of which can hold secrets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Disclosure {
+    Redacted,
+    Full,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Decision {
+    Approve,
+    Reject,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Button {
+    pub(super) decision: Decision,
+    /// What the phone sends back when the button is pressed.
+    pub(super) code: String,
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct Message {
     pub(super) title: String,
-    what: String,
-    /// What to do on the computer instead, for a message that does not show or offer everything.
-    instead: String,
+    body: String,
+    /// What to do on the computer instead. It's only shown if the message is incomplete.
+    fallback_hint: String,
     is_complete: bool,
-    /// Labels of buttons, with their codes.
-    pub(super) buttons: Vec<(&'static str, String)>,
+    pub(super) buttons: Vec<Button>,
 }
 
 impl Message {
-    /// Returns a message without buttons. Foreign text in it shows its invisible characters.
-    pub(super) fn notice(title: &str, what: &str, instead: String) -> Self {
-        let (title, what) = (escape_line(title), escape_block(what));
+    /// Creates a message without buttons. Invisible characters in the title and the body are made visible.
+    pub(super) fn new(title: &str, body: &str, fallback_hint: String) -> Self {
         Self {
-            title,
-            what,
-            instead,
+            title: escape_line(title),
+            body: escape_block(body),
+            fallback_hint,
             is_complete: true,
             buttons: Vec::new(),
         }
     }
 
-    /// Adds the buttons of an approval, with their codes.
-    pub(super) fn with_buttons(self, approve: String, reject: String) -> Self {
+    pub(super) fn with_buttons(self, buttons: impl Into<Vec<Button>>) -> Self {
         Self {
-            buttons: vec![(APPROVE, approve), ("Reject", reject)],
+            buttons: buttons.into(),
             ..self
         }
     }
 
-    /// Removes the button that approves, and says what to do on the computer instead.
-    pub(super) fn without_approval(mut self) -> Self {
+    /// Removes any Approve button, and says what to do on the computer instead.
+    pub(super) fn without_approve_button(mut self) -> Self {
         self.is_complete = false;
-        self.buttons.retain(|(label, _)| *label != APPROVE);
+        self.buttons.retain(|button| button.decision != Decision::Approve);
         self
     }
 
+    /// Everything that's shown below the title.
     pub(super) fn text(&self) -> String {
         if self.is_complete {
-            self.what.clone()
+            self.body.clone()
         } else {
-            format!("{}\n\n{}", self.what, self.instead)
+            format!("{}\n\n{}", self.body, self.fallback_hint)
         }
     }
 
-    /// Returns the message with the beginning of its text.
-    fn up_to(&self, end: usize) -> Self {
-        let what = format!("{}…", &self.what[..end]);
-        // A person must not approve what is cut off.
-        Self { what, ..self.clone() }.without_approval()
-    }
-
-    /// Returns the places at which the text can be cut.
-    fn ends(&self) -> Vec<usize> {
-        self.what.char_indices().map(|(at, _)| at).collect()
-    }
-
-    /// Returns the message with half of its text; none when there is no text left.
-    pub(super) fn halved(&self) -> Option<Self> {
-        let ends = self.ends();
-        (ends.len() > 1).then(|| self.up_to(ends[(ends.len() - 1) / 2]))
-    }
-
-    /// Returns as much of the message as fits the receiver.
-    pub(super) fn fitted(self, receiver: &dyn Receiver) -> Self {
-        let fits = |message: &Self| receiver.fits(&receiver.body(message));
+    /// Keeps as much of the body as `fits` accepts.
+    pub(super) fn truncate_to_fit(self, fits: impl Fn(&Self) -> bool) -> Self {
         if fits(&self) {
             return self;
         }
-        let fitting = |end: &usize| fits(&self.up_to(*end));
-        let ends = self.ends();
-        // A binary search, because each attempt builds and measures the whole message.
-        self.up_to(ends[..ends.partition_point(fitting)].last().copied().unwrap_or(0))
+
+        // Use a binary search, because each attempt builds and measures the whole message.
+        let boundaries = self.char_boundaries();
+        let fitting = boundaries.partition_point(|end| fits(&self.truncate_at(*end)));
+        self.truncate_at(boundaries[..fitting].last().copied().unwrap_or(0))
+    }
+
+    /// Keeps the first half of the body, or returns `None` if there's nothing left to remove.
+    pub(super) fn truncate_by_half(&self) -> Option<Self> {
+        let boundaries = self.char_boundaries();
+        (boundaries.len() > 1).then(|| self.truncate_at(boundaries[(boundaries.len() - 1) / 2]))
+    }
+
+    fn truncate_at(&self, end: usize) -> Self {
+        let body = format!("{}…", &self.body[..end]);
+
+        // Nobody should approve an action that's been cut off.
+        Self { body, ..self.clone() }.without_approve_button()
+    }
+
+    fn char_boundaries(&self) -> Vec<usize> {
+        self.body.char_indices().map(|(index, _)| index).collect()
     }
 }
 
-/// What takes messages, in a form and up to a length of its own.
-pub(super) trait Receiver: Send {
-    /// Returns the JSON object that it takes.
-    fn body(&self, message: &Message) -> Value;
-
-    /// Returns whether a person gets all of this object.
-    fn fits(&self, body: &Value) -> bool;
+/// Appends the repository's name to a title, because one phone may get messages from several.
+pub(super) fn title_with_repository(title: &str, context: &Context) -> String {
+    let name = context.settings().root.file_name().unwrap_or_default();
+    format!("{title} ({})", name.to_string_lossy())
 }
 
-/// Returns the end of each title: a phone may get the messages of several repositories.
-pub(super) fn repository(context: &Context) -> String {
-    format!(
-        " ({})",
-        context
-            .settings()
-            .root
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy()
-    )
+/// Suggests the command that shows a need in full.
+pub(super) fn details_hint(kind: NeedKind, id: &str) -> String {
+    format!("see it all: agentcoord {} {id}", show_command(kind))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn truncated_message_can_be_rejected_but_not_approved() {
+        let buttons = [Decision::Approve, Decision::Reject].map(|decision| Button {
+            decision,
+            code: String::new(),
+        });
+        let message = Message::new("title", "löschen alles", "hint".to_owned()).with_buttons(buttons);
+
+        for (max_chars, text, decisions) in [
+            (13, "löschen alles", &[Decision::Approve, Decision::Reject][..]),
+            (12, "lösch…\n\nhint", &[Decision::Reject]),
+            (0, "…\n\nhint", &[Decision::Reject]),
+        ] {
+            let fitted = message
+                .clone()
+                .truncate_to_fit(|message| message.text().chars().count() <= max_chars);
+
+            assert_eq!(fitted.text(), text);
+            assert!(fitted.buttons.iter().map(|button| &button.decision).eq(decisions));
+        }
+    }
 }

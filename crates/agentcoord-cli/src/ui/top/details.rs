@@ -1,107 +1,132 @@
-//! A sheet: rows in full, and the action on them that a person is asked to confirm.
+//! The details panel: shows rows in full, along with an action on them that's waiting to be confirmed.
 
-use super::wrap::wrapped;
-use crate::commands::panes::{self, Action, Text};
-use crate::error::CliError;
+use super::wrap::wrap_line;
 use crate::output::tone::Line;
 use crate::output::{Answer, Page, Subject, text};
+use crate::ui::panes::actions::{Action, approval_digest};
+use crate::ui::runner::{CommandLine, CommandResult};
 
 #[derive(Default)]
-pub(super) struct Sheet {
+pub(super) struct Details {
     pub(super) subjects: Vec<Subject>,
-    /// An answer for each row; empty until they were read.
-    details: Vec<Detail>,
-    /// The action that the person is asked about.
-    pub(super) question: Option<Question>,
-    /// The answers as lines of a width.
+    /// One entry for each subject, or none until they've been loaded.
+    entries: Vec<Entry>,
+    pub(super) confirmation: Option<Confirmation>,
+    /// The entries, wrapped to `wrapped_width`.
     lines: Vec<Line>,
-    width: usize,
-    /// The first line on the screen.
-    first: usize,
+    /// Zero if the entries have changed since they were last wrapped.
+    wrapped_width: usize,
+    /// The index of the first line on the screen.
+    scroll: usize,
 }
 
-struct Detail {
-    answer: Result<Box<dyn Answer>, CliError>,
-    /// The digest of an approval.
+struct Entry {
+    result: CommandResult,
+    /// Only approvals have a digest.
     digest: Option<String>,
 }
 
-/// An action on the rows of a sheet, before the person has confirmed it.
-pub(super) struct Question {
+/// An action that the user has chosen but not yet confirmed.
+pub(super) struct Confirmation {
     pub(super) action: Action,
-    /// What the person has typed for it.
+    /// What they've typed for the action's input.
     pub(super) text: String,
 }
 
-impl Sheet {
-    /// Creates a sheet about rows, which must be read.
-    pub(super) fn about(subjects: Vec<Subject>) -> Self {
+/// The part of the details that fits on the screen.
+pub(super) struct Viewport<'a> {
+    pub(super) lines: &'a [Line],
+    pub(super) lines_below: usize,
+}
+
+impl Details {
+    /// Creates a panel for rows that still have to be loaded.
+    pub(super) fn for_subjects(subjects: Vec<Subject>) -> Self {
         Self {
             subjects,
             ..Self::default()
         }
     }
 
-    pub(super) fn saying(answer: Box<dyn Answer>) -> Self {
-        let mut sheet = Self::default();
-        sheet.take(vec![Ok(answer)]);
-        sheet
+    /// Creates a panel with fixed content, such as the help.
+    pub(super) fn for_output(output: Box<dyn Answer>) -> Self {
+        let mut details = Self::default();
+        details.set_results(vec![Ok(output)]);
+        details
     }
 
-    /// Takes new answers about the rows.
-    pub(super) fn take(&mut self, answers: Vec<Result<Box<dyn Answer>, CliError>>) {
-        // What a person decides about stays as it was shown.
-        if self.question.is_none() || self.details.is_empty() {
-            let digest = |answer: &Result<Box<dyn Answer>, _>| panes::digest(answer.as_ref().ok()?.as_ref());
-            self.details = answers
-                .into_iter()
-                .map(|answer| Detail {
-                    digest: digest(&answer),
-                    answer,
-                })
-                .collect();
-            // No screen has this width, so the new answers are laid out with the next picture.
-            self.width = 0;
+    /// Replaces the content with freshly loaded results.
+    pub(super) fn set_results(&mut self, results: Vec<CommandResult>) {
+        // What the user is deciding on must stay as it was shown.
+        if self.confirmation.is_some() && !self.entries.is_empty() {
+            return;
         }
+
+        self.entries = results.into_iter().map(Entry::new).collect();
+        self.wrapped_width = 0;
     }
 
-    /// Returns the command lines of the action, one for each row.
-    pub(super) fn commands(&self) -> Vec<Vec<String>> {
-        let Some(Question { action, text }) = &self.question else {
+    /// Builds the commands that confirming would run, one for each row.
+    pub(super) fn action_commands(&self) -> Vec<CommandLine> {
+        let Some(Confirmation { action, text }) = &self.confirmation else {
             return Vec::new();
         };
-        let rows = self.subjects.iter().zip(&self.details);
-        rows.map(|(subject, detail)| action.words(&subject.id, detail.digest.as_deref(), text))
+
+        self.subjects
+            .iter()
+            .zip(&self.entries)
+            .map(|(subject, entry)| action.command(&subject.id, entry.digest.as_deref(), text))
             .collect()
     }
 
-    /// Returns whether the person can confirm the action: every row was read, and a text was typed if it needs one.
-    pub(super) fn is_ready(&self) -> bool {
-        let is_typed = |Question { action, text }: &Question| action.text == Text::None || !text.trim().is_empty();
-        let is_read = !self.details.is_empty() && self.details.iter().all(|detail| detail.answer.is_ok());
-        is_read && self.question.as_ref().is_some_and(is_typed)
+    /// Whether every row has been loaded, and the user has typed any text that the action needs.
+    pub(super) fn can_confirm(&self) -> bool {
+        let Some(Confirmation { action, text }) = &self.confirmation else {
+            return false;
+        };
+
+        let is_loaded = !self.entries.is_empty() && self.entries.iter().all(|entry| entry.result.is_ok());
+        let has_input = action.input.is_none() || !text.trim().is_empty();
+        is_loaded && has_input
     }
 
-    /// Returns the lines for a part of the screen, and the number of lines below.
-    pub(super) fn lay_out(&mut self, width: usize, height: usize) -> (&[Line], usize) {
-        if self.width != width {
-            self.width = width;
-            let mut page = Page::new(width, None).with_ways(|_| String::new());
-            for detail in &self.details {
-                page.gap();
-                match &detail.answer {
-                    Ok(answer) => answer.table(&mut page),
-                    Err(error) => page.block(text::error(error), 0),
-                }
-            }
-            self.lines = page.lines().iter().flat_map(|line| wrapped(line, width)).collect();
+    pub(super) fn scroll_by(&mut self, lines: isize) {
+        self.scroll = self.scroll.saturating_add_signed(lines);
+    }
+
+    /// Fits the content into an area of the screen.
+    pub(super) fn lay_out(&mut self, width: usize, height: usize) -> Viewport<'_> {
+        if self.wrapped_width != width {
+            self.wrapped_width = width;
+            self.lines = self.render_lines(width);
         }
-        self.first = self.first.min(self.lines.len().saturating_sub(height));
-        let end = self.lines.len().min(self.first + height);
-        (&self.lines[self.first..end], self.lines.len() - end)
+
+        self.scroll = self.scroll.min(self.lines.len().saturating_sub(height));
+        let end = self.lines.len().min(self.scroll + height);
+        Viewport {
+            lines: &self.lines[self.scroll..end],
+            lines_below: self.lines.len() - end,
+        }
     }
 
-    pub(super) fn step(&mut self, by: isize) {
-        self.first = self.first.saturating_add_signed(by);
+    fn render_lines(&self, width: usize) -> Vec<Line> {
+        // Keys do the work here, so leave out the commands that the output would suggest.
+        let mut page = Page::new(width, None).with_ways(|_| String::new());
+        for entry in &self.entries {
+            page.gap();
+            match &entry.result {
+                Ok(output) => output.table(&mut page),
+                Err(error) => page.block(text::error(error), 0),
+            }
+        }
+
+        page.lines().iter().flat_map(|line| wrap_line(line, width)).collect()
+    }
+}
+
+impl Entry {
+    fn new(result: CommandResult) -> Self {
+        let digest = result.as_deref().ok().and_then(approval_digest);
+        Self { result, digest }
     }
 }

@@ -1,42 +1,45 @@
-//! The keys, as `?` shows them.
+//! The list of keys that `?` opens.
 
 use serde::Serialize;
 
-use crate::commands::panes;
 use crate::output::{Page, Render};
+use crate::ui::panes::actions::{Access, ROW_TYPES, RowType};
+
+const NAVIGATION_KEYS: [(&str, &str); 6] = [
+    ("1 to 7, tab", "another pane"),
+    (
+        "up, down, j, k",
+        "select a row, or scroll; also page up, page down, g and G",
+    ),
+    ("enter", "show the row in full"),
+    ("esc", "back"),
+    ("/", "show only rows with a text"),
+    ("q", "quit"),
+];
 
 #[derive(Serialize)]
-pub(super) struct Keys {
-    /// True when no key may change anything.
-    pub(super) read_only: bool,
+pub(super) struct KeyHelp {
+    #[serde(skip)]
+    access: Access,
 }
 
-impl Render for Keys {
+impl KeyHelp {
+    pub(super) fn new(access: Access) -> Self {
+        Self { access }
+    }
+}
+
+impl Render for KeyHelp {
     fn table(&self, page: &mut Page) {
-        let keys = [
-            ("1 to 7, tab", "another pane"),
-            (
-                "up, down, j, k",
-                "select a row, or scroll; also page up, page down, g and G",
-            ),
-            ("enter", "show the row in full"),
-            ("esc", "back"),
-            ("/", "show only rows with a text"),
-            ("q", "quit"),
-        ];
-        page.fields(keys.map(|(key, does)| (key, Some(does.to_owned()))));
+        page.fields(NAVIGATION_KEYS.map(|(key, meaning)| (key, Some(meaning.to_owned()))));
         page.gap();
-        if self.read_only {
+
+        if self.access == Access::ReadOnly {
             page.line("--read-only: no key changes anything");
             return;
         }
-        page.fields(panes::KINDS.map(|kind| {
-            let keys = kind
-                .actions
-                .iter()
-                .map(|action| format!("{} {}", &action.name[..1], action.name));
-            (kind.name, Some(keys.collect::<Vec<_>>().join(", ")))
-        }));
+
+        page.fields(ROW_TYPES.map(|row_type| (row_type.name, Some(list_action_keys(&row_type)))));
         page.gap();
         page.fields([(
             "space",
@@ -47,6 +50,15 @@ impl Render for Keys {
     }
 }
 
+fn list_action_keys(row_type: &RowType) -> String {
+    let keys: Vec<String> = row_type
+        .actions
+        .iter()
+        .map(|action| format!("{} {}", action.kind.key(), action.kind.name()))
+        .collect();
+    keys.join(", ")
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::HashMap;
@@ -55,9 +67,11 @@ mod tests {
 
     #[test]
     fn a_key_means_the_same_everywhere() {
-        let mut known: HashMap<&str, &str> = ["j", "k", "g", "q"].map(|key| (key, "")).into();
-        for action in panes::KINDS.iter().flat_map(|kind| kind.actions) {
-            assert_eq!(*known.entry(&action.name[..1]).or_insert(action.name), action.name);
+        let mut meanings: HashMap<&str, &str> = ["j", "k", "g", "q"].map(|key| (key, "navigation")).into();
+
+        for action in ROW_TYPES.iter().flat_map(|row_type| row_type.actions) {
+            let name = action.kind.name();
+            assert_eq!(*meanings.entry(action.kind.key()).or_insert(name), name);
         }
     }
 }

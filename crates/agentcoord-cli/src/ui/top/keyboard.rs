@@ -1,6 +1,6 @@
-//! The keyboard: a thread that reads one event of the terminal each time it is asked.
+//! Reads terminal events on a thread, one at a time and only on request.
 //!
-//! Between two events nothing reads, so that `ssh-keygen` can ask for a passphrase.
+//! Nothing reads from the terminal between two requests, so that `ssh-keygen` can prompt for a passphrase.
 
 use std::io;
 use std::sync::mpsc;
@@ -11,45 +11,48 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use crate::error::CliError;
 use crate::process::start_thread;
 
-/// The keys that a person presses, pasted text, and new sizes of the window.
+/// The source of key presses, pasted text and window resizes.
 pub(super) struct Keyboard {
-    ask: mpsc::Sender<()>,
+    requests: mpsc::Sender<()>,
     events: UnboundedReceiver<io::Result<Event>>,
-    asked: bool,
+    has_pending_request: bool,
 }
 
 impl Keyboard {
-    /// Starts the thread.
-    ///
-    /// # Errors
-    /// When the system refuses a thread.
     pub(super) fn open() -> Result<Self, CliError> {
-        let (ask, asked) = mpsc::channel();
-        let (sender, events) = unbounded_channel();
-        let read = move || while asked.recv().is_ok() && sender.send(event::read()).is_ok() {};
-        // Nothing waits for the end of the thread, because it may never return from a read.
-        start_thread("agentcoord-keys", read)?;
+        let (requests, request_receiver) = mpsc::channel();
+        let (event_sender, events) = unbounded_channel();
+
+        // The thread is never joined, because it may never return from a read.
+        start_thread("agentcoord-keys", move || {
+            for () in request_receiver {
+                if event_sender.send(event::read()).is_err() {
+                    break;
+                }
+            }
+        })?;
+
         Ok(Self {
-            ask,
+            requests,
             events,
-            asked: false,
+            has_pending_request: false,
         })
     }
 
     /// Waits for the next event.
     ///
-    /// # Errors
-    /// When the terminal cannot be read.
-    ///
     /// # Cancel safety
-    /// Cancel-safe: the next call returns the event.
-    pub(super) async fn next(&mut self) -> Result<Event, CliError> {
-        let gone = || CliError::internal("the terminal cannot be read", "it is gone");
-        if !std::mem::replace(&mut self.asked, true) {
-            self.ask.send(()).map_err(|_| gone())?;
+    /// If this is cancelled, the next call returns the event.
+    pub(super) async fn next_event(&mut self) -> Result<Event, CliError> {
+        let thread_is_gone = || CliError::internal("the terminal cannot be read", "it is gone");
+
+        if !self.has_pending_request {
+            self.has_pending_request = true;
+            self.requests.send(()).map_err(|_| thread_is_gone())?;
         }
-        let event = self.events.recv().await.ok_or_else(gone)?;
-        self.asked = false;
+
+        let event = self.events.recv().await.ok_or_else(thread_is_gone)?;
+        self.has_pending_request = false;
         event.map_err(|cause| CliError::internal("the terminal cannot be read", cause))
     }
 }

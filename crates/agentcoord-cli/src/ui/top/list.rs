@@ -1,126 +1,174 @@
-//! A list: the answer of a command as lines, with a selected row and marked ones.
+//! The list: a command's output as lines, with a filter, a selected row and marked rows.
 
-use super::wrap::wrapped;
-use crate::commands::panes::{PANES, Pane};
+use super::tab::Tab;
+use super::wrap::wrap_line;
 use crate::output::tone::Line;
 use crate::output::{Answer, Page, Subject};
+use crate::ui::panes::Pane;
+
+/// A page leaves this many lines free for the shell's prompt, but `top` has no prompt.
+const PROMPT_LINES: usize = 1;
 
 #[derive(Default)]
 pub(super) struct List {
-    answer: Option<Box<dyn Answer>>,
-    /// Text that rows must contain.
+    output: Option<Box<dyn Answer>>,
+    /// Text that a row must contain to be shown.
     pub(super) filter: String,
-    /// The lines, each with what it stands for.
-    pub(super) lines: Vec<(Line, Option<Subject>)>,
-    /// The first line on the screen.
-    pub(super) first: usize,
-    selected: Option<Subject>,
-    /// The position of the selected row among the rows. The next row takes its place when it ends.
-    place: usize,
     pub(super) marked: Vec<Subject>,
+    lines: Vec<ListLine>,
+    /// The index of the first line on the screen.
+    scroll: usize,
     height: usize,
+    selected: Option<Subject>,
+    /// The position of the selected row among the rows. If that row disappears, the next one takes its place.
+    selected_index: usize,
+}
+
+pub(super) struct ListLine {
+    pub(super) line: Line,
+    /// What the line stands for, if it's a row that can be selected.
+    pub(super) subject: Option<Subject>,
+}
+
+/// What to do with output that's taller than the screen.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Overflow {
+    Scroll,
+    /// Show only as many rows as fit, unless a filter is set.
+    Truncate,
 }
 
 impl List {
-    pub(super) fn take(&mut self, answer: Box<dyn Answer>) {
-        self.answer = Some(answer);
+    pub(super) fn set_output(&mut self, output: Box<dyn Answer>) {
+        self.output = Some(output);
     }
 
-    /// Lays the answer out for a screen. An answer that `fits` shows only what has room there, unless rows are searched.
-    pub(super) fn lay_out(&mut self, width: usize, height: usize, fits: bool) {
+    /// Renders the output for an area of the screen, and updates the selection and the marks to match.
+    pub(super) fn lay_out(&mut self, width: usize, height: usize, overflow: Overflow) {
         self.height = height;
-        let Some(answer) = &self.answer else { return };
-        let rows = if fits && self.filter.is_empty() {
-            height + MARGIN
+        let Some(output) = &self.output else { return };
+
+        let page_height = if overflow == Overflow::Truncate && self.filter.is_empty() {
+            height + PROMPT_LINES
         } else {
             usize::MAX
         };
-        let mut page = Page::new(width, Some(rows)).with_ways(key);
-        answer.table(&mut page);
-        let wanted = self.filter.to_lowercase();
-        let has = |text: &str| text.to_lowercase().contains(&wanted);
-        let has_rows = page.lines_and_rows().any(|(_, row)| row.is_some());
-        self.lines.clear();
-        for (line, row) in page.lines_and_rows() {
-            match row {
-                Some(row) if row.cells.iter().any(|cell| has(cell)) => {
-                    self.lines.push((line, row.subject.clone()));
-                }
-                // Without rows, the lines are searched.
-                None if has_rows || has(&line.1) => {
-                    self.lines
-                        .extend(wrapped(&line, width).into_iter().map(|line| (line, None)));
-                }
-                _ => {}
-            }
-        }
-        // A mark must not outlive its row, or an action would apply to what is not shown.
+        let mut page = Page::new(width, Some(page_height)).with_ways(tab_hint);
+        output.table(&mut page);
+        self.lines = filter_lines(&page, &self.filter, width);
+
+        // A mark must not outlive its row, or an action could apply to something that isn't shown.
         self.marked
-            .retain(|marked| self.lines.iter().any(|(_, subject)| subject.as_ref() == Some(marked)));
-        self.step(0);
+            .retain(|marked| self.lines.iter().any(|line| line.subject.as_ref() == Some(marked)));
+        self.move_selection(0);
+    }
+
+    /// The lines from the top of the screen onwards.
+    pub(super) fn lines_from_top(&self) -> impl Iterator<Item = &ListLine> {
+        self.lines.iter().skip(self.scroll)
     }
 
     pub(super) fn selected(&self) -> Option<&Subject> {
         self.selected.as_ref()
     }
 
-    /// Returns the rows that an action applies to: the marked ones of the same kind as the first, else the selected one.
-    pub(super) fn chosen(&self) -> impl Iterator<Item = &Subject> {
-        let selected = self.selected.iter().filter(|_| self.marked.is_empty());
-        let opens = self.marked.first().map(|first| first.opens);
-        selected.chain(self.marked.iter().filter(move |marked| Some(marked.opens) == opens))
-    }
-
-    /// Marks the selected row, or removes its mark, and selects the next one.
-    pub(super) fn mark(&mut self) {
-        let Some(selected) = self.selected.clone() else { return };
-        match self.marked.iter().position(|marked| *marked == selected) {
-            Some(marked) => drop(self.marked.remove(marked)),
-            None => self.marked.push(selected),
+    /// Lists the rows that an action applies to: the marked rows of the same type as the first, or else the selected row.
+    pub(super) fn action_targets(&self) -> Vec<&Subject> {
+        match self.marked.first() {
+            Some(first) => self
+                .marked
+                .iter()
+                .filter(|marked| marked.opens == first.opens)
+                .collect(),
+            None => self.selected.iter().collect(),
         }
-        self.step(1);
     }
 
-    /// Selects the row that is so many rows below, or scrolls lines without rows.
-    pub(super) fn step(&mut self, by: isize) {
-        let rows: Vec<usize> = (0..self.lines.len())
-            .filter(|line| self.lines[*line].1.is_some())
+    /// Marks or unmarks the selected row, and selects the next one.
+    pub(super) fn toggle_mark(&mut self) {
+        let Some(selected) = self.selected.clone() else { return };
+
+        if self.marked.contains(&selected) {
+            self.marked.retain(|marked| *marked != selected);
+        } else {
+            self.marked.push(selected);
+        }
+        self.move_selection(1);
+    }
+
+    /// Moves the selection down, or up if `distance` is negative. Output without rows scrolls instead.
+    pub(super) fn move_selection(&mut self, distance: isize) {
+        let row_lines: Vec<usize> = (0..self.lines.len())
+            .filter(|line| self.lines[*line].subject.is_some())
             .collect();
-        let last = self.lines.len().saturating_sub(self.height);
-        let Some(end) = rows.len().checked_sub(1) else {
+        let max_scroll = self.lines.len().saturating_sub(self.height);
+
+        let Some(last_row) = row_lines.len().checked_sub(1) else {
             self.selected = None;
-            self.first = self.first.saturating_add_signed(by).min(last);
+            self.scroll = self.scroll.saturating_add_signed(distance).min(max_scroll);
             return;
         };
-        // The first row stays selected when a more urgent one takes its place. One path can have several rows, so the old
-        // place comes before others.
-        let is_selected = |line: &usize| self.lines[*line].1 == self.selected;
-        let is_kept = self.place == 0 || rows.get(self.place).is_some_and(is_selected);
-        let kept = is_kept.then_some(self.place);
-        let found = kept.or_else(|| rows.iter().position(is_selected));
-        self.place = found.unwrap_or(self.place).saturating_add_signed(by).min(end);
-        let line = rows[self.place];
-        self.selected.clone_from(&self.lines[line].1);
-        // The ends of the list also show the lines around its rows.
-        let (above, below) = (line.saturating_sub(self.height.saturating_sub(1)), line);
-        self.first = match self.place {
-            0 => 0,
-            place if place == end => last,
-            _ => self.first,
-        };
-        self.first = self.first.clamp(above, below).min(last);
+
+        self.selected_index = self
+            .locate_selection(&row_lines)
+            .saturating_add_signed(distance)
+            .min(last_row);
+        let line = row_lines[self.selected_index];
+        self.selected.clone_from(&self.lines[line].subject);
+
+        // At either end of the list, also show the lines around the rows.
+        if self.selected_index == 0 {
+            self.scroll = 0;
+        } else if self.selected_index == last_row {
+            self.scroll = max_scroll;
+        }
+
+        let min_scroll = line.saturating_sub(self.height.saturating_sub(1));
+        self.scroll = self.scroll.clamp(min_scroll, line).min(max_scroll);
+    }
+
+    /// Finds the selected row's position after the rows may have changed. `row_lines` has the line of each row.
+    fn locate_selection(&self, row_lines: &[usize]) -> usize {
+        let is_selected = |line: &usize| self.lines[*line].subject == self.selected;
+
+        // At the top, the selection stays there even if a more urgent row arrives. Elsewhere, prefer the old position,
+        // because one path can have several rows.
+        if self.selected_index == 0 || row_lines.get(self.selected_index).is_some_and(is_selected) {
+            return self.selected_index;
+        }
+        row_lines.iter().position(is_selected).unwrap_or(self.selected_index)
     }
 }
 
-/// Returns the key of the pane that shows what a command shows.
-fn key(command: &str) -> String {
-    let shows = |pane: &Pane| command.strip_prefix("agentcoord ") == pane.command.split(' ').next();
-    // The first key is that of the status.
-    PANES
-        .iter()
-        .position(shows)
-        .map_or_else(String::new, |at| format!("{} shows all", at + 2))
+/// Keeps the rows that contain `filter`, and the text around them. If there are no rows, the text itself is filtered.
+fn filter_lines(page: &Page, filter: &str, width: usize) -> Vec<ListLine> {
+    let filter = filter.to_lowercase();
+    let is_match = |text: &str| text.to_lowercase().contains(&filter);
+    let has_rows = page.lines_and_rows().any(|(_, row)| row.is_some());
+
+    let mut lines = Vec::new();
+    for ((tone, text), row) in page.lines_and_rows() {
+        match row {
+            Some(row) if row.cells.iter().any(|cell| is_match(cell)) => lines.push(ListLine {
+                line: (tone, text),
+                subject: row.subject.clone(),
+            }),
+            None if has_rows || is_match(&text) => {
+                let wrapped = wrap_line(&(tone, text), width);
+                lines.extend(wrapped.into_iter().map(|line| ListLine { line, subject: None }));
+            }
+            _ => {}
+        }
+    }
+    lines
 }
 
-/// The lines of a screen that a page leaves to the shell, as far as it does not need them.
-const MARGIN: usize = 1;
+/// Replaces a suggested command with the key of the tab that shows the same thing, or with nothing.
+fn tab_hint(command: &str) -> String {
+    let subcommand = command.strip_prefix("agentcoord ");
+
+    match Pane::ALL.into_iter().find(|pane| subcommand == Some(pane.subcommand())) {
+        Some(pane) => format!("{} shows all", Tab::Pane(pane).number()),
+        None => String::new(),
+    }
+}

@@ -1,4 +1,6 @@
-//! Long lines on a narrow screen.
+//! Wraps long lines for a narrow screen.
+
+use std::mem;
 
 use ratatui::buffer::CellWidth;
 use ratatui::style::Style;
@@ -6,34 +8,44 @@ use ratatui::text::Span;
 
 use crate::output::tone::Line;
 
-/// Breaks a line into lines that fit into a width, so that no part of it is hidden; between words, if that is possible.
-pub(super) fn wrapped((tone, line): &Line, width: usize) -> Vec<Line> {
-    let line = line.replace('\t', "    ");
-    let mut lines = vec![(*tone, String::new())];
-    let mut used = 0;
-    for grapheme in Span::raw(&line).styled_graphemes(Style::new()) {
-        let wide = usize::from(grapheme.symbol.cell_width());
-        if used + wide > width {
-            let word = lines
-                .last_mut()
-                .and_then(|(_, last)| last_word(last))
-                .filter(|_| grapheme.symbol != " ");
-            let word = word.unwrap_or_default();
-            used = usize::from(word.cell_width());
-            lines.push((*tone, word));
+/// Breaks a line into lines of at most `width` columns, between words where possible.
+pub(super) fn wrap_line((tone, text): &Line, width: usize) -> Vec<Line> {
+    let text = text.replace('\t', "    ");
+    let mut lines = Vec::new();
+    let mut current = String::new();
+    let mut current_width = 0;
+
+    for grapheme in Span::raw(&text).styled_graphemes(Style::new()) {
+        let grapheme_width = usize::from(grapheme.symbol.cell_width());
+
+        if current_width + grapheme_width > width {
+            let last_word = split_off_last_word(&mut current);
+            let next = if grapheme.symbol == " " {
+                String::new()
+            } else {
+                last_word
+            };
+            current_width = usize::from(next.cell_width());
+            lines.push((*tone, mem::replace(&mut current, next)));
         }
-        used += wide;
-        if let Some((_, last)) = lines.last_mut() {
-            last.push_str(grapheme.symbol);
-        }
+
+        current.push_str(grapheme.symbol);
+        current_width += grapheme_width;
     }
+
+    lines.push((*tone, current));
     lines
 }
 
-/// Takes the word at the end of a line that has others before it.
-fn last_word(line: &mut String) -> Option<String> {
-    let end = line.trim_end_matches(|c| c != ' ').len();
-    (!line[..end].trim().is_empty()).then(|| line.split_off(end))
+/// Removes the word at the end of a line and returns it, unless it's the only word.
+fn split_off_last_word(line: &mut String) -> String {
+    let start = line.trim_end_matches(|character| character != ' ').len();
+
+    if line[..start].trim().is_empty() {
+        String::new()
+    } else {
+        line.split_off(start)
+    }
 }
 
 #[cfg(test)]
@@ -44,7 +56,7 @@ mod tests {
     #[test]
     fn long_lines_are_broken_and_never_cut() {
         let line = (Tone::Added, "+\tlet 日本語 = 1;".to_owned());
-        let lines = wrapped(&line, 12);
+        let lines = wrap_line(&line, 12);
         assert_eq!(
             lines,
             [
@@ -52,8 +64,8 @@ mod tests {
                 (Tone::Added, "日本語 = 1;".to_owned())
             ]
         );
-        assert_eq!(wrapped(&(Tone::Plain, String::new()), 12).len(), 1);
-        let lines = wrapped(&(Tone::Plain, "11 done, 22 failed".to_owned()), 12);
+        assert_eq!(wrap_line(&(Tone::Plain, String::new()), 12).len(), 1);
+        let lines = wrap_line(&(Tone::Plain, "11 done, 22 failed".to_owned()), 12);
         assert_eq!(
             lines,
             [

@@ -1,141 +1,259 @@
-// Shows what the address says, keeps it live, runs its actions, and signs in.
+// Keeps the page up to date, navigates without reloading, submits actions, and signs in.
 'use strict';
+
+// The server ends a long poll after 10 seconds. A connection that was lost during sleep may never report an error.
+const POLL_TIMEOUT_MS = 25000;
+const MIN_POLL_INTERVAL_MS = 1000;
+const SUCCESS_MESSAGE_MS = 8000;
+// A click this soon after rows have moved was probably meant for whatever was there before.
+const MISCLICK_WINDOW_MS = 500;
+
+// The sign-in page has no #page.
 const page = document.getElementById('page');
-const lost = document.getElementById('lost');
-const said = document.getElementById('said');
-let shown = document.body.dataset.shown;
-let asking = new AbortController();
-let place = location.pathname;
-let moved = 0;
+const disconnectedBanner = document.getElementById('lost');
+const messageBar = document.getElementById('said');
 
-// Turns an element into another one. What is equal stays as it is: text that is being typed, and what is open or scrolled.
-function turn(old, now) {
-  if (old.isEqualNode(now)) return;
-  if (old.nodeType !== Node.ELEMENT_NODE || old.nodeName !== now.nodeName) return old.replaceWith(now);
-  for (const { name } of [...old.attributes]) if (name !== 'open' && !now.hasAttribute(name)) old.removeAttribute(name);
-  for (const { name, value } of now.attributes) if (name !== 'open') old.setAttribute(name, value);
-  const ids = new Map([...old.children].filter(child => child.id).map(child => [child.id, child]));
-  for (const child of now.children) if (!ids.delete(child.id) && child.id) moved = Date.now();
-  for (const gone of ids.values()) { gone.remove(); moved = Date.now(); }
-  let at = old.firstChild;
-  for (const next of [...now.childNodes]) {
-    const same = next.id ? [...old.children].find(child => child.id === next.id) : at?.id ? null : at;
-    if (same && same !== at) old.insertBefore(same, at);
-    at = same ? same.nextSibling : at;
-    if (same) turn(same, next); else old.insertBefore(next, at);
+let currentEtag = document.body.dataset.shown;
+let currentPath = location.pathname;
+let currentPoll = new AbortController();
+let rowsMovedAt = 0;
+
+// Changes a node to match the target. Unchanged parts are left alone, so they keep their text, scroll and open state.
+function morph(node, target) {
+  if (node.isEqualNode(target)) return;
+
+  if (node.nodeType !== Node.ELEMENT_NODE || node.nodeName !== target.nodeName) {
+    node.replaceWith(target);
+    return;
   }
-  while (at) { const after = at.nextSibling; at.remove(); at = after; }
+
+  morphAttributes(node, target);
+  removeStaleChildren(node, target);
+  morphChildren(node, target);
 }
 
-// Asks for the page at the address, and then again and again. With the mark of the shown page, the server answers when
-// there is another one, or after 10 s.
-async function look(mark = shown) {
-  asking.abort();
-  const mine = asking = new AbortController();
-  // A connection that a sleeping machine has lost may report no error.
-  const alarm = setTimeout(() => mine.abort(), 25000);
-  const began = Date.now();
-  const answer = await fetch(location.pathname + location.search, { headers: { 'If-None-Match': mark }, cache: 'no-store', signal: mine.signal })
-    .catch(() => null);
-  const text = await answer?.text().catch(() => '');
-  clearTimeout(alarm);
-  if (mine !== asking) return;
-  lost.hidden = Boolean(answer?.ok || answer?.status === 304);
-  if (answer?.ok && text) {
-    const now = new DOMParser().parseFromString(text, 'text/html');
-    if (place !== location.pathname) page.querySelector('main').remove();
-    place = location.pathname;
-    turn(page, now.getElementById('page'));
-    document.title = page.dataset.title;
-    shown = now.body.dataset.shown;
+// The user decides whether a <details> element is open, so that attribute is never touched.
+function morphAttributes(element, target) {
+  for (const { name } of [...element.attributes]) {
+    if (name !== 'open' && !target.hasAttribute(name)) element.removeAttribute(name);
   }
-  const rest = began + 1000 - Date.now();
-  if (rest > 0) setTimeout(() => mine === asking && look(), rest); else look();
+  for (const { name, value } of target.attributes) {
+    if (name !== 'open') element.setAttribute(name, value);
+  }
 }
 
-// Goes to another address without loading the files again.
-async function go(address) {
-  const isOther = new URL(address).pathname !== location.pathname;
+// Removes the children whose id isn't in the target, and notes the time if any row appears or disappears.
+function removeStaleChildren(element, target) {
+  const stale = new Map([...element.children].filter(child => child.id).map(child => [child.id, child]));
+
+  for (const child of target.children) {
+    const existed = stale.delete(child.id);
+    if (child.id && !existed) rowsMovedAt = Date.now();
+  }
+
+  for (const child of stale.values()) {
+    child.remove();
+    rowsMovedAt = Date.now();
+  }
+}
+
+function morphChildren(element, target) {
+  let cursor = element.firstChild;
+
+  for (const wanted of [...target.childNodes]) {
+    const match = findMatchingChild(element, wanted, cursor);
+    if (!match) {
+      element.insertBefore(wanted, cursor);
+      continue;
+    }
+
+    if (match !== cursor) element.insertBefore(match, cursor);
+    cursor = match.nextSibling;
+    morph(match, wanted);
+  }
+
+  while (cursor) {
+    const next = cursor.nextSibling;
+    cursor.remove();
+    cursor = next;
+  }
+}
+
+// Children are matched by id if they have one, and otherwise by position.
+function findMatchingChild(element, wanted, cursor) {
+  if (wanted.id) return [...element.children].find(child => child.id === wanted.id);
+  return cursor?.id ? null : cursor;
+}
+
+// Fetches the page at the current URL, and then keeps polling. Given an ETag, the server waits for a newer version.
+async function poll(etag = currentEtag) {
+  currentPoll.abort();
+  const thisPoll = new AbortController();
+  currentPoll = thisPoll;
+
+  const startedAt = Date.now();
+  const timeout = setTimeout(() => thisPoll.abort(), POLL_TIMEOUT_MS);
+  const options = { headers: { 'If-None-Match': etag }, cache: 'no-store', signal: thisPoll.signal };
+  const response = await fetch(location.pathname + location.search, options).catch(() => null);
+  const html = await response?.text().catch(() => '');
+  clearTimeout(timeout);
+  if (thisPoll !== currentPoll) return;
+
+  disconnectedBanner.hidden = Boolean(response?.ok || response?.status === 304);
+  if (response?.ok && html) showPage(html);
+
+  const delay = startedAt + MIN_POLL_INTERVAL_MS - Date.now();
+  if (delay > 0) {
+    setTimeout(() => thisPoll === currentPoll && poll(), delay);
+  } else {
+    poll();
+  }
+}
+
+// Fetches the page right away, even if it hasn't changed.
+function reload() {
+  return poll('');
+}
+
+function showPage(html) {
+  const next = new DOMParser().parseFromString(html, 'text/html');
+
+  // Nothing that was typed or opened should carry over to another view.
+  if (currentPath !== location.pathname) page.querySelector('main').remove();
+  currentPath = location.pathname;
+
+  morph(page, next.getElementById('page'));
+  document.title = page.dataset.title;
+  currentEtag = next.body.dataset.shown;
+}
+
+// Goes to another URL without loading the script and the stylesheet again.
+async function navigate(url) {
+  const isOtherView = new URL(url).pathname !== location.pathname;
   history.replaceState({ top: page.scrollTop }, '');
-  history.pushState(null, '', address);
-  await look('');
-  if (isOther) page.scrollTop = 0;
-  const opened = page.querySelector('[aria-expanded=true]')?.parentElement;
-  opened?.querySelector('textarea')?.focus();
-  opened?.scrollIntoView({ block: 'nearest' });
+  history.pushState(null, '', url);
+
+  await reload();
+  if (isOtherView) page.scrollTop = 0;
+
+  const expandedRow = page.querySelector('[aria-expanded=true]')?.parentElement;
+  expandedRow?.querySelector('textarea')?.focus();
+  expandedRow?.scrollIntoView({ block: 'nearest' });
 }
 
-async function post(address, body) {
+// Posts JSON, shows the response in the message bar, and returns whether it succeeded.
+async function postJson(url, body) {
   const headers = { 'Content-Type': 'application/json' };
-  const answer = await fetch(address, { method: 'POST', headers, body: JSON.stringify(body) }).catch(() => null);
-  const text = answer ? await answer.text() : 'The server did not answer. Look whether the action was done.';
-  const isPage = answer?.headers.get('Content-Type')?.startsWith('text/html');
-  said[isPage ? 'innerHTML' : 'textContent'] = text;
-  const note = said.firstChild;
-  if (answer?.ok) setTimeout(() => note?.remove(), 8000);
-  return answer?.ok;
+  const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) }).catch(() => null);
+  const text = response ? await response.text() : 'The server did not answer. Look whether the action was done.';
+
+  if (response?.headers.get('Content-Type')?.startsWith('text/html')) {
+    messageBar.innerHTML = text;
+  } else {
+    messageBar.textContent = text;
+  }
+
+  const message = messageBar.firstChild;
+  if (response?.ok) setTimeout(() => message?.remove(), SUCCESS_MESSAGE_MS);
+  return response?.ok;
 }
 
-// An address with a code signs in, also when it is pasted into a page that is open.
-async function enter() {
+// Signs in if the URL's fragment is a one-time code.
+async function signIn() {
   const code = location.hash.slice(1);
-  if (/^[0-9a-f]{32}$/.test(code) && await post('/session', { code })) location.replace(location.pathname);
+  if (!/^[0-9a-f]{32}$/.test(code)) return;
+
+  if (await postJson('/session', { code })) location.replace(location.pathname);
 }
 
-document.addEventListener('submit', async event => {
+async function submitAction(event) {
   event.preventDefault();
-  const form = event.target, button = form.querySelector('button');
-  said.replaceChildren();
-  // This press may be meant for what was at this place before.
-  if (Date.now() - moved < 500) return said.textContent = 'The page has just changed. Press again.';
-  button.disabled = true;
+  messageBar.replaceChildren();
+
+  if (Date.now() - rowsMovedAt < MISCLICK_WINDOW_MS) {
+    messageBar.textContent = 'The page has just changed. Press again.';
+    return;
+  }
+
+  const form = event.target;
+  const button = form.querySelector('button');
   const { action, digest, title } = form.dataset;
-  if (await post(form.getAttribute('action'), { action, digest, title, text: form.elements.text?.value })) form.reset();
+  const text = form.elements.text?.value;
+
+  button.disabled = true;
+  if (await postJson(form.getAttribute('action'), { action, digest, title, text })) form.reset();
   button.disabled = false;
-});
+}
 
-document.addEventListener('click', event => {
+function followLink(event) {
   if (event.button || event.metaKey || event.ctrlKey || event.shiftKey || event.altKey) return;
-  // A row is a link as a whole, unless a person has selected text in it.
-  const link = event.target.closest('a, button, summary, input, textarea, select')
-    ?? (String(getSelection()) ? null : event.target.closest('tr')?.querySelector('a'));
+
+  // A whole table row acts as a link, unless the user has selected text.
+  const rowLink = String(getSelection()) ? null : event.target.closest('tr')?.querySelector('a');
+  const link = event.target.closest('a, button, summary, input, textarea, select') ?? rowLink;
   if (!page || !link?.href) return;
-  event.preventDefault();
-  go(link.href);
-});
 
-document.addEventListener('input', event => {
+  event.preventDefault();
+  navigate(link.href);
+}
+
+function updateSearch(event) {
   if (event.target.id !== 'find') return;
-  const find = event.target.value.trim();
-  history.replaceState(null, '', location.pathname + (find && '?find=' + encodeURIComponent(find)));
-  look('');
-});
 
-document.addEventListener('keydown', event => {
+  const search = event.target.value.trim();
+  const query = search ? '?find=' + encodeURIComponent(search) : '';
+  history.replaceState(null, '', location.pathname + query);
+  reload();
+}
+
+function handleShortcut(event) {
   const field = event.target.closest('input, textarea');
-  if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) field?.form?.requestSubmit();
-  if (field) return;
-  if (event.key === 'Escape') page?.querySelector('[aria-expanded=true]')?.click();
-  if (event.key !== '/') return;
-  event.preventDefault();
-  document.getElementById('find')?.focus();
-});
 
-// What is cut off can be read with the mouse.
-document.addEventListener('mouseover', event => {
+  if (field) {
+    if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) field.form?.requestSubmit();
+  } else if (event.key === 'Escape') {
+    page?.querySelector('[aria-expanded=true]')?.click();
+  } else if (event.key === '/') {
+    event.preventDefault();
+    document.getElementById('find')?.focus();
+  }
+}
+
+function addTooltipIfTruncated(event) {
   const cell = event.target.closest('td, .line > *');
-  if (cell?.scrollWidth > cell?.clientWidth) cell.title = cell.textContent;
-});
-document.addEventListener('toggle', event => event.target.open && event.target.querySelector('textarea, select')?.focus(), true);
-document.addEventListener('reset', event => event.target.closest('details')?.removeAttribute('open'));
-said.addEventListener('click', () => said.replaceChildren());
-addEventListener('hashchange', enter);
+  if (cell && cell.scrollWidth > cell.clientWidth) cell.title = cell.textContent;
+}
+
+function focusOpenedForm(event) {
+  if (event.target.open) event.target.querySelector('textarea, select')?.focus();
+}
+
+function closeForm(event) {
+  event.target.closest('details')?.removeAttribute('open');
+}
+
+async function restoreHistoryEntry() {
+  await reload();
+  page.scrollTop = history.state?.top ?? 0;
+}
+
+document.addEventListener('submit', submitAction);
+document.addEventListener('click', followLink);
+document.addEventListener('input', updateSearch);
+document.addEventListener('keydown', handleShortcut);
+document.addEventListener('mouseover', addTooltipIfTruncated);
+document.addEventListener('toggle', focusOpenedForm, { capture: true });
+document.addEventListener('reset', closeForm);
+messageBar.addEventListener('click', () => messageBar.replaceChildren());
+
+// A sign-in URL can also be pasted into a page that's already open.
+addEventListener('hashchange', signIn);
 
 if (page) {
-  addEventListener('popstate', async () => { await look(''); page.scrollTop = history.state?.top ?? 0; });
+  addEventListener('popstate', restoreHistoryEntry);
   document.title = page.dataset.title;
   history.replaceState(history.state, '', location.pathname + location.search);
-  look();
+  poll();
 } else {
-  enter();
+  signIn();
 }

@@ -1,69 +1,101 @@
-//! Whole pages: the menu, the search, and the view below them.
+//! Renders the parts that every page has: the document, the menu and the search box.
 
 use agentcoord::escape::escape_line;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::view::{Choice, View};
+use crate::ui::dashboard::view::{View, ViewParams};
 
-/// What a page shows below its menu.
+const DISCONNECTED_MESSAGE: &str = "Not live. The page connects again by itself. If agentcoord serve was started again, \
+                                    open the address that it shows.";
+
+/// What a view shows below the menu.
 #[derive(Clone, Default)]
-pub(super) struct Content {
-    /// The heading, when it is not the title of the view.
-    pub(super) heading: Option<String>,
-    pub(super) main: Markup,
+pub(in crate::ui::dashboard) struct Content {
+    /// Replaces the view's title.
+    pub(in crate::ui::dashboard) heading: Option<String>,
+    pub(in crate::ui::dashboard) body: Markup,
 }
 
-/// Returns what changes on a page: the menu, what is wrong, and the view.
-pub(super) fn frame(
-    (view, choice): (&View, &Choice),
-    name: &str,
-    needs: usize,
-    trouble: Option<&str>,
-    content: &Content,
-) -> Markup {
-    let list = view.list();
-    let heading = escape_line(content.heading.as_deref().unwrap_or(view.title()));
-    let count = if needs > 0 {
-        format!("({needs}) ")
-    } else {
-        String::new()
-    };
-    html! {
-        div #page data-title={ (count) (if *view == View::Overview { name } else { &heading }) " · AgentCoord" } {
+impl Content {
+    pub(in crate::ui::dashboard) fn without_heading(body: Markup) -> Self {
+        Self { heading: None, body }
+    }
+}
+
+/// The part of a page that's kept up to date: the menu, any warning, and the content.
+pub(in crate::ui::dashboard) struct Frame<'a> {
+    pub(in crate::ui::dashboard) view: &'a View,
+    pub(in crate::ui::dashboard) params: &'a ViewParams,
+    pub(in crate::ui::dashboard) repository: &'a str,
+    /// How many things need a person.
+    pub(in crate::ui::dashboard) need_count: usize,
+    /// Why the backend isn't responding, or why another one is standing in.
+    pub(in crate::ui::dashboard) warning: Option<&'a str>,
+}
+
+impl Frame<'_> {
+    pub(in crate::ui::dashboard) fn render(&self, content: &Content) -> Markup {
+        let heading = escape_line(content.heading.as_deref().unwrap_or(self.view.title()));
+        let menu_entry = self.view.menu_entry();
+
+        html! {
+            div #page data-title=(self.window_title(&heading)) {
+                (self.render_header(&menu_entry))
+                @if let Some(warning) = self.warning { p.trouble role="alert" { (warning) } }
+                main {
+                    @if *self.view != menu_entry { a.back href=(menu_entry.url()) { (menu_entry.title()) } }
+                    h1 { (heading) }
+                    (content.body)
+                }
+            }
+        }
+    }
+
+    fn render_header(&self, current_entry: &View) -> Markup {
+        let is_searchable = !matches!(self.view, View::Details { .. });
+
+        html! {
             header {
-                strong { (escape_line(name)) }
+                strong { (escape_line(self.repository)) }
                 nav aria-label="Views" {
-                    @for other in View::menu() {
-                        @let current = (other == list).then_some("page");
-                        a href=(other.address()) aria-current=[current] {
-                            (other.title()) @if other == View::Overview && needs > 0 { " " b { (needs) } }
+                    @for entry in View::menu() {
+                        a href=(entry.url()) aria-current=[(entry == *current_entry).then_some("page")] {
+                            (entry.title())
+                            @if entry == View::Overview && self.need_count > 0 { " " b { (self.need_count) } }
                         }
                     }
                 }
-                @if !matches!(view, View::Row(..)) {
-                    input #find type="search" placeholder="Search" aria-label="Search" value=(choice.find) autocomplete="off";
+                @if is_searchable {
+                    input #find type="search" placeholder="Search" aria-label="Search"
+                        value=(self.params.search) autocomplete="off";
                 }
             }
-            @if let Some(trouble) = trouble { p.trouble role="alert" { (trouble) } }
-            main {
-                @if *view != list { a.back href=(list.address()) { (list.title()) } }
-                h1 { (heading) }
-                (content.main)
-            }
+        }
+    }
+
+    fn window_title(&self, heading: &str) -> String {
+        let subject = match self.view {
+            View::Overview => self.repository,
+            _ => heading,
+        };
+
+        match self.need_count {
+            0 => format!("{subject} · AgentCoord"),
+            count => format!("({count}) {subject} · AgentCoord"),
         }
     }
 }
 
-/// Returns the page for a browser without the cookie.
-pub(super) fn sign_in() -> Markup {
+/// Renders the page for a browser that hasn't signed in.
+pub(in crate::ui::dashboard) fn render_sign_in_page() -> Markup {
     let text = "Open the address that agentcoord serve shows in its terminal. It signs in one browser.";
-    page(&html! { main { h1 { "AgentCoord" } p { (text) } } }.into_string(), "")
+    let body = html! { main { h1 { "AgentCoord" } p { (text) } } };
+
+    render_document(&body.into_string(), "")
 }
 
-/// Returns a whole page with a frame, which is HTML. `mark` tells this form of the frame from others.
-pub(super) fn page(frame: &str, mark: &str) -> Markup {
-    let lost = "Not live. The page connects again by itself. If agentcoord serve was started again, open the address that \
-                it shows.";
+/// Wraps HTML that's already rendered in a complete document. `etag` identifies this version of it.
+pub(in crate::ui::dashboard) fn render_document(body_html: &str, etag: &str) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -72,15 +104,15 @@ pub(super) fn page(frame: &str, mark: &str) -> Markup {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
                 title { "AgentCoord" }
-                // Browsers would otherwise ask for `/favicon.ico`.
+                // Without this, browsers would request `/favicon.ico`.
                 link rel="icon" href="data:,";
                 link rel="stylesheet" href="/page.css";
                 script src="/page.js" defer {}
             }
-            // `page.js` sends the mark back, and gets an answer when there is another form.
-            body data-shown=(mark) {
-                (PreEscaped(frame))
-                p #lost role="status" hidden { (lost) }
+            // `page.js` sends the ETag back, and gets a response once there's a newer version.
+            body data-shown=(etag) {
+                (PreEscaped(body_html))
+                p #lost role="status" hidden { (DISCONNECTED_MESSAGE) }
                 div #said role="status" {}
             }
         }

@@ -1,19 +1,20 @@
-//! Lists of agents and tasks, the most urgent rows first.
+//! Renders the lists of agents and tasks, with the most urgent rows first.
 
 use std::collections::HashMap;
 
 use maud::Markup;
 use serde_json::Value;
 
-use super::table;
+use super::table::{RowGroup, render_grouped_table, render_table};
 use crate::clock::moment;
 use crate::output::grid::Row;
 use crate::output::{Answer, Grid, Stamp};
 
-/// The states of an agent with a session, the most urgent first.
-pub(super) const STATES: [&str; 6] = ["silent", "stuck", "waiting", "active", "busy", "idle"];
-/// The states of tasks, in the order of their groups.
-const GROUPS: [&str; 9] = [
+/// The states of an agent that has a session, most urgent first.
+pub(in crate::ui::dashboard) const AGENT_STATES: [&str; 6] = ["silent", "stuck", "waiting", "active", "busy", "idle"];
+
+/// The states of a task, in the order of their groups.
+const TASK_STATES: [&str; 9] = [
     "failed",
     "dead",
     "in progress",
@@ -25,65 +26,89 @@ const GROUPS: [&str; 9] = [
     "cancelled",
 ];
 
-pub(super) fn agents(grid: &Grid, mut rows: Vec<&Row>, most: usize) -> Markup {
-    let state = place(grid, "STATE");
-    rows.sort_by_key(|row| {
-        STATES
-            .iter()
-            .position(|known| *known == row.cells[state])
-            .unwrap_or(STATES.len())
-    });
-    table::of(grid, &rows[..rows.len().min(most)])
+/// Renders the `max_rows` most urgent agents.
+pub(in crate::ui::dashboard) fn render_agents(grid: &Grid, mut rows: Vec<&Row>, max_rows: usize) -> Markup {
+    let state_column = column_index(grid, "STATE");
+
+    rows.sort_by_key(|row| rank(&AGENT_STATES, &row.cells[state_column]));
+    rows.truncate(max_rows);
+    render_table(grid, &rows)
 }
 
-/// Returns tasks, grouped by state, and those that are scheduled by their start.
-pub(super) fn tasks(answer: &dyn Answer, grid: &Grid, mut rows: Vec<&Row>) -> Markup {
-    let (starts, status) = (starts(answer), place(grid, "STATUS"));
-    // A state may be followed by details, as in `blocked, 1 lost`.
-    let state = |row: &Row| row.cells[status].split(',').next().unwrap_or_default().to_owned();
-    let rank = |row: &Row| {
-        GROUPS
-            .iter()
-            .position(|known| *known == state(row))
-            .unwrap_or(GROUPS.len())
+/// Renders tasks grouped by state. Scheduled tasks are grouped by when they start, which `tasks` supplies.
+pub(in crate::ui::dashboard) fn render_tasks(tasks: &dyn Answer, grid: &Grid, mut rows: Vec<&Row>) -> Markup {
+    let grouping = TaskGrouping {
+        status_column: column_index(grid, "STATUS"),
+        start_times: read_start_times(tasks),
     };
-    let start = |row: &Row| starts.get(&row.cells[0]).filter(|_| state(row) == "scheduled").copied();
-    let name =
-        |row: &Row| start(row).map_or_else(|| state(row), |start| format!("scheduled, starts {}", start.ahead()));
-    rows.sort_by_key(|row| (rank(row), start(row)));
-    let groups = rows
-        .chunk_by(|a, b| name(a) == name(b))
-        .map(|rows| (name(rows[0]), rows))
-        .collect::<Vec<_>>();
-    table::grouped(
-        grid,
-        &groups
-            .iter()
-            .map(|(name, rows)| (Some(name.as_str()), *rows))
-            .collect::<Vec<_>>(),
-    )
+    rows.sort_by_key(|row| (rank(&TASK_STATES, grouping.state(row)), grouping.start_time(row)));
+
+    let groups: Vec<RowGroup<'_>> = rows
+        .chunk_by(|a, b| grouping.heading(a) == grouping.heading(b))
+        .map(|rows| RowGroup {
+            heading: Some(grouping.heading(rows[0])),
+            rows,
+        })
+        .collect();
+    render_grouped_table(grid, &groups)
 }
 
-/// Returns when tasks can start, by id.
-fn starts(answer: &dyn Answer) -> HashMap<String, Stamp> {
-    let start = |line: String| {
-        let task: Value = serde_json::from_str(&line).ok()?;
-        // The table has only times for people, such as `in 5m`, which cannot be sorted.
-        let at = task["retry_at"].as_str().or(task["not_before"].as_str())?;
-        Some((task["id"].as_str()?.to_owned(), moment::exact(at).ok()?))
-    };
-    answer
-        .lines()
-        .and_then(Result::ok)
-        .unwrap_or_default()
-        .into_iter()
-        .filter_map(start)
+/// Determines which group a task's row belongs to.
+struct TaskGrouping {
+    status_column: usize,
+    /// When each task can start, by id.
+    start_times: HashMap<String, Stamp>,
+}
+
+impl TaskGrouping {
+    fn state<'a>(&self, row: &'a Row) -> &'a str {
+        // Details may follow the state, as in `blocked, 1 lost`.
+        row.cells[self.status_column].split(',').next().unwrap_or_default()
+    }
+
+    fn start_time(&self, row: &Row) -> Option<Stamp> {
+        if self.state(row) != "scheduled" {
+            return None;
+        }
+
+        let id = &row.cells[0];
+        self.start_times.get(id).copied()
+    }
+
+    fn heading(&self, row: &Row) -> String {
+        match self.start_time(row) {
+            Some(start) => format!("scheduled, starts {}", start.ahead()),
+            None => self.state(row).to_owned(),
+        }
+    }
+}
+
+/// Reads start times from the JSON output, because the table only has relative times such as `in 5m`.
+fn read_start_times(tasks: &dyn Answer) -> HashMap<String, Stamp> {
+    // A task whose start time can't be read is still shown, under the plain heading.
+    let lines = tasks.lines().and_then(Result::ok).unwrap_or_default();
+
+    lines
+        .iter()
+        .filter_map(|line| {
+            let task: Value = serde_json::from_str(line).ok()?;
+            let id = task["id"].as_str()?;
+            let start = task["retry_at"].as_str().or(task["not_before"].as_str())?;
+            Some((id.to_owned(), moment::exact(start).ok()?))
+        })
         .collect()
 }
 
-fn place(grid: &Grid, column: &str) -> usize {
-    grid.columns(usize::MAX)
+/// The position of a state in `order`. Unknown states come last.
+fn rank(order: &[&str], state: &str) -> usize {
+    order.iter().position(|known| *known == state).unwrap_or(order.len())
+}
+
+/// Finds a column by name. An empty table has no columns, but then it has no rows to index either.
+fn column_index(grid: &Grid, name: &str) -> usize {
+    let columns = grid.columns(usize::MAX);
+    columns
         .iter()
-        .find(|(_, name)| *name == column)
-        .map_or(0, |(i, _)| *i)
+        .find(|(_, column)| *column == name)
+        .map_or(0, |(index, _)| *index)
 }

@@ -1,95 +1,111 @@
-//! The locks, grouped by agent and reason.
+//! Renders the list of locks, grouped by holder and intent.
 
 use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
-use super::html;
-use super::view::address;
+use super::style::render_agent;
 use crate::output::grid::Row;
 use crate::output::text;
+use crate::ui::dashboard::view::details_url;
 
-/// Files of a group that are shown at once.
-const SHOWN: usize = 12;
+/// A group's files beyond this many are folded away.
+const MAX_VISIBLE_FILES: usize = 12;
+/// What `locks` shows as the holder of a path that only has waiters.
+const NO_HOLDER: &str = "-";
 
-/// Returns the rows of `locks`: an entry for each agent and reason, first those for which others wait.
-pub(super) fn of(rows: &[&Row]) -> Markup {
-    let mut groups: Vec<Vec<Lock<'_>>> = Vec::new();
-    for lock in rows.iter().map(|row| Lock::of(row)) {
-        match groups.iter_mut().find(|group| group[0].is_beside(&lock)) {
+/// The cells of a row from `locks`.
+struct LockRow<'a> {
+    path: &'a str,
+    holder: &'a str,
+    expires: &'a str,
+    waiters: &'a str,
+    intent: &'a str,
+}
+
+impl<'a> LockRow<'a> {
+    fn new(row: &'a Row) -> Self {
+        Self {
+            path: &row.cells[0],
+            holder: &row.cells[1],
+            expires: &row.cells[3],
+            waiters: &row.cells[4],
+            intent: &row.cells[5],
+        }
+    }
+
+    fn belongs_with(&self, other: &Self) -> bool {
+        self.holder == other.holder && self.intent == other.intent
+    }
+}
+
+/// Renders one entry for each holder and intent, starting with those that other agents are waiting for.
+pub(in crate::ui::dashboard) fn render_locks(rows: &[&Row]) -> Markup {
+    let mut groups: Vec<Vec<LockRow<'_>>> = Vec::new();
+    for lock in rows.iter().map(|row| LockRow::new(row)) {
+        match groups.iter_mut().find(|group| group[0].belongs_with(&lock)) {
             Some(group) => group.push(lock),
             None => groups.push(vec![lock]),
         }
     }
-    groups.sort_by_key(|group| (group.iter().all(|lock| lock.waiting.is_empty()), group[0].holder));
-    html! { ul.list.locks { @for group in &groups { li { (entry(group)) } } } }
-}
 
-/// A row, by the names of its columns.
-struct Lock<'a> {
-    path: &'a str,
-    holder: &'a str,
-    ends: &'a str,
-    waiting: &'a str,
-    intent: &'a str,
-}
+    groups.sort_by_key(|group| {
+        let is_uncontended = group.iter().all(|lock| lock.waiters.is_empty());
+        (is_uncontended, group[0].holder)
+    });
 
-impl<'a> Lock<'a> {
-    fn of(row: &'a Row) -> Self {
-        let [path, holder, _, ends, waiting, intent] = [0, 1, 2, 3, 4, 5].map(|i| row.cells[i].as_str());
-        Self {
-            path,
-            holder,
-            ends,
-            waiting,
-            intent,
+    html! {
+        ul.list.locks {
+            @for group in &groups { li { (render_group(group)) } }
         }
     }
-
-    fn is_beside(&self, other: &Self) -> bool {
-        (self.holder, self.intent) == (other.holder, other.intent)
-    }
 }
 
-fn entry(locks: &[Lock<'_>]) -> Markup {
+fn render_group(locks: &[LockRow<'_>]) -> Markup {
     let first = &locks[0];
-    let common = common(locks);
-    let files = |locks: &[Lock<'_>]| {
-        html! {
-            @for lock in locks {
-                span.file {
-                    a href=(address("locks show", lock.path)) { (escape_line(&lock.path[common.len()..])) }
-                    @if !lock.waiting.is_empty() { " " span.warn { (escape_line(lock.waiting)) " waits" } }
-                }
-            }
-        }
-    };
-    let (shown, more) = locks.split_at(locks.len().min(SHOWN));
+    let directory = common_directory(locks);
+    let (visible, folded) = locks.split_at(locks.len().min(MAX_VISIBLE_FILES));
+
     html! {
         div.line {
-            @if first.holder == "-" { span.faint { "waited for" } } @else { (html::agent(first.holder)) }
+            @if first.holder == NO_HOLDER { span.faint { "waited for" } } @else { (render_agent(first.holder)) }
             span.what { (escape_line(first.intent)) }
-            span.faint { (text::count(i128::try_from(locks.len()).unwrap_or(0), "file")) }
-            span.when { @if !first.ends.is_empty() { "ends " (first.ends) } }
+            span.faint { (text::count(locks.len() as u64, "file")) }
+            span.when { @if !first.expires.is_empty() { "ends " (first.expires) } }
         }
         div.paths {
-            @if !common.is_empty() { span.faint { (escape_line(common)) } }
-            (files(shown))
-            @if !more.is_empty() { details { summary { (more.len()) " more" } (files(more)) } }
+            @if !directory.is_empty() { span.faint { (escape_line(directory)) } }
+            (render_files(visible, directory))
+            @if !folded.is_empty() {
+                details { summary { (folded.len()) " more" } (render_files(folded, directory)) }
+            }
         }
     }
 }
 
-/// Returns the directories that all paths begin with.
-fn common<'a>(locks: &[Lock<'a>]) -> &'a str {
+/// Links to each lock, showing its path relative to `directory`.
+fn render_files(locks: &[LockRow<'_>], directory: &str) -> Markup {
+    html! {
+        @for lock in locks {
+            span.file {
+                a href=(details_url("locks show", lock.path)) { (escape_line(&lock.path[directory.len()..])) }
+                @if !lock.waiters.is_empty() { " " span.warn { (escape_line(lock.waiters)) " waits" } }
+            }
+        }
+    }
+}
+
+/// Finds the deepest directory that contains every path. It ends with a slash, or is empty.
+fn common_directory<'a>(locks: &[LockRow<'a>]) -> &'a str {
     let first = locks[0].path;
-    // The lock of the directory itself would have no name left.
-    let all_have = |start: &&str| {
+    let ancestors = first.match_indices('/').map(|(slash, _)| &first[..=slash]);
+
+    // A lock on the directory itself doesn't count as inside it, or it would have no name left to show.
+    let contains_all = |directory: &&str| {
         locks
             .iter()
-            .all(|lock| lock.path.starts_with(start) && lock.path != *start)
+            .all(|lock| lock.path.starts_with(directory) && lock.path != *directory)
     };
-    let starts = first.match_indices('/').map(|(slash, _)| &first[..=slash]);
-    starts.take_while(all_have).last().unwrap_or_default()
+    ancestors.take_while(contains_all).last().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -111,7 +127,8 @@ mod tests {
                 [path, holder, "1m ago", "in 1h", waiting, intent].map(str::to_owned),
             );
         }
-        let html = of(&grid.rows().iter().collect::<Vec<_>>()).0;
+
+        let html = render_locks(&grid.rows().iter().collect::<Vec<_>>()).0;
         assert_eq!(html.matches("<li>").count(), 3, "{html}");
         assert!(
             html.contains(">src/a/</span>") && html.contains(">y.rs</a>") && html.contains("2 files"),

@@ -1,51 +1,89 @@
-//! What needs a person: a line for each thing, of which one can be open.
+//! Renders the list of what needs a person. One of its rows can be expanded.
 
 use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
-use super::html;
-use super::view::{Choice, View};
+use super::style::{label_class, render_agent};
 use crate::output::grid::Row;
+use crate::ui::dashboard::view::{View, ViewParams};
 
-/// Returns rows of `inbox` for a view. `opened` is what the open one is about.
-pub(super) fn list(rows: &[&Row], (view, choice): (&View, &Choice), opened: &Markup) -> Markup {
+/// The cells of a row from `inbox`.
+struct NeedRow<'a> {
+    id: &'a str,
+    kind: &'a str,
+    agent: &'a str,
+    description: &'a str,
+    since: &'a str,
+    expires: &'a str,
+    location: &'a str,
+}
+
+impl<'a> NeedRow<'a> {
+    fn new(row: &'a Row) -> Self {
+        Self {
+            // The ID column is blank for agents, but the subject always has an id.
+            id: row.subject.as_ref().map_or("", |subject| &subject.id),
+            kind: &row.cells[1],
+            agent: &row.cells[2],
+            description: &row.cells[3],
+            since: &row.cells[4],
+            expires: &row.cells[5],
+            location: &row.cells[6],
+        }
+    }
+}
+
+/// Renders rows from `inbox`, with `details` below the expanded one. Clicking a row expands or collapses it.
+pub(in crate::ui::dashboard) fn render_needs(
+    rows: &[&Row],
+    view: &View,
+    params: &ViewParams,
+    details: &Markup,
+) -> Markup {
     html! {
         ul.list.needs {
-            @for row in rows {
-                @let [kind, agent, what, since, expires, place] = [1, 2, 3, 4, 5, 6].map(|i| row.cells[i].as_str());
-                @let is_open = id(row) == choice.open;
-                // `page.js` knows the line by this id when others come before it.
-                li id={ "need-" (escape_line(id(row))) } class=(html::name(kind)) {
-                    a.line href=(choice.opening(view, if is_open { "" } else { id(row) })) aria-expanded=(is_open) {
-                        span.kind { (kind) }
-                        span.what { (escape_line(brief(what))) @if !place.is_empty() { small { (escape_line(place)) } } }
-                        span { @if !agent.is_empty() { (html::agent(agent)) } }
-                        span.when { (since) @if !expires.is_empty() { span { (left(expires)) } } }
-                    }
-                    @if is_open { div.opened { (opened) } }
+            @for need in rows.iter().map(|row| NeedRow::new(row)) {
+                @let is_expanded = need.id == params.expanded_id;
+                @let toggled = if is_expanded { params.collapsed() } else { params.with_expanded(need.id) };
+
+                // The id lets `page.js` recognize the row when others are inserted above it.
+                li id={ "need-" (escape_line(need.id)) } class=(label_class(need.kind)) {
+                    a.line href=(view.url_with(&toggled)) aria-expanded=(is_expanded) { (render_summary(&need)) }
+                    @if is_expanded { div.opened { (details) } }
                 }
             }
         }
     }
 }
 
-/// Returns what tells a row from others.
-fn id(row: &Row) -> &str {
-    row.subject.as_ref().map_or("", |about| &about.id)
+fn render_summary(need: &NeedRow<'_>) -> Markup {
+    html! {
+        span.kind { (need.kind) }
+        span.what {
+            (escape_line(strip_repeated_prefix(need.description)))
+            @if !need.location.is_empty() { small { (escape_line(need.location)) } }
+        }
+        span { @if !need.agent.is_empty() { (render_agent(need.agent)) } }
+        span.when {
+            (need.since)
+            @if !need.expires.is_empty() { span { (describe_time_left(need.expires)) } }
+        }
+    }
 }
 
-/// Returns how long there is time to decide, from a text such as `in 5m`.
-fn left(expires: &str) -> String {
-    expires
-        .strip_prefix("in ")
-        .map_or_else(|| format!("ends {expires}"), |time| format!("{time} left"))
+/// Turns `in 5m` into `5m left`.
+fn describe_time_left(expires: &str) -> String {
+    match expires.strip_prefix("in ") {
+        Some(time) => format!("{time} left"),
+        None => format!("ends {expires}"),
+    }
 }
 
-/// Returns a text without a first word that the others repeat, as in `deploy: Deploy the shop`.
-fn brief(what: &str) -> &str {
-    match what.split_once(": ") {
-        Some((first, rest)) if rest.to_lowercase().starts_with(&first.to_lowercase()) => rest,
-        _ => what,
+/// Turns `deploy: Deploy the shop` into `Deploy the shop`.
+fn strip_repeated_prefix(description: &str) -> &str {
+    match description.split_once(": ") {
+        Some((prefix, rest)) if rest.to_lowercase().starts_with(&prefix.to_lowercase()) => rest,
+        _ => description,
     }
 }
 
@@ -54,8 +92,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_is_said_twice() {
-        for (what, said) in [
+    fn prefix_is_only_stripped_if_the_rest_repeats_it() {
+        for (description, expected) in [
             ("deploy: Deploy shop 2.0.0", "Deploy shop 2.0.0"),
             ("migration: Run 42", "migration: Run 42"),
             (
@@ -63,7 +101,7 @@ mod tests {
                 "Which key?: Which key may I delete?",
             ),
         ] {
-            assert_eq!(brief(what), said);
+            assert_eq!(strip_repeated_prefix(description), expected);
         }
     }
 }

@@ -1,92 +1,106 @@
-//! Answers of commands as HTML.
+//! Renders the output of any command as HTML.
 
 use agentcoord::escape::{escape_block, escape_line};
 use maud::{Markup, html};
 
-use super::{html, table};
+use super::style::{label_class, tone_class};
+use super::table::render_table;
 use crate::output::grid::Row;
 use crate::output::page::Part;
 use crate::output::{Answer, Page, Tone};
 
-/// The names of the field that says what a row is about.
-const TITLES: [&str; 4] = ["title", "what", "name", "path"];
+/// Wide enough that nothing is truncated. The browser does the layout.
+const PAGE_COLUMNS: usize = 1000;
+/// The fields that can serve as the title of a row.
+const TITLE_FIELDS: [&str; 4] = ["title", "what", "name", "path"];
 
-/// Returns an answer as a page without limits. Links and buttons do what its commands do.
-pub(super) fn whole(answer: &dyn Answer) -> Page {
-    let mut page = Page::new(1000, None).with_ways(|_| String::new());
-    answer.table(&mut page);
+/// The details of a row, split into its title and everything else.
+pub(in crate::ui::dashboard) struct DetailsPage<'a> {
+    pub(in crate::ui::dashboard) title: &'a str,
+    pub(in crate::ui::dashboard) body: Markup,
+}
+
+/// Lays out a command's output with all its rows. Suggested commands are left out, since links and buttons replace them.
+pub(in crate::ui::dashboard) fn to_full_page(output: &dyn Answer) -> Page {
+    let mut page = Page::new(PAGE_COLUMNS, None).with_ways(|_| String::new());
+    output.table(&mut page);
     page
 }
 
-pub(super) fn rows(page: &Page) -> impl Iterator<Item = &Row> {
-    page.parts().iter().flat_map(|part| {
-        if let Part::Table(grid, _) = part {
-            grid.rows()
-        } else {
-            &[]
-        }
+/// Lists the rows of every table on a page.
+pub(in crate::ui::dashboard) fn table_rows(page: &Page) -> impl Iterator<Item = &Row> {
+    page.parts().iter().flat_map(|part| match part {
+        Part::Table(grid, _) => grid.rows(),
+        _ => &[],
     })
 }
 
-/// Returns the title of a row in full, and everything else about it.
-pub(super) fn titled<'a>(row: &'a str, page: &'a Page) -> (&'a str, Markup) {
-    let [Part::Fields(fields), others @ ..] = page.parts() else {
-        return (row, parts(page.parts()));
+/// Renders the details of a row. Its id serves as the title if there's no better one.
+pub(in crate::ui::dashboard) fn render_details<'a>(page: &'a Page, id: &'a str) -> DetailsPage<'a> {
+    let [Part::Fields(fields), rest @ ..] = page.parts() else {
+        return DetailsPage {
+            title: id,
+            body: render_parts(page.parts()),
+        };
     };
-    let title = fields.iter().find(|(name, _)| TITLES.contains(&name.as_str()));
-    let is_new = |field: &&(String, String)| Some(*field) != title && field.1 != row && field.0 != "id";
-    (
-        title.map_or(row, |(_, title)| title),
-        html! { (list(fields.iter().filter(is_new))) (parts(others)) },
-    )
-}
 
-pub(super) fn parts(parts: &[Part]) -> Markup {
-    html! {
-        @for part in parts {
-            @match part {
-                Part::Line(tone, line) => p class=(html::class(*tone)) { (fact(line)) },
-                Part::Gap => {},
-                Part::Fields(fields) => (list(fields.iter())),
-                Part::Block(_, lines) => pre tabindex="0" { (escape_block(lines)) },
-                Part::Diff(_, lines) => pre.diff tabindex="0" { (diff(lines)) },
-                Part::Table(grid, _) => (table::of(grid, &grid.rows().iter().collect::<Vec<_>>())),
-            }
-        }
+    let title_field = fields.iter().find(|(name, _)| TITLE_FIELDS.contains(&name.as_str()));
+    let other_fields = fields
+        .iter()
+        .filter(|field| Some(*field) != title_field)
+        .filter(|(name, value)| name != "id" && value != id);
+
+    DetailsPage {
+        title: title_field.map_or(id, |(_, title)| title),
+        body: html! { (render_fields(other_fields)) (render_parts(rest)) },
     }
 }
 
-fn list<'a>(fields: impl Iterator<Item = &'a (String, String)>) -> Markup {
-    // A button says that one vote decides.
-    let fields = fields.filter(|(name, value)| (name.as_str(), value.as_str()) != ("votes", "0 of 1"));
+pub(in crate::ui::dashboard) fn render_part(part: &Part) -> Markup {
+    match part {
+        Part::Line(tone, line) => html! { p class=(tone_class(*tone)) { (clean_text(line)) } },
+        Part::Gap => Markup::default(),
+        Part::Fields(fields) => render_fields(fields.iter()),
+        Part::Block(_, text) => html! { pre tabindex="0" { (escape_block(text)) } },
+        Part::Diff(_, diff) => html! { pre.diff tabindex="0" { (render_diff(diff)) } },
+        Part::Table(grid, _) => render_table(grid, &grid.rows().iter().collect::<Vec<_>>()),
+    }
+}
+
+fn render_parts(parts: &[Part]) -> Markup {
+    html! { @for part in parts { (render_part(part)) } }
+}
+
+fn render_fields<'a>(fields: impl Iterator<Item = &'a (String, String)>) -> Markup {
+    // The buttons already imply that a single vote decides.
+    let fields = fields.filter(|(name, value)| !(name == "votes" && value == "0 of 1"));
+
     html! {
         dl {
             @for (name, value) in fields {
-                div class=(html::name(name)) { dt { (name) } dd { (fact(value)) } }
+                div class=(label_class(name)) { dt { (name) } dd { (clean_text(value)) } }
             }
         }
     }
 }
 
-/// Returns a text with the names of agents as people know them. Records write `agent:NAME`.
-fn fact(text: &str) -> String {
+/// Colours the lines of a diff. Adjacent lines with the same tone share an element.
+fn render_diff(diff: &str) -> Markup {
+    let diff = escape_block(diff);
+    let lines: Vec<&str> = diff.split_inclusive('\n').collect();
+
+    html! {
+        @for run in lines.chunk_by(|a, b| Tone::of_diff(a) == Tone::of_diff(b)) {
+            span class=(tone_class(Tone::of_diff(run[0]))) { (run.concat()) }
+        }
+    }
+}
+
+/// Escapes text, and shortens each `agent:NAME` to the name that people know.
+fn clean_text(text: &str) -> String {
     let words: Vec<&str> = text
         .split(' ')
         .map(|word| word.strip_prefix("agent:").unwrap_or(word))
         .collect();
     escape_line(&words.join(" "))
-}
-
-/// Returns the lines of a diff. Neighbours of one tone share an element.
-fn diff(lines: &str) -> Markup {
-    let lines = escape_block(lines);
-    let lines: Vec<(Tone, &str)> = lines
-        .split_inclusive('\n')
-        .map(|line| (Tone::of_diff(line), line))
-        .collect();
-    html! {
-        @for run in lines.chunk_by(|a, b| a.0 == b.0) {
-            span class=(html::class(run[0].0)) { @for (_, line) in run { (line) } }
-        }
-    }
 }

@@ -1,25 +1,25 @@
-//! What all HTML of the page has in common: tones, and the colours of agents. `maud` escapes every text, and [`text`]
-//! shows characters that are invisible or change the direction.
+//! The CSS classes that all pages share, for tones, columns and agents.
 
 use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
 use crate::output::Tone;
 
-/// The number of colours for agents.
-const HUES: u32 = 12;
+/// The number of agent colours in `page.css`.
+const AGENT_HUES: u32 = 12;
 
-/// Returns an agent with the colour that it has on all pages.
-pub(super) fn agent(name: &str) -> Markup {
-    // Records write `agent:NAME`. The names of people keep their prefix.
+/// Renders an agent's name in the colour that it has on every page.
+pub(super) fn render_agent(name: &str) -> Markup {
+    // Records say `agent:NAME`. People keep their `human:` prefix.
     let name = name.strip_prefix("agent:").unwrap_or(name);
-    let sum = name
+    let hash = name
         .bytes()
-        .fold(7_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-    html! { span class={ "agent h" (sum % HUES) } { (escape_line(name)) } }
+        .fold(7_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
+
+    html! { span class={ "agent h" (hash % AGENT_HUES) } { (escape_line(name)) } }
 }
 
-pub(super) fn class(tone: Tone) -> &'static str {
+pub(super) fn tone_class(tone: Tone) -> &'static str {
     match tone {
         Tone::Plain => "plain",
         Tone::Strong => "strong",
@@ -31,6 +31,7 @@ pub(super) fn class(tone: Tone) -> &'static str {
     }
 }
 
-pub(super) fn name(name: &str) -> String {
-    name.to_lowercase().replace(' ', "-")
+/// Turns a label such as `CLAIMED BY` into a class such as `claimed-by`.
+pub(super) fn label_class(label: &str) -> String {
+    label.to_lowercase().replace(' ', "-")
 }

@@ -1,57 +1,118 @@
-//! Tables. A row is a link, and its title comes first.
+//! Renders a table. Each row starts with its title, which links to its details.
 
 use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
-use super::html;
-use super::view::address;
+use super::style::{label_class, render_agent, tone_class};
 use crate::output::Grid;
 use crate::output::grid::Row;
+use crate::ui::dashboard::view::details_url;
 
-/// Columns with names of agents.
-const AGENTS: [&str; 5] = ["NAME", "HOLDER", "AGENT", "CLAIMED BY", "BY"];
-/// Columns that say what a row is about. Beside one, the id says nothing.
-const TITLES: [&str; 2] = ["TITLE", "WHAT"];
+/// The columns that contain the name of an agent.
+const AGENT_COLUMNS: [&str; 5] = ["NAME", "HOLDER", "AGENT", "CLAIMED BY", "BY"];
+/// The columns that can serve as the title of a row.
+const TITLE_COLUMNS: [&str; 2] = ["TITLE", "WHAT"];
 
-pub(super) fn of(grid: &Grid, rows: &[&Row]) -> Markup {
-    grouped(grid, &[(None, rows)])
+/// Consecutive rows under an optional heading.
+pub(super) struct RowGroup<'a> {
+    pub(super) heading: Option<String>,
+    pub(super) rows: &'a [&'a Row],
 }
 
-/// Returns rows of a table in groups, each below its name. Columns that say nothing are left out.
-pub(super) fn grouped(grid: &Grid, groups: &[(Option<&str>, &[&Row])]) -> Markup {
-    let mut columns = grid.columns(usize::MAX);
-    let title = columns.iter().find(|(_, name)| TITLES.contains(name)).map(|(i, _)| *i);
-    let rows = || {
-        groups
-            .iter()
-            .flat_map(|(name, rows)| rows.iter().map(|row| (*name, *row)))
-    };
-    let says_something = |i: usize, name: &str| match name {
-        "ID" => title.is_none(),
-        "PRIO" => rows().any(|(_, row)| row.cells[i] != rows().next().map_or("", |(_, first)| &first.cells[i])),
-        // The name of a group says what this column would repeat in each row.
-        _ => {
-            rows().any(|(group, row)| !row.cells[i].is_empty() && !group.unwrap_or_default().starts_with(&row.cells[i]))
-        }
-    };
-    columns.retain(|(i, name)| says_something(*i, name));
-    columns.sort_by_key(|(i, _)| Some(*i) != title);
+struct Column {
+    /// The position of its cell in each row.
+    index: usize,
+    name: &'static str,
+}
+
+pub(in crate::ui::dashboard) fn render_table(grid: &Grid, rows: &[&Row]) -> Markup {
+    render_grouped_table(grid, &[RowGroup { heading: None, rows }])
+}
+
+pub(super) fn render_grouped_table(grid: &Grid, groups: &[RowGroup<'_>]) -> Markup {
+    let columns = choose_columns(grid, groups);
+    if columns.is_empty() {
+        return Markup::default();
+    }
+
     html! {
-        @if !columns.is_empty() {
-            table {
-                thead { tr { @for (_, name) in &columns { th class=(html::name(name)) scope="col" { (name.to_lowercase()) } } } }
-                @for (name, rows) in groups {
-                    tbody {
-                        @if let Some(name) = name {
-                            tr.group { th colspan=(columns.len()) scope="rowgroup" { (escape_line(name)) " " b { (rows.len()) } } }
+        table {
+            thead {
+                tr {
+                    @for column in &columns {
+                        th class=(label_class(column.name)) scope="col" { (column.name.to_lowercase()) }
+                    }
+                }
+            }
+            @for group in groups { (render_group(group, &columns)) }
+        }
+    }
+}
+
+/// Picks the columns that are worth showing, with the title first.
+fn choose_columns(grid: &Grid, groups: &[RowGroup<'_>]) -> Vec<Column> {
+    let mut columns: Vec<Column> = grid
+        .columns(usize::MAX)
+        .into_iter()
+        .map(|(index, name)| Column { index, name })
+        .collect();
+    let title_index = columns
+        .iter()
+        .find(|column| TITLE_COLUMNS.contains(&column.name))
+        .map(|column| column.index);
+
+    columns.retain(|column| match column.name {
+        // Next to a title, the id adds nothing.
+        "ID" => title_index.is_none(),
+        "PRIO" => has_differing_cells(column, groups),
+        _ => groups.iter().any(|group| says_more_than_heading(column, group)),
+    });
+    columns.sort_by_key(|column| Some(column.index) != title_index);
+    columns
+}
+
+fn has_differing_cells(column: &Column, groups: &[RowGroup<'_>]) -> bool {
+    let mut cells = groups
+        .iter()
+        .flat_map(|group| group.rows)
+        .map(|row| &row.cells[column.index]);
+
+    let first = cells.next();
+    cells.any(|cell| Some(cell) != first)
+}
+
+/// Whether any of the group's cells in this column has text that the group's heading doesn't already start with.
+fn says_more_than_heading(column: &Column, group: &RowGroup<'_>) -> bool {
+    let heading = group.heading.as_deref().unwrap_or_default();
+    group
+        .rows
+        .iter()
+        .any(|row| !heading.starts_with(&row.cells[column.index]))
+}
+
+fn render_group(group: &RowGroup<'_>, columns: &[Column]) -> Markup {
+    html! {
+        tbody {
+            @if let Some(heading) = &group.heading {
+                tr.group {
+                    th colspan=(columns.len()) scope="rowgroup" { (escape_line(heading)) " " b { (group.rows.len()) } }
+                }
+            }
+            @for row in group.rows { (render_row(row, columns)) }
+        }
+    }
+}
+
+fn render_row(row: &Row, columns: &[Column]) -> Markup {
+    html! {
+        tr class=(tone_class(row.tone)) {
+            @for (position, column) in columns.iter().enumerate() {
+                td class=(label_class(column.name)) {
+                    @match &row.subject {
+                        Some(subject) if position == 0 => {
+                            a href=(details_url(subject.opens, &subject.id)) { (render_cell(row, column)) }
                         }
-                        @for row in *rows {
-                            tr class=(html::class(row.tone)) {
-                                @for (place, (i, name)) in columns.iter().enumerate() {
-                                    td class=(html::name(name)) { (cell(row, &row.cells[*i], name, place == 0)) }
-                                }
-                            }
-                        }
+                        _ => (render_cell(row, column)),
                     }
                 }
             }
@@ -59,12 +120,12 @@ pub(super) fn grouped(grid: &Grid, groups: &[(Option<&str>, &[&Row])]) -> Markup
     }
 }
 
-fn cell(row: &Row, cell: &str, column: &str, is_first: bool) -> Markup {
-    let shown = html! {
-        @if cell.is_empty() {} @else if AGENTS.contains(&column) { (html::agent(cell)) } @else { (escape_line(cell)) }
-    };
-    match &row.subject {
-        Some(about) if is_first => html! { a href=(address(about.opens, &about.id)) { (shown) } },
-        _ => shown,
+fn render_cell(row: &Row, column: &Column) -> Markup {
+    let text = &row.cells[column.index];
+
+    if AGENT_COLUMNS.contains(&column.name) && !text.is_empty() {
+        render_agent(text)
+    } else {
+        html! { (escape_line(text)) }
     }
 }

@@ -1,11 +1,18 @@
-//! What a request must have before it is answered, in this order: a `Host` of this server, no foreign `Origin`, and the
-//! cookie or the token; a change is JSON.
+//! Decides which requests get a response, and signs in browsers.
 //!
-//! Web sites can make a browser send requests to this server. The first two rules refuse these, and no answer allows
-//! another origin to read it (CORS).
+//! A request must pass these checks, in order:
+//!
+//! 1. Its `Host` names this server.
+//! 2. It has no foreign `Origin`.
+//! 3. It has the session cookie or the bearer token.
+//! 4. If it's a `POST`, it contains JSON.
+//!
+//! Any website can make a browser send requests here. The first two checks refuse those, and no response has the CORS
+//! headers that would let another origin read it.
 
+use std::mem;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use agentcoord::core::ids::Id;
 use axum::extract::{Request, State};
@@ -18,16 +25,19 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use sha2::{Digest, Sha256};
 
-use super::frame;
-use super::name::Name;
+use super::host_name::{HostName, LOOPBACK_HOSTS};
 use crate::error::CliError;
+use crate::ui::dashboard::html::layout::render_sign_in_page;
 
-/// What needs no cookie: the files of the page, which contain no data, and the way to get the cookie.
-const OPEN: [&str; 3] = ["/page.css", "/page.js", "/session"];
-/// The shortest token.
-const SHORTEST: usize = 16;
+/// Holds the bearer token that scripts use instead of a cookie.
+pub(in crate::ui::dashboard) const TOKEN_VARIABLE: &str = "AGENTCOORD_SERVE_TOKEN";
+/// A shorter token could be guessed.
+const MIN_TOKEN_LENGTH: usize = 16;
 
-const HEADERS: [(HeaderName, &str); 4] = [
+/// These need no credentials: the static files contain no data, and `/session` is how a browser gets its cookie.
+const PUBLIC_PATHS: [&str; 3] = ["/page.css", "/page.js", "/session"];
+
+const SECURITY_HEADERS: [(HeaderName, &str); 4] = [
     (
         CONTENT_SECURITY_POLICY,
         "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; \
@@ -38,156 +48,208 @@ const HEADERS: [(HeaderName, &str); 4] = [
     (X_CONTENT_TYPE_OPTIONS, "nosniff"),
 ];
 
-/// The secrets of this server, and its names.
-pub(super) struct Gate {
+/// The server's names and secrets.
+pub(in crate::ui::dashboard) struct Authenticator {
     /// The accepted values of `Host`.
     hosts: Vec<String>,
-    /// The accepted values of `Origin` when a proxy has changed `Host`. Invitations have the first.
+    /// The accepted values of `Origin`, for when a proxy has rewritten `Host`. Sign-in URLs use the first.
     origins: Vec<String>,
-    /// The cookie, with its name. Browsers send cookies to all ports of a host, so the name has the port.
+    /// The session cookie as `name=value`. Browsers send cookies to every port of a host, so the name includes the port.
     cookie: String,
     /// The value of `Authorization` that scripts send.
     bearer: Option<String>,
-    codes: Mutex<Codes>,
+    codes: Mutex<SignInCodes>,
 }
 
-struct Codes {
-    next: Id,
+struct SignInCodes {
+    current: Id,
+    /// Kept to tell a replayed code from a wrong one, since a replay means that another program may have read the URL.
     used: Vec<Id>,
 }
 
-pub(super) enum Entry {
-    /// The code was right. This is the cookie.
-    Welcome(String),
-    /// The code was used before.
+/// The result of presenting a sign-in code.
+pub(super) enum SignIn {
+    Accepted {
+        set_cookie: String,
+    },
+    /// The code has been used before.
     Replayed,
-    Wrong,
+    Invalid,
 }
 
-impl Gate {
-    /// Creates the secrets of a server at this address. `names` are further names of the server.
-    ///
-    /// # Errors
-    /// `INVALID` for a token that can be guessed.
-    pub(super) fn new(address: SocketAddr, names: &[Name], token: Option<String>) -> Result<Self, CliError> {
-        if token.as_ref().is_some_and(|token| token.len() < SHORTEST) {
+/// The check that a request failed.
+#[derive(Debug)]
+enum Rejection {
+    UnknownHost,
+    ForeignOrigin,
+    NotSignedIn,
+    NotJson,
+}
+
+impl Authenticator {
+    /// Generates the secrets for a server that listens on `address`, and that browsers may also reach under `names`.
+    pub(in crate::ui::dashboard) fn new(
+        address: SocketAddr,
+        names: &[HostName],
+        token: Option<String>,
+    ) -> Result<Self, CliError> {
+        if token.as_ref().is_some_and(|token| token.len() < MIN_TOKEN_LENGTH) {
             return Err(CliError::invalid(format!(
-                "{} is too short; use at least {SHORTEST} characters",
-                super::TOKEN
+                "{TOKEN_VARIABLE} is too short; use at least {MIN_TOKEN_LENGTH} characters"
             )));
         }
+
         let port = address.port();
-        let mut hosts: Vec<String> = names.iter().flat_map(|name| name.hosts(address)).collect();
+        let mut hosts: Vec<String> = names.iter().flat_map(|name| name.host_headers(address)).collect();
         hosts.push(address.to_string());
         if address.ip().is_loopback() || address.ip().is_unspecified() {
-            hosts.extend(["127.0.0.1", "localhost", "[::1]"].map(|name| format!("{name}:{port}")));
+            hosts.extend(LOOPBACK_HOSTS.map(|host| format!("{host}:{port}")));
         }
+
         let mut origins: Vec<String> = names.iter().map(|name| name.origin(address)).collect();
         origins.push(format!("http://{address}"));
+
         Ok(Self {
             hosts,
             origins,
             cookie: format!("agentcoord-{port}={}", Id::random()),
             bearer: token.map(|token| format!("Bearer {token}")),
-            codes: Mutex::new(Codes {
-                next: Id::random(),
+            codes: Mutex::new(SignInCodes {
+                current: Id::random(),
                 used: Vec::new(),
             }),
         })
     }
 
-    /// Returns the address that signs in one browser.
-    pub(super) fn invitation(&self) -> String {
-        // The code is in the fragment, which browsers send to no server, so no proxy has it in its log.
-        format!(
-            "{}/#{}",
-            self.origins[0],
-            self.codes.lock().unwrap_or_else(PoisonError::into_inner).next
-        )
+    /// The URL that signs in the next browser.
+    pub(in crate::ui::dashboard) fn sign_in_url(&self) -> String {
+        // Browsers never send the fragment to a server, so the code won't end up in a proxy's log.
+        format!("{}/#{}", self.origins[0], self.lock_codes().current)
     }
 
-    /// Returns whether the way to the address of invitations is encrypted, or ends on this machine.
-    pub(super) fn is_private(&self) -> bool {
-        ["https://", "http://127.0.0.1:", "http://localhost:", "http://[::1]:"]
+    /// Whether the connection to the sign-in URL is encrypted or stays on this machine.
+    pub(in crate::ui::dashboard) fn is_connection_private(&self) -> bool {
+        let origin = &self.origins[0];
+        let is_loopback = LOOPBACK_HOSTS
             .iter()
-            .any(|start| self.origins[0].starts_with(start))
+            .any(|host| origin.starts_with(&format!("http://{host}:")));
+
+        is_loopback || origin.starts_with("https://")
     }
 
-    /// Trades a one-time code for the cookie.
-    pub(super) fn enter(&self, code: &str) -> Entry {
-        let mut codes = self.codes.lock().unwrap_or_else(PoisonError::into_inner);
-        if is_same(code, codes.next.as_str()) {
-            let used = std::mem::replace(&mut codes.next, Id::random());
-            // Kept, so that a replayed code can be told from a wrong one: another program may have read the address.
+    /// Exchanges a one-time code for the session cookie.
+    pub(super) fn redeem_code(&self, code: &str) -> SignIn {
+        let mut codes = self.lock_codes();
+
+        if secrets_match(code, codes.current.as_str()) {
+            let used = mem::replace(&mut codes.current, Id::random());
             codes.used.push(used);
-            return Entry::Welcome(format!("{}; HttpOnly; SameSite=Strict; Path=/", self.cookie));
+            return SignIn::Accepted {
+                set_cookie: format!("{}; HttpOnly; SameSite=Strict; Path=/", self.cookie),
+            };
         }
-        match codes.used.iter().position(|used| is_same(code, used.as_str())) {
-            // One report for each code, so that replays do not fill the audit log.
-            Some(used) => {
-                codes.used.remove(used);
-                Entry::Replayed
+
+        match codes.used.iter().position(|used| secrets_match(code, used.as_str())) {
+            Some(index) => {
+                // Report each code only once, so that replays can't flood the audit log.
+                codes.used.remove(index);
+                SignIn::Replayed
             }
-            None => Entry::Wrong,
+            None => SignIn::Invalid,
         }
     }
 
-    /// Returns the refusal of a request, if it breaks a rule.
-    fn refuses(&self, request: &Request) -> Option<Response> {
-        let header = |name| {
-            request
-                .headers()
-                .get(name)
-                .map(|value| value.to_str().unwrap_or_default())
-        };
-        let host = header(HOST).unwrap_or_default();
+    fn check_request(&self, request: &Request) -> Result<(), Rejection> {
+        let host = header(request, HOST).unwrap_or_default();
         if !self.hosts.iter().any(|known| known.eq_ignore_ascii_case(host)) {
-            return Some((StatusCode::FORBIDDEN, "this server has another name; see --host\n").into_response());
+            return Err(Rejection::UnknownHost);
         }
-        let is_ours = |origin: &str| {
-            self.origins.iter().any(|known| known.eq_ignore_ascii_case(origin))
-                // `Host` names this server, as was checked above. A proxy that encrypts changes only the scheme.
-                || origin.split_once("://").is_some_and(|(_, from)| from.eq_ignore_ascii_case(host))
+
+        if header(request, ORIGIN).is_some_and(|origin| !self.is_own_origin(origin, host)) {
+            return Err(Rejection::ForeignOrigin);
+        }
+
+        if !PUBLIC_PATHS.contains(&request.uri().path()) && !self.has_credentials(request) {
+            return Err(Rejection::NotSignedIn);
+        }
+
+        if request.method() == Method::POST && !has_json_body(request) {
+            return Err(Rejection::NotJson);
+        }
+        Ok(())
+    }
+
+    /// `host` must already be known to name this server.
+    fn is_own_origin(&self, origin: &str, host: &str) -> bool {
+        let is_listed = self.origins.iter().any(|known| known.eq_ignore_ascii_case(origin));
+
+        // A proxy that adds TLS only changes the scheme.
+        let matches_host = origin
+            .split_once("://")
+            .is_some_and(|(_, origin_host)| origin_host.eq_ignore_ascii_case(host));
+
+        is_listed || matches_host
+    }
+
+    fn has_credentials(&self, request: &Request) -> bool {
+        // Compare every cookie without stopping early, so that the timing doesn't reveal which one matched.
+        let cookies = header(request, COOKIE).unwrap_or_default().split("; ");
+        let has_cookie = cookies.fold(false, |found, cookie| secrets_match(cookie, &self.cookie) | found);
+
+        let has_token = match (header(request, AUTHORIZATION), &self.bearer) {
+            (Some(given), Some(expected)) => secrets_match(given, expected),
+            _ => false,
         };
-        if header(ORIGIN).is_some_and(|origin| !is_ours(origin)) {
-            return Some((StatusCode::FORBIDDEN, "requests of other web sites are refused\n").into_response());
-        }
-        let is_known = || {
-            let cookies = header(COOKIE).unwrap_or_default().split("; ");
-            let bearer = header(AUTHORIZATION).zip(self.bearer.as_deref());
-            // All cookies are compared, so that the time does not tell at which one the search ended.
-            cookies.fold(false, |any, cookie| is_same(cookie, &self.cookie) | any)
-                || bearer.is_some_and(|(given, expected)| is_same(given, expected))
-        };
-        if !OPEN.contains(&request.uri().path()) && !is_known() {
-            return Some((StatusCode::UNAUTHORIZED, frame::sign_in()).into_response());
-        }
-        let kind = header(CONTENT_TYPE)
-            .unwrap_or_default()
-            .split(';')
-            .next()
-            .unwrap_or_default();
-        if request.method() == Method::POST && kind.trim() != "application/json" {
-            return Some((StatusCode::UNSUPPORTED_MEDIA_TYPE, "send application/json\n").into_response());
-        }
-        None
+
+        has_cookie || has_token
+    }
+
+    fn lock_codes(&self) -> MutexGuard<'_, SignInCodes> {
+        self.codes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Answers a request, unless it breaks a rule.
-pub(super) async fn pass(State(gate): State<Arc<Gate>>, request: Request, next: Next) -> Response {
-    let mut response = match gate.refuses(&request) {
-        Some(refusal) => refusal,
-        None => next.run(request).await,
+impl IntoResponse for Rejection {
+    fn into_response(self) -> Response {
+        match self {
+            Self::UnknownHost => (StatusCode::FORBIDDEN, "this server has another name; see --host\n").into_response(),
+            Self::ForeignOrigin => (StatusCode::FORBIDDEN, "requests of other web sites are refused\n").into_response(),
+            Self::NotSignedIn => (StatusCode::UNAUTHORIZED, render_sign_in_page()).into_response(),
+            Self::NotJson => (StatusCode::UNSUPPORTED_MEDIA_TYPE, "send application/json\n").into_response(),
+        }
+    }
+}
+
+/// Middleware that rejects any request that fails a check, and adds security headers to every response.
+pub(super) async fn authenticate(State(auth): State<Arc<Authenticator>>, request: Request, next: Next) -> Response {
+    let mut response = match auth.check_request(&request) {
+        Ok(()) => next.run(request).await,
+        Err(rejection) => {
+            tracing::debug!(?rejection, "rejected a dashboard request");
+            rejection.into_response()
+        }
     };
-    for (name, value) in HEADERS {
+
+    for (name, value) in SECURITY_HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response
 }
 
-/// Compares secrets.
-fn is_same(given: &str, expected: &str) -> bool {
-    // The time tells where two hashes differ, and that says nothing about the secret.
+/// Reads a header. One that isn't valid text counts as present but empty, so it fails any check.
+fn header(request: &Request, name: HeaderName) -> Option<&str> {
+    let value = request.headers().get(name)?;
+    Some(value.to_str().unwrap_or_default())
+}
+
+fn has_json_body(request: &Request) -> bool {
+    let content_type = header(request, CONTENT_TYPE).unwrap_or_default();
+    let media_type = content_type.split(';').next().unwrap_or_default();
+
+    media_type.trim() == "application/json"
+}
+
+fn secrets_match(given: &str, expected: &str) -> bool {
+    // Timing can only reveal where the two hashes differ, which says nothing about the secret.
     Sha256::digest(given) == Sha256::digest(expected)
 }

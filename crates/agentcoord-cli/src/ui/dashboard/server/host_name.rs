@@ -1,72 +1,79 @@
-//! The names under which browsers open the page.
+//! Parses `--host`: the names under which browsers open the dashboard.
 
 use std::net::SocketAddr;
 use std::str::FromStr;
 
 use axum::http::Uri;
 
-/// A name of the server that a person has given, such as `desk.example`, `desk.example:8443` or
-/// `https://desk.example`.
+/// The names that only ever refer to this machine.
+pub(super) const LOOPBACK_HOSTS: [&str; 3] = ["127.0.0.1", "localhost", "[::1]"];
+
+/// A name for the server, such as `desk.example`, `desk.example:8443` or `https://desk.example`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Name {
+pub(in crate::ui::dashboard) struct HostName {
     scheme: Option<String>,
     host: String,
+    /// `None` if no port was given, or if it's the default for the scheme.
     port: Option<u16>,
 }
 
-impl FromStr for Name {
+impl FromStr for HostName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let expected = || "expected what browsers open, such as desk.example or https://desk.example:8443".to_owned();
-        let address: Uri = text.parse().map_err(|_| expected())?;
-        let host = address.host().filter(|host| !host.is_empty()).ok_or_else(expected)?;
-        let is_web = address
-            .scheme_str()
-            .is_none_or(|scheme| matches!(scheme, "http" | "https"));
-        let is_whole = address.path_and_query().is_none_or(|path| path.as_str() == "/");
-        if !is_web || !is_whole || text.contains('@') {
-            return Err(expected());
+        let invalid = || "expected what browsers open, such as desk.example or https://desk.example:8443".to_owned();
+        let uri: Uri = text.parse().map_err(|_| invalid())?;
+        let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(invalid)?;
+
+        let default_port = match uri.scheme_str() {
+            None => None,
+            Some("http") => Some(80),
+            Some("https") => Some(443),
+            Some(_) => return Err(invalid()),
+        };
+
+        let has_path = uri.path_and_query().is_some_and(|path| path.as_str() != "/");
+        if has_path || text.contains('@') {
+            return Err(invalid());
         }
-        let usual = if address.scheme_str() == Some("http") { 80 } else { 443 };
-        let port = address
-            .port_u16()
-            .filter(|port| address.scheme().is_none() || *port != usual);
+
         Ok(Self {
-            scheme: address.scheme_str().map(str::to_owned),
+            scheme: uri.scheme_str().map(str::to_owned),
             host: host.to_ascii_lowercase(),
-            port,
+            port: uri.port_u16().filter(|port| Some(*port) != default_port),
         })
     }
 }
 
-impl Name {
-    /// Returns the address that browsers open, as in `Origin`.
+impl HostName {
+    /// The `Origin` of a browser that opens this name, for a server that listens on `address`.
     pub(super) fn origin(&self, address: SocketAddr) -> String {
-        let Self { scheme, host, port } = self;
-        // Only this machine can reach the server, so a name that others have is that of a proxy, which encrypts.
-        let is_behind_proxy = address.ip().is_loopback() && !is_local(host);
-        let scheme = scheme
-            .as_deref()
-            .unwrap_or(if is_behind_proxy { "https" } else { "http" });
-        let port = port.or((self.scheme.is_none() && !is_behind_proxy).then_some(address.port()));
-        format!(
-            "{scheme}://{host}{}",
-            port.map(|port| format!(":{port}")).unwrap_or_default()
-        )
+        // If only this machine can reach the server, any other name must belong to a proxy, which we assume uses TLS.
+        let is_behind_proxy = address.ip().is_loopback() && !LOOPBACK_HOSTS.contains(&self.host.as_str());
+
+        let (scheme, port) = match self.scheme.as_deref() {
+            Some(scheme) => (scheme, self.port),
+            None if is_behind_proxy => ("https", self.port),
+            None => ("http", self.port.or(Some(address.port()))),
+        };
+
+        match port {
+            Some(port) => format!("{scheme}://{}:{port}", self.host),
+            None => format!("{scheme}://{}", self.host),
+        }
     }
 
-    /// Returns the values of `Host` with this name: proxies add the port of this server, or leave it out.
-    pub(super) fn hosts(&self, address: SocketAddr) -> [String; 3] {
+    /// The values that `Host` can have for this name. A proxy may keep the port, drop it, or use this server's.
+    pub(super) fn host_headers(&self, address: SocketAddr) -> [String; 3] {
         let origin = self.origin(address);
-        let shown = origin.split_once("://").map_or("", |(_, host)| host).to_owned();
-        [shown, self.host.clone(), format!("{}:{}", self.host, address.port())]
-    }
-}
+        let authority = origin.split_once("://").map_or("", |(_, authority)| authority);
 
-/// Returns whether only this machine has the name.
-fn is_local(host: &str) -> bool {
-    matches!(host, "localhost" | "127.0.0.1" | "[::1]")
+        [
+            authority.to_owned(),
+            self.host.clone(),
+            format!("{}:{}", self.host, address.port()),
+        ]
+    }
 }
 
 #[cfg(test)]
@@ -74,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn address_is_the_one_that_browsers_open() {
+    fn origin_is_the_one_that_browsers_open() {
         let local = SocketAddr::from(([127, 0, 0, 1], 7177));
         let open = SocketAddr::from(([0, 0, 0, 0], 7177));
         for (name, behind_proxy, direct) in [
@@ -92,7 +99,7 @@ mod tests {
             ("http://desk.lan", "http://desk.lan", "http://desk.lan"),
             ("localhost:8080", "http://localhost:8080", "http://localhost:8080"),
         ] {
-            let name: Name = name.parse().unwrap_or_else(|why| panic!("{name}: {why}"));
+            let name: HostName = name.parse().unwrap_or_else(|why| panic!("{name}: {why}"));
             assert_eq!(
                 (name.origin(local), name.origin(open)),
                 (behind_proxy.to_owned(), direct.to_owned())
@@ -101,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_name_is_refused() {
+    fn invalid_names_are_rejected() {
         for text in [
             "",
             "https://",
@@ -110,7 +117,7 @@ mod tests {
             "ann:secret@desk.example",
             "a b",
         ] {
-            assert!(text.parse::<Name>().is_err(), "{text}");
+            assert!(text.parse::<HostName>().is_err(), "{text}");
         }
     }
 }

@@ -1,5 +1,7 @@
-//! The addresses of the server. A page, its later forms and its actions have one address: `GET` returns the page, with
-//! `If-None-Match` as soon as it differs from the one that a browser has, and `POST` runs an action on what it shows.
+//! The dashboard's routes.
+//!
+//! A page, its updates and its actions share one URL. `GET` returns the page, `GET` with `If-None-Match` waits until it
+//! changes, and `POST` runs an action on the row that it shows.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,142 +13,160 @@ use axum::http::header::{CONTENT_TYPE, IF_NONE_MATCH, SET_COOKIE};
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use axum::routing::{MethodRouter, get, post};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-use super::actions::Deed;
-use super::compress::compress;
-use super::frame;
-use super::gate::{Entry, Gate, pass};
-use super::live::Ask;
-use super::view::{Choice, View};
-use crate::output;
+use super::auth::{Authenticator, SignIn, authenticate};
+use super::compression::compress_response;
+use crate::output::{self, text};
+use crate::ui::dashboard::actions::{ActionForm, ActionOutcome};
+use crate::ui::dashboard::html::layout::render_document;
+use crate::ui::dashboard::view::{View, ViewParams};
+use crate::ui::dashboard::worker::Request;
 
-/// The largest body of a request, in bytes.
-const LARGEST: usize = 64 * 1024;
-/// How long a page waits for a change. `page.js` gives up later.
-const WAIT: Duration = Duration::from_secs(10);
-/// Pages that wait at a time. Others get their answer at once, and ask again after a second: a browser opens only six
-/// connections to a server, and all its pages share them.
-const WAITING: usize = 3;
+const MAX_BODY_BYTES: usize = 64 * 1024;
+/// How long a page waits for a change. The timeout in `page.js` is longer than this.
+const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(10);
+/// How many pages may wait at once. A browser only opens six connections to a server and all its tabs share them, so
+/// any other page gets an immediate response and polls again after a second.
+const MAX_LONG_POLLS: usize = 3;
 
-const CSS: &str = include_str!("../assets/page.css");
+const STYLESHEET: &str = include_str!("../assets/page.css");
 const SCRIPT: &str = include_str!("../assets/page.js");
+
+/// A response, which is an `Err` when the handler returns early.
+type HandlerResult = Result<Response, Response>;
 
 #[derive(Clone)]
 struct Server {
-    gate: Arc<Gate>,
-    asks: mpsc::Sender<Ask>,
-    waiting: Arc<Semaphore>,
-}
-
-/// Returns all addresses behind the gate.
-pub(super) fn all(gate: Arc<Gate>, asks: mpsc::Sender<Ask>) -> Router {
-    let file = |kind: &'static str, text: &'static str| get(async move || ([(CONTENT_TYPE, kind)], text));
-    Router::new()
-        .route("/page.css", file("text/css; charset=utf-8", CSS))
-        .route("/page.js", file("text/javascript; charset=utf-8", SCRIPT))
-        .route("/session", post(enter))
-        .route("/metrics", get(measure))
-        .route("/", get(show))
-        .route("/{*path}", get(show).post(act))
-        // The last layer is the outermost: the gate sees a request before any handler.
-        .layer(DefaultBodyLimit::max(LARGEST))
-        .layer(from_fn_with_state(Arc::clone(&gate), pass))
-        .layer(from_fn(compress))
-        .with_state(Server {
-            gate,
-            asks,
-            waiting: Arc::new(Semaphore::new(WAITING)),
-        })
+    auth: Arc<Authenticator>,
+    worker: mpsc::Sender<Request>,
+    long_polls: Arc<Semaphore>,
 }
 
 impl Server {
-    /// Asks the task with the connection.
-    async fn ask<T>(&self, question: impl FnOnce(oneshot::Sender<T>) -> Ask) -> Result<T, Response> {
-        let (sender, answer) = oneshot::channel();
-        // Without an answer, the server is about to end.
-        drop(self.asks.send(question(sender)).await);
-        answer
+    /// Sends a request to the worker, and waits for its reply.
+    async fn ask_worker<T>(&self, build_request: impl FnOnce(oneshot::Sender<T>) -> Request) -> Result<T, Response> {
+        // The worker only goes away when the server is shutting down.
+        let unavailable = || StatusCode::SERVICE_UNAVAILABLE.into_response();
+
+        let (sender, reply) = oneshot::channel();
+        self.worker
+            .send(build_request(sender))
             .await
-            .map_err(|_| StatusCode::SERVICE_UNAVAILABLE.into_response())
+            .map_err(|_| unavailable())?;
+        reply.await.map_err(|_| unavailable())
     }
 }
 
-/// Returns a page. A browser that has it already gets the next form, or hears after a while that there is none.
-async fn show(
+pub(in crate::ui::dashboard) fn build_router(auth: Arc<Authenticator>, worker: mpsc::Sender<Request>) -> Router {
+    Router::new()
+        .route("/page.css", static_file("text/css; charset=utf-8", STYLESHEET))
+        .route("/page.js", static_file("text/javascript; charset=utf-8", SCRIPT))
+        .route("/session", post(sign_in))
+        .route("/metrics", get(get_metrics))
+        .route("/", get(get_page))
+        .route("/{*path}", get(get_page).post(post_action))
+        // Later layers wrap earlier ones, so a request is authenticated before it reaches any handler.
+        .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
+        .layer(from_fn_with_state(Arc::clone(&auth), authenticate))
+        .layer(from_fn(compress_response))
+        .with_state(Server {
+            auth,
+            worker,
+            long_polls: Arc::new(Semaphore::new(MAX_LONG_POLLS)),
+        })
+}
+
+fn static_file(content_type: &'static str, contents: &'static str) -> MethodRouter<Server> {
+    get(async move || ([(CONTENT_TYPE, content_type)], contents))
+}
+
+/// Returns a page. If the browser already has this version, it gets the next one, or Not Modified after a while.
+async fn get_page(
     State(server): State<Server>,
     path: Option<Path<String>>,
-    Query(choice): Query<Choice>,
+    Query(params): Query<ViewParams>,
     headers: HeaderMap,
-) -> Result<Response, Response> {
+) -> HandlerResult {
     let path = path.map(|Path(path)| path).unwrap_or_default();
-    let view = View::at(&path).ok_or_else(|| (StatusCode::NOT_FOUND, "there is no such page\n").into_response())?;
-    let mut shown = server.ask(|answer| Ask::See(view, choice, answer)).await?;
-    let known = headers
+    let view =
+        View::from_path(&path).ok_or_else(|| (StatusCode::NOT_FOUND, "there is no such page\n").into_response())?;
+    let mut rendered = server
+        .ask_worker(|reply| Request::Subscribe { view, params, reply })
+        .await?;
+
+    let browser_etag = headers
         .get(IF_NONE_MATCH)
-        .and_then(|mark| mark.to_str().ok())
+        .and_then(|etag| etag.to_str().ok())
         .unwrap_or_default();
-    if shown.borrow().mark == known
-        && let Ok(_place) = server.waiting.try_acquire()
+    if rendered.borrow().etag == browser_etag
+        && let Ok(_permit) = server.long_polls.try_acquire()
     {
-        // The form is compared again below, so it does not matter how the wait has ended.
-        drop(tokio::time::timeout(WAIT, shown.wait_for(|now| now.mark != known)).await);
+        // It doesn't matter how the wait ends, because the versions are compared again below.
+        let changed = rendered.wait_for(|current| current.etag != browser_etag);
+        drop(tokio::time::timeout(LONG_POLL_TIMEOUT, changed).await);
     }
-    let now = shown.borrow();
-    if now.mark == known {
-        return Err(StatusCode::NOT_MODIFIED.into_response());
+
+    let current = rendered.borrow();
+    if current.etag == browser_etag {
+        return Ok(StatusCode::NOT_MODIFIED.into_response());
     }
-    Ok(frame::page(&now.html, &now.mark).into_response())
+    Ok(render_document(&current.html, &current.etag).into_response())
 }
 
-/// Runs an action on what a page shows, and returns its outcome as a part of a page.
-async fn act(State(server): State<Server>, Path(path): Path<String>, body: Bytes) -> Result<Response, Response> {
-    let deed: Deed = read(&body)?;
-    let view = View::at(&path).ok_or_else(|| StatusCode::NOT_FOUND.into_response())?;
-    let outcome = server.ask(|answer| Ask::Act(view, deed, answer)).await?;
+/// Runs an action on the row that a page shows, and returns the outcome as an HTML fragment.
+async fn post_action(State(server): State<Server>, Path(path): Path<String>, body: Bytes) -> HandlerResult {
+    let form: ActionForm = parse_json(&body)?;
+    let view = View::from_path(&path).ok_or_else(|| StatusCode::NOT_FOUND.into_response())?;
+
+    let outcome = server
+        .ask_worker(|reply| Request::RunAction { view, form, reply })
+        .await?;
     Ok(match outcome {
-        Ok(done) => done.into_response(),
-        Err(refused) => (StatusCode::CONFLICT, refused).into_response(),
+        ActionOutcome::Done(html) => html.into_response(),
+        ActionOutcome::Failed(html) => (StatusCode::CONFLICT, html).into_response(),
     })
 }
 
 #[derive(Deserialize)]
-struct Code {
+struct SignInForm {
     code: String,
 }
 
-/// Trades a one-time code for the cookie.
-async fn enter(State(server): State<Server>, body: Bytes) -> Result<Response, Response> {
-    let Code { code } = read(&body)?;
-    match server.gate.enter(&code) {
-        Entry::Welcome(cookie) => {
-            // The code works once, so the terminal shows the next one.
-            output::complain(&format!(
-                "a browser has signed in; for another one: {}\n",
-                server.gate.invitation()
-            ));
-            Ok(([(SET_COOKIE, cookie)], "welcome\n").into_response())
+/// Exchanges a one-time code for the session cookie.
+async fn sign_in(State(server): State<Server>, body: Bytes) -> HandlerResult {
+    let SignInForm { code } = parse_json(&body)?;
+
+    Ok(match server.auth.redeem_code(&code) {
+        SignIn::Accepted { set_cookie } => {
+            // That code is used up now, so print the next one.
+            let next_url = server.auth.sign_in_url();
+            output::complain(&format!("a browser has signed in; for another one: {next_url}\n"));
+
+            ([(SET_COOKIE, set_cookie)], "welcome\n").into_response()
         }
-        Entry::Replayed => {
-            server.ask(Ask::Replayed).await?;
-            Err((
-                StatusCode::FORBIDDEN,
-                "this address was used before; the terminal shows a new one\n",
-            )
-                .into_response())
+        SignIn::Replayed => {
+            server.ask_worker(|reply| Request::AuditReplayedCode { reply }).await?;
+
+            let message = "this address was used before; the terminal shows a new one\n";
+            (StatusCode::FORBIDDEN, message).into_response()
         }
-        Entry::Wrong => Err((StatusCode::FORBIDDEN, "this address is not valid\n").into_response()),
-    }
+        SignIn::Invalid => (StatusCode::FORBIDDEN, "this address is not valid\n").into_response(),
+    })
 }
 
-async fn measure(State(server): State<Server>) -> Result<Response, Response> {
-    let text = server.ask(Ask::Measure).await?;
-    let text = text.map_err(|why| (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).into_response())?;
-    Ok(([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response())
+async fn get_metrics(State(server): State<Server>) -> HandlerResult {
+    let metrics = server.ask_worker(|reply| Request::ReadMetrics { reply }).await?;
+
+    Ok(match metrics {
+        Ok(metrics) => ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], metrics).into_response(),
+        Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{}\n", text::error(&error))).into_response(),
+    })
 }
 
-fn read<T: for<'a> Deserialize<'a>>(body: &[u8]) -> Result<T, Response> {
-    serde_json::from_slice(body).map_err(|why| (StatusCode::BAD_REQUEST, format!("{why}\n")).into_response())
+fn parse_json<T: DeserializeOwned>(body: &[u8]) -> Result<T, Response> {
+    serde_json::from_slice(body).map_err(|error| (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response())
 }

@@ -1,17 +1,16 @@
-//! Shows messages on the desktop, with the program that each system has for this.
+//! Shows messages on the desktop, using the system's own notification program.
 
 use std::process::{Command, Stdio};
 
-use super::message::Message;
+use super::markup::escape_tags;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::complain;
 use crate::process::search::is_installed;
+use crate::ui::notifications::message::Message;
 
-/// The programs: that of Linux, which reads markup, and that of macOS.
-const PROGRAMS: [&str; 2] = ["notify-send", "osascript"];
-/// The script for macOS. It takes the texts as arguments, so none of them is a script.
-const SCRIPT: [&str; 6] = [
+/// The AppleScript takes the title and the text as arguments, so neither is ever run as code.
+const APPLESCRIPT_ARGS: [&str; 6] = [
     "-e",
     "on run texts",
     "-e",
@@ -20,43 +19,66 @@ const SCRIPT: [&str; 6] = [
     "end run",
 ];
 
-/// Returns the program of this system.
-///
-/// # Errors
-/// `NOT_FOUND` when there is none.
-pub(super) fn program() -> Result<&'static str, CliError> {
-    PROGRAMS
-        .into_iter()
-        .find(|program| is_installed(program))
-        .ok_or_else(|| {
-            let error = CliError::new(
-                Exit::NotFound,
-                "NOT_FOUND",
-                "this machine shows no notifications: `notify-send` is missing",
-            );
-            error
-                .next("on Debian and Ubuntu", "sudo apt install libnotify-bin")
-                .next("on your phone", "agentcoord notify")
-        })
+/// A program that shows notifications.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum DesktopNotifier {
+    /// The one on Linux, which interprets markup.
+    NotifySend,
+    /// The one on macOS.
+    Osascript,
 }
 
-/// Shows a message. Approvals are decided with a command, which the text names.
-pub(super) fn show(program: &str, message: Message) {
-    let message = message.without_approval();
-    let (title, text) = (&message.title, message.text());
-    let mut command = Command::new(program);
-    match program {
-        "osascript" => command.args(SCRIPT).args([title, &text]),
-        _ => {
-            let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-            command.args(["--app-name=agentcoord", "--", title, &text])
+impl DesktopNotifier {
+    /// Finds the one that's installed.
+    pub(super) fn find() -> Result<Self, CliError> {
+        [Self::NotifySend, Self::Osascript]
+            .into_iter()
+            .find(|notifier| is_installed(notifier.program()))
+            .ok_or_else(not_installed_error)
+    }
+
+    /// Shows a message, or prints a warning if that fails.
+    pub(super) fn show(self, message: Message) {
+        // The desktop has no buttons, so the text has to name the command to run.
+        let message = message.without_approve_button();
+
+        let problem = match self.command(&message).output() {
+            Ok(output) if output.status.success() => return,
+            Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
+            Err(error) => error.to_string(),
+        };
+        complain(&format!(
+            "warning: {} did not show `{}`: {problem}\n",
+            self.program(),
+            message.title
+        ));
+    }
+
+    fn command(self, message: &Message) -> Command {
+        let title = &message.title;
+        let text = message.text();
+
+        let mut command = Command::new(self.program());
+        match self {
+            Self::NotifySend => command.args(["--app-name=agentcoord", "--", title, &escape_tags(&text)]),
+            Self::Osascript => command.args(APPLESCRIPT_ARGS).args([title, &text]),
+        };
+        command.stdin(Stdio::null()).stdout(Stdio::null());
+        command
+    }
+
+    fn program(self) -> &'static str {
+        match self {
+            Self::NotifySend => "notify-send",
+            Self::Osascript => "osascript",
         }
-    };
-    let done = command.stdin(Stdio::null()).stdout(Stdio::null()).output();
-    let problem = match done {
-        Ok(output) if output.status.success() => return,
-        Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
-        Err(error) => error.to_string(),
-    };
-    complain(&format!("warning: {program} did not show `{title}`: {problem}\n"));
+    }
+}
+
+fn not_installed_error() -> CliError {
+    let message = "this machine shows no notifications: `notify-send` is missing";
+
+    CliError::new(Exit::NotFound, "NOT_FOUND", message)
+        .next("on Debian and Ubuntu", "sudo apt install libnotify-bin")
+        .next("on your phone", "agentcoord notify")
 }

@@ -1,4 +1,4 @@
-//! Finds the servers of messages, such as `nas.local`, as the system does, also in a static program.
+//! Resolves host names such as `nas.local` the way the system does, even in a statically linked binary.
 
 use std::net::SocketAddr;
 
@@ -8,28 +8,32 @@ use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver
 use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
 use ureq::{Agent, Error};
 
-pub(super) fn agent(config: Config) -> Agent {
-    Agent::with_parts(config, DefaultConnector::default(), Names::default())
+/// `ureq` has no room for more addresses than this, and only one of them has to respond.
+const MAX_ADDRESSES: usize = 16;
+
+pub(super) fn agent_with_system_resolver(config: Config) -> Agent {
+    Agent::with_parts(config, DefaultConnector::default(), SystemResolver::default())
 }
 
 #[derive(Debug, Default)]
-struct Names(DefaultResolver);
+struct SystemResolver {
+    fallback: DefaultResolver,
+}
 
-impl Resolver for Names {
+impl Resolver for SystemResolver {
     fn resolve(&self, uri: &Uri, config: &Config, timeout: NextTimeout) -> Result<ResolvedSocketAddrs, Error> {
         let addresses = uri.host().map(agentcoord::addresses_by_system).unwrap_or_default();
         if addresses.is_empty() {
-            return self.0.resolve(uri, config, timeout);
+            return self.fallback.resolve(uri, config, timeout);
         }
-        let port = uri
-            .port_u16()
-            .unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
-        let mut found = self.empty();
-        // More do not fit, and one answers.
-        addresses
-            .into_iter()
-            .take(16)
-            .for_each(|address| found.push(SocketAddr::new(address, port)));
-        Ok(found)
+
+        let default_port = if uri.scheme_str() == Some("https") { 443 } else { 80 };
+        let port = uri.port_u16().unwrap_or(default_port);
+
+        let mut resolved = self.empty();
+        for address in addresses.into_iter().take(MAX_ADDRESSES) {
+            resolved.push(SocketAddr::new(address, port));
+        }
+        Ok(resolved)
     }
 }

@@ -1,6 +1,6 @@
-//! The two secret topics of a user: one for messages to the phone, one for the answers of its buttons.
+//! A user's two secret ntfy topics: one carries messages to the phone, and the other carries button presses back.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use agentcoord::core::ids::Id;
 use agentcoord::environment::Environment;
@@ -8,64 +8,72 @@ use agentcoord::private_file;
 use qrcode::QrCode;
 use qrcode::render::unicode::Dense1x2;
 
-use super::address::without_login;
+use super::url::strip_credentials;
 use crate::error::CliError;
 
-/// The topics. A process that knows them can read the messages and press their buttons.
+/// The names of the topics. Anyone who knows them can read the messages and press their buttons.
 #[derive(Debug)]
-pub(super) struct Topics {
+pub(in crate::ui::notifications) struct Topics {
     pub(super) messages: String,
     pub(super) answers: String,
 }
 
 impl Topics {
-    /// Returns the stored topics of this user; new ones when there are none, or when they are to be replaced.
-    ///
-    /// # Errors
-    /// When they cannot be stored.
-    pub(super) fn of_user(replaced: bool) -> Result<Self, CliError> {
-        let path = path()?;
-        // The phones are subscribed to the old topics, so a restart must not change them.
-        if !replaced
-            && let Ok(text) = std::fs::read_to_string(&path)
-            && let Some((messages, answers)) = text.trim_end().split_once('\n')
-        {
-            return Ok(Self {
-                messages: messages.to_owned(),
-                answers: answers.to_owned(),
-            });
+    /// Reuses the stored topics if there are any, so that phones stay subscribed across restarts.
+    pub(in crate::ui::notifications) fn load_or_create() -> Result<Self, CliError> {
+        match Self::load(&state_file()?) {
+            Some(topics) => Ok(topics),
+            None => Self::create(),
         }
-        let random = || format!("agentcoord-{}", Id::random());
+    }
+
+    /// Generates and stores new topics, replacing any old ones.
+    pub(in crate::ui::notifications) fn create() -> Result<Self, CliError> {
         let topics = Self {
-            messages: random(),
-            answers: random(),
+            messages: random_topic(),
+            answers: random_topic(),
         };
-        private_file::write(&path, &format!("{}\n{}\n", topics.messages, topics.answers))
+
+        let contents = format!("{}\n{}\n", topics.messages, topics.answers);
+        private_file::write(&state_file()?, &contents)
             .map_err(|cause| CliError::internal("the topics cannot be stored", cause))?;
         Ok(topics)
     }
 
-    /// Returns the text that invites a person to subscribe, with a code for the camera of a phone.
-    ///
-    /// # Errors
-    /// When the address of the server is too long for a code.
-    pub(super) fn invitation(&self, server: &str) -> Result<String, CliError> {
-        let url = format!("{}/{}", without_login(server), self.messages);
-        let code = QrCode::new(link(&url)).map_err(|cause| CliError::invalid(format!("--server: {cause}")))?;
-        let code = code
+    /// A file that's unreadable or malformed counts as missing, since new topics can take its place.
+    fn load(path: &Path) -> Option<Self> {
+        let contents = std::fs::read_to_string(path).ok()?;
+        let (messages, answers) = contents.trim_end().split_once('\n')?;
+
+        Some(Self {
+            messages: messages.to_owned(),
+            answers: answers.to_owned(),
+        })
+    }
+
+    /// Explains how to subscribe, with a QR code for the phone's camera.
+    pub(in crate::ui::notifications) fn subscription_instructions(&self, server: &str) -> Result<String, CliError> {
+        let url = format!("{}/{}", strip_credentials(server), self.messages);
+        let qr_code = QrCode::new(app_link(&url))
+            .map_err(|cause| CliError::invalid(format!("--server: {cause}")))?
             .render::<Dense1x2>()
             .dark_color(Dense1x2::Light)
             .light_color(Dense1x2::Dark)
             .build();
+
         Ok(format!(
-            "{code}\nScan this once with an Android phone that has the ntfy app. On an iPhone, subscribe to the topic in the \
+            "{qr_code}\nScan this once with an Android phone that has the ntfy app. On an iPhone, subscribe to the topic in the \
              app:\n\n  {url}\n\nThe topic is secret: its messages have the buttons that approve. Stop with Ctrl-C.\n"
         ))
     }
 }
 
-/// Returns the link that opens the Android app at a topic and subscribes to it. A web address opens the browser.
-fn link(url: &str) -> String {
+fn random_topic() -> String {
+    format!("agentcoord-{}", Id::random())
+}
+
+/// Turns a topic's URL into a link that subscribes in the Android app. The URL itself would open the browser.
+fn app_link(url: &str) -> String {
     match url.split_once("://") {
         Some(("http", topic)) => format!("ntfy://{topic}?secure=false"),
         Some((_, topic)) => format!("ntfy://{topic}"),
@@ -73,11 +81,12 @@ fn link(url: &str) -> String {
     }
 }
 
-fn path() -> Result<PathBuf, CliError> {
-    let home = Environment::process()
+fn state_file() -> Result<PathBuf, CliError> {
+    let state_home = Environment::process()
         .state_home()
         .ok_or_else(|| CliError::invalid("neither HOME nor XDG_STATE_HOME is set"))?;
-    Ok(home.join("agentcoord/notify"))
+
+    Ok(state_home.join("agentcoord/notify"))
 }
 
 #[cfg(test)]
@@ -86,9 +95,9 @@ mod tests {
 
     #[test]
     fn code_opens_the_app_at_the_topic() {
-        assert_eq!(link("https://ntfy.sh/agentcoord-1"), "ntfy://ntfy.sh/agentcoord-1");
+        assert_eq!(app_link("https://ntfy.sh/agentcoord-1"), "ntfy://ntfy.sh/agentcoord-1");
         assert_eq!(
-            link("http://10.0.0.7:8080/agentcoord-1"),
+            app_link("http://10.0.0.7:8080/agentcoord-1"),
             "ntfy://10.0.0.7:8080/agentcoord-1?secure=false"
         );
     }

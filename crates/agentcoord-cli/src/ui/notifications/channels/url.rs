@@ -1,29 +1,31 @@
-//! Addresses of servers and webhooks, and what of them may be shown.
+//! Parses the URLs of servers and webhooks, and removes their secrets for display.
 
-pub(super) fn parse(text: &str) -> Result<String, String> {
-    let is_web = ["https://", "http://"]
-        .iter()
-        .any(|scheme| text.strip_prefix(scheme).is_some_and(|t| !t.is_empty()));
-    if is_web {
-        Ok(text.trim_end_matches('/').to_owned())
-    } else {
-        Err("expected https://HOST or http://HOST".to_owned())
+/// Parses a command-line argument that must be an HTTP or HTTPS URL.
+pub(in crate::ui::notifications) fn parse_url(text: &str) -> Result<String, String> {
+    match text.split_once("://") {
+        Some(("https" | "http", rest)) if !rest.is_empty() => Ok(text.trim_end_matches('/').to_owned()),
+        _ => Err("expected https://HOST or http://HOST".to_owned()),
     }
 }
 
-/// Returns an address as it may be shown: without the user and password that it may have.
-pub(super) fn without_login(url: &str) -> String {
+/// Removes any user name and password from a URL.
+pub(super) fn strip_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else {
         return url.to_owned();
     };
+
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     let host = authority.rsplit('@').next().unwrap_or_default();
     format!("{scheme}://{host}{path}")
 }
 
-/// Returns an address without its path, which is secret.
-pub(super) fn host(url: &str) -> String {
-    without_login(url).splitn(4, '/').take(3).collect::<Vec<_>>().join("/")
+/// Reduces a URL to its scheme, host and port. The path of a topic or a webhook is a secret too.
+pub(super) fn origin(url: &str) -> String {
+    strip_credentials(url)
+        .splitn(4, '/')
+        .take(3)
+        .collect::<Vec<_>>()
+        .join("/")
 }
 
 #[cfg(test)]
@@ -31,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn login_of_an_address_is_not_shown() {
+    fn credentials_are_not_shown() {
         for (url, shown) in [
             (
                 "https://ann:secret@ntfy.example.org/topic@1",
@@ -40,10 +42,10 @@ mod tests {
             ("https://ann:s@cret@ntfy.example.org", "https://ntfy.example.org"),
             ("http://10.0.0.7:8080/x", "http://10.0.0.7:8080/x"),
         ] {
-            assert_eq!(without_login(url), shown);
+            assert_eq!(strip_credentials(url), shown);
         }
         assert_eq!(
-            host("https://ann:secret@hooks.example.org/services/T0/secret"),
+            origin("https://ann:secret@hooks.example.org/services/T0/secret"),
             "https://hooks.example.org"
         );
     }

@@ -1,10 +1,17 @@
-//! Messages in the forms of chat services.
+//! Formats messages for the webhooks of chat services.
 
 use serde_json::{Value, json};
 
-use super::message::{Message, Receiver};
+use super::http::PayloadFormat;
+use super::markup::{escape_tags, to_code_block};
+use crate::ui::notifications::message::Message;
 
-/// What reads the messages behind a webhook. Slack takes the field `text`, and Discord the field `content`.
+/// Discord rejects longer messages.
+const MAX_DISCORD_CHARS: usize = 2_000;
+/// Slack advises against longer messages, and truncates those that are ten times as long.
+const MAX_SLACK_CHARS: usize = 4_000;
+
+/// The service behind a webhook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Webhook {
     Slack,
@@ -14,8 +21,8 @@ pub(super) enum Webhook {
 }
 
 impl Webhook {
-    /// Recognizes a service by the path of its addresses, which stays the same behind a proxy.
-    pub(super) fn at(url: &str) -> Self {
+    /// Recognizes the service by the URL's path, which stays the same behind a proxy.
+    pub(super) fn from_url(url: &str) -> Self {
         if url.contains("/services/T") {
             Self::Slack
         } else if url.contains("/api/") && url.contains("/webhooks/") {
@@ -26,32 +33,31 @@ impl Webhook {
     }
 }
 
-impl Receiver for Webhook {
-    fn body(&self, message: &Message) -> Value {
-        let whole = format!("{}\n{}", message.title, message.text());
-        let shown = match self {
-            // Slack reads links and mentions between angle brackets, also in a block of code.
-            Self::Slack => code(&whole.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")),
-            Self::Discord => code(&whole),
-            Self::Other => whole,
+impl PayloadFormat for Webhook {
+    fn to_payload(&self, message: &Message) -> Value {
+        let plain = format!("{}\n{}", message.title, message.text());
+        let text = match self {
+            // Slack reads links and mentions between angle brackets, even in a code block.
+            Self::Slack => to_code_block(&escape_tags(&plain)),
+            Self::Discord => to_code_block(&plain),
+            Self::Other => plain,
         };
+
+        // Slack reads `text`, and Discord reads `content`.
         match self {
-            Self::Discord => json!({"text": shown, "content": shown, "allowed_mentions": {"parse": []}}),
-            Self::Slack | Self::Other => json!({"text": shown, "content": shown}),
+            Self::Discord => json!({"text": text, "content": text, "allowed_mentions": {"parse": []}}),
+            Self::Slack | Self::Other => json!({"text": text, "content": text}),
         }
     }
 
-    fn fits(&self, body: &Value) -> bool {
-        // Discord refuses longer texts. Slack advises against them, and cuts those that are ten times as long.
-        let most = if *self == Self::Discord { 2_000 } else { 4_000 };
-        body["text"]
-            .as_str()
-            .is_some_and(|text| text.encode_utf16().count() <= most)
-    }
-}
+    fn fits(&self, payload: &Value) -> bool {
+        let max_chars = match self {
+            Self::Discord => MAX_DISCORD_CHARS,
+            Self::Slack | Self::Other => MAX_SLACK_CHARS,
+        };
 
-/// Returns a text as a block of code, in which a service reads no markup.
-fn code(text: &str) -> String {
-    // Backticks in the text could end the block. An invisible character separates them.
-    format!("```\n{}\n```", text.replace("``", "`\u{200b}`"))
+        payload["text"]
+            .as_str()
+            .is_some_and(|text| text.encode_utf16().count() <= max_chars)
+    }
 }

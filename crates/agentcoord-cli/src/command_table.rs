@@ -1,0 +1,144 @@
+//! The top-level commands, from [`crate::commands`] and [`crate::ui`].
+//!
+//! The user interfaces run other commands. They're given [`dispatch`] for that, so they don't have to import this table.
+
+use clap::{FromArgMatches, Subcommand};
+
+// A command that this build leaves out stays in the table, and explains how to get it.
+#[cfg(not(feature = "mcp"))]
+use crate::commands::absent as mcp;
+#[cfg(not(feature = "serve"))]
+use crate::commands::absent::ui as dashboard;
+#[cfg(not(feature = "notify"))]
+use crate::commands::absent::ui as notifications;
+#[cfg(not(feature = "top"))]
+use crate::commands::absent::ui as top;
+use crate::commands::demo::agent as demo_agent;
+#[cfg(feature = "mcp")]
+use crate::commands::mcp;
+use crate::commands::{
+    Running, agents, approvals, approve, audit, board, commands, commit, completions, config, demo, doctor, export,
+    help, hook, hung, inbox, init, land, land_worker, locks, log, me, reject, run, status, store, tasks, trust, r#try,
+    turn_keeper, version, watch,
+};
+use crate::context::Context;
+use crate::error::CliError;
+#[cfg(feature = "serve")]
+use crate::ui::dashboard;
+#[cfg(feature = "notify")]
+use crate::ui::notifications;
+#[cfg(feature = "top")]
+use crate::ui::top;
+
+commands! {
+    /// What to do.
+    pub(crate) enum Command {
+        /// Set up this repository for your coding agents
+        Init(init),
+        /// Show what needs you and what each agent is doing
+        #[command(aliases = ["ls"])]
+        Status(status),
+        /// List what needs you: approvals, questions and failures
+        Inbox(inbox),
+        /// Watch and act on the workspace in a terminal UI
+        Top(top, dispatch),
+        /// Serve the web dashboard
+        #[command(aliases = ["ui", "web", "dashboard"])]
+        Serve(dashboard, dispatch),
+        /// Send your inbox to your phone, desktop or a webhook
+        Notify(notifications, dispatch),
+        /// Show the current agent's name, locks, tasks and messages
+        #[command(aliases = ["whoami"])]
+        Me(me),
+        /// List and manage file locks
+        #[command(alias = "lock")]
+        Locks(locks),
+        /// Commit only your own files in a shared checkout
+        Commit(commit),
+        /// Merge your branch into main through the merge queue
+        Land(land),
+        /// The process that lands a branch
+        #[command(hide = true)]
+        LandWorker(land_worker),
+        /// The process that holds a slot of the machine
+        #[command(hide = true)]
+        TurnKeeper(turn_keeper),
+        /// Run the project's check on only your own changes
+        Try(r#try),
+        /// List, add, claim and complete tasks
+        #[command(alias = "task")]
+        Tasks(tasks),
+        /// Read and post messages
+        Board(board),
+        /// List and request approvals
+        #[command(alias = "approval")]
+        Approvals(approvals),
+        /// Approve an agent's request (people only)
+        Approve(approve),
+        /// Reject an agent's request (people only)
+        #[command(aliases = ["deny"])]
+        Reject(reject),
+        /// Read, write and verify the audit log
+        Audit(audit),
+        /// List agents that are unresponsive or stuck
+        Hung(hung),
+        /// List and manage agents
+        #[command(alias = "agent")]
+        Agents(agents),
+        /// Run a command as an agent, and clean up when it exits
+        Run(run),
+        /// Show recent activity, or who changed a file
+        #[command(alias = "history")]
+        Log(log),
+        /// Stream events as they happen
+        Watch(watch),
+        /// Inspect and manage the SQLite or Redis backend
+        Store(store),
+        /// Handle an event from a coding agent's hook
+        Hook(hook),
+        /// Run the MCP server
+        Mcp(mcp),
+        /// Check that the hooks and the backend work
+        Doctor(doctor),
+        /// Write STATUS.md and BOARD.md
+        Export(export),
+        /// Run a team of scripted agents in a scratch directory
+        Demo(demo),
+        /// One agent of the demo
+        #[command(hide = true)]
+        DemoAgent(demo_agent),
+        /// Show the settings and where each one comes from
+        Config(config),
+        /// Approve this repository's settings file (people only)
+        Trust(trust),
+        /// Print a shell completion script
+        Completions(completions),
+        /// Show help for a command, the guide for agents, or the settings
+        Help(help),
+        /// Print the version
+        Version(version),
+    }
+}
+
+impl Command {
+    /// Returns true for commands that work without a workspace.
+    pub(crate) fn standalone(&self) -> bool {
+        matches!(
+            self,
+            Self::Completions(_) | Self::Help(_) | Self::Hook(_) | Self::Mcp(_) | Self::Version(_)
+        )
+    }
+}
+
+/// Parses a command line, without the program name, and starts the command.
+fn dispatch<'a>(context: &'a Context, words: &[String]) -> Result<Running<'a>, CliError> {
+    let root = clap::Command::new("agentcoord")
+        .no_binary_name(true)
+        .disable_help_subcommand(true);
+    let command = Command::augment_subcommands(root)
+        .try_get_matches_from(words)
+        .and_then(|matches| Command::from_arg_matches(&matches))
+        .map_err(|error| CliError::usage(&error))?;
+
+    Ok(command.run(context))
+}

@@ -1,0 +1,30 @@
+//! Reads the records that an event wrote or deleted.
+
+use agentcoord::core::op::decode;
+use agentcoord::core::record::Event;
+use agentcoord::core::table::{Keyed, Record};
+
+/// Decodes the records of type `T` that an event wrote.
+pub(crate) fn written_records<T: Record>(event: &Event) -> impl Iterator<Item = Keyed<T>> {
+    event
+        .images
+        .iter()
+        .filter(|image| image.table == T::TABLE && !image.record.is_empty())
+        .filter_map(|image| {
+            // A record that can't be decoded is simply left out of the description.
+            let record = decode(&image.record, T::TABLE.name()).ok()?;
+            Some(Keyed {
+                key: image.key.clone(),
+                record,
+            })
+        })
+}
+
+/// Lists the keys of the records of type `T` that an event deleted.
+pub(super) fn deleted_keys<T: Record>(event: &Event) -> impl Iterator<Item = &str> {
+    event
+        .images
+        .iter()
+        .filter(|image| image.table == T::TABLE && image.record.is_empty())
+        .map(|image| image.key.as_str())
+}

@@ -1,0 +1,117 @@
+//! Renders the forms for the actions on a row, and the messages that say how an action went.
+
+use agentcoord::escape::escape_line;
+use maud::{Markup, html};
+
+use crate::ui::dashboard::view::details_url;
+use crate::ui::panes::actions::{Action, ActionKind, Input};
+
+/// The row that the forms act on.
+pub(in crate::ui::dashboard) struct ActionForms<'a> {
+    pub(in crate::ui::dashboard) show_command: &'a str,
+    pub(in crate::ui::dashboard) id: &'a str,
+    pub(in crate::ui::dashboard) title: &'a str,
+    /// Only approvals have a digest.
+    pub(in crate::ui::dashboard) digest: Option<&'a str>,
+    /// The choices for an action that takes an agent.
+    pub(in crate::ui::dashboard) agent_names: &'a [String],
+}
+
+impl ActionForms<'_> {
+    /// Renders a form for each action. Those that need input are folded away behind their label.
+    pub(in crate::ui::dashboard) fn render(&self, actions: &[Action]) -> Markup {
+        // A form that's already open invites a click, so only a harmless one may start that way.
+        let starts_open = matches!(actions, [only] if !is_destructive(only));
+
+        html! {
+            @if !actions.is_empty() {
+                div.actions {
+                    @for action in actions {
+                        @if action.input.is_some() {
+                            details open[starts_open] {
+                                summary { (button_label(action.kind)) "…" }
+                                (self.render_form(action))
+                            }
+                        } @else {
+                            (self.render_form(action))
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Renders the form for one action, including the command that it runs.
+    fn render_form(&self, action: &Action) -> Markup {
+        let command = action.command(self.id, self.digest, "…");
+
+        html! {
+            form
+                action=(details_url(self.show_command, self.id))
+                data-action=(action.kind.name())
+                data-title=(escape_line(self.title))
+                data-digest=[self.digest]
+            {
+                @if let Some(input) = action.input { (self.render_input(input)) }
+                button.danger[is_destructive(action)] { (button_label(action.kind)) }
+                @if action.input.is_some() { " " button type="reset" { "never mind" } }
+                code { (escape_line(&command.to_string())) }
+            }
+        }
+    }
+
+    fn render_input(&self, input: Input) -> Markup {
+        match input {
+            Input::Reason => render_text_area("Reason (the agent will see it)"),
+            Input::Message => render_text_area("Your message"),
+            Input::AgentName => html! {
+                select name="text" aria-label="Agent" {
+                    @for name in self.agent_names { option value=(name) { (escape_line(name)) } }
+                }
+            },
+        }
+    }
+}
+
+/// Confirms that an action was applied to the row with this title.
+pub(in crate::ui::dashboard) fn render_success(kind: ActionKind, title: &str) -> Markup {
+    html! { p { strong { (success_label(kind)) ":" } " " (escape_line(title)) } }
+}
+
+pub(in crate::ui::dashboard) fn render_failure(message: &str) -> Markup {
+    html! { p.bad { strong { "Not done:" } " " (escape_line(message)) } }
+}
+
+fn render_text_area(label: &str) -> Markup {
+    html! { textarea name="text" required placeholder=(label) aria-label=(label) {} }
+}
+
+/// Whether an action stops someone's work. Those are the ones that ask for a reason.
+fn is_destructive(action: &Action) -> bool {
+    action.input == Some(Input::Reason)
+}
+
+fn button_label(kind: ActionKind) -> &'static str {
+    match kind {
+        // On its own, "Cancel" would read as the way to close the form.
+        ActionKind::Cancel => "cancel task",
+        ActionKind::Evict => "stop agent",
+        ActionKind::Revoke => "revoke lock",
+        _ => kind.name(),
+    }
+}
+
+fn success_label(kind: ActionKind) -> &'static str {
+    match kind {
+        ActionKind::Approve => "Approved",
+        ActionKind::Reject => "Rejected",
+        ActionKind::Write => "Sent",
+        ActionKind::LeaveAlone => "Left alone",
+        ActionKind::Evict => "Ended",
+        ActionKind::Revoke => "Free again",
+        ActionKind::Retry => "Starts again",
+        ActionKind::Requeue => "Back in the queue",
+        ActionKind::Assign => "Handed over",
+        ActionKind::Cancel => "Cancelled",
+    }
+}

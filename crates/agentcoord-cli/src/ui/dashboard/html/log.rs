@@ -1,0 +1,29 @@
+//! Renders the log of recent events.
+
+use std::slice;
+
+use maud::{Markup, html};
+
+use crate::ui::dashboard::view::ViewParams;
+
+/// Renders the lines that match the search.
+pub(in crate::ui::dashboard) fn render_log(lines: &[String], params: &ViewParams) -> Markup {
+    let matching = lines.iter().filter(|line| params.matches(slice::from_ref(line)));
+
+    html! {
+        @if lines.is_empty() { p.faint { "no events yet" } }
+        ol.log {
+            @for line in matching { li { (render_line(line)) } }
+        }
+    }
+}
+
+fn render_line(line: &str) -> Markup {
+    let columns: Vec<&str> = line.splitn(3, "  ").collect();
+
+    match columns[..] {
+        [_number, time, description] => html! { time { (time) } " " (description) },
+        // A notice about missing events has no columns.
+        _ => html! { (line) },
+    }
+}

@@ -1,0 +1,142 @@
+//! The event loop: redraws the screen after every key and every change in the workspace.
+
+use std::time::Duration;
+
+use futures_util::future::LocalBoxFuture;
+use tokio::sync::watch;
+
+use super::draw::draw_screen;
+use super::keyboard::Keyboard;
+use super::keys::{Effect, handle_event};
+use super::screen::Screen;
+use super::snapshot::Snapshot;
+use super::state::{Outcome, State};
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::process::Ending;
+use crate::ui::feed::EventLog;
+use crate::ui::panes::actions::{Access, ActionKind};
+use crate::ui::runner::{CommandLine, CommandRunner};
+
+/// The longest time between two refreshes. Ages grow and agents hang without causing an event.
+const MAX_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+
+pub(super) struct App<'a> {
+    runner: CommandRunner<'a>,
+    log: watch::Receiver<EventLog>,
+    screen: Screen,
+    keyboard: Keyboard,
+    state: State,
+    /// The snapshot being loaded. Keys are handled in the meantime, so a slow backend never delays them.
+    loading: Option<LocalBoxFuture<'a, Snapshot>>,
+    /// Whether something has changed since the last load began.
+    is_stale: bool,
+}
+
+impl<'a> App<'a> {
+    /// Takes over the terminal.
+    pub(super) fn open(
+        runner: CommandRunner<'a>,
+        log: watch::Receiver<EventLog>,
+        access: Access,
+    ) -> Result<Self, CliError> {
+        Ok(Self {
+            runner,
+            log,
+            screen: Screen::open()?,
+            keyboard: Keyboard::open()?,
+            state: State {
+                access,
+                ..State::default()
+            },
+            loading: None,
+            is_stale: true,
+        })
+    }
+
+    /// Runs until the user quits or a signal arrives.
+    pub(super) async fn run(&mut self) -> Result<Exit, CliError> {
+        let mut ending = Ending::of_output()?;
+        let mut query = self.state.query();
+
+        loop {
+            self.screen.draw(|frame| draw_screen(frame, &mut self.state))?;
+
+            if self.state.query() != query {
+                // Any load in progress is for another tab or row.
+                query = self.state.query();
+                self.restart_loading();
+            }
+            if self.is_stale && self.loading.is_none() {
+                self.is_stale = false;
+                self.loading = Some(Box::pin(Snapshot::load(self.runner, self.log.clone(), query.clone())));
+            }
+
+            let effect = tokio::select! {
+                effect = self.wait_for_update() => effect?,
+                exit = ending.next() => return Ok(exit),
+            };
+            match effect {
+                Effect::None => {}
+                Effect::Quit => return Ok(Exit::Done),
+                Effect::Suspend => self.screen.suspend().await?,
+                Effect::RunAction { kind, commands } => self.run_action(kind, commands).await?,
+            }
+        }
+    }
+
+    /// Waits for a key, a loaded snapshot or a reason to refresh, and updates the state.
+    async fn wait_for_update(&mut self) -> Result<Effect, CliError> {
+        let loaded = async {
+            match &mut self.loading {
+                Some(loading) => loading.await,
+                None => std::future::pending().await,
+            }
+        };
+
+        tokio::select! {
+            event = self.keyboard.next_event() => return Ok(handle_event(&mut self.state, &event?)),
+            snapshot = loaded => {
+                self.loading = None;
+                self.state.apply_snapshot(snapshot);
+            }
+            // This can't fail, because the sender outlives the app.
+            _ = self.log.changed() => self.is_stale = true,
+            () = tokio::time::sleep(MAX_REFRESH_INTERVAL) => self.is_stale = true,
+        }
+        Ok(Effect::None)
+    }
+
+    /// Abandons the load in progress, so that a new one starts right away.
+    fn restart_loading(&mut self) {
+        self.loading = None;
+        self.is_stale = true;
+    }
+
+    /// Runs the commands of a confirmed action, and shows how each one went.
+    async fn run_action(&mut self, kind: ActionKind, commands: Vec<CommandLine>) -> Result<(), CliError> {
+        let votes_are_signed = self.runner.context().connection().await?.config().approvers.is_some();
+        let running = run_in_order(self.runner, commands);
+
+        // To sign a vote, `ssh-keygen` may need the terminal to ask for a passphrase or a touch of a security key.
+        let outcomes = if kind.is_vote() && votes_are_signed {
+            self.screen.release_during(running).await?
+        } else {
+            running.await
+        };
+        self.state.show_outcomes(&outcomes);
+
+        // Any load in progress began before the action.
+        self.restart_loading();
+        Ok(())
+    }
+}
+
+async fn run_in_order(runner: CommandRunner<'_>, commands: Vec<CommandLine>) -> Vec<Outcome> {
+    let mut outcomes = Vec::new();
+    for command in commands {
+        let result = runner.run(&command).await.map(drop);
+        outcomes.push(Outcome { command, result });
+    }
+    outcomes
+}
