@@ -29,6 +29,7 @@ const EDGES: &[(&str, &[&str])] = &[
         &["agentcoord", "agentcoord-caller", "agentcoord-system"],
     ),
     ("agentcoord-git", &["agentcoord-system"]),
+    ("agentcoord-shell", &["agentcoord-git", "agentcoord-system"]),
     (
         "agentcoord-land",
         &[

@@ -17,10 +17,12 @@ mod merges;
 mod moments;
 mod offline;
 mod often;
+#[path = "../../../../agentcoord-shell/src/patch.rs"]
 mod patch;
 mod permission;
 mod places;
 mod scene;
+#[path = "../../../../agentcoord-shell/src/interpreter.rs"]
 mod shell;
 mod turn;
 

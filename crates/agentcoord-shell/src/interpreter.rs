@@ -3,12 +3,19 @@
 //! This is no shell. It follows directories, variables, loops over words, patterns and braces. What the text does not show
 //! passes, and so does every program that the tables do not name. The check after the command finds what it has changed.
 
+#[path = "programs/writers.rs"]
 mod call;
+#[path = "expansion/scope.rs"]
 mod expand;
+#[path = "programs/git.rs"]
 mod git;
+#[path = "heavy.rs"]
 mod heavy;
+#[path = "syntax/dialect.rs"]
 mod language;
+#[path = "syntax/powershell/mod.rs"]
 mod powershell;
+#[path = "syntax/sh.rs"]
 mod words;
 
 use std::collections::HashMap;

@@ -2,6 +2,7 @@
 //!
 //! A backslash becomes a slash, because the words that matter are paths.
 
+#[path = "cmdlets.rs"]
 mod cmdlets;
 
 use std::collections::HashMap;
