@@ -39,6 +39,13 @@ fn recorded_root(git_dir: &Path) -> Option<PathBuf> {
         .map(Path::to_owned)
 }
 
+impl Git {
+    /// Returns the root of the checkout that git runs in.
+    pub fn toplevel(&self) -> Result<PathBuf> {
+        self.command(["rev-parse", "--show-toplevel"]).text().map(PathBuf::from)
+    }
+}
+
 /// One copy of a repository's files.
 #[derive(Clone, Debug)]
 pub struct Checkout {

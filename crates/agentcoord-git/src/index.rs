@@ -75,6 +75,11 @@ impl StatusEntry {
 }
 
 impl Git {
+    /// Lists the tracked files that match a pathspec, including deleted ones, relative to the directory git runs in.
+    pub fn match_tracked_files(&self, pathspec: &str) -> Result<Vec<RepoPath>> {
+        self.command(["ls-files", "-z", "--", pathspec]).list_paths()
+    }
+
     /// Lists the conflicted files.
     pub fn unmerged_files(&self) -> Result<Vec<UnmergedFile>> {
         parse_stages(split_nul(&self.command(["ls-files", "--unmerged", "-z"]).run()?))

@@ -19,6 +19,7 @@ mod operation;
 mod path;
 mod refs;
 mod scratch;
+mod stash;
 mod tree;
 pub mod trial_merge;
 

@@ -1,36 +1,64 @@
-//! The commands that load the whole machine: builds and tests. What would not end, such as a server, is none.
+//! Recognizes commands that load the whole machine: builds and test runs.
+//!
+//! Commands that never finish, such as servers and watchers, don't count.
 
-use agentcoord_system::programs::name;
+use agentcoord_system::programs;
 
-use super::language::Language;
-use super::words::{Command, Part, plain};
-use super::{WRAPPERS, is_name};
+use crate::programs::wrappers::is_wrapper;
+use crate::syntax::word::{Word, split_assignment, unescape};
+use crate::syntax::{Dialect, MAX_SCRIPT_DEPTH, Token};
 
-/// Programs, and the words after them of which one makes them heavy; none: every call is heavy.
-const HEAVY: &[(&[&str], &[&str])] = &[
-    (
-        &["cargo"],
-        &[
+struct BuildTool {
+    names: &'static [&'static str],
+    /// The subcommands that are heavy. If this is empty, every call is.
+    heavy_subcommands: &'static [&'static str],
+}
+
+const BUILD_TOOLS: &[BuildTool] = &[
+    BuildTool {
+        names: &["cargo"],
+        heavy_subcommands: &[
             "b", "bench", "build", "c", "check", "clippy", "doc", "install", "llvm-cov", "miri", "nextest", "t", "test",
         ],
-    ),
-    (
-        &["npm", "pnpm", "yarn", "bun"],
-        &["build", "check", "ci", "lint", "t", "test", "typecheck", "verify"],
-    ),
-    (&["go"], &["build", "install", "test", "vet"]),
-    (&["gradle", "gradlew"], &["assemble", "build", "check", "test"]),
-    (&["mvn", "mvnw"], &["compile", "install", "package", "test", "verify"]),
-    (
-        &["dotnet", "swift", "mix", "sbt", "stack", "cabal", "zig"],
-        &["build", "compile", "publish", "test"],
-    ),
-    (&["bazel", "bazelisk"], &["build", "test"]),
-    (&["docker", "podman"], &["build"]),
-    (&["rake", "rails"], &["spec", "test"]),
-    (&["cmake"], &["--build"]),
-    (
-        &[
+    },
+    BuildTool {
+        names: &["npm", "pnpm", "yarn", "bun"],
+        heavy_subcommands: &["build", "check", "ci", "lint", "t", "test", "typecheck", "verify"],
+    },
+    BuildTool {
+        names: &["go"],
+        heavy_subcommands: &["build", "install", "test", "vet"],
+    },
+    BuildTool {
+        names: &["gradle", "gradlew"],
+        heavy_subcommands: &["assemble", "build", "check", "test"],
+    },
+    BuildTool {
+        names: &["mvn", "mvnw"],
+        heavy_subcommands: &["compile", "install", "package", "test", "verify"],
+    },
+    BuildTool {
+        names: &["dotnet", "swift", "mix", "sbt", "stack", "cabal", "zig"],
+        heavy_subcommands: &["build", "compile", "publish", "test"],
+    },
+    BuildTool {
+        names: &["bazel", "bazelisk"],
+        heavy_subcommands: &["build", "test"],
+    },
+    BuildTool {
+        names: &["docker", "podman"],
+        heavy_subcommands: &["build"],
+    },
+    BuildTool {
+        names: &["rake", "rails"],
+        heavy_subcommands: &["spec", "test"],
+    },
+    BuildTool {
+        names: &["cmake"],
+        heavy_subcommands: &["--build"],
+    },
+    BuildTool {
+        names: &[
             "make",
             "gmake",
             "ninja",
@@ -44,17 +72,17 @@ const HEAVY: &[(&[&str], &[&str])] = &[
             "phpunit",
             "xcodebuild",
         ],
-        &[],
-    ),
+        heavy_subcommands: &[],
+    },
 ];
 
-/// Programs that start others: `npx jest`, `python -m pytest`, `poetry run pytest`.
-const RUNNERS: &[&str] = &[
+/// Programs that run other tools, as in `npx jest`, `python -m pytest` or `poetry run pytest`.
+const TOOL_RUNNERS: &[&str] = &[
     "bundle", "bunx", "mise", "npx", "pipenv", "poetry", "python", "python3", "uv", "uvx", "pnpm", "yarn", "npm",
 ];
 
-/// Words of which one makes a command end at once, or never.
-const LIGHT: &[&str] = &[
+/// Arguments that make a build tool finish immediately, or never.
+const LIGHT_ARGUMENTS: &[&str] = &[
     "--help",
     "-h",
     "--version",
@@ -68,119 +96,87 @@ const LIGHT: &[&str] = &[
     "watch",
 ];
 
-/// How deep commands of commands are followed.
-const DEPTH: usize = 4;
-
-/// Returns the first heavy command in a command line, as its process shows it. `own` are those of the settings.
-pub(in crate::commands::hook) fn heavy(line: &str, language: Language, own: &[String]) -> Option<String> {
-    within(&language.parts(line), own, 0)
+/// Finds the first build or test run in a command line, and returns the words that identify its process, such as
+/// `cargo test`.
+///
+/// A command that starts with one of `custom_commands` counts as heavy too.
+pub fn find_heavy_command(command: &str, dialect: Dialect, custom_commands: &[String]) -> Option<String> {
+    find_in_script(command, dialect, custom_commands, 0)
 }
 
-fn within(parts: &[Part], own: &[String], depth: usize) -> Option<String> {
-    parts.iter().find_map(|part| match part {
-        Part::Command(command) => of(command, own, depth),
+fn find_in_script(script: &str, dialect: Dialect, custom_commands: &[String], depth: usize) -> Option<String> {
+    dialect.tokenize(script).iter().find_map(|token| match token {
+        Token::Command(command) => find_in_command(&command.words, custom_commands, depth),
         _ => None,
     })
 }
 
-fn of(command: &Command, own: &[String], depth: usize) -> Option<String> {
-    let begin = command
-        .words
-        .iter()
-        .position(|word| !word.split_once('=').is_some_and(|(name, _)| is_name(name)))?;
-    let words: Vec<String> = command.words[begin..].iter().map(|word| plain(word)).collect();
-    let text = words.join(" ");
-    let is_own = |own: &&String| {
-        text.strip_prefix(own.as_str())
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
-    };
-    if let Some(own) = own.iter().find(|own| !own.trim().is_empty() && is_own(own)) {
-        return Some(own.clone());
+fn find_in_command(words: &[Word], custom_commands: &[String], depth: usize) -> Option<String> {
+    let start = words.iter().position(|word| split_assignment(word).is_none())?;
+    let words = &words[start..];
+    let texts: Vec<String> = words.iter().map(|word| unescape(word)).collect();
+
+    if let Some(custom) = match_custom_command(&texts.join(" "), custom_commands) {
+        return Some(custom.to_owned());
     }
-    let first = name(words.first()?);
-    // Options of the program in front, with their values, stand before the command.
-    let is_before = WRAPPERS.contains(&first.as_str()) || RUNNERS.contains(&first.as_str());
-    (0..if is_before { words.len() } else { 1 }).find_map(|at| {
-        let name = name(&words[at]);
-        let Some(language) = Language::of(&name) else {
-            return known(&name, &words[at + 1..]);
-        };
-        let script = language.script(&command.words[begin + at + 1..]);
-        within(&language.parts(&script.filter(|_| depth < DEPTH)?), own, depth + 1)
+
+    // A wrapper has its own options and values, so any later word could be the program.
+    let first = programs::name(texts.first()?);
+    let runs_another_program = is_wrapper(&first) || TOOL_RUNNERS.contains(&first.as_str());
+    let candidates = if runs_another_program { words.len() } else { 1 };
+
+    (0..candidates).find_map(|index| {
+        let program = programs::name(&texts[index]);
+
+        match Dialect::for_shell(&program) {
+            Some(dialect) if depth < MAX_SCRIPT_DEPTH => {
+                let script = dialect.find_script(&words[index + 1..])?;
+                find_in_script(&script, dialect, custom_commands, depth + 1)
+            }
+            Some(_) => None,
+            None => match_build_tool(&program, &texts[index + 1..]),
+        }
     })
 }
 
-/// Returns the words of a call that its process shows, if it is heavy.
-fn known(name: &str, arguments: &[String]) -> Option<String> {
-    let (_, with) = HEAVY.iter().find(|(names, _)| names.contains(&name))?;
-    // What follows is for the program that is built, as in `cargo test -- --list`, and the build runs all the same.
-    let until = arguments
+/// Returns the custom command whose words `command` starts with.
+fn match_custom_command<'a>(command: &str, custom_commands: &'a [String]) -> Option<&'a str> {
+    custom_commands
         .iter()
-        .position(|word| word == "--")
-        .unwrap_or(arguments.len());
-    if arguments[..until].iter().any(|word| LIGHT.contains(&word.as_str())) {
-        return None;
-    }
-    if with.is_empty() {
-        return Some(name.to_owned());
-    }
-    // `npm run test:unit`, `cargo +nightly test` and `gradle :app:test`
-    let mut words = arguments
-        .iter()
-        .filter(|word| !word.starts_with('+') && *word != "run" && *word != "exec");
-    let word = words.find(|word| !word.starts_with('-') || with.contains(&word.as_str()))?;
-    let is_heavy = word.split(':').any(|part| with.contains(&part)) && !word.contains("watch");
-    is_heavy.then(|| format!("{name} {word}"))
+        .map(String::as_str)
+        .filter(|custom| !custom.trim().is_empty())
+        .find(|custom| {
+            command
+                .strip_prefix(custom)
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+        })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Returns the program and its subcommand if the call is a heavy one.
+fn match_build_tool(program: &str, arguments: &[String]) -> Option<String> {
+    let tool = BUILD_TOOLS.iter().find(|tool| tool.names.contains(&program))?;
 
-    /// A command line, and what is heavy in it. A new case is a new line.
-    #[test]
-    fn builds_and_tests_are_heavy_and_servers_are_not() {
-        for (line, expected) in [
-            ("cargo test --workspace", "cargo test"),
-            (
-                "cd app && RUST_LOG=debug cargo +nightly build --release 2>&1 | tail -5",
-                "cargo build",
-            ),
-            ("npm test", "npm test"),
-            ("npm run test:unit -- --grep login", "npm test:unit"),
-            ("pnpm -r build", "pnpm build"),
-            ("make -j8 check", "make"),
-            ("timeout 600 make", "make"),
-            ("python3 -m pytest tests", "pytest"),
-            ("poetry run pytest -x", "pytest"),
-            ("npx jest src", "jest"),
-            ("./gradlew :app:test", "gradlew :app:test"),
-            ("bash -lc 'cd x; go test ./...'", "go test"),
-            ("env -u X nice bash -c 'cargo clippy'", "cargo clippy"),
-            ("(cmake --build out)", "cmake --build"),
-            ("./check.sh --all", "./check.sh"),
-            // They end at once, or never.
-            ("cargo run", ""),
-            ("cargo --version", ""),
-            ("cargo watch -x test", ""),
-            ("npm run dev", ""),
-            ("npm run test:watch", ""),
-            ("npx vitest --watch", ""),
-            ("make -n", ""),
-            ("pytest --help", ""),
-            // Only words
-            ("echo cargo test", ""),
-            ("git commit -m 'make test pass'", ""),
-            ("grep -r 'cargo test' docs", ""),
-            ("cat Makefile", ""),
-            ("ls", ""),
-            ("", ""),
-        ] {
-            assert_eq!(
-                heavy(line, Language::Sh, &["./check.sh".to_owned()]).unwrap_or_default(),
-                expected,
-                "{line}"
-            );
-        }
+    // Arguments after `--` go to the program being built. `cargo test -- --list` still has to build it.
+    let mut own_arguments = arguments.iter().take_while(|word| *word != "--");
+    if own_arguments.any(|word| LIGHT_ARGUMENTS.contains(&word.as_str())) {
+        return None;
+    }
+    if tool.heavy_subcommands.is_empty() {
+        return Some(program.to_owned());
+    }
+
+    // Look past the extra words in `cargo +nightly test` and `npm run test`.
+    let subcommand = arguments
+        .iter()
+        .map(String::as_str)
+        .filter(|word| !word.starts_with('+') && !matches!(*word, "run" | "exec"))
+        .find(|word| !word.starts_with('-') || tool.heavy_subcommands.contains(word))?;
+
+    // The name may have several parts, as in `npm run test:unit` and `gradle :app:test`.
+    let is_heavy = subcommand.split(':').any(|part| tool.heavy_subcommands.contains(&part));
+    if is_heavy && !subcommand.contains("watch") {
+        Some(format!("{program} {subcommand}"))
+    } else {
+        None
     }
 }

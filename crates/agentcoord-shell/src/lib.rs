@@ -1,1 +1,27 @@
 //! Predicts which files a shell command or patch will write, and whether it's a heavy build.
+//!
+//! This crate is internal to AgentCoord, and its API may change in any release.
+//!
+//! - [`effects`] predicts what a command line will change;
+//! - [`find_heavy_command`] finds a build or test run in it;
+//! - [`patched_files`] lists the files that a patch changes.
+//!
+//! This isn't a shell, and it never runs the command. It follows directory changes, variables, `for` loops, globs and
+//! braces, and it may read files and query git to do so. It accepts any input, and skips whatever it can't work out,
+//! including every program that isn't in its tables. The hook catches those changes by scanning after the command.
+
+mod effects;
+mod expansion;
+mod heavy;
+mod input;
+mod interpreter;
+mod patch;
+mod programs;
+mod syntax;
+
+pub use self::effects::{Effects, HistoryRewrite, RepoCommand, StashEntries, StashUse};
+pub use self::expansion::ShellEnv;
+pub use self::heavy::find_heavy_command;
+pub use self::interpreter::effects;
+pub use self::patch::{APPLY_PATCH_HEADER, patched_files};
+pub use self::syntax::Dialect;

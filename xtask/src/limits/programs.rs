@@ -19,7 +19,7 @@ const LIMITS: &str = "
 /// Shortest time between two trial merges of two worktrees.
 -cli/src/commands/hook/merges.rs PAUSE; // ms
 /// Most files of a pattern in a shell command; for more, their directory is locked.
--shell/src/expansion/scope.rs FILES;
+-shell/src/expansion/globs.rs MAX_GLOB_MATCHES;
 /// Longest wait of an MCP tool, in seconds.
 -mcp/src/tools.rs WAIT;
 

@@ -48,6 +48,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-git",
             "agentcoord-land",
             "agentcoord-mcp",
+            "agentcoord-shell",
             "agentcoord-system",
         ],
     ),

@@ -1,206 +1,146 @@
-//! What a shell puts in the place of a word: values of variables, alternatives in braces, and the files of a pattern.
+//! The shell's working directory and variables at one point in a command line.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
 
-use agentcoord::environment::Environment;
 use agentcoord_system::machine::HOME;
 use agentcoord_system::programs::path_in_sh;
-use glob::{MatchOptions, Pattern, glob_with};
 
-use super::words::{Word, plain, protected};
+use super::MAX_WORDS;
+use super::braces::expand_braces;
+use super::env::ShellEnv;
+use super::globs::expand_glob;
+use crate::syntax::word::{Word, escape, find_unescaped, is_variable_name, unescape};
 
-/// Most files of one pattern that are named one by one. More stand for the directory that has them all.
-const FILES: usize = 512;
-/// Most words that one word becomes.
-const WORDS: usize = 4_096;
-
-// Each pair of braces can double the number of words.
-const BRACES: usize = 16;
-
-/// Most bytes of a word with alternatives, as of a path.
-const LONGEST: usize = 4_096;
-
-/// How shells match: `*` stops at a slash, and hidden files need their dot.
-const OPTIONS: MatchOptions = MatchOptions {
-    case_sensitive: true,
-    require_literal_separator: true,
-    require_literal_leading_dot: true,
-};
-
-/// What the words of a command line depend on.
+/// The state that determines what a word expands to.
 #[derive(Clone, Debug)]
-pub(super) struct Surroundings {
-    /// The working directory; none when the text does not show it.
-    pub(super) cwd: Option<PathBuf>,
-    /// The directories to which `popd` returns.
-    pub(super) pushed: Vec<Option<PathBuf>>,
-    /// The values of variables that the text sets, protected; none of them when it does not show the value.
-    pub(super) variables: HashMap<String, Vec<Word>>,
+pub(crate) struct Scope<'a> {
+    env: ShellEnv<'a>,
+    /// The working directory, or `None` if it's unknown.
+    cwd: Option<PathBuf>,
+    /// The directories that `popd` returns to.
+    dir_stack: Vec<Option<PathBuf>>,
+    /// The possible values of each variable that the command line has set.
+    variables: HashMap<String, Vec<Word>>,
 }
 
-impl Surroundings {
-    /// Returns a path as the command would open it; none when the text does not show where it leads.
-    pub(super) fn path(&self, name: &str) -> Option<PathBuf> {
-        match &self.cwd {
-            Some(cwd) => Some(cwd.join(path_in_sh(name))),
-            None => Some(path_in_sh(name)).filter(|path| path.is_absolute()),
+impl<'a> Scope<'a> {
+    pub(crate) fn new(env: &ShellEnv<'a>) -> Self {
+        Self {
+            env: *env,
+            cwd: Some(env.cwd.to_owned()),
+            dir_stack: Vec::new(),
+            variables: HashMap::new(),
         }
     }
 
-    /// Returns the words that the command gets for one word; nothing when the text does not show them.
-    pub(super) fn expand(&self, word: &str) -> Vec<String> {
-        let mut words = self.values(word);
-        words = words
-            .iter()
-            .flat_map(|word| alternatives(word, BRACES))
-            .take(WORDS)
-            .collect();
-        words.iter().flat_map(|word| self.files(word)).take(WORDS).collect()
+    /// Changes the working directory. `None` means that it's unknown from now on.
+    pub(crate) fn set_cwd(&mut self, cwd: Option<PathBuf>) {
+        self.cwd = cwd;
     }
 
-    /// Replaces variables, and `~` at the beginning.
-    fn values(&self, word: &str) -> Vec<Word> {
-        let (mut done, mut rest) = match word.strip_prefix('~') {
-            Some(rest) if rest.is_empty() || rest.starts_with('/') => (self.value("HOME"), rest),
-            // Another user's home directory.
+    /// Saves the working directory for [`pop_dir`](Self::pop_dir).
+    pub(crate) fn push_dir(&mut self) {
+        self.dir_stack.push(self.cwd.clone());
+    }
+
+    /// Returns to the last saved directory. If there's none, the working directory becomes unknown.
+    pub(crate) fn pop_dir(&mut self) {
+        self.cwd = self.dir_stack.pop().flatten();
+    }
+
+    /// Sets a variable's possible values. A loop variable has several, and an unknown one has none.
+    pub(crate) fn set_variable(&mut self, name: String, values: Vec<Word>) {
+        self.variables.insert(name, values);
+    }
+
+    /// Returns the path that a program would open, or `None` if that depends on an unknown working directory.
+    pub(crate) fn resolve_path(&self, name: &str) -> Option<PathBuf> {
+        let path = path_in_sh(name);
+
+        match &self.cwd {
+            Some(cwd) => Some(cwd.join(path)),
+            None if path.is_absolute() => Some(path),
+            None => None,
+        }
+    }
+
+    /// Expands words, and resolves each result as a path.
+    pub(crate) fn expand_to_paths(&self, words: &[Word]) -> Vec<PathBuf> {
+        words
+            .iter()
+            .flat_map(|word| self.expand(word))
+            .filter_map(|name| self.resolve_path(&name))
+            .collect()
+    }
+
+    /// Returns the arguments that a program gets for a word. There are none if they can't be worked out.
+    pub(crate) fn expand(&self, word: &str) -> Vec<String> {
+        self.expand_variables(word)
+            .iter()
+            .flat_map(|word| expand_braces(word))
+            .take(MAX_WORDS)
+            .flat_map(|word| self.expand_pathname(&word))
+            .take(MAX_WORDS)
+            .collect()
+    }
+
+    /// Expands variables and a leading `~`, giving one word for each combination of values.
+    fn expand_variables(&self, word: &str) -> Vec<Word> {
+        let (mut prefixes, mut rest) = match word.strip_prefix('~') {
+            Some(rest) if rest.is_empty() || rest.starts_with('/') => (self.variable_values("HOME"), rest),
+            // This is another user's home directory.
             Some(_) => return Vec::new(),
             None => (vec![Word::new()], word),
         };
-        while let Some(at) = find(rest, "$`") {
-            let name = rest[at..].strip_prefix("${").and_then(|name| name.split_once('}'));
-            // A substitution, or `${NAME:-..}` and the like, has a value that the text does not show.
-            let Some((name, after)) = name.filter(|(name, _)| is_name(name)) else {
+
+        while let Some(start) = find_unescaped(rest, &['$', '`']) {
+            let (literal, expansion) = rest.split_at(start);
+            // Command substitutions and forms like `${NAME:-default}` have unknown values.
+            let Some((name, after)) = split_leading_variable(expansion) else {
                 return Vec::new();
             };
-            let (before, values) = (&rest[..at], self.value(name));
-            let with = |done: &Word| {
-                values
-                    .iter()
-                    .map(|value| format!("{done}{before}{value}"))
-                    .collect::<Vec<_>>()
-            };
-            done = done.iter().flat_map(with).take(WORDS).collect();
+
+            let values = self.variable_values(name);
+            prefixes = prefixes
+                .iter()
+                .flat_map(|prefix| values.iter().map(move |value| format!("{prefix}{literal}{value}")))
+                .take(MAX_WORDS)
+                .collect();
             rest = after;
         }
-        done.iter().map(|done| format!("{done}{rest}")).collect()
+
+        prefixes.iter().map(|prefix| format!("{prefix}{rest}")).collect()
     }
 
-    /// Returns the values of a variable. One that the text does not set has that of this process: the program starts its
-    /// hooks and its shells alike.
-    fn value(&self, name: &str) -> Vec<Word> {
-        match self.variables.get(name) {
-            Some(values) => values.clone(),
-            None if name == "PWD" => self.cwd.iter().map(|cwd| protected(&cwd.to_string_lossy())).collect(),
-            None if name == "HOME" => Environment::process()
-                .variable(HOME)
-                .iter()
-                .map(|home| protected(home))
-                .collect(),
-            None => Environment::process()
-                .variable(name)
-                .map(|value| protected(&value))
-                .into_iter()
-                .collect(),
+    fn variable_values(&self, name: &str) -> Vec<Word> {
+        if let Some(values) = self.variables.get(name) {
+            return values.clone();
         }
-    }
 
-    /// Returns the files that a pattern matches, or the word itself if it is none. A pattern without a match names no file.
-    fn files(&self, word: &str) -> Vec<String> {
-        let text = plain(word);
-        let Some(first) = find(word, "*?[").filter(|_| self.path(&text).is_some()) else {
-            return vec![text];
+        let inherited = match name {
+            "PWD" => self.cwd.as_ref().map(|cwd| cwd.to_string_lossy().into_owned()),
+            // Windows has another name for this variable.
+            "HOME" => (self.env.lookup_variable)(HOME),
+            _ => (self.env.lookup_variable)(name),
         };
-        // The name of the working directory is no pattern, whatever signs it has.
-        let base = Pattern::escape(&self.cwd.clone().unwrap_or_default().to_string_lossy());
-        let pattern = PathBuf::from(base).join(path_in_sh(&escaped(word)));
-        let Ok(found) = glob_with(&pattern.to_string_lossy(), OPTIONS) else {
+        inherited.iter().map(|value| escape(value)).collect()
+    }
+
+    /// Expands a word as a glob, unless it's relative to an unknown directory.
+    fn expand_pathname(&self, word: &str) -> Vec<String> {
+        let text = unescape(word);
+        if self.cwd.is_none() && !path_in_sh(&text).is_absolute() {
             return vec![text];
-        };
-        let found: Vec<String> = found
-            .flatten()
-            .take(FILES + 1)
-            .map(|path| path.to_string_lossy().into_owned())
-            .collect();
-        if found.len() > FILES {
-            let directory = word[..first].rfind('/').map_or(".", |end| &word[..=end]);
-            return vec![plain(directory)];
         }
-        found
+
+        expand_glob(word, self.cwd.as_deref()).unwrap_or_else(|| vec![text])
     }
 }
 
-/// Returns the characters that no backslash protects, with their places.
-fn unprotected(word: &str) -> impl Iterator<Item = (usize, char)> {
-    let mut is_protected = false;
-    word.char_indices().filter(move |(_, c)| {
-        let is_free = !is_protected;
-        is_protected = is_free && *c == '\\';
-        is_free
-    })
-}
-
-/// Returns the place of the first of some signs that nothing protects.
-fn find(word: &str, signs: &str) -> Option<usize> {
-    unprotected(word).find(|(_, c)| signs.contains(*c)).map(|(at, _)| at)
-}
-
-/// Returns a pattern in the form of the library, which protects a character by brackets.
-fn escaped(word: &str) -> String {
-    let mut chars = word.chars();
-    let mut pattern = String::new();
-    while let Some(c) = chars.next() {
-        match c {
-            '\\' => pattern.extend(chars.next().map(|c| Pattern::escape(&c.to_string()))),
-            c => pattern.push(c),
-        }
-    }
-    pattern
-}
-
-/// Returns the words for `a{b,c}d`: abd and acd. Replaces at most `most` braces one after another, or in another.
-fn alternatives(word: &str, most: usize) -> Vec<Word> {
-    if most == 0 || word.len() > LONGEST {
-        return vec![word.to_owned()];
-    }
-    let (mut depth, mut begin, mut ends) = (0_usize, None, Vec::new());
-    for (at, c) in unprotected(word) {
-        match c {
-            '{' => {
-                depth += 1;
-                begin.get_or_insert(at);
-            }
-            ',' if depth == 1 => ends.push(at),
-            '}' if depth > 0 => {
-                depth -= 1;
-                let Some(start) = begin.filter(|_| depth == 0) else {
-                    continue;
-                };
-                if ends.is_empty() {
-                    // `{}` and `{a}` stand for themselves.
-                    begin = None;
-                    continue;
-                }
-                ends.push(at);
-                let mut from = start + 1;
-                let inner: Vec<&str> = ends
-                    .iter()
-                    .map(|end| &word[std::mem::replace(&mut from, end + 1)..*end])
-                    .collect();
-                let (before, after) = (&word[..start], alternatives(&word[at + 1..], most - 1));
-                let inner = inner.into_iter().flat_map(|inner| alternatives(inner, most - 1));
-                return inner
-                    .flat_map(|inner| after.iter().map(move |after| format!("{before}{inner}{after}")))
-                    .take(WORDS)
-                    .collect();
-            }
-            _ => {}
-        }
-    }
-    vec![word.to_owned()]
-}
-
-/// Returns whether a text can name a variable.
-pub(super) fn is_name(text: &str) -> bool {
-    !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+/// Splits `${NAME}rest` into the name and the rest.
+fn split_leading_variable(text: &str) -> Option<(&str, &str)> {
+    text.strip_prefix("${")?
+        .split_once('}')
+        .filter(|(name, _)| is_variable_name(name))
 }

@@ -1,231 +1,220 @@
-//! A call of a program: its arguments, and the files that it writes.
+//! Programs that write the files named in their arguments, such as `rm`, `sed -i` and formatters.
 
 use std::path::{Path, PathBuf};
 
-use super::expand::Surroundings;
-use super::words::{Command, Word};
-
-/// What a shell command changes.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(in crate::commands::hook) struct Writes {
-    /// Files and directories.
-    pub(in crate::commands::hook) files: Vec<PathBuf>,
-    /// Commands that change files all over a checkout, or its branch, with a directory in that checkout.
-    pub(in crate::commands::hook) sweeps: Vec<(PathBuf, String)>,
-    /// What it takes from git's stash: the command, and the number of the entry; none for all entries.
-    pub(in crate::commands::hook) unstashes: Vec<(PathBuf, String, Option<usize>)>,
-    /// Commands that go on with a rebase, a merge or the like that is under way.
-    pub(in crate::commands::hook) commits: Vec<(PathBuf, String)>,
-    /// Commands that drop or replace commits, with the commit that stays.
-    pub(in crate::commands::hook) rewrites: Vec<(PathBuf, String, String)>,
-    /// Whether something goes on when the command has ended.
-    pub(in crate::commands::hook) stays: bool,
-}
-
-/// Which of its operands a program writes.
-#[derive(Clone, Copy)]
-enum Operands {
-    All,
-    /// All that are there: they are removed.
-    Removed,
-    /// All but the last one, if they are there.
-    Sources,
-    /// The last one. If it is a directory, the files in it with the names of the others.
-    Last,
-    /// All after the scripts: one, or one for each `-e`.
-    AfterScripts,
-}
+use super::arguments::{Argument, Arguments};
+use crate::expansion::Scope;
 
 type Words = &'static [&'static str];
 
-/// Programs that write files; options of which one makes them write, unless they always do; and what they write.
-const WRITERS: [(Words, Words, Operands); 6] = [
-    (&["rm", "unlink", "shred"], &[], Operands::Removed),
-    (&["tee", "touch", "truncate", "sponge", "ed", "ex"], &[], Operands::All),
-    (&["mv"], &[], Operands::Sources),
-    (&["mv", "cp", "install", "ln", "rsync"], &[], Operands::Last),
-    (&["sed", "gsed"], &["-i", "--in-place"], Operands::AfterScripts),
-    (&["perl", "ruby"], &["-i"], Operands::AfterScripts),
-];
-
-/// Programs that rewrite those of their operands that are files, and find other files themselves; options of which one makes
-/// them write, unless they always do; and options with which they do not.
-const FORMATTERS: [(Words, Words, Words); 9] = [
-    (
-        &["rustfmt", "black", "isort", "stylua", "swiftformat"],
-        &[],
-        &["--check", "--diff", "-c"],
-    ),
-    (&["gofmt", "goimports", "gofumpt", "shfmt"], &["-w"], &[]),
-    (&["prettier"], &["-w", "--write"], &[]),
-    (
-        &["eslint", "stylelint", "oxlint", "rubocop"],
-        &["--fix", "-a", "-A"],
-        &["--fix-dry-run"],
-    ),
-    (&["biome"], &["--write", "--fix", "--apply"], &[]),
-    (&["ruff"], &["--fix", "format"], &["--check", "--diff"]),
-    (&["clang-format", "autopep8", "yapf"], &["-i", "--in-place"], &[]),
-    (
-        &["dart", "terraform", "taplo"],
-        &["fmt", "format"],
-        &["-check", "--check"],
-    ),
-    (&["patch"], &[], &["--dry-run"]),
-];
-
-pub(super) fn is_writer(name: &str) -> bool {
-    WRITERS.iter().any(|(names, ..)| names.contains(&name))
+/// A group of programs that write some of their operands.
+struct Writer {
+    names: Words,
+    /// They only write if one of these options is given. If this is empty, they always do.
+    enabled_by: Words,
+    writes: Operands,
 }
 
-pub(super) fn is_formatter(name: &str) -> bool {
-    FORMATTERS.iter().any(|(names, ..)| names.contains(&name))
+/// Which operands a program writes.
+#[derive(Clone, Copy)]
+enum Operands {
+    All,
+    /// Those that exist, because it removes them.
+    Removed,
+    /// Those before the last one that exist, because it moves them.
+    Sources,
+    /// The last one. If that's a directory, the files in it that are named like the other operands.
+    Destination,
+    /// Those after the scripts. There's one script, or one for each `-e`.
+    AfterScripts,
 }
 
-/// Returns what a command reads from a here-document or a file.
-pub(super) fn input(command: &Command, around: &Surroundings) -> String {
-    let files = command
-        .sources
+const WRITERS: &[Writer] = &[
+    Writer {
+        names: &["rm", "unlink", "shred"],
+        enabled_by: &[],
+        writes: Operands::Removed,
+    },
+    Writer {
+        names: &["tee", "touch", "truncate", "sponge", "ed", "ex"],
+        enabled_by: &[],
+        writes: Operands::All,
+    },
+    Writer {
+        names: &["mv"],
+        enabled_by: &[],
+        writes: Operands::Sources,
+    },
+    Writer {
+        names: &["mv", "cp", "install", "ln", "rsync"],
+        enabled_by: &[],
+        writes: Operands::Destination,
+    },
+    Writer {
+        names: &["sed", "gsed"],
+        enabled_by: &["-i", "--in-place"],
+        writes: Operands::AfterScripts,
+    },
+    Writer {
+        names: &["perl", "ruby"],
+        enabled_by: &["-i"],
+        writes: Operands::AfterScripts,
+    },
+];
+
+/// A group of programs that rewrite the operands that are files. The files that they find on their own, such as those in
+/// a directory, aren't predicted.
+struct Formatter {
+    names: Words,
+    /// They only write if one of these arguments is given. If this is empty, they write by default.
+    enabled_by: Words,
+    /// They don't write if one of these options is given.
+    disabled_by: Words,
+}
+
+const FORMATTERS: &[Formatter] = &[
+    Formatter {
+        names: &["rustfmt", "black", "isort", "stylua", "swiftformat"],
+        enabled_by: &[],
+        disabled_by: &["--check", "--diff", "-c"],
+    },
+    Formatter {
+        names: &["gofmt", "goimports", "gofumpt", "shfmt"],
+        enabled_by: &["-w"],
+        disabled_by: &[],
+    },
+    Formatter {
+        names: &["prettier"],
+        enabled_by: &["-w", "--write"],
+        disabled_by: &[],
+    },
+    Formatter {
+        names: &["eslint", "stylelint", "oxlint", "rubocop"],
+        enabled_by: &["--fix", "-a", "-A"],
+        disabled_by: &["--fix-dry-run"],
+    },
+    Formatter {
+        names: &["biome"],
+        enabled_by: &["--write", "--fix", "--apply"],
+        disabled_by: &[],
+    },
+    Formatter {
+        names: &["ruff"],
+        enabled_by: &["--fix", "format"],
+        disabled_by: &["--check", "--diff"],
+    },
+    Formatter {
+        names: &["clang-format", "autopep8", "yapf"],
+        enabled_by: &["-i", "--in-place"],
+        disabled_by: &[],
+    },
+    Formatter {
+        names: &["dart", "terraform", "taplo"],
+        enabled_by: &["fmt", "format"],
+        disabled_by: &["-check", "--check"],
+    },
+    Formatter {
+        names: &["patch"],
+        enabled_by: &[],
+        disabled_by: &["--dry-run"],
+    },
+];
+
+pub(super) fn is_writer(program: &str) -> bool {
+    WRITERS.iter().any(|writer| writer.names.contains(&program))
+}
+
+pub(super) fn is_formatter(program: &str) -> bool {
+    FORMATTERS.iter().any(|formatter| formatter.names.contains(&program))
+}
+
+/// Lists the files that a call writes. The list is empty if the program isn't in the tables.
+pub(crate) fn written_files(program: &str, arguments: &Arguments, scope: &Scope<'_>) -> Vec<PathBuf> {
+    let is_enabled = |options: Words| options.is_empty() || arguments.has_any_option(options);
+
+    let formats_files = FORMATTERS.iter().any(|formatter| {
+        formatter.names.contains(&program)
+            && is_enabled(formatter.enabled_by)
+            && !arguments.has_any_option(formatter.disabled_by)
+    });
+    if formats_files {
+        let mut files = resolve_paths(&arguments.operands(), scope);
+        files.retain(|path| path.is_file());
+        return files;
+    }
+
+    WRITERS
         .iter()
-        .flat_map(|word| around.expand(word))
-        .filter_map(|file| around.path(&file));
-    let texts = files.filter_map(|file| agentcoord::read_named("input", &file).ok());
-    texts.fold(command.document.clone(), |all, text| {
-        all + &String::from_utf8_lossy(&text)
-    })
+        .filter(|writer| writer.names.contains(&program) && is_enabled(writer.enabled_by))
+        .flat_map(|writer| select_files(writer.writes, arguments, scope))
+        .collect()
 }
 
-/// An argument of a command.
-#[derive(Clone)]
-pub(super) struct Argument {
-    pub(super) word: Word,
-    /// What the command gets; nothing when the text does not show it.
-    pub(super) texts: Vec<String>,
+fn select_files(selection: Operands, arguments: &Arguments, scope: &Scope<'_>) -> Vec<PathBuf> {
+    let operands = arguments.operands();
+
+    match selection {
+        Operands::All => resolve_paths(&operands, scope),
+        Operands::Removed => existing_paths(&operands, scope),
+        Operands::Sources => existing_paths(&operands[..operands.len().saturating_sub(1)], scope),
+        Operands::Destination => destination_files(&operands, scope),
+        Operands::AfterScripts => resolve_paths(operands.get(count_scripts(arguments)..).unwrap_or_default(), scope),
+    }
 }
 
-impl Argument {
-    pub(super) fn of(word: &Word, around: &Surroundings) -> Self {
-        Self {
-            word: word.clone(),
-            texts: around.expand(word),
+/// Lists the files that copying or moving to the last operand creates.
+pub(super) fn destination_files(operands: &[&Argument], scope: &Scope<'_>) -> Vec<PathBuf> {
+    let [sources @ .., destination] = operands else {
+        return Vec::new();
+    };
+    if sources.is_empty() {
+        return Vec::new();
+    }
+
+    let source_names = sources
+        .iter()
+        .flat_map(|source| &source.values)
+        .filter_map(|source| Path::new(source).file_name());
+
+    // Inside a loop, the destination can have several values.
+    let mut files = Vec::new();
+    for path in resolve_paths(&[destination], scope) {
+        if path.is_dir() {
+            files.extend(source_names.clone().map(|name| path.join(name)));
+        } else {
+            files.push(path);
         }
     }
+    files
+}
 
-    pub(super) fn is_option(&self) -> bool {
-        self.word.starts_with('-') && self.word.len() > 1
+/// Counts the operands of `sed` or `perl` that are scripts rather than files.
+///
+/// The value of each `-e` or `-f` looks like an operand. Without such an option, the first operand is the script.
+fn count_scripts(arguments: &Arguments) -> usize {
+    let script_options = arguments
+        .iter()
+        .filter(|argument| argument.is_option() && argument.word.ends_with(['e', 'f']))
+        .count();
+
+    if arguments.has_any_option(&["--expression", "--file"]) {
+        script_options
+    } else {
+        script_options.max(1)
     }
 }
 
-/// A call of a program.
-pub(super) struct Call<'a> {
-    pub(super) arguments: Vec<Argument>,
-    pub(super) around: &'a Surroundings,
+/// Leaves out files that don't exist. `rm -f` often names them, and locking them would only get in others' way.
+fn existing_paths(operands: &[&Argument], scope: &Scope<'_>) -> Vec<PathBuf> {
+    let mut paths = resolve_paths(operands, scope);
+    paths.retain(|path| path.symlink_metadata().is_ok());
+    paths
 }
 
-impl Call<'_> {
-    /// Returns whether an option is there: a long one, or a short one, which may stand in a group or before its value.
-    pub(super) fn has(&self, option: &str) -> bool {
-        let is_it = |word: &str| match option.strip_prefix('-').filter(|short| short.len() == 1) {
-            Some(short) => {
-                // A capital letter takes the rest as its value.
-                let group = word
-                    .strip_prefix('-')
-                    .map(|group| group.split(|c: char| !c.is_ascii_lowercase()));
-                group
-                    .and_then(|mut group| group.next())
-                    .is_some_and(|group| group.contains(short))
-                    || word == option
-            }
-            None => word.split('=').next() == Some(option),
-        };
-        self.arguments.iter().any(|argument| is_it(&argument.word))
-    }
-
-    pub(super) fn has_one(&self, options: &[&str]) -> bool {
-        options.iter().any(|option| self.has(option))
-    }
-
-    pub(super) fn operands(&self) -> Vec<&Argument> {
-        let end = self.arguments.iter().position(|argument| argument.word == "--");
-        let is_operand = |(at, argument): &(usize, &Argument)| match end {
-            Some(end) if *at >= end => *at > end,
-            _ => !argument.is_option() && !argument.word.is_empty(),
-        };
-        self.arguments
-            .iter()
-            .enumerate()
-            .filter(is_operand)
-            .map(|(_, argument)| argument)
-            .collect()
-    }
-
-    pub(super) fn written(&self, name: &str) -> Vec<PathBuf> {
-        let is_it = |names: Words, with: Words| names.contains(&name) && (with.is_empty() || self.has_one(with));
-        let operands = self.operands();
-        let all = |operands: &[&Argument]| -> Vec<PathBuf> {
-            operands
-                .iter()
-                .flat_map(|operand| &operand.texts)
-                .filter_map(|file| self.around.path(file))
-                .collect()
-        };
-        if FORMATTERS
-            .iter()
-            .any(|(names, with, without)| is_it(names, with) && !self.has_one(without))
-        {
-            return all(&operands).into_iter().filter(|path| path.is_file()).collect();
-        }
-        // `rm -f` may name files that do not exist, and a lock on them would only hinder others.
-        let there = |mut paths: Vec<PathBuf>| {
-            paths.retain(|path| path.symlink_metadata().is_ok());
-            paths
-        };
-        let kinds = WRITERS
-            .iter()
-            .filter(|(names, with, _)| is_it(names, with))
-            .map(|(.., kind)| *kind);
-        let files = |kind: Operands| match kind {
-            Operands::All => all(&operands),
-            Operands::Removed => there(all(&operands)),
-            Operands::Sources => there(all(&operands[..operands.len().saturating_sub(1)])),
-            Operands::AfterScripts => {
-                // Nothing tells here which options have a value, so the text after `-e` is an operand. Without such an
-                // option, the first operand is the script.
-                let is_script = |argument: &&Argument| argument.is_option() && argument.word.ends_with(['e', 'f']);
-                let has_script = self.has_one(&["--expression", "--file"]);
-                let scripts = self
-                    .arguments
-                    .iter()
-                    .filter(is_script)
-                    .count()
-                    .max(usize::from(!has_script));
-                all(operands.get(scripts..).unwrap_or_default())
-            }
-            Operands::Last => self.copies(&operands),
-        };
-        kinds.flat_map(files).collect()
-    }
-
-    pub(super) fn copies(&self, operands: &[&Argument]) -> Vec<PathBuf> {
-        let Some((target, sources)) = operands.split_last().filter(|(_, sources)| !sources.is_empty()) else {
-            return Vec::new();
-        };
-        let names = || {
-            sources
-                .iter()
-                .flat_map(|source| &source.texts)
-                .filter_map(|file| Path::new(file).file_name())
-        };
-        // In a loop, the target has several values.
-        let targets = target.texts.iter().filter_map(|target| self.around.path(target));
-        targets
-            .flat_map(|to| {
-                if to.is_dir() {
-                    names().map(|name| to.join(name)).collect()
-                } else {
-                    vec![to]
-                }
-            })
-            .collect()
-    }
+fn resolve_paths(operands: &[&Argument], scope: &Scope<'_>) -> Vec<PathBuf> {
+    operands
+        .iter()
+        .flat_map(|operand| &operand.values)
+        .filter_map(|name| scope.resolve_path(name))
+        .collect()
 }

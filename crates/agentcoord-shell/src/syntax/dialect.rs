@@ -1,20 +1,27 @@
-//! The languages in which agents write commands.
+//! The shell languages that agents write commands in.
 
 use serde::{Deserialize, Serialize};
 
-use super::powershell;
-use super::words::{self, Part, Word, plain};
+use super::token::Token;
+use super::word::{Word, unescape};
+use super::{powershell, sh};
 
+/// How many levels of scripts within scripts are followed, as in `sh -c 'sh -c …'`.
+pub(crate) const MAX_SCRIPT_DEPTH: usize = 4;
+
+/// A shell language.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::commands::hook) enum Language {
+pub enum Dialect {
+    /// `sh` and similar shells, such as Bash and Zsh.
     #[default]
     Sh,
+    /// PowerShell, including Windows PowerShell 5.
     PowerShell,
 }
 
-impl Language {
-    /// Returns the language of a program, if that is a shell.
-    pub(super) fn of(program: &str) -> Option<Self> {
+impl Dialect {
+    /// Returns a shell's dialect, or `None` if the program isn't a shell.
+    pub(crate) fn for_shell(program: &str) -> Option<Self> {
         match program {
             "sh" | "bash" | "dash" | "zsh" | "ksh" | "fish" => Some(Self::Sh),
             "pwsh" | "powershell" => Some(Self::PowerShell),
@@ -22,25 +29,26 @@ impl Language {
         }
     }
 
-    pub(super) fn parts(self, line: &str) -> Vec<Part> {
-        // On Windows, a program may have Git Bash as its shell, and its events do not say so.
-        (self == Self::PowerShell)
-            .then(|| powershell::parts(line))
-            .flatten()
-            .unwrap_or_else(|| words::parts(line))
+    pub(crate) fn tokenize(self, script: &str) -> Vec<Token> {
+        match self {
+            Self::Sh => sh::tokenize(script),
+            // On Windows, a coding agent may be using Git Bash without its events saying so.
+            Self::PowerShell => powershell::tokenize(script).unwrap_or_else(|| sh::tokenize(script)),
+        }
     }
 
-    /// Returns the command line among the arguments of a shell.
-    pub(super) fn script(self, arguments: &[Word]) -> Option<String> {
-        let mut words = arguments.iter().map(|word| plain(word));
+    /// Finds the script among a shell's arguments, as in `bash -c SCRIPT`.
+    pub(crate) fn find_script(self, arguments: &[Word]) -> Option<String> {
+        let mut words = arguments.iter().map(|word| unescape(word));
+
         match self {
             Self::Sh => {
-                // The option can stand in a group, as in `bash -lc`.
+                // `-c` may be grouped with other options, as in `bash -lc`.
                 words.find(|word| word.starts_with('-') && !word.starts_with("--") && word.contains('c'))?;
                 words.find(|word| !word.starts_with('-'))
             }
             Self::PowerShell => {
-                // PowerShell 5 also takes it as the only argument.
+                // PowerShell 5 doesn't need `-Command` if the script is the only argument.
                 if arguments.len() != 1 {
                     words.find(|word| word.len() > 1 && "-command".starts_with(&word.to_lowercase()))?;
                 }

@@ -1,218 +1,194 @@
-//! Splits a command line into commands and words, as `sh` does.
+//! The lexer for `sh`.
 //!
-//! It accepts every text: an agent's command may be written for another shell, or have an open quote.
+//! It accepts any text, because an agent's command may be meant for another shell or have an unclosed quote.
 
-/// A word without its quotes. Each character that the quotes protect has a backslash before it, so that what the shell
-/// replaces can still be told from what it does not.
-pub(super) type Word = String;
+use std::{iter, mem};
 
-/// Characters that mean something in a word, unless a backslash or quotes protect them.
-const SPECIAL: &str = "\\$`*?[]{},~";
+use super::token::{Chars, Command, MAX_SUBSTITUTION_DEPTH, Token, skip_line_comment};
+use super::word::{Word, is_variable_char, push_escaped, unescape};
 
-/// A command without its redirections.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Command {
-    pub(super) words: Vec<Word>,
-    /// The files that its redirections write.
-    pub(super) targets: Vec<Word>,
-    /// The text of its input, from a here-document or after `<<<`.
-    pub(super) document: String,
-    /// The files that it reads as its input.
-    pub(super) sources: Vec<Word>,
+pub(super) fn tokenize(script: &str) -> Vec<Token> {
+    Lexer::default().tokenize(script)
 }
 
-/// A part of a command line.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Part {
-    Command(Command),
-    /// A subshell begins, and a change of its directory ends with it.
-    Open,
-    Close,
-    /// The command before it goes on in the background.
-    Background,
-}
-
-/// What a redirection makes of the next word.
+/// A redirection operator, which determines what the next word means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Redirection {
-    /// A file that is written.
-    Write,
-    /// A file that is read.
-    Read,
-    /// The input itself, after `<<<`.
-    Text,
-    /// The last line of a here-document.
-    End,
-    /// A descriptor, as in `2>&1`.
-    Descriptor,
+    /// `> FILE`
+    Output,
+    /// `< FILE`
+    Input,
+    /// `<<< TEXT`
+    HereString,
+    /// `<< DELIMITER`
+    HereDocument,
+    /// `>& DESCRIPTOR`
+    Duplicate,
 }
 
-/// How deep substitutions in substitutions are read.
-pub(super) const DEPTH: usize = 8;
-
-/// The state between two characters.
 #[derive(Default)]
-struct Reader {
-    /// How many substitutions are around this text.
+struct Lexer {
+    /// How many command substitutions surround the text.
     depth: usize,
-    parts: Vec<Part>,
+    tokens: Vec<Token>,
+    /// The command being read.
     command: Command,
+    /// The word being read, or `None` between words.
     word: Option<Word>,
+    /// The redirection that's waiting for its word.
     redirection: Option<Redirection>,
-    /// The last words of the here-documents that begin on the next line.
-    documents: Vec<String>,
+    /// The delimiters of the here-documents that start on the next line.
+    pending_delimiters: Vec<String>,
 }
 
-pub(super) type Chars<'a> = std::iter::Peekable<std::str::Chars<'a>>;
+impl Lexer {
+    fn tokenize(mut self, script: &str) -> Vec<Token> {
+        let mut chars = script.chars().peekable();
+        while let Some(c) = chars.next() {
+            self.read_char(c, &mut chars);
+        }
 
-pub(super) fn parts(text: &str) -> Vec<Part> {
-    parts_at(0, text)
-}
-
-fn parts_at(depth: usize, text: &str) -> Vec<Part> {
-    let mut reader = Reader {
-        depth,
-        ..Reader::default()
-    };
-    let mut chars = text.chars().peekable();
-    while let Some(c) = chars.next() {
-        reader.read(c, &mut chars);
+        self.end_command();
+        self.tokens
     }
-    reader.end_command();
-    reader.parts
-}
 
-/// Returns a word as the command gets it, if the shell replaces nothing in it.
-pub(super) fn plain(word: &str) -> String {
-    let mut chars = word.chars();
-    let mut text = String::new();
-    while let Some(c) = chars.next() {
-        text.extend(if c == '\\' { chars.next() } else { Some(c) });
-    }
-    text
-}
-
-pub(super) fn protected(text: &str) -> Word {
-    let mut word = Word::new();
-    text.chars().for_each(|c| protect(&mut word, c));
-    word
-}
-
-pub(super) fn protect(word: &mut Word, c: char) {
-    if SPECIAL.contains(c) {
-        word.push('\\');
-    }
-    word.push(c);
-}
-
-impl Reader {
-    fn read(&mut self, c: char, chars: &mut Chars<'_>) {
+    fn read_char(&mut self, c: char, chars: &mut Chars<'_>) {
         match c {
-            '\'' => {
-                let word = self.word.get_or_insert_default();
-                chars.by_ref().take_while(|c| *c != '\'').for_each(|c| protect(word, c));
-            }
-            '"' => {
-                self.word.get_or_insert_default();
-                while let Some(c) = chars.next().filter(|c| *c != '"') {
-                    match c {
-                        '\\' if chars.next_if_eq(&'\n').is_some() => {}
-                        // Before other characters it stands for itself, as in a path of Windows.
-                        '\\' => self.push_protected(chars.next_if(|c| "$`\"\\".contains(*c)).unwrap_or(c)),
-                        '$' | '`' => self.expansion(c, chars),
-                        c => self.push_protected(c),
-                    }
-                }
-            }
+            '\'' => self.read_single_quoted(chars),
+            '"' => self.read_double_quoted(chars),
             '\\' => match chars.next() {
                 Some('\n') | None => {}
-                Some(c) => self.push_protected(c),
+                Some(c) => self.push_literal(c),
             },
-            '$' | '`' => self.expansion(c, chars),
-            '#' if self.word.is_none() => while chars.next_if(|c| *c != '\n').is_some() {},
+            '$' | '`' => self.read_expansion(c, chars),
+            '#' if self.word.is_none() => skip_line_comment(chars),
             ' ' | '\t' | '\r' => self.end_word(),
-            '>' | '<' => self.redirect(c, chars),
-            // `&>file` writes both streams.
+            '>' | '<' => self.read_redirection(c, chars),
+            // `&>file` redirects both streams.
             '&' if chars.peek() == Some(&'>') => {}
-            ';' | '|' | '&' | '\n' | '(' | ')' => {
-                self.end_command();
-                match c {
-                    '(' => self.parts.push(Part::Open),
-                    ')' => self.parts.push(Part::Close),
-                    '&' if chars.next_if_eq(&'&').is_none() => self.parts.push(Part::Background),
-                    '\n' => self.read_documents(chars),
-                    _ => {}
-                }
-            }
+            ';' | '|' | '&' | '\n' | '(' | ')' => self.read_separator(c, chars),
             c => self.word.get_or_insert_default().push(c),
         }
     }
 
-    fn push_protected(&mut self, c: char) {
-        protect(self.word.get_or_insert_default(), c);
-    }
-
-    /// Reads what follows `$` or a backquote. A variable becomes `${NAME}`, however it is written. The commands of a
-    /// substitution run too, so they are parts of their own.
-    fn expansion(&mut self, sign: char, chars: &mut Chars<'_>) {
+    fn read_single_quoted(&mut self, chars: &mut Chars<'_>) {
         let word = self.word.get_or_insert_default();
-        word.push(sign);
-        let inner: String = if sign == '`' {
-            chars.by_ref().take_while(|c| *c != '`').collect()
-        } else if chars.next_if_eq(&'(').is_some() {
-            let mut depth = 1_usize;
-            let is_inside = |c: &char| {
-                depth = depth + usize::from(*c == '(') - usize::from(*c == ')');
-                depth > 0
-            };
-            chars.by_ref().take_while(is_inside).collect()
-        } else {
-            word.push('{');
-            if chars.next_if_eq(&'{').is_some() {
-                word.extend(chars.by_ref().take_while(|c| *c != '}'));
-            } else {
-                word.extend(std::iter::from_fn(|| {
-                    chars.next_if(|c| c.is_ascii_alphanumeric() || *c == '_')
-                }));
-            }
-            word.push('}');
-            return;
-        };
-        // As in a subshell: a `cd` inside changes nothing outside.
-        if self.depth < DEPTH {
-            self.parts.push(Part::Open);
-            self.parts.extend(parts_at(self.depth + 1, &inner));
-            self.parts.push(Part::Close);
+        for c in chars.take_while(|c| *c != '\'') {
+            push_escaped(word, c);
         }
     }
 
-    fn redirect(&mut self, sign: char, chars: &mut Chars<'_>) {
-        // A number before the sign is a file descriptor.
+    fn read_double_quoted(&mut self, chars: &mut Chars<'_>) {
+        // Even `""` is a word.
+        self.word.get_or_insert_default();
+
+        while let Some(c) = chars.next() {
+            match c {
+                '"' => break,
+                '\\' if chars.next_if_eq(&'\n').is_some() => {}
+                '\\' => {
+                    // Before any other character, a backslash is literal, as in a Windows path.
+                    let escaped = chars.next_if(|c| matches!(c, '$' | '`' | '"' | '\\'));
+                    self.push_literal(escaped.unwrap_or('\\'));
+                }
+                '$' | '`' => self.read_expansion(c, chars),
+                c => self.push_literal(c),
+            }
+        }
+    }
+
+    /// Reads what follows `$` or a backtick.
+    ///
+    /// A variable is normalized to `${NAME}`. A command substitution leaves only its sigil in the word, which marks the
+    /// word's value as unknown.
+    fn read_expansion(&mut self, sigil: char, chars: &mut Chars<'_>) {
+        let word = self.word.get_or_insert_default();
+        word.push(sigil);
+
+        if sigil == '`' {
+            let script: String = chars.take_while(|c| *c != '`').collect();
+            self.push_substitution(&script);
+        } else if chars.next_if_eq(&'(').is_some() {
+            self.push_substitution(&read_to_closing_paren(chars));
+        } else {
+            word.push('{');
+            word.push_str(&read_variable_name(chars));
+            word.push('}');
+        }
+    }
+
+    /// Adds the commands of a substitution. They run in a subshell, so a `cd` among them changes nothing outside.
+    fn push_substitution(&mut self, script: &str) {
+        if self.depth >= MAX_SUBSTITUTION_DEPTH {
+            return;
+        }
+
+        let nested = Self {
+            depth: self.depth + 1,
+            ..Self::default()
+        };
+        self.tokens.push(Token::SubshellStart);
+        self.tokens.extend(nested.tokenize(script));
+        self.tokens.push(Token::SubshellEnd);
+    }
+
+    fn read_redirection(&mut self, first: char, chars: &mut Chars<'_>) {
+        // A number directly before the operator is a file descriptor, not an argument.
         self.word.take_if(|word| word.chars().all(|c| c.is_ascii_digit()));
         self.end_word();
-        self.redirection = Some(
-            match (sign, chars.next_if(|next| matches!(next, '<' | '>' | '|' | '&'))) {
-                (_, Some('&')) => Redirection::Descriptor,
-                ('<', Some('<')) if chars.next_if_eq(&'<').is_some() => Redirection::Text,
-                ('<', Some('<')) => {
-                    let _dash = chars.next_if_eq(&'-');
-                    Redirection::End
-                }
-                // `<>` opens a file for both.
-                ('<', None) => Redirection::Read,
-                _ => Redirection::Write,
-            },
-        );
+
+        let second = chars.next_if(|c| matches!(c, '<' | '>' | '|' | '&'));
+        let redirection = match (first, second) {
+            (_, Some('&')) => Redirection::Duplicate,
+            ('<', Some('<')) if chars.next_if_eq(&'<').is_some() => Redirection::HereString,
+            ('<', Some('<')) => {
+                chars.next_if_eq(&'-');
+                Redirection::HereDocument
+            }
+            ('<', None) => Redirection::Input,
+            // This includes `<>`, which opens a file for both reading and writing.
+            _ => Redirection::Output,
+        };
+        self.redirection = Some(redirection);
+    }
+
+    fn read_separator(&mut self, separator: char, chars: &mut Chars<'_>) {
+        self.end_command();
+
+        match separator {
+            '(' => self.tokens.push(Token::SubshellStart),
+            ')' => self.tokens.push(Token::SubshellEnd),
+            '&' if chars.next_if_eq(&'&').is_none() => self.tokens.push(Token::Background),
+            '\n' => self.read_here_documents(chars),
+            _ => {}
+        }
+    }
+
+    /// Reads the pending here-documents, and attaches them to the last command before them.
+    fn read_here_documents(&mut self, chars: &mut Chars<'_>) {
+        for delimiter in mem::take(&mut self.pending_delimiters) {
+            let body = read_here_document(&delimiter, chars);
+
+            let last_command = self.tokens.iter_mut().rfind(|token| matches!(token, Token::Command(_)));
+            if let Some(Token::Command(command)) = last_command {
+                command.input_text.push_str(&body);
+            }
+        }
+    }
+
+    fn push_literal(&mut self, c: char) {
+        push_escaped(self.word.get_or_insert_default(), c);
     }
 
     fn end_word(&mut self) {
         let Some(word) = self.word.take() else { return };
+
         match self.redirection.take() {
-            Some(Redirection::Write) => self.command.targets.push(word),
-            Some(Redirection::Read) => self.command.sources.push(word),
-            Some(Redirection::Text) => self.command.document.push_str(&plain(&word)),
-            Some(Redirection::End) => self.documents.push(plain(&word)),
-            Some(Redirection::Descriptor) => {}
+            Some(Redirection::Output) => self.command.output_files.push(word),
+            Some(Redirection::Input) => self.command.input_files.push(word),
+            Some(Redirection::HereString) => self.command.input_text.push_str(&unescape(&word)),
+            Some(Redirection::HereDocument) => self.pending_delimiters.push(unescape(&word)),
+            Some(Redirection::Duplicate) => {}
             None => self.command.words.push(word),
         }
     }
@@ -220,27 +196,51 @@ impl Reader {
     fn end_command(&mut self) {
         self.end_word();
         self.redirection = None;
-        let command = std::mem::take(&mut self.command);
-        if command != Command::default() {
-            self.parts.push(Part::Command(command));
-        }
-    }
 
-    /// Gives the here-documents to the last command before them.
-    fn read_documents(&mut self, chars: &mut Chars<'_>) {
-        for end in std::mem::take(&mut self.documents) {
-            let mut text = String::new();
-            while chars.peek().is_some() {
-                let line: String = chars.by_ref().take_while(|c| *c != '\n').collect();
-                if line.trim_start_matches('\t').trim_end_matches('\r') == end {
-                    break;
-                }
-                text.push_str(&line);
-                text.push('\n');
-            }
-            if let Some(Part::Command(command)) = self.parts.iter_mut().rfind(|part| matches!(part, Part::Command(_))) {
-                command.document.push_str(&text);
-            }
+        let command = mem::take(&mut self.command);
+        if command != Command::default() {
+            self.tokens.push(Token::Command(command));
         }
     }
+}
+
+/// Reads the `NAME` or `{NAME}` after a `$`.
+fn read_variable_name(chars: &mut Chars<'_>) -> String {
+    if chars.next_if_eq(&'{').is_some() {
+        chars.take_while(|c| *c != '}').collect()
+    } else {
+        iter::from_fn(|| chars.next_if(|c| is_variable_char(*c))).collect()
+    }
+}
+
+/// Reads past the `)` that matches an already consumed `(`, and returns the text between them.
+fn read_to_closing_paren(chars: &mut Chars<'_>) -> String {
+    let mut text = String::new();
+    let mut depth = 0_usize;
+
+    for c in chars {
+        match c {
+            '(' => depth += 1,
+            ')' if depth == 0 => break,
+            ')' => depth -= 1,
+            _ => {}
+        }
+        text.push(c);
+    }
+    text
+}
+
+/// Reads past the line that holds `delimiter`, and returns the lines before it.
+fn read_here_document(delimiter: &str, chars: &mut Chars<'_>) -> String {
+    let mut body = String::new();
+
+    while chars.peek().is_some() {
+        let line: String = chars.take_while(|c| *c != '\n').collect();
+        if line.trim_start_matches('\t').trim_end_matches('\r') == delimiter {
+            break;
+        }
+        body.push_str(&line);
+        body.push('\n');
+    }
+    body
 }

@@ -3,12 +3,11 @@
 //! Programs change the names of their tools' arguments from version to version. So a tool is known by its name, and its
 //! arguments by what they are: a file, a list of them, a patch, a command.
 
+use agentcoord_shell::{Dialect, patched_files};
 use agentcoord_system::programs::USES_POWERSHELL;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::patch;
-use super::shell::Language;
 use crate::programs::Tool;
 
 /// Arguments with the name of a file, or a list of names.
@@ -57,7 +56,7 @@ pub(super) enum Change {
 pub(super) struct Shell {
     pub(super) command: String,
     #[serde(default)]
-    pub(super) language: Language,
+    pub(super) language: Dialect,
     /// Its directory, if it is not that of the conversation.
     pub(super) directory: Option<String>,
     /// Whether the tool answers before the command has ended.
@@ -85,9 +84,9 @@ impl Change {
             Tool::Shell | Tool::Sh | Tool::PowerShell => {
                 let is_powershell = tool == Tool::PowerShell || tool == Tool::Shell && USES_POWERSHELL;
                 let language = if is_powershell {
-                    Language::PowerShell
+                    Dialect::PowerShell
                 } else {
-                    Language::Sh
+                    Dialect::Sh
                 };
                 // Some programs send the command alone, without an object around it.
                 let command = COMMANDS
@@ -122,7 +121,7 @@ fn patches(input: &Value) -> Vec<String> {
         .iter()
         .filter_map(|field| input.get(field)?.as_str())
         .chain(input.as_str());
-    texts.flat_map(patch::files).collect()
+    texts.flat_map(patched_files).collect()
 }
 
 /// Adds the files that arguments name, also in lists of changes.

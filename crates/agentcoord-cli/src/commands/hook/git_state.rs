@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::cache_file;
 use agentcoord_git::{Checkout, Git, Operation};
+use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};
 use serde::{Deserialize, Serialize};
 
 use super::scene::Scene;
@@ -43,9 +44,9 @@ impl Scene<'_> {
             return None;
         }
         let known = self.git_state(|known| known.clone());
-        let rewritten = area.rewrites.iter().find_map(|(directory, command, stays)| {
+        let rewritten = area.rewrites.iter().find_map(|HistoryRewrite { dir, command, base }| {
             // These commits are dropped, or written again with other ids.
-            let dropped = Git::at(directory).command(["rev-list", MOST, &format!("{stays}..HEAD")]).text().ok()?;
+            let dropped = Git::at(dir).command(["rev-list", MOST, &format!("{base}..HEAD")]).text().ok()?;
             let is_dropped = |commit: &str| dropped.lines().any(|line| line == commit);
             let (commit, maker) = known.commits.iter().find(|(commit, maker)| is_dropped(commit) && !maker.is(&own))?;
             let short = &commit[..10];
@@ -55,12 +56,12 @@ impl Scene<'_> {
                 maker.name
             ))
         });
-        let unstashed = area.unstashes.iter().find_map(|(directory, command, number)| {
-            let entries = stash(directory);
+        let unstashed = area.unstashes.iter().find_map(|StashUse { dir, command, entries: used }| {
+            let entries = stash(dir);
             let mut taken = entries
                 .iter()
                 .enumerate()
-                .filter(|(at, _)| number.is_none_or(|number| number == *at));
+                .filter(|(at, _)| used.contains(*at));
             let maker = taken.find_map(|(_, (commit, _))| known.stashes.get(commit).filter(|maker| !maker.is(&own)))?;
             // Entries move down when others stash, so the agent may not know the number of its own.
             let mine = entries
@@ -73,8 +74,8 @@ impl Scene<'_> {
             ))
         });
         rewritten.or(unstashed).or_else(|| {
-            area.commits.iter().find_map(|(directory, command)| {
-                let (root, operation) = operation(directory)?;
+            area.commits.iter().find_map(|RepoCommand { dir, command }| {
+                let (root, operation) = operation(dir)?;
                 let maker = known.operations.get(&root).filter(|maker| !maker.is(&own))?;
                 Some(format!(
                     "`{command}` would become a part of the {operation} that {} has under way in this checkout. It was not \

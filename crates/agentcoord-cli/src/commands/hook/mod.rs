@@ -17,13 +17,9 @@ mod merges;
 mod moments;
 mod offline;
 mod often;
-#[path = "../../../../agentcoord-shell/src/patch.rs"]
-mod patch;
 mod permission;
 mod places;
 mod scene;
-#[path = "../../../../agentcoord-shell/src/interpreter.rs"]
-mod shell;
 mod turn;
 
 use std::io::{BufRead, BufReader, Read};

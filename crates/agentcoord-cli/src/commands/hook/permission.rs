@@ -10,6 +10,7 @@ use agentcoord::core::approval::{ApprovalStatus, CancelApproval, Consumed, Reque
 use agentcoord::core::op::Actor;
 use agentcoord::duration;
 use agentcoord::escape::escape_line;
+use agentcoord_shell::APPLY_PATCH_HEADER;
 use agentcoord_system::signals::leave_terminal;
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
@@ -18,7 +19,6 @@ use super::agents::Agent;
 use super::change::Change;
 use super::event::{Event, Request};
 use super::memory::{Memory, Prompt};
-use super::patch;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::process::Ending;
@@ -142,7 +142,7 @@ fn describe(context: &Context, event: &Event, Request { tool, input }: &Request)
 /// Takes the change of a file out of a tool's arguments, as a diff that has all of it.
 fn take_diff(fields: &mut Map<String, Value>) -> Option<String> {
     let text = |field: &str| fields.get(field).and_then(Value::as_str);
-    if let Some(diff) = text("command").filter(|command| command.starts_with(patch::BEGIN)) {
+    if let Some(diff) = text("command").filter(|command| command.starts_with(APPLY_PATCH_HEADER)) {
         let diff = diff.to_owned();
         fields.remove("command");
         return Some(diff);

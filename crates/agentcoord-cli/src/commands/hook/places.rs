@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::Workspace;
 use agentcoord::core::lock::LockPath;
+use agentcoord::environment::Environment;
 use agentcoord::escape::excerpt;
+use agentcoord_shell::{Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse, effects};
 use agentcoord_system::files::real;
 
 use super::change::{Change, Shell};
 use super::event::Event;
-use super::shell::{self, Writes};
 use crate::programs::Moment;
 
 /// The changes in one repository, or in a directory without one.
@@ -23,12 +24,12 @@ pub(super) struct Area {
     pub(super) directory: PathBuf,
     /// The changes, by the root of their checkout.
     pub(super) checkouts: BTreeMap<PathBuf, Changes>,
-    /// What a command takes from git's stash: its text, and the number of the entry; none for all entries.
-    pub(super) unstashes: Vec<(PathBuf, String, Option<usize>)>,
+    /// Commands that apply or drop stash entries.
+    pub(super) unstashes: Vec<StashUse>,
     /// Commands that go on with what is under way in a checkout.
-    pub(super) commits: Vec<(PathBuf, String)>,
+    pub(super) commits: Vec<RepoCommand>,
     /// Commands that drop or replace commits, with the commit that stays.
-    pub(super) rewrites: Vec<(PathBuf, String, String)>,
+    pub(super) rewrites: Vec<HistoryRewrite>,
     /// Whether a command may go on when its tool has answered.
     pub(super) stays: bool,
 }
@@ -71,31 +72,33 @@ pub(super) fn of(event: &Event, home: Option<Workspace>) -> Vec<Area> {
             stays: is_background,
             ..
         }) if !is_prompt => {
-            let Writes {
+            // A coding agent gives its hooks and its shells the same environment.
+            let lookup_variable = |name: &str| Environment::process().variable(name);
+            let Effects {
                 files,
-                sweeps,
-                unstashes,
+                tree_wide,
+                stash_uses,
                 commits,
                 rewrites,
-                stays,
-            } = shell::writes(command, *language, &event.directory());
+                runs_in_background,
+            } = effects(command, *language, &ShellEnv::new(&event.directory(), &lookup_variable));
             // What the agent itself does concerns the directory of the conversation first.
-            places.area(&event.cwd).stays = stays || *is_background;
+            places.area(&event.cwd).stays = runs_in_background || *is_background;
             let shown = excerpt(command);
             files.iter().for_each(|file| places.add(file, &shown));
-            for (directory, sweep) in sweeps {
-                if let Some(workspace) = places.workspace(&directory) {
-                    places.changes(&workspace).sweeps.push(sweep);
+            for RepoCommand { dir, command } in tree_wide {
+                if let Some(workspace) = places.workspace(&dir) {
+                    places.changes(&workspace).sweeps.push(command);
                 }
             }
-            for unstash in unstashes {
-                places.area(&unstash.0).unstashes.push(unstash);
+            for unstash in stash_uses {
+                places.area(&unstash.dir).unstashes.push(unstash);
             }
             for rewrite in rewrites {
-                places.area(&rewrite.0).rewrites.push(rewrite);
+                places.area(&rewrite.dir).rewrites.push(rewrite);
             }
             for commit in commits {
-                places.area(&commit.0).commits.push(commit);
+                places.area(&commit.dir).commits.push(commit);
             }
         }
         _ => {}

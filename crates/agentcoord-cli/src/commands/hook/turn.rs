@@ -13,13 +13,13 @@ use agentcoord_build_queue::{
     describe_busy_slots,
 };
 use agentcoord_caller::find_command_parent;
+use agentcoord_shell::find_heavy_command;
 
 use super::agents::Agent;
 use super::before::TTL;
 use super::change::{Change, Shell};
 use super::event::Event;
 use super::memory::Memory;
-use super::shell;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::programs::Reply;
@@ -32,7 +32,7 @@ pub(super) fn wanted(settings: &Settings, event: &Event) -> Option<String> {
     let Change::Shell(Shell { command, language, .. }) = &event.change else {
         return None;
     };
-    shell::heavy(command, *language, settings.list(HOOKS_HEAVY))
+    find_heavy_command(command, *language, settings.list(HOOKS_HEAVY))
         .filter(|_| BuildQueue::new(settings).slot_count(BUILD) > 0)
 }
 

@@ -1,129 +1,152 @@
-//! The commands of PowerShell that change files, as the programs that do the same in `sh`.
+//! Translates the cmdlets that change files into the `sh` commands that do the same.
 
 use std::collections::{HashMap, VecDeque};
 
-use crate::commands::hook::shell::words::Word;
+use super::list::{List, UNKNOWN_WORD, join_items};
+use crate::syntax::word::Word;
 
-/// One argument: its words, which commas separate.
-pub(super) type List = Vec<Word>;
+/// A parameter that takes a value. Parameters that play the same role share a variant.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Parameter {
+    Path,
+    Destination,
+    Name,
+    ItemType,
+    Filter,
+    OutFile,
+    /// One that only matters because its value mustn't be mistaken for a path.
+    Other,
+}
 
-/// A word with a value that the text does not show.
-pub(super) const UNKNOWN: &str = "`";
-
-/// Options that have a value, with their other names. All others are switches.
-const OPTIONS: [&[&str]; 7] = [
-    &["path", "literalpath", "filepath", "lp"],
-    &["destination", "newname"],
-    &["name", "childpath"],
-    &["itemtype", "type"],
-    &["filter", "include", "exclude"],
-    &["outfile"],
-    &[
-        "value",
-        "inputobject",
-        "encoding",
-        "erroraction",
-        "ea",
-        "variable",
-        "width",
-        "target",
-        "delimiter",
-        "stream",
-    ],
+/// The names of the parameters that take a value. All others are switches.
+const PARAMETER_NAMES: &[(Parameter, &[&str])] = &[
+    (Parameter::Path, &["path", "literalpath", "filepath", "lp"]),
+    (Parameter::Destination, &["destination", "newname"]),
+    (Parameter::Name, &["name", "childpath"]),
+    (Parameter::ItemType, &["itemtype", "type"]),
+    (Parameter::Filter, &["filter", "include", "exclude"]),
+    (Parameter::OutFile, &["outfile"]),
+    (
+        Parameter::Other,
+        &[
+            "value",
+            "inputobject",
+            "encoding",
+            "erroraction",
+            "ea",
+            "variable",
+            "width",
+            "target",
+            "delimiter",
+            "stream",
+        ],
+    ),
 ];
 
-/// Returns a list as alternatives in braces.
-pub(super) fn one_word(list: &[Word]) -> Word {
-    match list {
-        [] => UNKNOWN.to_owned(),
-        [one] => one.clone(),
-        _ => format!("{{{}}}", list.join(",")),
+impl Parameter {
+    /// Looks up a lowercase name. PowerShell accepts any prefix, but a very short one is more likely to mean a switch.
+    fn from_name(given: &str) -> Option<Self> {
+        let matches = |name: &&str| *name == given || (given.len() > 2 && name.starts_with(given));
+
+        PARAMETER_NAMES
+            .iter()
+            .find(|(_, names)| names.iter().any(matches))
+            .map(|(parameter, _)| *parameter)
     }
 }
 
-/// A call of a cmdlet.
+/// A call to a cmdlet, with its arguments bound to parameters.
 #[derive(Default)]
-struct Call {
+struct Cmdlet {
+    /// In lowercase.
     name: String,
-    /// By the first name of each option.
-    named: HashMap<&'static str, Word>,
-    unnamed: VecDeque<Word>,
-    is_dry: bool,
+    named: HashMap<Parameter, Word>,
+    positional: VecDeque<Word>,
+    is_dry_run: bool,
 }
 
-impl Call {
-    fn of(arguments: &[List]) -> Self {
-        let mut words = arguments.iter().map(|list| one_word(list));
-        let mut call = Self {
+impl Cmdlet {
+    fn parse(arguments: &[List]) -> Self {
+        let mut words = arguments.iter().map(|list| join_items(list));
+        let mut cmdlet = Self {
             name: words.next().unwrap_or_default().to_lowercase(),
             ..Self::default()
         };
+
         while let Some(word) = words.next() {
             let Some(option) = word.strip_prefix('-') else {
-                call.unnamed.push_back(word);
+                cmdlet.positional.push_back(word);
                 continue;
             };
-            let (given, value) = option.split_once(':').unwrap_or((option, ""));
-            let given = given.to_lowercase();
-            call.is_dry |= given == "whatif" && value.is_empty();
-            // PowerShell accepts the beginning of a name. A very short one is more likely that of a switch.
-            let is_it = |name: &&str| *name == given || given.len() > 2 && name.starts_with(&given);
-            if let Some(names) = OPTIONS.iter().find(|names| names.iter().any(is_it)) {
-                let value = if value.is_empty() {
-                    words.next()
-                } else {
-                    Some(value.to_owned())
-                };
-                call.named.extend(value.map(|value| (names[0], value)));
+
+            let (name, inline_value) = option.split_once(':').unwrap_or((option, ""));
+            let name = name.to_lowercase();
+            cmdlet.is_dry_run |= name == "whatif" && inline_value.is_empty();
+
+            let Some(parameter) = Parameter::from_name(&name) else {
+                continue;
+            };
+            if !inline_value.is_empty() {
+                cmdlet.named.insert(parameter, inline_value.to_owned());
+            } else if let Some(value) = words.next() {
+                cmdlet.named.insert(parameter, value);
             }
         }
-        call
+        cmdlet
     }
 
-    /// Returns the value of an option, or else the next argument without a name.
-    fn take(&mut self, option: &str) -> Word {
+    /// Takes the value of `-Path`, or else the next positional argument.
+    fn take_path(&mut self) -> Option<Word> {
         self.named
-            .remove(option)
-            .or_else(|| self.unnamed.pop_front())
-            .unwrap_or_else(|| UNKNOWN.to_owned())
+            .remove(&Parameter::Path)
+            .or_else(|| self.positional.pop_front())
+    }
+
+    /// Returns the value of `-Destination`, or else the next positional argument, or else the working directory.
+    fn destination(&self) -> Word {
+        let given = self.named.get(&Parameter::Destination).or(self.positional.front());
+        given.map_or(".", String::as_str).to_owned()
+    }
+
+    /// Returns the file that `New-Item` creates in or at `path`, or `None` if it creates a directory.
+    fn new_file(&self, path: Option<Word>) -> Option<Word> {
+        let item_type = self.named.get(&Parameter::ItemType);
+        if item_type.is_some_and(|item_type| item_type.starts_with(['d', 'D'])) {
+            return None;
+        }
+
+        Some(match (path, self.named.get(&Parameter::Name)) {
+            (Some(dir), Some(name)) => format!("{dir}/{name}"),
+            (None, Some(name)) => name.clone(),
+            (path, None) => or_unknown(path),
+        })
     }
 }
 
-/// Returns the words of `sh` for a command. Those of a program stay as they are.
-pub(super) fn in_sh(arguments: &[List]) -> Vec<Word> {
-    let mut call = Call::of(arguments);
-    let has_path = call.named.contains_key("path") || !call.unnamed.is_empty();
-    let path = call.take("path");
-    let destination = call
-        .named
-        .get("destination")
-        .or(call.unnamed.front())
-        .map_or(".", String::as_str)
-        .to_owned();
-    let (program, operands) = match call.name.as_str() {
+/// Translates a command into `sh` words. Anything but a known cmdlet keeps its words.
+pub(super) fn translate_to_sh(arguments: &[List]) -> Vec<Word> {
+    let mut cmdlet = Cmdlet::parse(arguments);
+    let given_path = cmdlet.take_path();
+    let path = or_unknown(given_path.clone());
+    let destination = cmdlet.destination();
+
+    let (program, operands) = match cmdlet.name.as_str() {
         "set-content" | "add-content" | "ac" | "clear-content" | "clc" | "out-file" | "tee-object" | "tee"
         | "export-csv" => ("tee", vec![path]),
-        "invoke-webrequest" | "iwr" => ("tee", call.named.remove("outfile").into_iter().collect()),
+        "invoke-webrequest" | "iwr" => ("tee", Vec::from_iter(cmdlet.named.remove(&Parameter::OutFile))),
         "remove-item" | "ri" | "rm" | "del" | "erase" | "rd" | "rmdir" => {
-            ("rm", call.unnamed.drain(..).chain([path]).collect())
+            ("rm", cmdlet.positional.drain(..).chain([path]).collect())
         }
         "copy-item" | "cpi" | "cp" | "copy" => ("cp", vec![path, destination]),
         "move-item" | "mi" | "mv" | "move" => ("mv", vec![path, destination]),
         "rename-item" | "rni" | "ren" => {
-            let new = format!("{path}/../{}", destination.rsplit('/').next().unwrap_or_default());
-            ("mv", vec![path, new])
+            let new_name = destination.rsplit('/').next().unwrap_or_default();
+            let new_path = format!("{path}/../{new_name}");
+            ("mv", vec![path, new_path])
         }
-        "new-item" | "ni" => match (call.named.get("itemtype"), call.named.get("name")) {
-            (Some(kind), _) if kind.starts_with(['d', 'D']) => return Vec::new(),
-            (_, Some(name)) => (
-                "touch",
-                vec![if has_path {
-                    format!("{path}/{name}")
-                } else {
-                    name.clone()
-                }],
-            ),
-            (_, None) => ("touch", vec![path]),
+        "new-item" | "ni" => match cmdlet.new_file(given_path) {
+            Some(file) => ("touch", vec![file]),
+            None => return Vec::new(),
         },
         "set-location" | "sl" | "cd" | "chdir" => ("cd", vec![path]),
         "cd.." => ("cd", vec!["..".to_owned()]),
@@ -131,30 +154,42 @@ pub(super) fn in_sh(arguments: &[List]) -> Vec<Word> {
         "pop-location" => ("popd", Vec::new()),
         _ => return arguments.concat(),
     };
-    // With a filter, the path names more than what changes.
-    if call.is_dry || call.named.contains_key("filter") {
+
+    // With a filter, the path covers more than what actually changes.
+    if cmdlet.is_dry_run || cmdlet.named.contains_key(&Parameter::Filter) {
         return Vec::new();
     }
     [program.to_owned()].into_iter().chain(operands).collect()
 }
 
-/// Returns the file that a command reads into a pipe.
-pub(super) fn source(arguments: &[List]) -> Option<Word> {
-    let mut call = Call::of(arguments);
-    ["get-content", "gc", "cat", "type"]
-        .contains(&call.name.as_str())
-        .then(|| call.take("path"))
+/// Returns the file that a command such as `Get-Content` sends down a pipeline.
+pub(super) fn piped_file(arguments: &[List]) -> Option<Word> {
+    let mut cmdlet = Cmdlet::parse(arguments);
+
+    match cmdlet.name.as_str() {
+        "get-content" | "gc" | "cat" | "type" => Some(or_unknown(cmdlet.take_path())),
+        _ => None,
+    }
 }
 
-/// Returns the path that a command yields; nothing when the text does not show it.
-pub(super) fn value(arguments: &[List]) -> List {
-    let mut call = Call::of(arguments);
-    let mut parts = vec![call.take("path")];
-    match call.name.as_str() {
-        "get-location" | "pwd" => return vec!["${PWD}".to_owned()],
-        "resolve-path" | "convert-path" => {}
-        "join-path" => parts.extend(call.named.remove("name").into_iter().chain(call.unnamed)),
-        _ => return Vec::new(),
+/// Returns the path that a command such as `Join-Path` evaluates to.
+pub(super) fn evaluate_path(arguments: &[List]) -> Option<Word> {
+    let mut cmdlet = Cmdlet::parse(arguments);
+    let path = or_unknown(cmdlet.take_path());
+
+    match cmdlet.name.as_str() {
+        "get-location" | "pwd" => Some("${PWD}".to_owned()),
+        "resolve-path" | "convert-path" => Some(path),
+        "join-path" => {
+            let mut components = vec![path];
+            components.extend(cmdlet.named.remove(&Parameter::Name));
+            components.extend(cmdlet.positional);
+            Some(components.join("/"))
+        }
+        _ => None,
     }
-    vec![parts.join("/")]
+}
+
+fn or_unknown(word: Option<Word>) -> Word {
+    word.unwrap_or_else(|| UNKNOWN_WORD.to_owned())
 }

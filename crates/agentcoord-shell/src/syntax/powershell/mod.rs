@@ -1,292 +1,325 @@
-//! Reads a command line of PowerShell into the parts that `sh` would have for the same work.
+//! The lexer for PowerShell, which produces the tokens of an equivalent `sh` command line.
 //!
-//! A backslash becomes a slash, because the words that matter are paths.
+//! Backslashes become slashes, because the only words that matter are paths.
 
-#[path = "cmdlets.rs"]
 mod cmdlets;
+mod list;
+mod statement;
 
 use std::collections::HashMap;
+use std::{iter, mem};
 
-use self::cmdlets::{List, UNKNOWN, one_word};
-use super::words::{Chars, Command, DEPTH, Part, Word, plain, protect, protected};
+use self::list::{List, UNKNOWN_WORD, join_items};
+use self::statement::{Mode, Statement};
+use super::token::{Chars, Command, MAX_SUBSTITUTION_DEPTH, Token, skip_line_comment};
+use super::word::{Word, escape, push_escaped, unescape};
 
-/// Methods of .NET that change the file in their first argument.
-const METHODS: [&str; 3] = ["file]::write", "file]::append", "file]::delete"];
+/// Parts of the names of .NET methods that change the file in their first argument.
+const WRITING_METHODS: [&str; 3] = ["file]::write", "file]::append", "file]::delete"];
 
-/// Returns none for a text with `<`, which PowerShell does not run.
-pub(super) fn parts(text: &str) -> Option<Vec<Part>> {
-    let mut reader = Reader::default();
-    reader.read_all(&mut text.chars().peekable());
-    (!reader.is_foreign).then_some(reader.parts)
+/// Returns `None` if the script uses the `<` operator, which PowerShell rejects.
+pub(super) fn tokenize(script: &str) -> Option<Vec<Token>> {
+    let mut lexer = Lexer::default();
+    lexer.read_statements(&mut script.chars().peekable());
+
+    if lexer.has_sh_syntax { None } else { Some(lexer.tokens) }
 }
 
-/// The state between two characters.
-#[derive(Default)]
-struct Reader {
-    /// How many parentheses are around this text.
-    depth: usize,
-    parts: Vec<Part>,
-    statement: Statement,
-    word: Option<Word>,
-    next: Next,
-    /// What the statements yield.
-    value: List,
-    /// The texts of variables, for a pipe.
-    texts: HashMap<Word, Word>,
-    is_foreign: bool,
-}
-
-/// What stands between two separators.
-#[derive(Default)]
-struct Statement {
-    /// The variable that gets its value.
-    variable: Option<String>,
-    /// Whether it is a command; none before its first character. A text in quotes is a value, unless `&` is before it.
-    is_command: Option<bool>,
-    arguments: Vec<List>,
-    /// The files that its redirections write.
-    targets: Vec<Word>,
-    /// The text or the file that a pipe brings.
-    document: String,
-    sources: Vec<Word>,
-}
-
-/// What the next word is.
-#[derive(Default)]
-enum Next {
+/// What the next word will be used as.
+#[derive(Default, PartialEq, Eq)]
+enum WordRole {
     #[default]
     Argument,
-    /// One more of a list, after a comma.
-    Item,
-    Target,
+    /// Another item of the previous argument, after a comma.
+    ListItem,
+    OutputFile,
 }
 
-impl Reader {
-    /// Reads to the end of the text, or of the parentheses.
-    fn read_all(&mut self, chars: &mut Chars<'_>) {
-        while let Some(c) = chars.next().filter(|c| *c != ')' || self.depth == 0) {
-            self.read(c, chars);
+#[derive(Default)]
+struct Lexer {
+    /// How many parentheses surround the text.
+    depth: usize,
+    tokens: Vec<Token>,
+    /// The statement being read.
+    statement: Statement,
+    /// The word being read, or `None` between words.
+    word: Option<Word>,
+    word_role: WordRole,
+    /// The values of the statements so far.
+    output: List,
+    /// The text of each variable by its `${NAME}`, in case it's piped into a command.
+    variable_texts: HashMap<Word, Word>,
+    has_sh_syntax: bool,
+}
+
+impl Lexer {
+    /// Reads to the end of the text, or to the parenthesis that closes the group.
+    fn read_statements(&mut self, chars: &mut Chars<'_>) {
+        while let Some(c) = chars.next() {
+            if c == ')' && self.depth > 0 {
+                break;
+            }
+            self.read_char(c, chars);
         }
         self.end_statement();
     }
 
-    fn read(&mut self, c: char, chars: &mut Chars<'_>) {
+    fn read_char(&mut self, c: char, chars: &mut Chars<'_>) {
         if !c.is_whitespace() {
-            self.statement.is_command.get_or_insert(!"'\"$@([".contains(c));
+            self.statement.mode.get_or_insert(Mode::from_first_char(c));
         }
-        let begins = self.word.is_none();
+
+        let starts_word = self.word.is_none();
         match c {
-            '\'' | '"' => self.quoted(c, chars),
-            '@' if begins => match chars.next_if(|c| matches!(c, '\'' | '"' | '(')) {
-                Some('(') => self.group(chars),
-                Some(quote) => self.word = Some(protected(until(&format!("\n{quote}@"), chars).trim_start())),
-                // A variable that has the arguments.
-                None => self.word = Some(UNKNOWN.to_owned()),
-            },
+            '\'' | '"' => self.read_quoted(c, chars),
+            '@' if starts_word => self.read_after_at_sign(chars),
             '`' => match chars.find(|c| *c != '\r') {
                 Some('\n') | None => self.end_word(),
-                Some(c) => self.push(c),
+                Some(c) => self.push_char(c),
             },
-            '$' => self.variable(chars),
-            '(' => self.group(chars),
-            '#' if begins => while chars.next_if(|c| *c != '\n').is_some() {},
-            '<' if chars.next_if_eq(&'#').is_some() => drop(until("#>", chars)),
-            '<' => self.is_foreign = true,
-            '>' => self.redirect(chars),
-            '=' if self.statement.is_command == Some(false) => self.assign(),
+            '$' => self.read_variable(chars),
+            '(' => self.read_group(chars),
+            '#' if starts_word => skip_line_comment(chars),
+            '<' if chars.next_if_eq(&'#').is_some() => {
+                read_until("#>", chars);
+            }
+            '<' => self.has_sh_syntax = true,
+            '>' => self.read_redirection(chars),
+            '=' if self.statement.is_expression() => self.start_assignment(),
             ',' => {
                 self.end_word();
-                self.next = Next::Item;
+                self.word_role = WordRole::ListItem;
             }
-            '\n' if begins && matches!(self.next, Next::Item) => {}
-            '|' => {
-                // The variable gets what the last command of the pipe yields.
-                self.end_word();
-                let (variable, before) = (self.statement.variable.take(), self.value.len());
-                let sources = cmdlets::source(&self.statement.arguments).into_iter().collect();
-                self.end_statement();
-                let piped = self.value.split_off(before).concat();
-                let document = plain(self.texts.get(&piped).unwrap_or(&piped));
-                self.statement = Statement {
-                    variable,
-                    document,
-                    sources,
-                    ..Statement::default()
-                };
-            }
-            '&' if begins && self.statement.arguments.is_empty() => {}
+            // A list continues on the next line after a comma.
+            '\n' if starts_word && self.word_role == WordRole::ListItem => {}
+            '|' => self.start_pipeline_stage(),
+            // This is the call operator.
+            '&' if starts_word && self.statement.arguments.is_empty() => {}
             '&' => {
                 self.end_statement();
-                self.parts
-                    .extend(chars.next_if_eq(&'&').is_none().then_some(Part::Background));
+                if chars.next_if_eq(&'&').is_none() {
+                    self.tokens.push(Token::Background);
+                }
             }
             ';' | '\n' | '{' | '}' | ')' => self.end_statement(),
             ' ' | '\t' | '\r' => self.end_word(),
-            '~' if begins => self.word = Some(c.into()),
-            c => self.push(c),
+            '~' if starts_word => self.word = Some(c.into()),
+            c => self.push_char(c),
         }
     }
 
-    fn push(&mut self, c: char) {
-        let word = self.word.get_or_insert_default();
-        match c {
-            '\\' => word.push('/'),
-            // Cmdlets match patterns themselves, so quotes do not protect them.
-            '*' | '?' => word.push(c),
-            c => protect(word, c),
-        }
-    }
-
-    fn quoted(&mut self, quote: char, chars: &mut Chars<'_>) {
+    fn read_quoted(&mut self, quote: char, chars: &mut Chars<'_>) {
+        // Even `''` is a word.
         self.word.get_or_insert_default();
-        // Two quotes stand for one.
-        while let Some(c) = chars
-            .next()
-            .filter(|c| *c != quote || chars.next_if_eq(&quote).is_some())
-        {
+
+        while let Some(c) = chars.next() {
+            // A doubled quote is a literal one.
+            if c == quote && chars.next_if_eq(&quote).is_none() {
+                break;
+            }
+
             match (quote, c) {
-                ('"', '`') => chars.next().into_iter().for_each(|c| self.push(c)),
-                ('"', '$') => self.variable(chars),
-                _ => self.push(c),
+                ('"', '`') => {
+                    if let Some(escaped) = chars.next() {
+                        self.push_char(escaped);
+                    }
+                }
+                ('"', '$') => self.read_variable(chars),
+                _ => self.push_char(c),
             }
         }
     }
 
-    fn variable(&mut self, chars: &mut Chars<'_>) {
-        let name = match chars.next_if(|c| matches!(c, '(' | '{')) {
-            Some('(') => return self.group(chars),
-            Some(_) => until("}", chars),
-            None => std::iter::from_fn(|| chars.next_if(|c| c.is_alphanumeric() || matches!(c, '_' | ':'))).collect(),
-        };
-        let name = name.to_uppercase();
-        // `$path` is not the variable of the environment.
-        let own = if name.starts_with("ENV:") || name == "PWD" || name == "HOME" {
-            ""
-        } else {
-            "ps_"
-        };
-        let has_property = self.word.is_none() && has_property(chars);
-        let value = format!("${{{own}{}}}", name.trim_start_matches("ENV:"));
-        self.word
-            .get_or_insert_default()
-            .push_str(if has_property { UNKNOWN } else { &value });
+    /// Reads an array, a here-string, or the start of a splatted variable such as `@options`.
+    fn read_after_at_sign(&mut self, chars: &mut Chars<'_>) {
+        match chars.next_if(|c| matches!(c, '\'' | '"' | '(')) {
+            Some('(') => self.read_group(chars),
+            Some(quote) => {
+                let text = read_until(&format!("\n{quote}@"), chars);
+                self.word = Some(escape(text.trim_start()));
+            }
+            None => self.word = Some(UNKNOWN_WORD.to_owned()),
+        }
     }
 
-    /// Reads what stands in parentheses. Its commands run, and its value is a part of the word.
-    fn group(&mut self, chars: &mut Chars<'_>) {
-        let mut inner = Self {
+    /// Reads what follows a `$`.
+    fn read_variable(&mut self, chars: &mut Chars<'_>) {
+        let name = match chars.next_if(|c| matches!(c, '(' | '{')) {
+            Some('(') => return self.read_group(chars),
+            Some(_) => read_until("}", chars),
+            None => iter::from_fn(|| chars.next_if(|c| c.is_alphanumeric() || matches!(c, '_' | ':'))).collect(),
+        };
+
+        let is_member_access = self.word.is_none() && starts_member_access(chars);
+        let word = self.word.get_or_insert_default();
+        if is_member_access {
+            word.push_str(UNKNOWN_WORD);
+        } else {
+            word.push_str(&to_sh_variable(&name));
+        }
+    }
+
+    /// Reads what follows a `(`. The group's commands run, and its value becomes part of the current word.
+    fn read_group(&mut self, chars: &mut Chars<'_>) {
+        let mut group = Self {
             depth: self.depth + 1,
             ..Self::default()
         };
-        if self.depth < DEPTH {
-            inner.read_all(chars);
+        if self.depth < MAX_SUBSTITUTION_DEPTH {
+            group.read_statements(chars);
         }
-        self.parts.append(&mut inner.parts);
-        let has_property = self.word.is_none() && has_property(chars);
+        self.tokens.append(&mut group.tokens);
+
+        let is_member_access = self.word.is_none() && starts_member_access(chars);
         let word = self.word.get_or_insert_default();
-        let method = plain(word).to_lowercase();
-        if METHODS.iter().any(|name| method.contains(name)) {
-            self.statement.targets.extend(inner.value.first().cloned());
+
+        let method = unescape(word).to_lowercase();
+        if WRITING_METHODS.iter().any(|name| method.contains(name)) {
+            self.statement.output_files.extend(group.output.first().cloned());
         }
-        word.push_str(&one_word(if has_property { &[] } else { &inner.value }));
+
+        if is_member_access {
+            word.push_str(UNKNOWN_WORD);
+        } else {
+            word.push_str(&join_items(&group.output));
+        }
     }
 
-    fn redirect(&mut self, chars: &mut Chars<'_>) {
-        // A number or `*` before the sign names a stream, as does one after `>&`.
+    fn read_redirection(&mut self, chars: &mut Chars<'_>) {
+        // A number or `*` directly before the operator names a stream, and so does the character after `>&`.
         self.word
             .take_if(|word| word.chars().all(|c| c.is_ascii_digit() || c == '*'));
         self.end_word();
-        match chars.next_if(|c| matches!(c, '>' | '&')) {
-            Some('&') => drop(chars.next()),
-            _ => self.next = Next::Target,
+
+        if chars.next_if(|c| matches!(c, '>' | '&')) == Some('&') {
+            chars.next();
+        } else {
+            self.word_role = WordRole::OutputFile;
         }
     }
 
-    /// Takes what was read for the variable of `$x = ..`, or of `foreach ($x in ..)`.
-    fn assign(&mut self) {
+    /// Treats the statement so far as the left side of `$x = …` or `foreach ($x in …)`.
+    fn start_assignment(&mut self) {
         self.end_word();
-        let words = self.statement.arguments.concat().concat();
-        // A type may stand before the name, and an operator after it, as in `+=`.
-        let (name, operator) = words
-            .split_once("${")
-            .and_then(|(_, rest)| rest.split_once('}'))
-            .unzip();
+        let left_side = mem::take(&mut self.statement).arguments.concat().concat();
+
+        // A type may come before the variable, as in `[string]$x`.
+        let Some((name, operator)) = left_side.split_once("${").and_then(|(_, rest)| rest.split_once('}')) else {
+            return;
+        };
+        self.statement.variable = Some(name.to_owned());
+
+        // A compound assignment such as `+=` makes the value unknown.
+        if !operator.is_empty() {
+            self.word = Some(UNKNOWN_WORD.to_owned());
+            self.end_statement();
+        }
+    }
+
+    /// Ends the statement before a `|`, and makes its output the input of the next one.
+    fn start_pipeline_stage(&mut self) {
+        self.end_word();
+
+        // An assignment gets the value of the pipeline's last stage.
+        let variable = self.statement.variable.take();
+        let input_file = cmdlets::piped_file(&self.statement.arguments);
+
+        let output_start = self.output.len();
+        self.end_statement();
+        let piped = self.output.split_off(output_start).concat();
+
         self.statement = Statement {
-            variable: name.map(str::to_owned),
+            variable,
+            input_file,
+            input_text: unescape(self.variable_texts.get(&piped).unwrap_or(&piped)),
             ..Statement::default()
         };
-        if operator.is_some_and(|operator| !operator.is_empty()) {
-            self.word = Some(UNKNOWN.to_owned());
-            self.end_statement();
+    }
+
+    fn push_char(&mut self, c: char) {
+        let word = self.word.get_or_insert_default();
+        match c {
+            '\\' => word.push('/'),
+            // Cmdlets expand wildcards themselves, so quoting doesn't disable them.
+            '*' | '?' => word.push(c),
+            c => push_escaped(word, c),
         }
     }
 
     fn end_word(&mut self) {
         let Some(word) = self.word.take() else { return };
-        match (std::mem::take(&mut self.next), self.statement.arguments.last_mut()) {
-            (Next::Target, _) => self.statement.targets.push(word),
-            (Next::Item, Some(list)) => list.push(word),
-            (_, Some(_)) if word == "in" && self.statement.is_command == Some(false) => self.assign(),
+        let is_foreach_keyword = word == "in" && self.statement.is_expression();
+
+        match (mem::take(&mut self.word_role), self.statement.arguments.last_mut()) {
+            (WordRole::OutputFile, _) => self.statement.output_files.push(word),
+            (WordRole::ListItem, Some(list)) => list.push(word),
+            (_, Some(_)) if is_foreach_keyword => self.start_assignment(),
             _ => self.statement.arguments.push(vec![word]),
         }
     }
 
     fn end_statement(&mut self) {
         self.end_word();
-        self.next = Next::Argument;
-        if self.statement.arguments.is_empty() && self.statement.targets.is_empty() {
-            // A line can end after `|` or `=`.
-            self.statement.is_command = None;
+        self.word_role = WordRole::Argument;
+
+        if self.statement.is_empty() {
+            // Keep its input and variable, because a statement continues on the next line after `|` or `=`.
+            self.statement.mode = None;
             return;
         }
-        let Statement {
-            variable,
-            is_command,
-            arguments,
-            targets,
-            document,
-            sources,
-        } = std::mem::take(&mut self.statement);
-        let (words, value) = match arguments.as_slice() {
-            _ if is_command == Some(true) => (cmdlets::in_sh(&arguments), cmdlets::value(&arguments)),
-            [value] => (Vec::new(), value.clone()),
-            // An operator follows. The items before its operand are whole, as the file of a method is.
-            [first, ..] => (Vec::new(), first[..first.len() - 1].to_vec()),
-            [] => Default::default(),
-        };
-        self.parts.push(Part::Command(Command {
-            words,
-            targets,
-            document,
-            sources,
-        }));
+
+        let mut statement = mem::take(&mut self.statement);
+        let variable = statement.variable.take();
+        let value = statement.evaluate();
+        self.tokens.push(Token::Command(statement.into_command()));
+
         if let Some(variable) = variable {
-            let words = vec![format!("{variable}={}", one_word(&value))];
-            self.parts.push(Part::Command(Command {
-                words,
-                ..Command::default()
-            }));
-            self.texts.insert(format!("${{{variable}}}"), value.concat());
+            self.push_assignment(&variable, &value);
         }
-        self.value.extend(value);
+        self.output.extend(value);
+    }
+
+    fn push_assignment(&mut self, variable: &str, value: &[Word]) {
+        self.tokens.push(Token::Command(Command {
+            words: vec![format!("{variable}={}", join_items(value))],
+            ..Command::default()
+        }));
+        self.variable_texts.insert(format!("${{{variable}}}"), value.concat());
     }
 }
 
-/// Returns whether a property or an index follows a value. Reads past `.Path`, which is the path itself.
-fn has_property(chars: &mut Chars<'_>) -> bool {
-    if chars.clone().take(5).collect::<String>().eq_ignore_ascii_case(".path") {
-        chars.nth(4);
+/// Returns the `${NAME}` that stands for a PowerShell variable.
+///
+/// Names are case-insensitive. Ordinary variables get a prefix, because `$path` isn't the same as `$env:PATH`.
+fn to_sh_variable(name: &str) -> Word {
+    let name = name.to_uppercase();
+
+    if name.starts_with("ENV:") || name == "PWD" || name == "HOME" {
+        format!("${{{}}}", name.trim_start_matches("ENV:"))
+    } else {
+        format!("${{ps_{name}}}")
     }
-    chars.peek().is_some_and(|c| matches!(c, '.' | '['))
 }
 
-/// Reads past a mark, and returns the text before it.
-fn until(mark: &str, chars: &mut Chars<'_>) -> String {
+/// Returns whether a property or an index comes next. Skips `.Path` first, since that's the path itself.
+fn starts_member_access(chars: &mut Chars<'_>) -> bool {
+    const PATH_PROPERTY: &str = ".path";
+
+    let upcoming: String = chars.clone().take(PATH_PROPERTY.len()).collect();
+    if upcoming.eq_ignore_ascii_case(PATH_PROPERTY) {
+        chars.nth(PATH_PROPERTY.len() - 1);
+    }
+    matches!(chars.peek(), Some('.' | '['))
+}
+
+/// Reads past `terminator`, and returns the text before it.
+fn read_until(terminator: &str, chars: &mut Chars<'_>) -> String {
     let mut text = String::new();
-    while !text.ends_with(mark)
+    while !text.ends_with(terminator)
         && let Some(c) = chars.next()
     {
         text.push(c);
     }
-    text.strip_suffix(mark).unwrap_or(&text).to_owned()
+
+    text.strip_suffix(terminator).unwrap_or(&text).to_owned()
 }

@@ -1,0 +1,67 @@
+//! The result of analyzing a command line.
+
+use std::path::PathBuf;
+
+/// What a command line is expected to change.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Effects {
+    /// The files and directories that it writes or removes, sorted and without duplicates.
+    pub files: Vec<PathBuf>,
+    /// Commands that switch a checkout's branch or change files all over it, such as `git reset --hard`.
+    pub tree_wide: Vec<RepoCommand>,
+    /// Commands that apply or drop stash entries.
+    pub stash_uses: Vec<StashUse>,
+    /// Commands that make commits, and so would become part of a rebase or merge that's in progress.
+    pub commits: Vec<RepoCommand>,
+    /// Commands that drop or replace commits.
+    pub rewrites: Vec<HistoryRewrite>,
+    /// Whether something keeps running after the command line returns.
+    pub runs_in_background: bool,
+}
+
+/// A command that acts on a checkout.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RepoCommand {
+    /// A directory in the checkout.
+    pub dir: PathBuf,
+    /// The command's name for messages, such as `git clean`.
+    pub command: String,
+}
+
+/// A command that applies or drops stash entries.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StashUse {
+    /// A directory in the checkout.
+    pub dir: PathBuf,
+    /// The command's name for messages, such as `git stash pop`.
+    pub command: String,
+    /// The entries that it uses.
+    pub entries: StashEntries,
+}
+
+/// A selection of stash entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StashEntries {
+    /// The entry at this index, where 0 is the newest.
+    One(usize),
+    /// The whole stash.
+    All,
+}
+
+impl StashEntries {
+    /// Returns whether the entry at `index` is selected.
+    pub fn contains(self, index: usize) -> bool {
+        self == Self::All || self == Self::One(index)
+    }
+}
+
+/// A command that drops or replaces the commits in `base..HEAD`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HistoryRewrite {
+    /// A directory in the checkout.
+    pub dir: PathBuf,
+    /// The command's name for messages, such as `git commit --amend`.
+    pub command: String,
+    /// The newest commit that's kept, as a revision such as `HEAD^`.
+    pub base: String,
+}

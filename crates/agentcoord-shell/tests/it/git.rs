@@ -1,0 +1,127 @@
+//! What git commands do to a checkout, its history and the stash.
+
+use agentcoord_git::Git;
+use agentcoord_shell::{Dialect, StashEntries};
+
+use crate::project::Project;
+
+#[test]
+fn tree_wide_commands_are_found() {
+    let project = Project::new(Dialect::Sh);
+
+    for command in [
+        "git checkout main",
+        "git checkout -b new",
+        "git switch -c new",
+        "git switch main",
+        "git -C . stash",
+        "git -c a.b=c --no-pager stash",
+        "git checkout --detach",
+        "git symbolic-ref HEAD refs/heads/x",
+        "git commit -nqam x",
+        "git reset --hard HEAD~1",
+        "git clean -fd",
+        "git checkout .",
+        "git checkout -- .",
+        "git checkout HEAD -- .",
+        "git restore .",
+        "git pull --rebase --autostash",
+        "git rebase --autostash main",
+        "git rebase -i --autostash main",
+        "git commit -a --amend --no-verify",
+        "timeout 60 git reset --hard",
+        "nice git stash",
+        "env -u X git stash",
+        "sh -c 'git stash'",
+        "gh pr checkout 7",
+        "git bisect start",
+    ] {
+        assert_eq!(project.effects(command).tree_wide.len(), 1, "{command}");
+    }
+
+    let elsewhere = project.effects("cd src && git checkout main").tree_wide;
+    assert_eq!(elsewhere[0].dir, project.root().join("src/."));
+}
+
+#[test]
+fn other_commands_are_not_tree_wide() {
+    let project = Project::new(Dialect::Sh);
+
+    for command in [
+        "git stash list",
+        "git stash drop",
+        "git stash pop",
+        "git reset a.rs",
+        "git clean -nd",
+        "git checkout -- a.rs",
+        "git restore --staged .",
+        "git commit -m 'git stash'",
+        "git rebase main",
+        "git merge --no-autostash x",
+        "echo git stash",
+        "git",
+        "git switch",
+    ] {
+        assert_eq!(project.effects(command).tree_wide, [], "{command}");
+    }
+}
+
+#[test]
+fn stash_entries_are_identified() {
+    let project = Project::new(Dialect::Sh);
+
+    for (command, expected) in [
+        ("git stash pop", Some(StashEntries::One(0))),
+        ("git stash drop stash@{2}", Some(StashEntries::One(2))),
+        ("git stash apply 'stash@{1}'", Some(StashEntries::One(1))),
+        ("git stash apply 3", Some(StashEntries::One(3))),
+        ("git stash clear", Some(StashEntries::All)),
+        ("git stash", None),
+    ] {
+        let stash_uses = project.effects(command).stash_uses;
+        assert_eq!(stash_uses.first().map(|used| used.entries), expected, "{command}");
+    }
+}
+
+#[test]
+fn history_rewrites_name_the_commit_that_is_kept() {
+    let project = Project::new(Dialect::Sh);
+
+    for (command, expected) in [
+        ("git reset --soft HEAD~2", Some("HEAD~2")),
+        ("git commit --amend", Some("HEAD^")),
+        ("git rebase -i main", Some("main")),
+        ("git rebase --interactive", Some("@{upstream}")),
+        ("git rebase main", None),
+        ("git reset a.rs", None),
+    ] {
+        let rewrites = project.effects(command).rewrites;
+        assert_eq!(
+            rewrites.first().map(|rewrite| rewrite.base.as_str()),
+            expected,
+            "{command}"
+        );
+    }
+}
+
+#[test]
+fn pathspecs_and_stashed_files_are_looked_up_in_the_repository() {
+    let project = Project::new(Dialect::Sh);
+    let git = Git::at(project.root()).without_hooks().with_config(&[
+        "user.name=Test",
+        "user.email=test@example.com",
+        "commit.gpgSign=false",
+    ]);
+    let run = |arguments: &str| git.command(arguments.split(' ')).run().expect("git succeeds");
+
+    run("init");
+    run("add .");
+    run("commit -m first");
+    project.write("src/a.rs", "changed");
+    run("stash");
+
+    assert_eq!(project.written_files("git restore '*/c.rs'"), "src/deep/c.rs");
+
+    let popped = project.effects("cd src/deep && git stash pop").files;
+    assert_eq!(popped, [git.toplevel().expect("a checkout").join("src/a.rs")]);
+}

@@ -1,0 +1,146 @@
+//! What `sh` command lines write.
+
+use agentcoord_shell::Dialect;
+
+use crate::project::Project;
+
+#[test]
+fn written_files_are_predicted() {
+    let project = Project::new(Dialect::Sh);
+
+    for (command, expected) in [
+        // Redirections
+        ("echo x > new.txt", "new.txt"),
+        ("echo 'a > b' >>'c d'; cat <e >&2 2>/dev/null", "/dev/null | c d"),
+        ("make &> log && make 2>err >| out", "err | log | out"),
+        ("[[ a > b ]] && echo yes", ""),
+        ("echo \\> a 'unfinished", ""),
+        ("diff <(sort a.rs) b.rs > d", "d"),
+        // Programs
+        ("sed -i 's/a/b/' a.rs b.rs", "a.rs | b.rs"),
+        ("sed -i.bak -e 's/a/b/' a.rs", "a.rs"),
+        ("sed -i --expression='s/a/b/' a.rs", "a.rs"),
+        ("sed -i \"$script\" a.rs", "a.rs"),
+        ("sed 's/i/b/' a.rs", ""),
+        ("perl -pi -e 's/a/b/' a.rs", "a.rs"),
+        ("perl -MFile::Find -e 'print' a.rs", ""),
+        ("rm -f a.rs | tee -a b", "a.rs | b"),
+        ("unlink a.rs", "a.rs"),
+        ("rm missing.rs; mv missing.rs new.rs", "new.rs"),
+        ("cp a.rs new", "new"),
+        ("cp a.rs b.rs src", "src/a.rs | src/b.rs"),
+        ("rustfmt a.rs; rustfmt --check b.rs", "a.rs"),
+        ("black .", ""),
+        ("ruff format a.rs && ruff check b.rs", "a.rs"),
+        ("patch -p1 < x.diff", "src/a.rs"),
+        ("git apply x.diff", "src/a.rs"),
+        ("git apply --check x.diff", ""),
+        (
+            "apply_patch <<'EOF'\n*** Begin Patch\n*** Update File: a.rs\n*** End Patch\nEOF",
+            "a.rs",
+        ),
+        (
+            "git checkout -- a.rs && git restore b.rs && git mv 'c d.rs' d",
+            "a.rs | b.rs | c d.rs | d",
+        ),
+        ("git checkout a.rs b.rs", "a.rs | b.rs"),
+        ("git checkout HEAD~1 a.rs", "a.rs"),
+        ("git -C src rm a.rs", "src/a.rs"),
+        ("git rm --cached a.rs", "a.rs"),
+        ("git update-index --assume-unchanged a.rs", "a.rs"),
+        ("git stash push a.rs", "a.rs"),
+        ("rm *.none", ""),
+        ("git stash push -- a.rs", "a.rs"),
+        ("git worktree remove --force src", "src"),
+        // Wrappers
+        ("sudo FOO=1 mv a.rs x", "a.rs | x"),
+        ("timeout 60 rm a.rs", "a.rs"),
+        ("env -u X nice -n 5 rm a.rs", "a.rs"),
+        ("npx prettier --write a.rs", "a.rs"),
+        ("python3 -m black a.rs", "a.rs"),
+        ("npm install a b", ""),
+        ("command -v rm", ""),
+        ("if true; then rm a.rs; fi", "a.rs"),
+        // Nested commands
+        ("bash -c 'echo x > new'", "new"),
+        ("bash <<'EOF'\nrm a.rs\nEOF", "a.rs"),
+        ("bash <<< 'rm a.rs'; bash <<<\"rm b.rs\"", "a.rs | b.rs"),
+        ("bash <<x.sh\nrm a.rs\nx.sh", "a.rs"),
+        ("bash -o pipefail -ce 'rm a.rs'", "a.rs"),
+        (r#"pwsh -NoProfile -Command "del src\a.rs""#, "src/a.rs"),
+        ("eval 'rm a.rs'", "a.rs"),
+        ("echo \"$(rm a.rs)\" `rm b.rs`", "a.rs | b.rs"),
+        ("cat > new <<'EOF'\nrm a.rs\nEOF\nrm b.rs", "b.rs | new"),
+        // Directories
+        ("cd src && rm a.rs", "src/a.rs"),
+        ("(cd src && rm a.rs); rm b.rs", "b.rs | src/a.rs"),
+        ("cd \"$UNKNOWN_DIRECTORY\" && echo x > README.md; echo x > /w/a", "/w/a"),
+        ("pushd src; rm a.rs; popd; rm b.rs; popd; rm a.rs", "b.rs | src/a.rs"),
+        ("for f in a.rs b.rs; do cp $f src/$f; done", "src/a.rs | src/b.rs"),
+        ("cd src && cd .. && rm a.rs", "src/../a.rs"),
+        // Expansion
+        ("touch src/*.rs", "src/a.rs | src/b.rs"),
+        ("touch 'src/*.rs'", "src/*.rs"),
+        ("touch src/{a,b}.rs", "src/a.rs | src/b.rs"),
+        (
+            "touch src/{a,deep/{c,d}}.rs",
+            "src/a.rs | src/deep/c.rs | src/deep/d.rs",
+        ),
+        ("touch src/{} src/{a}", "src/{a} | src/{}"),
+        ("touch \\[id\\].tsx '[id].tsx'", "[id].tsx"),
+        ("touch -r s*", "src"),
+        ("F=a.rs; touch $F \"${F}\"", "a.rs"),
+        (
+            "for f in a.rs src/?.rs; do sed -i 's/a/b/' \"$f\"; done",
+            "a.rs | src/a.rs | src/b.rs",
+        ),
+        ("while read f; do touch $f; done < list", ""),
+        ("touch $PWD/a.rs", "a.rs"),
+        ("touch ${F:-a.rs} $(ls) $1", ""),
+        ("touch c\\ d.rs \"c d.rs\"", "c d.rs"),
+        ("cargo test # > no", ""),
+    ] {
+        assert_eq!(project.written_files(command), expected, "{command}");
+    }
+}
+
+#[test]
+fn variables_come_from_the_environment_unless_the_command_sets_them() {
+    let project = Project::new(Dialect::Sh);
+
+    for (command, expected) in [
+        ("touch ~/x $HOME/y", "home/x | home/y"),
+        ("touch ~other/x", ""),
+        ("touch $OUT_DIR/x $UNSET/y", "out/x"),
+        ("OUT_DIR=src; touch $OUT_DIR/x", "src/x"),
+        ("read OUT_DIR; touch $OUT_DIR/x", ""),
+    ] {
+        assert_eq!(project.written_files(command), expected, "{command}");
+    }
+}
+
+#[test]
+fn a_glob_with_too_many_matches_stands_for_its_directory() {
+    let project = Project::new(Dialect::Sh);
+    for number in 0..512 {
+        project.write(&format!("many/{number}"), "");
+    }
+    assert_eq!(project.effects("rm many/*").files.len(), 512);
+
+    project.write("many/one-more", "");
+    assert_eq!(project.effects("rm many/*").files, [project.root().join("many")]);
+}
+
+#[test]
+fn background_commands_are_noticed() {
+    let project = Project::new(Dialect::Sh);
+
+    for (command, expected) in [
+        ("make &", true),
+        ("a && b", false),
+        ("make &> log", false),
+        ("a 2>&1 | b", false),
+    ] {
+        assert_eq!(project.effects(command).runs_in_background, expected, "{command}");
+    }
+}
