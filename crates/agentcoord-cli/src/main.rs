@@ -31,6 +31,7 @@ mod exit;
 mod flags;
 mod output;
 mod process;
+#[path = "../../agentcoord-hooks/src/integrations/mod.rs"]
 mod programs;
 #[cfg(test)]
 mod released;

@@ -258,7 +258,7 @@ pub(crate) static PROGRAMS: [Program; 10] = [
         form: Form::Claude,
         binary: "opencode",
         folder: ".opencode",
-        hooks: Hooks::Files(&[(".opencode/plugins/agentcoord.js", include_str!("opencode.js"))]),
+        hooks: Hooks::Files(&[(".opencode/plugins/agentcoord.js", include_str!("templates/opencode.js"))]),
         advice: Some(
             "with a plugin, it waits about a minute for npm when it starts without a network; `offline=true` in ~/.npmrc \
              prevents that",
@@ -292,7 +292,7 @@ pub(crate) static PROGRAMS: [Program; 10] = [
             ),
             (
                 ".agents/plugins/agentcoord/hooks/hooks.json",
-                include_str!("goose.json"),
+                include_str!("templates/goose.json"),
             ),
         ]),
         advice: None,
@@ -430,7 +430,7 @@ pub(crate) static PROGRAMS: [Program; 10] = [
         form: Form::ExitCode,
         binary: "kiro-cli",
         folder: ".kiro",
-        hooks: Hooks::Files(&[(".kiro/hooks/agentcoord.json", include_str!("kiro.json"))]),
+        hooks: Hooks::Files(&[(".kiro/hooks/agentcoord.json", include_str!("templates/kiro.json"))]),
         advice: None,
         servers: Some(Servers::Json {
             files: &[".kiro/settings/mcp.json"],
@@ -451,7 +451,7 @@ pub(crate) static PROGRAMS: [Program; 10] = [
         form: Form::Claude,
         binary: "amp",
         folder: ".amp",
-        hooks: Hooks::Files(&[(".amp/plugins/agentcoord.ts", include_str!("amp.ts"))]),
+        hooks: Hooks::Files(&[(".amp/plugins/agentcoord.ts", include_str!("templates/amp.ts"))]),
         advice: None,
         servers: None,
     },

@@ -1,12 +1,19 @@
 //! `init`: writes the hooks and the MCP server of coding agents into this repository, a hook of git, and the project's check.
 //! Removes them again.
 
+#[path = "../../../agentcoord-hooks/src/install/project_check.rs"]
 pub(super) mod check;
+#[path = "../../../agentcoord-hooks/src/install/git_hook.rs"]
 pub(super) mod git_hook;
+#[path = "../../../agentcoord-hooks/src/install/edit/json/mod.rs"]
 mod json;
+#[path = "../../../agentcoord-hooks/src/install/detect.rs"]
 pub(crate) mod path;
+#[path = "../../../agentcoord-hooks/src/install/planner.rs"]
 mod plan;
+#[path = "../../../agentcoord-hooks/src/install/edit/toml/server.rs"]
 mod toml;
+#[path = "../../../agentcoord-hooks/src/install/gaps.rs"]
 pub(crate) mod unprotected;
 
 use std::path::{Path, PathBuf};

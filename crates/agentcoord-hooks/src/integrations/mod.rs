@@ -3,6 +3,7 @@
 //! A record says how the program names its events, tools and fields, how it reads an answer, and which files configure its
 //! hooks and its MCP servers. The commands `hook` and `init` contain nothing about a single program.
 
+#[path = "table.rs"]
 mod all;
 
 use agentcoord_system::programs::USES_POWERSHELL;
