@@ -31,8 +31,6 @@ mod exit;
 mod flags;
 mod output;
 mod process;
-#[path = "../../agentcoord-hooks/src/integrations/mod.rs"]
-mod programs;
 #[cfg(test)]
 mod released;
 mod synonyms;

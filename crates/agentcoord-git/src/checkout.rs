@@ -44,6 +44,13 @@ impl Git {
     pub fn toplevel(&self) -> Result<PathBuf> {
         self.command(["rev-parse", "--show-toplevel"]).text().map(PathBuf::from)
     }
+
+    /// Returns the directory that git runs hooks from, honouring `core.hooksPath`. Links in it aren't resolved.
+    pub fn hooks_dir(&self) -> Result<PathBuf> {
+        let output = self.command(["rev-parse", "--git-path", "hooks"]).run()?;
+        let path = String::from_utf8(output).map_err(|error| GitError::unexpected(error.as_bytes()))?;
+        Ok(self.dir.join(path.trim_end()))
+    }
 }
 
 /// One copy of a repository's files.

@@ -103,7 +103,7 @@ impl fmt::Debug for Interrupt {
 /// Runs git in one directory.
 #[derive(Clone, Debug)]
 pub struct Git {
-    dir: PathBuf,
+    pub(crate) dir: PathBuf,
     variables: Vec<(&'static str, OsString)>,
     settings: Vec<OsString>,
     keeps_location: bool,

@@ -40,12 +40,17 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "agentcoord-hooks",
+        &["agentcoord", "agentcoord-git", "agentcoord-land", "agentcoord-system"],
+    ),
+    (
         "agentcoord-cli",
         &[
             "agentcoord",
             "agentcoord-build-queue",
             "agentcoord-caller",
             "agentcoord-git",
+            "agentcoord-hooks",
             "agentcoord-land",
             "agentcoord-mcp",
             "agentcoord-shell",

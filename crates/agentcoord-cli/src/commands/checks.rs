@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use agentcoord::settings::keys::{CHECK, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP};
 use agentcoord::settings::{CommittedSettings, Settings};
 use agentcoord_git::Checkout;
+use agentcoord_hooks::install::detect_check;
 use agentcoord_land::{Recipe, ScratchSettings};
 use agentcoord_system::{machine, programs};
 use anstream::adapter::strip_str;
 
-use super::init;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::process::search::search_path;
@@ -38,7 +38,7 @@ pub(super) fn require_recipe(
         "NOT_FOUND",
         "this repository has no `check` in its settings",
     );
-    let found = init::check::find(&checkout.root);
+    let found = detect_check(&checkout.root);
     if let Some(found) = found {
         error = error.next(format!("set it to `{found}`, which was found here"), "agentcoord init");
     }

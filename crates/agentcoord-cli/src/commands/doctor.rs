@@ -4,22 +4,22 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use agentcoord::Workspace;
+use agentcoord::environment::Environment;
+use agentcoord_hooks::install::{self, Consumer, Gap, Protection};
+use agentcoord_hooks::integrations::{HookCall, Integration, find_agentcoord_script};
 use agentcoord_system::programs::USES_POWERSHELL;
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-use super::hook::CHECK;
 use super::hook::calls::{CHECKED, Calls, UNKNOWN};
-use super::init::unprotected::{self, Unprotected};
-use super::{init, store};
+use super::store;
 use crate::clock::{Stamp, ago};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Page, Render, Tone};
-use crate::programs::{Program, finding};
 
 /// How long a problem of a hook is shown.
 const RECENT: Duration = Duration::from_secs(24 * 60 * 60);
@@ -76,8 +76,8 @@ impl Check {
         }
     }
 
-    fn of(Unprotected { part, why, next }: Unprotected) -> Self {
-        Self::problem(part, why, next)
+    fn of(gap: Gap) -> Self {
+        Self::problem(gap.part.name(), gap.reason, gap.fix.map(str::to_owned))
     }
 
     fn failed(about: &'static str, error: CliError) -> Self {
@@ -134,7 +134,7 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let settings = context.settings();
     let workspace = Workspace::discover(&settings.cwd, Some(&settings.state_dir))?;
-    let mut checks = vec![installed().await];
+    let mut checks = vec![installed(settings.environment()).await];
     checks.extend(
         settings
             .unknown_keys()
@@ -142,65 +142,86 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             .map(|key| Check::warning("settings", key.to_string(), None)),
     );
     checks.extend(engine(context).await);
-    let programs = init::found(&workspace.root, false);
+    let programs = install::detect_coding_agents(&workspace.root, settings.environment());
     if programs.is_empty() {
         let next = Some("agentcoord init --host NAME".into());
         checks.push(Check::warning("hooks", "no coding agent was found here", next));
     } else {
         // Without `--fix`, this is a dry run, which only tells what is missing.
-        let written = init::run(context, init::Args::of(programs.clone(), !args.fix)).await?;
+        let plan = install::plan_install(&workspace, &programs, &[]);
+        let report = if args.fix { plan.apply(settings) } else { plan.preview() };
         for program in programs {
-            match written.lacking(program) {
-                Some((message, next)) => checks.push(Check::problem(program.title, message, next)),
+            match check_configuration(&report, program) {
+                Some(problem) => checks.push(problem),
                 None => checks.extend(hooks(context, program).await),
             }
         }
     }
     // The command was checked above.
     checks.extend(
-        unprotected::find(settings)
+        install::find_gaps(settings)
             .into_iter()
-            .filter(|off| *off != Unprotected::command())
+            .filter(|gap| gap.part != Protection::Command)
             .map(Check::of),
     );
     checks.extend(missed("hooks", Calls::of(&settings.state_dir, UNKNOWN)));
     Ok(View { checks })
 }
 
+/// Reports a problem if a coding agent's configuration files are incomplete.
+fn check_configuration(report: &install::Report, integration: &'static Integration) -> Option<Check> {
+    let consumer = Consumer::CodingAgent(integration);
+
+    let skipped = report.describe_skipped_for(consumer);
+    if !skipped.is_empty() {
+        return Some(Check::problem(integration.title, skipped.join("; "), None));
+    }
+
+    let pending = report.pending_files(consumer);
+    if !pending.is_empty() {
+        let message = format!("outdated or not set up in {}", pending.join(", "));
+        let next = format!("agentcoord init --host {}", integration.name);
+        return Some(Check::problem(integration.title, message, Some(next)));
+    }
+    None
+}
+
 /// Checks that hooks find this version of the command.
-async fn installed() -> Check {
+async fn installed(environment: &Environment) -> Check {
     let (about, own) = ("command", env!("CARGO_PKG_VERSION"));
     // The check runs what hooks run. The PATH of this process proves nothing about what they find.
     let call = "agentcoord -o id version";
     let mut version = if USES_POWERSHELL {
         bare(call)
     } else {
-        shell(&format!("{} && {call}", finding()))
+        shell(&format!("{} && {call}", find_agentcoord_script()))
     };
     match version.stdin(Stdio::null()).output().await {
-        Ok(output) if init::path::is_found() => match String::from_utf8_lossy(&output.stdout).trim() {
-            found if found == own => {
-                let next = hidden()
-                    .await
-                    .map(|path| format!("for programs of the desktop: ln -s {path} ~/.local/bin/"));
-                Check {
-                    next,
-                    ..Check::good(about, format!("agentcoord {own}"))
+        Ok(output) if install::hooks_can_find_agentcoord(environment) => {
+            match String::from_utf8_lossy(&output.stdout).trim() {
+                found if found == own => {
+                    let next = hidden()
+                        .await
+                        .map(|path| format!("for programs of the desktop: ln -s {path} ~/.local/bin/"));
+                    Check {
+                        next,
+                        ..Check::good(about, format!("agentcoord {own}"))
+                    }
                 }
+                found => Check::problem(
+                    about,
+                    format!("your PATH has agentcoord {found}, and this is {own}"),
+                    None,
+                ),
             }
-            found => Check::problem(
-                about,
-                format!("your PATH has agentcoord {found}, and this is {own}"),
-                None,
-            ),
-        },
-        _ => Check::of(Unprotected::command()),
+        }
+        _ => Check::of(Gap::missing_command()),
     }
 }
 
 /// Returns the path of the command, if programs that start from the desktop do not find it.
 async fn hidden() -> Option<String> {
-    let find = format!("{} && command -v agentcoord", finding());
+    let find = format!("{} && command -v agentcoord", find_agentcoord_script());
     // Programs that start from the desktop have this short path, and not that of the user's shell.
     if USES_POWERSHELL
         || shell(&find)
@@ -245,7 +266,7 @@ async fn engine(context: &Context) -> Vec<Check> {
 }
 
 /// Calls the hook of a program with an event that changes nothing.
-async fn hooks(context: &Context, program: &'static Program) -> Vec<Check> {
+async fn hooks(context: &Context, program: &'static Integration) -> Vec<Check> {
     let about = program.title;
     let state_dir = &context.settings().state_dir;
     // A hook exits with 0 whatever happens, so its exit code proves nothing. It leaves its time and its problem here.
@@ -266,9 +287,10 @@ async fn hooks(context: &Context, program: &'static Program) -> Vec<Check> {
             None => Check::good(about, message),
         }
     } else {
-        let what = checked
-            .problem
-            .map_or_else(|| format!("`{}` gives no answer", program.call()), |found| found.what);
+        let what = checked.problem.map_or_else(
+            || format!("`{}` gives no answer", program.bare_command(HookCall::Standard)),
+            |found| found.what,
+        );
         Check::problem(about, format!("the hooks do not work: {what}"), None)
     };
     std::iter::once(check).chain(missed(about, calls)).collect()
@@ -287,12 +309,12 @@ fn missed(about: &'static str, calls: Calls) -> Option<Check> {
 }
 
 /// Calls the hook of a program as the program does, and returns what it prints; none when it fails.
-async fn sample(context: &Context, program: &Program) -> Option<Vec<u8>> {
-    let event = program.sample(&context.settings().cwd.to_string_lossy());
+async fn sample(context: &Context, program: &Integration) -> Option<Vec<u8>> {
+    let event = program.sample_event(&context.settings().cwd.to_string_lossy());
     let mut hook = if program.needs_sh() {
-        shell(&program.command_line(CHECK))
+        shell(&program.sh_command(HookCall::SelfTest))
     } else {
-        bare(&program.bare_call(CHECK))
+        bare(&program.bare_command(HookCall::SelfTest))
     };
     hook.current_dir(&context.settings().cwd);
     let mut child = hook

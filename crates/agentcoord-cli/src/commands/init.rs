@@ -1,44 +1,21 @@
-//! `init`: writes the hooks and the MCP server of coding agents into this repository, a hook of git, and the project's check.
-//! Removes them again.
-
-#[path = "../../../agentcoord-hooks/src/install/project_check.rs"]
-pub(super) mod check;
-#[path = "../../../agentcoord-hooks/src/install/git_hook.rs"]
-pub(super) mod git_hook;
-#[path = "../../../agentcoord-hooks/src/install/edit/json/mod.rs"]
-mod json;
-#[path = "../../../agentcoord-hooks/src/install/detect.rs"]
-pub(crate) mod path;
-#[path = "../../../agentcoord-hooks/src/install/planner.rs"]
-mod plan;
-#[path = "../../../agentcoord-hooks/src/install/edit/toml/server.rs"]
-mod toml;
-#[path = "../../../agentcoord-hooks/src/install/gaps.rs"]
-pub(crate) mod unprotected;
-
-use std::path::{Path, PathBuf};
+//! `init`: sets up this repository for coding agents, or removes that setup.
 
 use agentcoord::Workspace;
-use agentcoord::environment::Environment;
-use agentcoord::settings::keys::{CHECK, SETUP};
-use agentcoord::settings::{Key, Origin, Settings, approve_shown_commands};
-use agentcoord_system::machine::HOME;
+use agentcoord::settings::Settings;
+use agentcoord_hooks::install::{self, ChangeKind, FileChange, Gap, Plan, Protection, Report};
+use agentcoord_hooks::integrations::{INTEGRATIONS, Integration};
 use serde::Serialize;
 
-use self::plan::{Change, Missing, Plan, Step};
-use self::unprotected::Unprotected;
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{self, Page, Render, Tone};
-use crate::process::search::is_installed;
-use crate::programs::{PROGRAMS, Program};
 
-/// Programs with permission prompts that can be answered elsewhere.
-const ASKING: [&str; 2] = ["Claude Code", "Codex"];
-/// How to answer them.
-const PROMPTS: &str = "to answer permission prompts in the inbox or on your phone, set hooks.permission_prompts = \"10m\" \
-                       in ~/.config/agentcoord/config.toml";
+/// The coding agents whose permission prompts can be answered from elsewhere.
+const AGENTS_WITH_PROMPTS: [&str; 2] = ["Claude Code", "Codex"];
+
+const PROMPTS_HINT: &str = "to answer permission prompts in the inbox or on your phone, set \
+                            hooks.permission_prompts = \"10m\" in ~/.config/agentcoord/config.toml";
 
 /// What to write.
 #[derive(Debug, clap::Args)]
@@ -50,8 +27,8 @@ const PROMPTS: &str = "to answer permission prompts in the inbox or on your phon
 )]
 pub(crate) struct Args {
     /// The program, such as claude-code; repeat for several [default: those that are found]
-    #[arg(long = "host", value_name = "NAME", value_parser = named)]
-    hosts: Vec<&'static Program>,
+    #[arg(long = "host", value_name = "NAME", value_parser = parse_integration)]
+    integrations: Vec<&'static Integration>,
     /// Only show what would be written
     #[arg(long)]
     dry_run: bool,
@@ -61,38 +38,104 @@ pub(crate) struct Args {
     /// Remove the hooks and the server
     #[arg(long)]
     remove: bool,
-    /// Whether to propose the project's check. `doctor --fix` writes only what is missing.
-    #[arg(skip = true)]
-    proposes: bool,
 }
 
-impl Args {
-    /// Returns the arguments that set up programs without a question.
-    pub(crate) fn of(hosts: Vec<&'static Program>, dry_run: bool) -> Self {
-        Self {
-            hosts,
-            dry_run,
-            yes: true,
-            remove: false,
-            proposes: false,
+fn parse_integration(name: &str) -> Result<&'static Integration, String> {
+    Integration::find(name).ok_or_else(|| format!("use one of {}", Integration::list_names()))
+}
+
+pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+    let settings = context.settings();
+    let plan = make_plan(settings, &args)?;
+    let had_changes = plan.has_changes();
+
+    let report = if args.dry_run {
+        plan.preview()
+    } else {
+        if had_changes && !args.yes {
+            confirm_plan(context, &plan)?;
         }
+        plan.apply(settings)
+    };
+
+    let mut view = View {
+        was_listed: report.written && !args.yes,
+        report,
+        gaps: Vec::new(),
+        hint: None,
+        next_step: None,
+    };
+    if args.remove {
+        return Ok(view);
     }
+
+    if !args.dry_run {
+        view.gaps = install::find_gaps(settings);
+    }
+    view.hint = choose_hint(settings, &view.report);
+    if view.report.skipped.is_empty() {
+        view.next_step = Some(match (had_changes, args.dry_run) {
+            (true, true) => "Next: run this again without --dry-run to write these files.",
+            (true, false) => {
+                "Next: commit the new files, start your agents and trust the hooks, then run `agentcoord status`."
+            }
+            (false, _) => "Already set up. Start your agents as usual, and follow them with `agentcoord status`.",
+        });
+    }
+    Ok(view)
 }
 
-fn named(name: &str) -> Result<&'static Program, String> {
-    Program::named(name).ok_or_else(|| format!("use one of {}", Program::names()))
+fn make_plan(settings: &Settings, args: &Args) -> Result<Plan, CliError> {
+    let workspace = Workspace::discover(&settings.cwd, Some(&settings.state_dir))?;
+
+    let integrations = if !args.integrations.is_empty() {
+        args.integrations.clone()
+    } else if args.remove {
+        INTEGRATIONS.iter().collect()
+    } else {
+        install::detect_coding_agents(&workspace.root, settings.environment())
+    };
+    if integrations.is_empty() {
+        let names = Integration::list_names();
+        let message = format!("no coding agent was found here; name it with --host: {names}");
+        return Err(CliError::new(Exit::NotFound, "NOT_FOUND", message));
+    }
+
+    if args.remove {
+        return Ok(install::plan_removal(&workspace, &integrations));
+    }
+    let commands = install::propose_commands(settings, &workspace.root);
+    Ok(install::plan_install(&workspace, &integrations, &commands))
 }
 
-/// The files, and whether they were written.
+/// Shows the planned changes, and fails unless the user agrees to them.
+fn confirm_plan(context: &Context, plan: &Plan) -> Result<(), CliError> {
+    let question = format!("{}Write this?", describe_files(plan.files()));
+
+    let message = match input::confirm(context, &question)? {
+        Some(true) => return Ok(()),
+        Some(false) => "the answer was no; nothing was written",
+        None => "`init` asks before it writes, and there is no terminal; nothing was written",
+    };
+    Err(CliError::new(Exit::Refused, "REFUSED", message).next("write it without asking", "agentcoord init --yes"))
+}
+
+/// Suggests answering permission prompts remotely, if that would work and isn't set up yet.
+fn choose_hint(settings: &Settings, report: &Report) -> Option<&'static str> {
+    let mut consumers = report.files.iter().flat_map(|change| &change.consumers);
+    let has_prompts = consumers.any(|consumer| AGENTS_WITH_PROMPTS.contains(&consumer.title()));
+    let is_useful = report.written && has_prompts && settings.permission_prompt_wait().is_none();
+
+    // Only a person can follow the hint, so agents and scripts don't get it.
+    (is_useful && output::is_screen()).then_some(PROMPTS_HINT)
+}
+
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
-    written: bool,
-    files: Vec<Step>,
-    /// What `init` could not do.
-    missing: Vec<Missing>,
-    /// The parts of the protection that are still off.
-    unprotected: Vec<Unprotected>,
-    /// What the user may want next.
+    #[serde(flatten)]
+    report: Report,
+    #[serde(rename = "unprotected")]
+    gaps: Vec<Gap>,
     #[serde(skip)]
     hint: Option<&'static str>,
     /// Whether the list of files was already shown, in the confirmation prompt.
@@ -102,46 +145,32 @@ pub(crate) struct View {
     next_step: Option<&'static str>,
 }
 
-impl View {
-    /// Returns what is missing in the configuration of a program, if anything is, and the command that writes it.
-    pub(crate) fn lacking(&self, program: &Program) -> Option<(String, Option<String>)> {
-        let reasons = reasons(self.missing.iter().filter(|missing| missing.program == program.title));
-        if !reasons.is_empty() {
-            return Some((reasons.join("; "), None));
-        }
-        let is_lacking = |step: &&Step| step.is_changed() && step.programs.contains(&program.title);
-        let files: Vec<&str> = self
-            .files
-            .iter()
-            .filter(is_lacking)
-            .map(|step| step.file.as_str())
-            .collect();
-        let next = format!("agentcoord init --host {}", program.name);
-        (!self.written && !files.is_empty())
-            .then(|| (format!("outdated or not set up in {}", files.join(", ")), Some(next)))
-    }
-}
-
 impl Render for View {
     fn table(&self, page: &mut Page) {
+        let report = &self.report;
         if !self.was_listed {
-            page.block(described(&self.files), 0);
+            page.block(describe_files(&report.files), 0);
         }
-        if !self.written && self.files.iter().any(Step::is_changed) {
+
+        if report.written {
+            let mut steps: Vec<&String> = report.changed_files().flat_map(|change| &change.next_steps).collect();
+            steps.dedup();
+            for step in steps {
+                page.toned(Tone::Warn, step);
+            }
+        } else if report.changed_files().next().is_some() {
             page.toned(Tone::Faint, "nothing was written");
         }
-        let steps = self.files.iter().filter(|step| self.written && step.is_changed());
-        let mut next: Vec<&String> = steps.flat_map(|step| &step.next).collect();
-        next.dedup();
-        next.into_iter().for_each(|next| page.toned(Tone::Warn, next));
-        for reason in reasons(self.missing.iter()) {
-            page.toned(Tone::Bad, format!("missing {reason}"));
+
+        for skipped in report.describe_skipped() {
+            page.toned(Tone::Bad, format!("missing {skipped}"));
         }
-        if !self.missing.is_empty() {
+        if !report.skipped.is_empty() {
             page.toned(Tone::Faint, "run `agentcoord init` again when you have changed that");
         }
-        for part in &self.unprotected {
-            page.toned(Tone::Warn, part.sentence());
+
+        for gap in &self.gaps {
+            page.toned(Tone::Warn, describe_gap(gap));
         }
         if let Some(hint) = self.hint {
             page.toned(Tone::Faint, hint);
@@ -153,15 +182,11 @@ impl Render for View {
     }
 
     fn ids(&self) -> Vec<String> {
-        self.files
-            .iter()
-            .filter(|step| step.is_changed())
-            .map(|step| step.file.clone())
-            .collect()
+        self.report.changed_files().map(|change| change.file.clone()).collect()
     }
 
     fn exit(&self) -> Exit {
-        if self.missing.is_empty() {
+        if self.report.skipped.is_empty() {
             Exit::Done
         } else {
             Exit::Invalid
@@ -169,155 +194,31 @@ impl Render for View {
     }
 }
 
-fn reasons<'a>(missing: impl Iterator<Item = &'a Missing>) -> Vec<String> {
-    let mut reasons: Vec<String> = missing
-        .map(|Missing { file, why, .. }| format!("{file}: {why}"))
-        .collect();
-    // Several programs can read one file.
-    reasons.dedup();
-    reasons
+/// Describes the changes, with one line for each file.
+fn describe_files(changes: &[FileChange]) -> String {
+    changes.iter().map(describe_file).collect()
 }
 
-/// Describes the changes, one line for each file.
-fn described(files: &[Step]) -> String {
-    let line = |step: &Step| {
-        let (file, programs, commands) = (&step.file, step.programs.join(", "), step.commands.join(", "));
-        match step.change {
-            Change::Create => format!("create  {file}   {programs}: {commands}\n"),
-            Change::Extend => format!("change  {file}   {programs}: {commands}\n"),
-            Change::Remove => format!("remove  {file}   {programs}: {commands}\n"),
-            Change::None => format!("keep    {file}\n"),
-        }
+fn describe_file(change: &FileChange) -> String {
+    let file = &change.file;
+    let verb = match change.kind {
+        ChangeKind::Create => "create",
+        ChangeKind::Extend => "change",
+        ChangeKind::Remove => "remove",
+        ChangeKind::None => return format!("keep    {file}\n"),
     };
-    files.iter().map(line).collect()
+
+    let consumers: Vec<&str> = change.consumers.iter().map(|consumer| consumer.title()).collect();
+    format!(
+        "{verb}  {file}   {}: {}\n",
+        consumers.join(", "),
+        change.commands.join(", ")
+    )
 }
 
-/// Writes or removes the configuration.
-///
-/// # Errors
-/// `NOT_FOUND` without a program; `REFUSED` when the answer is no.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let settings = context.settings();
-    let workspace = Workspace::discover(&settings.cwd, Some(&settings.state_dir))?;
-    let hosts = if args.hosts.is_empty() {
-        found(&workspace.root, args.remove)
-    } else {
-        args.hosts
-    };
-    if hosts.is_empty() && !args.remove {
-        let message = format!(
-            "no coding agent was found here; name it with --host: {}",
-            Program::names()
-        );
-        return Err(CliError::new(Exit::NotFound, "NOT_FOUND", message));
-    }
-    let commands = match (args.remove, args.proposes) {
-        (true, _) => check::written(&workspace.root),
-        (false, true) => propose_commands(settings, &workspace.root),
-        (false, false) => Vec::new(),
-    };
-    let mut plan = Plan::new(workspace.clone(), args.remove);
-    hosts.into_iter().for_each(|host| plan.program(host));
-    plan.git();
-    commands.iter().for_each(|(key, command)| plan.command(*key, command));
-    if args.remove {
-        plan.files.retain(Step::is_changed);
-    }
-    let has_changes = plan.files.iter().any(Step::is_changed);
-    if has_changes && !args.dry_run {
-        if !args.yes {
-            ask(context, &plan.files)?;
-        }
-        plan.write();
-        if let Some(step) = plan.settings().filter(|_| !args.remove && !commands.is_empty()) {
-            // Without an answer, `agentcoord trust` says why it cannot be stored.
-            // The person has seen the command in the plan. An agent cannot agree for a person.
-            let is_agreed = approve_shown_commands(&commands, !settings.is_agent(), &workspace, settings.environment())
-                .unwrap_or(false);
-            step.next
-                .extend((!is_agreed).then(|| "a person approves the check once: agentcoord trust".to_owned()));
-        }
-    }
-    let Plan { files, missing, .. } = plan;
-    // Asked again, because `write` drops the files that it cannot write.
-    let written = !args.dry_run && files.iter().any(Step::is_changed);
-    let unprotected = if args.remove || args.dry_run {
-        Vec::new()
-    } else {
-        unprotected::find(settings)
-    };
-    // Agents and scripts would read a hint that only a person can follow.
-    let can_ask = written && !args.remove && settings.permission_prompt_wait().is_none() && output::is_screen();
-    let hint = files
-        .iter()
-        .flat_map(|step| &step.programs)
-        .any(|title| ASKING.contains(title));
-
-    let next_step = match (has_changes, args.dry_run) {
-        _ if args.remove || !missing.is_empty() => None,
-        (true, true) => Some("Next: run this again without --dry-run to write these files."),
-        (true, false) => {
-            Some("Next: commit the new files, start your agents and trust the hooks, then run `agentcoord status`.")
-        }
-        (false, _) => Some("Already set up. Start your agents as usual, and follow them with `agentcoord status`."),
-    };
-    let was_listed = written && !args.yes;
-    Ok(View {
-        written,
-        files,
-        missing,
-        unprotected,
-        hint: (hint && can_ask).then_some(PROMPTS),
-        was_listed,
-        next_step,
-    })
-}
-
-/// Proposes a check and a setup command, except where the person has set their own, which the repository's would replace.
-fn propose_commands(settings: &Settings, root: &Path) -> Vec<(Key, String)> {
-    let is_own = |origin: &Origin| matches!(origin, Origin::Environment(_) | Origin::User(_));
-    let has_own = |key: Key| {
-        settings
-            .all()
-            .iter()
-            .any(|setting| setting.key == key && is_own(&setting.origin))
-    };
-
-    let check = check::find(root).map(str::to_owned);
-    let has_check = check.is_some()
-        || settings
-            .all()
-            .iter()
-            .any(|setting| setting.key == CHECK && setting.value.is_some());
-    let setup = agentcoord_land::suggest_setup(root).filter(|_| has_check);
-
-    let found = [(SETUP, setup), (CHECK, check)].into_iter();
-    found
-        .filter(|(key, _)| !has_own(*key))
-        .filter_map(|(key, command)| Some((key, command?)))
-        .collect()
-}
-
-/// Returns the programs that are in use here; to remove hooks, all.
-pub(crate) fn found(root: &Path, all: bool) -> Vec<&'static Program> {
-    let home = Environment::process().variable(HOME).map(PathBuf::from);
-    let is_found = |program: &&Program| {
-        let folders = home.iter().map(PathBuf::as_path).chain([root]);
-        all || is_installed(program.binary) || folders.into_iter().any(|dir| dir.join(program.folder).is_dir())
-    };
-    PROGRAMS.iter().filter(is_found).collect()
-}
-
-/// Shows the changes, and asks for a yes.
-fn ask(context: &Context, files: &[Step]) -> Result<(), CliError> {
-    let refuse = |message: &str| {
-        CliError::new(Exit::Refused, "REFUSED", message).next("write it without asking", "agentcoord init --yes")
-    };
-    match input::confirm(context, &format!("{}Write this?", described(files)))? {
-        Some(true) => Ok(()),
-        Some(false) => Err(refuse("the answer was no; nothing was written")),
-        None => Err(refuse(
-            "`init` asks before it writes, and there is no terminal; nothing was written",
-        )),
+fn describe_gap(gap: &Gap) -> String {
+    match gap.part {
+        Protection::Command => gap.reason.clone(),
+        part => format!("{} are not protected: {}", part.name(), gap.reason),
     }
 }

@@ -8,12 +8,12 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord_build_queue::{BuildQueue, SlotUsage};
+use agentcoord_hooks::install::{Gap, find_gaps};
 use agentcoord_system::signals::Signal;
 use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::agents::view::{self, AgentView};
-use super::init::unprotected::{self, Unprotected};
 use super::land::queue::{Landing, landings};
 use crate::backend_name::display_name;
 use crate::context::Context;
@@ -54,7 +54,7 @@ pub(crate) struct View {
     machine: Vec<SlotUsage>,
     audit: Audit,
     /// The parts of the protection that are off.
-    unprotected: Vec<Unprotected>,
+    unprotected: Vec<Gap>,
     /// The active backend, for people. The JSON has it in `meta`.
     #[serde(skip)]
     backend: String,
@@ -123,7 +123,7 @@ impl Render for View {
         }
         page.line(format!("backend {}", self.backend));
         if !self.unprotected.is_empty() {
-            let parts: Vec<&str> = self.unprotected.iter().map(Unprotected::name).collect();
+            let parts: Vec<&str> = self.unprotected.iter().map(|gap| gap.part.scope()).collect();
             page.toned(
                 Tone::Warn,
                 format!("guard   off for {}; agentcoord doctor says why", parts.join(", ")),
@@ -207,7 +207,7 @@ fn redrawn(text: &str) -> String {
 async fn look(context: &Context) -> Result<View, CliError> {
     // It starts git, which costs no time while the store answers.
     let settings = context.settings().clone();
-    let unprotected = tokio::task::spawn_blocking(move || unprotected::find(&settings));
+    let unprotected = tokio::task::spawn_blocking(move || find_gaps(&settings));
     let store = context.store().await?;
     let agents = store.agents();
     let connection = context.connection().await?;

@@ -1,18 +1,45 @@
-//! Whether hooks find the command.
+//! Detects what's installed on this machine: coding agents, and `agentcoord` itself.
 
 use std::path::Path;
 
 use agentcoord::environment::Environment;
-use agentcoord_system::programs::within;
+use agentcoord_system::programs;
 
-use crate::process::search::search_path;
-use crate::programs::FOLDERS;
+use crate::integrations::{INSTALL_DIRS, INTEGRATIONS, Integration};
 
-/// Returns whether hooks will find the command. `npx` adds folders to the path only while it runs.
-pub(crate) fn is_found() -> bool {
-    let usual = FOLDERS
+/// Lists the coding agents that are on `PATH`, or have a configuration directory in `root` or the home directory.
+pub fn detect_coding_agents(root: &Path, environment: &Environment) -> Vec<&'static Integration> {
+    let search_path = environment.search_path();
+    let home = environment.home();
+
+    let is_in_use = |integration: &&Integration| {
+        let has_binary = |dir: &Path| programs::within(dir, integration.binary).is_some();
+        let has_config = |dir: &Path| dir.join(integration.config_dir).is_dir();
+
+        let is_on_path = search_path.iter().any(|dir| has_binary(dir));
+        let is_configured = home.as_deref().is_some_and(has_config) || has_config(root);
+        tracing::debug!(
+            name = integration.name,
+            is_on_path,
+            is_configured,
+            "looked for a coding agent"
+        );
+        is_on_path || is_configured
+    };
+    INTEGRATIONS.iter().filter(is_in_use).collect()
+}
+
+/// Returns whether `agentcoord` is in one of the directories that hooks look in.
+pub fn hooks_can_find_agentcoord(environment: &Environment) -> bool {
+    let install_dirs = INSTALL_DIRS
         .iter()
-        .map(|folder| Environment::process().expand_path(folder, Path::new("/")));
-    let mut places = search_path().into_iter().chain(usual);
-    places.any(|dir| !dir.ends_with("node_modules/.bin") && within(&dir, "agentcoord").is_some())
+        .map(|dir| environment.expand_path(dir, Path::new("/")));
+
+    environment
+        .search_path()
+        .into_iter()
+        .chain(install_dirs)
+        // `npx` only puts these on `PATH` while it's running.
+        .filter(|dir| !dir.ends_with("node_modules/.bin"))
+        .any(|dir| programs::within(&dir, "agentcoord").is_some())
 }

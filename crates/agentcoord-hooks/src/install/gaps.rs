@@ -1,168 +1,241 @@
-//! Finds the parts of the protection that are off, in a repository that `init` has set up. The start of a session, `status`
-//! and `doctor` tell the same.
+//! Finds gaps in the protection of a repository that has been set up.
+//!
+//! `status`, `doctor` and the briefing at the start of a session all report the same list.
 
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::Path;
 
 use agentcoord::Workspace;
 use agentcoord::environment::Environment;
 use agentcoord::settings::Settings;
 use agentcoord_git::checkout_roots;
 use agentcoord_system::files::free_space;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use serde_json::Value;
 
+use super::detect::hooks_can_find_agentcoord;
 use super::git_hook::GitHook;
-use super::path;
-use crate::programs::{Hooks, PROGRAMS, Program, Switch};
+use crate::integrations::{HookConfig, INTEGRATIONS, Integration};
 
-/// A part of the protection that is off.
+/// A part of the protection that can stop working on its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protection {
+    /// The `agentcoord` command, without which no hook does anything.
+    Command,
+    /// The ability to record locks.
+    Locks,
+    /// Git's pre-commit hook.
+    Commits,
+    /// One coding agent's hooks.
+    CodingAgent(&'static Integration),
+    /// The hooks in the repository's other worktrees.
+    Worktrees,
+}
+
+impl Protection {
+    /// Returns its name in JSON and in `doctor`'s table.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Command => "command",
+            Self::Locks => "locks",
+            Self::Commits => "commits",
+            Self::CodingAgent(integration) => integration.title,
+            Self::Worktrees => "worktrees",
+        }
+    }
+
+    /// Says what's affected when it stops working, to complete the phrase "AgentCoord is off for …".
+    pub fn scope(self) -> &'static str {
+        match self {
+            Self::Command => "all hooks",
+            _ => self.name(),
+        }
+    }
+}
+
+impl Serialize for Protection {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.name())
+    }
+}
+
+/// A part of the protection that isn't working.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Unprotected {
-    /// What is not protected.
-    pub(crate) part: &'static str,
-    /// Why, and what to do unless a command does it.
-    pub(crate) why: String,
-    /// The command that helps.
-    pub(crate) next: Option<String>,
+pub struct Gap {
+    /// What isn't working.
+    pub part: Protection,
+    /// Why not. If no command fixes it, this also says what to do.
+    #[serde(rename = "why")]
+    pub reason: String,
+    /// The command that fixes it.
+    #[serde(rename = "next")]
+    pub fix: Option<&'static str>,
 }
 
-impl Unprotected {
-    pub(crate) fn command() -> Self {
-        let why = "`agentcoord` is not on your PATH: the hooks do nothing".to_owned();
+impl Gap {
+    /// The gap that's left when hooks can't find `agentcoord`.
+    pub fn missing_command() -> Self {
         Self {
-            part: "command",
-            why,
-            next: Some("cargo install --path crates/agentcoord-cli".to_owned()),
+            part: Protection::Command,
+            reason: "`agentcoord` is not on your PATH: the hooks do nothing".to_owned(),
+            fix: Some("cargo install --path crates/agentcoord-cli"),
         }
-    }
-
-    pub(crate) fn sentence(&self) -> String {
-        if self.part == "command" {
-            self.why.clone()
-        } else {
-            format!("{} are not protected: {}", self.part, self.why)
-        }
-    }
-
-    /// Returns what is off, for a sentence. Without the command, no hook does anything.
-    pub(crate) fn name(&self) -> &'static str {
-        if self.part == "command" { "all hooks" } else { self.part }
     }
 }
 
-/// Returns the parts that are off in a workspace. It reads files, and asks git where its hooks are.
-pub(crate) fn find(settings: &Settings) -> Vec<Unprotected> {
+/// Lists the gaps in a workspace's protection. This blocks while it reads files and asks git where its hooks are.
+pub fn find_gaps(settings: &Settings) -> Vec<Gap> {
+    // Without a workspace, or where `init` has never run, there's no protection to have gaps in.
     let Ok(workspace) = Workspace::discover(&settings.root, Some(&settings.state_dir)) else {
         return Vec::new();
     };
-    let programs: Vec<&Program> = PROGRAMS
+    let installed: Vec<&Integration> = INTEGRATIONS
         .iter()
-        .filter(|program| has_hooks(&workspace.root, program))
+        .filter(|integration| has_hooks(&workspace.root, integration))
         .collect();
-    // Where `init` has never run, nothing is missing.
-    if programs.is_empty() {
+    if installed.is_empty() {
         return Vec::new();
     }
-    let mut parts: Vec<Unprotected> = if path::is_found() {
-        Vec::new()
-    } else {
-        vec![Unprotected::command()]
-    };
-    parts.extend(full_disk(&settings.state_dir));
-    parts.extend(commits(&workspace));
-    parts.extend(
-        programs
-            .iter()
-            .filter_map(|program| switched_off(&workspace.root, program)),
-    );
-    parts.extend(worktrees(&workspace, &programs));
-    parts
+
+    let environment = settings.environment();
+    let mut gaps = Vec::new();
+    if !hooks_can_find_agentcoord(environment) {
+        gaps.push(Gap::missing_command());
+    }
+    gaps.extend(check_disk_space(&settings.state_dir));
+    gaps.extend(check_git_hook(&workspace));
+    for integration in &installed {
+        gaps.extend(check_off_switch(&workspace.root, integration, environment));
+    }
+    gaps.extend(check_other_worktrees(&workspace, &installed));
+    gaps
 }
 
-fn has_hooks(root: &Path, program: &Program) -> bool {
-    let file = match program.hooks {
-        Hooks::Json { file, .. } => file,
-        Hooks::Files(files) => files[0].0,
-    };
-    std::fs::read_to_string(root.join(file)).is_ok_and(|text| text.contains("agentcoord"))
+fn has_hooks(root: &Path, integration: &Integration) -> bool {
+    fs::read_to_string(root.join(integration.hooks.main_file())).is_ok_and(|text| text.contains("agentcoord"))
 }
 
-fn full_disk(state_dir: &Path) -> Option<Unprotected> {
-    let free = state_dir.ancestors().find_map(|dir| free_space(dir).ok())?;
-    (free == 0).then(|| Unprotected {
-        part: "locks",
-        why: format!(
+fn check_disk_space(state_dir: &Path) -> Option<Gap> {
+    // The directory may not exist yet.
+    let free_bytes = state_dir.ancestors().find_map(|dir| free_space(dir).ok())?;
+
+    (free_bytes == 0).then(|| Gap {
+        part: Protection::Locks,
+        reason: format!(
             "the disk is full, and no lock can be written to {}",
             state_dir.display()
         ),
-        next: None,
+        fix: None,
     })
 }
 
-fn commits(workspace: &Workspace) -> Option<Unprotected> {
-    let hook = GitHook::of(workspace)?;
-    let file = hook
-        .script
-        .strip_prefix(&workspace.root)
-        .unwrap_or(&hook.script)
-        .display();
-    let (why, next) = match hook.obstacle() {
-        Some(why) => (why, None),
-        None if hook.is_set_up() => return None,
-        None => (
-            "it lacks the check; hook managers write it anew".to_owned(),
-            Some("agentcoord init".to_owned()),
-        ),
-    };
-    Some(Unprotected {
-        part: "commits",
-        why: format!("{file}: {why}"),
-        next,
-    })
+fn check_git_hook(workspace: &Workspace) -> Option<Gap> {
+    let hook = GitHook::locate(workspace)?;
+    let file = hook.script.strip_prefix(&workspace.root).unwrap_or(&hook.script);
+
+    match hook.check_usable() {
+        Ok(()) if hook.is_installed() => None,
+        Ok(()) => Some(Gap {
+            part: Protection::Commits,
+            reason: format!("{}: it lacks the check; hook managers write it anew", file.display()),
+            fix: Some("agentcoord init"),
+        }),
+        Err(error) => Some(Gap {
+            part: Protection::Commits,
+            reason: format!("{}: {error}", file.display()),
+            fix: None,
+        }),
+    }
 }
 
-fn switched_off(root: &Path, program: &Program) -> Option<Unprotected> {
-    let Hooks::Json {
-        switch: Some(Switch { files, key, off }),
-        ..
-    } = program.hooks
-    else {
+/// Checks whether a coding agent's own settings turn its hooks off.
+fn check_off_switch(root: &Path, integration: &'static Integration, environment: &Environment) -> Option<Gap> {
+    let HookConfig::Json(config) = &integration.hooks else {
         return None;
     };
-    let (file, value) = files
-        .iter()
-        .find_map(|file| Some((file, setting(&Environment::process().expand_path(file, root), key)?)))?;
-    let name = key.trim_start_matches('/').replace('/', ".");
-    (value == off).then(|| Unprotected {
-        part: program.title,
-        why: format!("`{name}` is {off} in {file}, so no hook runs"),
-        next: None,
+    let switch = config.off_switch.as_ref()?;
+
+    let (file, value) = switch.files.iter().find_map(|file| {
+        let value = read_bool_setting(&environment.expand_path(file, root), switch.pointer)?;
+        Some((file, value))
+    })?;
+    if value != switch.off_value {
+        return None;
+    }
+
+    let name = switch.pointer.trim_start_matches('/').replace('/', ".");
+    Some(Gap {
+        part: Protection::CodingAgent(integration),
+        reason: format!("`{name}` is {value} in {file}, so no hook runs"),
+        fix: None,
     })
 }
 
-/// Returns a value of a configuration file of TOML, or of JSON with comments.
-fn setting(file: &Path, pointer: &str) -> Option<bool> {
-    let text = std::fs::read_to_string(file).ok()?;
-    let value: Value = if file.extension().is_some_and(|extension| extension == "toml") {
-        ::toml::from_str(&text).ok()?
+/// Reads a setting from a TOML file, or a JSON file that may have comments. A missing or invalid file sets nothing.
+fn read_bool_setting(file: &Path, pointer: &str) -> Option<bool> {
+    let text = fs::read_to_string(file).ok()?;
+
+    let settings: Value = if file.extension().is_some_and(|extension| extension == "toml") {
+        toml::from_str(&text).ok()?
     } else {
         jsonc_parser::parse_to_serde_value(&text, &jsonc_parser::ParseOptions::default()).ok()?
     };
-    value.pointer(pointer)?.as_bool()
+    settings.pointer(pointer)?.as_bool()
 }
 
-/// Finds other worktrees of the repository that lack hooks which this one has.
-fn worktrees(workspace: &Workspace, programs: &[&Program]) -> Option<Unprotected> {
-    let all = checkout_roots(workspace.git_dir.as_ref()?).into_iter();
-    // A new worktree has only what is committed.
-    let lacks = |root: &PathBuf| *root != workspace.root && !programs.iter().all(|program| has_hooks(root, program));
-    let lacking: Vec<String> = all.filter(lacks).map(|root| root.display().to_string()).collect();
-    (!lacking.is_empty()).then(|| Unprotected {
-        part: "worktrees",
-        why: format!(
+/// Looks for worktrees that lack hooks that this one has, since a new worktree only gets what's been committed.
+fn check_other_worktrees(workspace: &Workspace, installed: &[&Integration]) -> Option<Gap> {
+    let has_all_hooks = |root: &Path| installed.iter().all(|integration| has_hooks(root, integration));
+    let unprotected: Vec<String> = checkout_roots(workspace.git_dir.as_ref()?)
+        .into_iter()
+        .filter(|root| *root != workspace.root && !has_all_hooks(root))
+        .map(|root| root.display().to_string())
+        .collect();
+
+    (!unprotected.is_empty()).then(|| Gap {
+        part: Protection::Worktrees,
+        reason: format!(
             "these lack files that `agentcoord init` has written here; commit and merge them: {}",
-            lacking.join(", ")
+            unprotected.join(", ")
         ),
-        next: None,
+        fix: None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn first_file_that_has_the_off_switch_decides() {
+        let off = "// mine\n{\"disableAllHooks\": true}";
+        let on = r#"{"disableAllHooks": false}"#;
+
+        for (name, files, is_off) in [
+            ("claude-code", &[(".claude/settings.json", off)][..], true),
+            (
+                "claude-code",
+                &[(".claude/settings.json", off), (".claude/settings.local.json", on)],
+                false,
+            ),
+            (
+                "claude-code",
+                &[(".claude/settings.json", off), (".claude/settings.local.json", "{")],
+                true,
+            ),
+            ("codex", &[(".codex/config.toml", "[features]\nhooks = false")], true),
+            ("codex", &[(".codex/config.toml", "features.hooks = true")], false),
+        ] {
+            let root = tempfile::tempdir().expect("a directory");
+            let integration = Integration::find(name).expect("an integration");
+            fs::create_dir(root.path().join(integration.config_dir)).expect("a directory");
+            for (file, text) in files {
+                fs::write(root.path().join(file), text).expect("a file");
+            }
+
+            let gap = check_off_switch(root.path(), integration, &Environment::default());
+
+            assert_eq!(gap.is_some(), is_off, "{files:?}");
+        }
+    }
 }

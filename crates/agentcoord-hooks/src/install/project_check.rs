@@ -1,15 +1,15 @@
-//! The project's check: the command that runs its tests. `init` finds it in the files of the project, and writes it into the
-//! settings of the repository.
+//! Detects the project's check, which is the command that runs its tests, so that it can be added to the settings.
 
 use std::path::Path;
 
 use agentcoord::settings::keys::{CHECK, SETUP};
-use agentcoord::settings::{Key, REPOSITORY_FILE};
+use agentcoord::settings::{Key, Origin, REPOSITORY_FILE, Settings};
+use agentcoord_land::suggest_setup;
 
-use super::toml;
+use super::edit::CommandSetting;
 
-/// All checks that can be found. [`written`] knows by them whether a person has changed the line.
-const CHECKS: [&str; 10] = [
+/// Every check that can be detected. Any other value in the settings was written by a person, and is never removed.
+const KNOWN_CHECKS: [&str; 10] = [
     "make check",
     "make test",
     "npm test",
@@ -22,108 +22,147 @@ const CHECKS: [&str; 10] = [
     "poetry run pytest",
 ];
 
-/// What explains the line in the settings.
-const ABOUT: &str = "# `agentcoord try` runs this on the changes of one agent alone.\n";
-
-const ABOUT_SETUP: &str = "# Installs the dependencies in the scratch worktree, before the check runs there.\n";
-
-/// The names under which `make` looks for its file, in its order.
+/// The file names that `make` tries, in order.
 const MAKEFILES: [&str; 3] = ["GNUmakefile", "makefile", "Makefile"];
 
-/// The lock files of package managers, and how each runs the tests.
-const MANAGERS: [(&str, &str); 4] = [
+/// The lockfiles of JavaScript package managers other than npm, with the command that runs the tests.
+const JAVASCRIPT_RUNNERS: [(&str, &str); 4] = [
     ("pnpm-lock.yaml", "pnpm test"),
     ("yarn.lock", "yarn test"),
     ("bun.lock", "bun run test"),
     ("bun.lockb", "bun run test"),
 ];
 
-/// The files that configure pytest.
-const PYTEST: [&str; 4] = ["pyproject.toml", "tox.ini", "setup.cfg", "pytest.ini"];
+/// The lockfiles of Python package managers, with the command that runs the tests.
+const PYTHON_RUNNERS: [(&str, &str); 2] = [("uv.lock", "uv run pytest"), ("poetry.lock", "poetry run pytest")];
 
-/// The test script of a new `package.json`, which always fails.
-const NO_TEST: &str = "no test specified";
+const PYTEST_CONFIG_FILES: [&str; 4] = ["pyproject.toml", "tox.ini", "setup.cfg", "pytest.ini"];
 
-/// Returns the project's check. A Makefile comes first, because it often runs the other ones.
-pub(in crate::commands) fn find(root: &Path) -> Option<&'static str> {
-    let by_make = || {
-        let makefile = MAKEFILES
-            .iter()
-            .map(|name| read(root, name))
-            .find(|text| !text.is_empty())?;
-        let has = |target: &str| makefile.lines().any(|line| targets(line).any(|name| name == target));
-        has("check")
-            .then_some("make check")
-            .or_else(|| has("test").then_some("make test"))
-    };
-    let by_package = || {
-        let package: serde_json::Value = serde_json::from_str(&read(root, "package.json")).ok()?;
-        package["scripts"]["test"]
-            .as_str()
-            .filter(|test| !test.is_empty() && !test.contains(NO_TEST))?;
-        let manager = MANAGERS.iter().find(|(lock, _)| root.join(lock).exists());
-        Some(manager.map_or("npm test", |(_, check)| check))
-    };
-    let by_cargo = || root.join("Cargo.toml").exists().then_some("cargo test");
-    let by_pytest = || {
-        let runners = [("uv.lock", "uv run pytest"), ("poetry.lock", "poetry run pytest")];
-        let runner = runners.into_iter().find(|(lockfile, _)| root.join(lockfile).exists());
-        let uses_pytest = PYTEST.iter().any(|name| read(root, name).contains("pytest"));
-        uses_pytest.then_some(runner.map_or("python3 -m pytest", |(_, check)| check))
-    };
-    by_make().or_else(by_package).or_else(by_cargo).or_else(by_pytest)
+/// Identifies the test script in a new `package.json`, which always fails.
+const NPM_PLACEHOLDER_TEST: &str = "no test specified";
+
+/// A value for the `check` or `setup` setting.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProjectCommand {
+    pub(super) key: Key,
+    pub(super) line: String,
 }
 
-/// Returns the targets of a rule of `make`; none for a command or a variable.
-fn targets(line: &str) -> impl Iterator<Item = &str> {
-    let rule = line.split_once(':').filter(|(names, rest)| {
-        !line.starts_with('\t') && !names.contains(['=', '#']) && !rest.trim_start_matches(':').starts_with('=')
-    });
-    rule.map_or("", |(names, _)| names).split_whitespace()
+impl ProjectCommand {
+    fn new(key: Key, line: impl Into<String>) -> Self {
+        Self { key, line: line.into() }
+    }
 }
 
-/// Returns the text of a file; one that cannot be read is as good as an empty one.
-fn read(root: &Path, name: &str) -> String {
-    let bytes = agentcoord::read_named("project", &root.join(name)).unwrap_or_default();
-    String::from_utf8(bytes).unwrap_or_default()
+/// Proposes a check and a setup command for the repository's settings.
+///
+/// It leaves out any that the user has set for themselves, because the repository's value would replace theirs.
+pub fn propose_commands(settings: &Settings, root: &Path) -> Vec<ProjectCommand> {
+    let check = detect_check(root);
+    // This counts a check that hasn't been approved yet.
+    let is_check_set = settings.setting(CHECK).is_some_and(|setting| setting.value.is_some());
+
+    let mut commands = Vec::new();
+    // A setup command is only of use before a check.
+    if check.is_some() || is_check_set {
+        commands.extend(suggest_setup(root).map(|setup| ProjectCommand::new(SETUP, setup)));
+    }
+    commands.extend(check.map(|check| ProjectCommand::new(CHECK, check)));
+
+    commands.retain(|command| !is_set_by_user(settings, command.key));
+    commands
 }
 
-/// Returns the commands that `init` has written into the settings, if their lines are unchanged.
-pub(super) fn written(root: &Path) -> Vec<(Key, String)> {
-    let settings = read(root, REPOSITORY_FILE);
-    let checks = CHECKS.into_iter().map(|check| (CHECK, check.to_owned()));
-    let setup = agentcoord_land::suggest_setup(root).map(|setup| (SETUP, setup));
+fn is_set_by_user(settings: &Settings, key: Key) -> bool {
+    let setting = settings.setting(key);
+    setting.is_some_and(|setting| matches!(setting.origin, Origin::Environment(_) | Origin::User(_)))
+}
+
+/// Lists the commands that we added to the repository's settings, and that nobody has changed since.
+pub(super) fn find_installed_commands(root: &Path) -> Vec<ProjectCommand> {
+    let settings = read_or_empty(root, REPOSITORY_FILE);
+    let checks = KNOWN_CHECKS.map(|check| ProjectCommand::new(CHECK, check));
+    let setup = suggest_setup(root).map(|setup| ProjectCommand::new(SETUP, setup));
+
     checks
+        .into_iter()
         .chain(setup)
-        .filter(|(key, command)| settings.contains(&lines(*key, command)))
+        .filter(|command| CommandSetting::new(command.key, &command.line).is_in(&settings))
         .collect()
 }
 
-fn lines(key: Key, command: &str) -> String {
-    format!(
-        "{}{key} = \"{command}\"\n",
-        if key == SETUP { ABOUT_SETUP } else { ABOUT }
-    )
+/// Works out how the project at `root` runs its tests.
+pub fn detect_check(root: &Path) -> Option<&'static str> {
+    // A Makefile comes first, because it often runs the others.
+    detect_make(root)
+        .or_else(|| detect_package_script(root))
+        .or_else(|| detect_cargo(root))
+        .or_else(|| detect_pytest(root))
 }
 
-/// Returns the settings with a command added, unless they already have that key. The line comes first, because a key
-/// below a section would belong to it.
-///
-/// # Errors
-/// What is wrong with the file.
-pub(super) fn add(text: Option<&str>, key: Key, command: &str) -> Result<String, String> {
-    let text = text.unwrap_or_default();
-    let has_one = toml::parse(text)?.contains_key(key.name);
-    Ok(if has_one {
-        text.to_owned()
+fn detect_make(root: &Path) -> Option<&'static str> {
+    let makefile = MAKEFILES
+        .iter()
+        .map(|name| read_or_empty(root, name))
+        .find(|text| !text.is_empty())?;
+    let targets: Vec<&str> = makefile.lines().flat_map(parse_make_targets).collect();
+
+    if targets.contains(&"check") {
+        Some("make check")
+    } else if targets.contains(&"test") {
+        Some("make test")
     } else {
-        lines(key, command) + text
-    })
+        None
+    }
 }
 
-/// Returns the settings without a command; none when nothing is left of the file.
-pub(super) fn remove(text: &str, key: Key, command: &str) -> Option<String> {
-    Some(text.replacen(&lines(key, command), "", 1)).filter(|left| !left.is_empty())
+/// Returns the targets that a line of a Makefile defines. Recipes, comments and assignments define none.
+fn parse_make_targets(line: &str) -> Vec<&str> {
+    let Some((targets, rest)) = line.split_once(':') else {
+        return Vec::new();
+    };
+
+    let is_recipe = line.starts_with('\t');
+    let is_assignment = targets.contains('=') || rest.trim_start_matches(':').starts_with('=');
+    if is_recipe || is_assignment || targets.contains('#') {
+        return Vec::new();
+    }
+    targets.split_whitespace().collect()
+}
+
+fn detect_package_script(root: &Path) -> Option<&'static str> {
+    // A missing or invalid file has no test script.
+    let package: serde_json::Value = serde_json::from_str(&read_or_empty(root, "package.json")).ok()?;
+    let script = package["scripts"]["test"].as_str()?;
+    if script.is_empty() || script.contains(NPM_PLACEHOLDER_TEST) {
+        return None;
+    }
+
+    Some(find_runner(root, &JAVASCRIPT_RUNNERS).unwrap_or("npm test"))
+}
+
+fn detect_cargo(root: &Path) -> Option<&'static str> {
+    root.join("Cargo.toml").exists().then_some("cargo test")
+}
+
+fn detect_pytest(root: &Path) -> Option<&'static str> {
+    let uses_pytest = PYTEST_CONFIG_FILES
+        .iter()
+        .any(|name| read_or_empty(root, name).contains("pytest"));
+
+    uses_pytest.then(|| find_runner(root, &PYTHON_RUNNERS).unwrap_or("python3 -m pytest"))
+}
+
+/// Returns the test command of the first package manager whose lockfile exists.
+fn find_runner(root: &Path, runners: &[(&str, &'static str)]) -> Option<&'static str> {
+    let (_, command) = runners.iter().find(|(lockfile, _)| root.join(lockfile).exists())?;
+    Some(command)
+}
+
+/// Reads one of the project's files. For detection, one that can't be read is as good as empty.
+fn read_or_empty(root: &Path, name: &str) -> String {
+    let bytes = agentcoord::read_named("project", &root.join(name)).unwrap_or_default();
+    String::from_utf8(bytes).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -131,9 +170,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn check_is_the_one_that_the_project_names_first() {
+    fn check_is_detected_from_the_projects_files() {
         let makefile = "# test: x\ntest := 1\nall: test\n\techo check:\n";
         let script = r#"{"scripts": {"test": "vitest"}}"#;
+
         for (files, check) in [
             (&[][..], None),
             (&[("Makefile", makefile)], None),
@@ -174,36 +214,12 @@ mod tests {
             for (name, text) in files {
                 std::fs::write(root.path().join(name), text).expect("a file");
             }
-            assert_eq!(find(root.path()), check, "{files:?}");
+
+            assert_eq!(detect_check(root.path()), check, "{files:?}");
             assert!(
-                check.is_none_or(|check| CHECKS.contains(&check)),
+                check.is_none_or(|check| KNOWN_CHECKS.contains(&check)),
                 "it can be removed again"
             );
         }
-    }
-
-    #[test]
-    fn settings_are_the_same_after_the_check_was_added_and_removed() {
-        for text in [
-            "output = \"json\" # mine\n",
-            "# first\n\n[hooks]\nmode = \"warn\"",
-            "\r\noutput = \"json\"\r\n",
-        ] {
-            let added = add(Some(text), CHECK, "make test").expect("good settings");
-            assert_eq!(
-                toml::parse(&added).expect("good settings")[CHECK.name].as_str(),
-                Some("make test")
-            );
-            assert_eq!(
-                add(Some(&added), CHECK, "cargo test").as_ref(),
-                Ok(&added),
-                "a check that is there stays"
-            );
-            assert_eq!(remove(&added, CHECK, "make test").as_deref(), Some(text));
-        }
-        assert_eq!(
-            remove(&add(None, CHECK, "make test").expect("a new file"), CHECK, "make test"),
-            None
-        );
     }
 }

@@ -1,44 +1,47 @@
-//! The records of all programs.
+//! The table of supported coding agents.
 
-use super::{Fields, Form, Hooks, Moment, Program, Servers, Switch, Tool};
+use super::config::{CompetingFile, HookConfig, JsonHookConfig, McpConfig, OffSwitch, OwnedFile};
+use super::event::{EventFields, EventKind, ToolKind};
+use super::response::ResponseFormat;
+use super::{Guest, Integration};
 
-/// Events of programs that have taken their names from Claude Code.
-const EVENTS: &[(&str, Moment)] = &[
-    ("SessionStart", Moment::Begin),
-    ("SubagentStart", Moment::SubagentBegin),
-    ("UserPromptSubmit", Moment::Prompt),
-    ("PreToolUse", Moment::Before),
-    ("PermissionRequest", Moment::Permission),
-    ("PostToolUse", Moment::After),
-    ("Stop", Moment::Idle),
-    ("SubagentStop", Moment::SubagentEnd),
-    ("SessionEnd", Moment::End),
+/// The events of coding agents that have adopted Claude Code's names.
+const STANDARD_EVENTS: &[(&str, EventKind)] = &[
+    ("SessionStart", EventKind::SessionStart),
+    ("SubagentStart", EventKind::SubagentStart),
+    ("UserPromptSubmit", EventKind::UserPromptSubmit),
+    ("PreToolUse", EventKind::PreToolUse),
+    ("PermissionRequest", EventKind::PermissionRequest),
+    ("PostToolUse", EventKind::PostToolUse),
+    ("Stop", EventKind::Stop),
+    ("SubagentStop", EventKind::SubagentStop),
+    ("SessionEnd", EventKind::SessionEnd),
 ];
 
-/// The same, where a tool that fails has an event of its own.
-const CLAUDE_EVENTS: &[(&str, Moment)] = &[
-    ("SessionStart", Moment::Begin),
-    ("SubagentStart", Moment::SubagentBegin),
-    ("UserPromptSubmit", Moment::Prompt),
-    ("PreToolUse", Moment::Before),
-    ("PermissionRequest", Moment::Permission),
-    ("PostToolUse", Moment::After),
-    ("PostToolUseFailure", Moment::After),
-    ("Stop", Moment::Idle),
-    ("SubagentStop", Moment::SubagentEnd),
-    ("SessionEnd", Moment::End),
+/// The standard events, plus a separate one for a tool that failed.
+const CLAUDE_EVENTS: &[(&str, EventKind)] = &[
+    ("SessionStart", EventKind::SessionStart),
+    ("SubagentStart", EventKind::SubagentStart),
+    ("UserPromptSubmit", EventKind::UserPromptSubmit),
+    ("PreToolUse", EventKind::PreToolUse),
+    ("PermissionRequest", EventKind::PermissionRequest),
+    ("PostToolUse", EventKind::PostToolUse),
+    ("PostToolUseFailure", EventKind::PostToolUse),
+    ("Stop", EventKind::Stop),
+    ("SubagentStop", EventKind::SubagentStop),
+    ("SessionEnd", EventKind::SessionEnd),
 ];
 
-const CLAUDE_HEARS: &[Moment] = &[
-    Moment::Begin,
-    Moment::SubagentBegin,
-    Moment::Prompt,
-    Moment::Before,
-    Moment::After,
+const CLAUDE_CONTEXT_EVENTS: &[EventKind] = &[
+    EventKind::SessionStart,
+    EventKind::SubagentStart,
+    EventKind::UserPromptSubmit,
+    EventKind::PreToolUse,
+    EventKind::PostToolUse,
 ];
 
-/// The fields of most programs. VS Code has its own names for two of them.
-const FIELDS: Fields = Fields {
+/// The fields that most coding agents use. VS Code spells two of them differently.
+const STANDARD_FIELDS: EventFields = EventFields {
     event: &["/hook_event_name", "/hookEventName"],
     session: &["/session_id", "/sessionId"],
     cwd: &["/cwd"],
@@ -46,264 +49,291 @@ const FIELDS: Fields = Fields {
     input: &["/tool_input"],
 };
 
-/// An entry with a list of commands.
-const ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS }] }"#;
+/// A hook entry that holds a list of commands.
+const CLAUDE_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS }] }"#;
 
-/// The entry before a shell command. The program shows the message while the hook waits.
-const TURN: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for its turn" }] }"#;
+/// The entry for shell commands. The status message is shown while the hook waits for a build slot.
+const CLAUDE_SHELL_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for its turn" }] }"#;
 
-/// The same for Codex, which has a field for the command on Windows.
+/// Codex has a separate field for the command to run on Windows.
 const CODEX_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "commandWindows": "$BARE", "timeout": $SECONDS }] }"#;
 
-const CODEX_TURN: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "commandWindows": "$BARE", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for its turn" }] }"#;
+const CODEX_SHELL_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "commandWindows": "$BARE", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for its turn" }] }"#;
 
-/// A server as most programs describe it. Copilot CLI offers no tool without the last field.
-const SERVER: &str = r#"{ "type": "stdio", "command": "agentcoord", "args": ["mcp"], "tools": ["*"] }"#;
+/// Our MCP server, as most coding agents define one. Copilot CLI won't offer any tools without the last field.
+const STDIO_SERVER: &str = r#"{ "type": "stdio", "command": "agentcoord", "args": ["mcp"], "tools": ["*"] }"#;
 
-/// A hook that is a program of its own.
-const SCRIPT: &str = "#!/bin/sh\n$CALL\n";
+/// A hook that's an executable file.
+const HOOK_SCRIPT: &str = "#!/bin/sh\n$CALL\n";
 
-/// All programs.
-pub(crate) static PROGRAMS: [Program; 10] = [
-    Program {
+/// All supported coding agents.
+pub static INTEGRATIONS: [Integration; 10] = [
+    Integration {
         name: "claude-code",
         title: "Claude Code",
-        word: "claude",
-        // `init` also writes hooks for Cursor itself, so its events to these mean nothing. Copilot CLI and VS Code have no
-        // others.
+        short_name: "claude",
+        // Cursor gets hooks of its own, so the events that it sends to these are ignored. Copilot CLI and VS Code rely
+        // on these.
         guests: &[
-            ("cursor_version", None),
-            ("hookEventName", Some("vscode")),
-            ("timestamp", Some("copilot")),
+            Guest {
+                marker_field: "cursor_version",
+                short_name: None,
+            },
+            Guest {
+                marker_field: "hookEventName",
+                short_name: Some("vscode"),
+            },
+            Guest {
+                marker_field: "timestamp",
+                short_name: Some("copilot"),
+            },
         ],
-        fields: FIELDS,
+        fields: STANDARD_FIELDS,
         events: CLAUDE_EVENTS,
-        hears: CLAUDE_HEARS,
+        context_events: CLAUDE_CONTEXT_EVENTS,
         tools: &[
-            ("Edit", Tool::Edit),
-            ("Write", Tool::Edit),
-            ("MultiEdit", Tool::Edit),
-            ("NotebookEdit", Tool::Edit),
-            ("Bash", Tool::Sh),
-            ("Monitor", Tool::Sh),
-            ("PowerShell", Tool::PowerShell),
-            ("AskUserQuestion", Tool::Question),
-            ("ExitPlanMode", Tool::Question),
-            // VS Code runs the hooks of this file for its own tools.
-            ("replace_string_in_file", Tool::Edit),
-            ("create_file", Tool::Edit),
-            ("editFiles", Tool::Edit),
-            ("apply_patch", Tool::Edit),
-            ("edit_notebook_file", Tool::Edit),
-            ("insert_edit_into_file", Tool::Edit),
-            ("multi_replace_string_in_file", Tool::Edit),
-            ("run_in_terminal", Tool::Shell),
+            ("Edit", ToolKind::Edit),
+            ("Write", ToolKind::Edit),
+            ("MultiEdit", ToolKind::Edit),
+            ("NotebookEdit", ToolKind::Edit),
+            ("Bash", ToolKind::PosixShell),
+            ("Monitor", ToolKind::PosixShell),
+            ("PowerShell", ToolKind::PowerShell),
+            ("AskUserQuestion", ToolKind::Question),
+            ("ExitPlanMode", ToolKind::Question),
+            // These are VS Code's tools.
+            ("replace_string_in_file", ToolKind::Edit),
+            ("create_file", ToolKind::Edit),
+            ("editFiles", ToolKind::Edit),
+            ("apply_patch", ToolKind::Edit),
+            ("edit_notebook_file", ToolKind::Edit),
+            ("insert_edit_into_file", ToolKind::Edit),
+            ("multi_replace_string_in_file", ToolKind::Edit),
+            ("run_in_terminal", ToolKind::SystemShell),
         ],
-        form: Form::Claude,
+        response_format: ResponseFormat::Claude,
         binary: "claude",
-        folder: ".claude",
-        hooks: Hooks::Json {
+        config_dir: ".claude",
+        hooks: HookConfig::Json(JsonHookConfig {
             file: ".claude/settings.json",
-            start: None,
-            entry: ENTRY,
-            edits: "Edit|Write|MultiEdit|NotebookEdit",
-            shells: "Bash|Monitor|PowerShell",
-            turn: Some(TURN),
-            rival: None,
-            switch: Some(Switch {
+            skeleton: None,
+            entry: CLAUDE_ENTRY,
+            edit_matcher: "Edit|Write|MultiEdit|NotebookEdit",
+            shell_matcher: "Bash|Monitor|PowerShell",
+            shell_entry: Some(CLAUDE_SHELL_ENTRY),
+            competing_file: None,
+            off_switch: Some(OffSwitch {
                 files: &[
                     ".claude/settings.local.json",
                     ".claude/settings.json",
                     "~/.claude/settings.json",
                 ],
-                key: "/disableAllHooks",
-                off: true,
+                pointer: "/disableAllHooks",
+                off_value: true,
             }),
-        },
+        }),
         advice: None,
-        servers: Some(Servers::Json {
+        mcp: Some(McpConfig::Json {
             files: &[".mcp.json"],
             key: "mcpServers",
-            server: SERVER,
+            server: STDIO_SERVER,
         }),
     },
-    Program {
+    Integration {
         name: "codex",
         title: "Codex",
-        word: "codex",
+        short_name: "codex",
         guests: &[],
-        fields: FIELDS,
-        events: EVENTS,
-        hears: CLAUDE_HEARS,
-        tools: &[("apply_patch", Tool::Edit), ("Bash", Tool::Shell)],
-        form: Form::Claude,
+        fields: STANDARD_FIELDS,
+        events: STANDARD_EVENTS,
+        context_events: CLAUDE_CONTEXT_EVENTS,
+        tools: &[("apply_patch", ToolKind::Edit), ("Bash", ToolKind::SystemShell)],
+        response_format: ResponseFormat::Claude,
         binary: "codex",
-        folder: ".codex",
-        hooks: Hooks::Json {
+        config_dir: ".codex",
+        hooks: HookConfig::Json(JsonHookConfig {
             file: ".codex/hooks.json",
-            start: None,
+            skeleton: None,
             entry: CODEX_ENTRY,
-            edits: "apply_patch",
-            shells: "Bash",
-            turn: Some(CODEX_TURN),
-            rival: Some((".codex/config.toml", "hooks")),
-            switch: Some(Switch {
-                files: &[".codex/config.toml", "~/.codex/config.toml"],
-                key: "/features/hooks",
-                off: false,
+            edit_matcher: "apply_patch",
+            shell_matcher: "Bash",
+            shell_entry: Some(CODEX_SHELL_ENTRY),
+            competing_file: Some(CompetingFile {
+                path: ".codex/config.toml",
+                key: "hooks",
             }),
-        },
+            off_switch: Some(OffSwitch {
+                files: &[".codex/config.toml", "~/.codex/config.toml"],
+                pointer: "/features/hooks",
+                off_value: false,
+            }),
+        }),
         advice: Some("run `codex` here and type /hooks: it skips new hooks silently until you trust them"),
-        servers: Some(Servers::Toml {
+        mcp: Some(McpConfig::Toml {
             file: ".codex/config.toml",
         }),
     },
-    Program {
+    Integration {
         name: "cursor",
         title: "Cursor",
-        word: "cursor",
+        short_name: "cursor",
         guests: &[],
-        fields: FIELDS,
+        fields: STANDARD_FIELDS,
         events: &[
-            ("sessionStart", Moment::Begin),
-            ("beforeSubmitPrompt", Moment::Prompt),
-            ("preToolUse", Moment::Before),
-            ("postToolUse", Moment::After),
-            ("postToolUseFailure", Moment::After),
-            ("subagentStart", Moment::SubagentBegin),
-            ("subagentStop", Moment::SubagentEnd),
-            ("stop", Moment::Idle),
-            ("sessionEnd", Moment::End),
+            ("sessionStart", EventKind::SessionStart),
+            ("beforeSubmitPrompt", EventKind::UserPromptSubmit),
+            ("preToolUse", EventKind::PreToolUse),
+            ("postToolUse", EventKind::PostToolUse),
+            ("postToolUseFailure", EventKind::PostToolUse),
+            ("subagentStart", EventKind::SubagentStart),
+            ("subagentStop", EventKind::SubagentStop),
+            ("stop", EventKind::Stop),
+            ("sessionEnd", EventKind::SessionEnd),
         ],
-        hears: &[Moment::Begin, Moment::After],
-        tools: &[("Write", Tool::Edit), ("Delete", Tool::Edit), ("Shell", Tool::Shell)],
-        form: Form::Cursor,
+        context_events: &[EventKind::SessionStart, EventKind::PostToolUse],
+        tools: &[
+            ("Write", ToolKind::Edit),
+            ("Delete", ToolKind::Edit),
+            ("Shell", ToolKind::SystemShell),
+        ],
+        response_format: ResponseFormat::Cursor,
         binary: "cursor",
-        folder: ".cursor",
-        hooks: Hooks::Json {
+        config_dir: ".cursor",
+        hooks: HookConfig::Json(JsonHookConfig {
             file: ".cursor/hooks.json",
-            start: Some("{\n  \"version\": 1\n}\n"),
+            skeleton: Some("{\n  \"version\": 1\n}\n"),
             entry: r#"{ $MATCHER"command": "$CALL", "timeout": 10 }"#,
-            edits: "Write|Delete",
-            shells: "Shell",
-            turn: None,
-            rival: None,
-            switch: None,
-        },
+            edit_matcher: "Write|Delete",
+            shell_matcher: "Shell",
+            shell_entry: None,
+            competing_file: None,
+            off_switch: None,
+        }),
         advice: None,
-        servers: Some(Servers::Json {
+        mcp: Some(McpConfig::Json {
             files: &[".cursor/mcp.json"],
             key: "mcpServers",
-            server: SERVER,
+            server: STDIO_SERVER,
         }),
     },
-    Program {
+    Integration {
         name: "gemini",
         title: "Gemini CLI",
-        word: "gemini",
+        short_name: "gemini",
         guests: &[],
-        fields: FIELDS,
+        fields: STANDARD_FIELDS,
         events: &[
-            ("SessionStart", Moment::Begin),
-            ("BeforeAgent", Moment::Prompt),
-            ("BeforeTool", Moment::Before),
-            ("AfterTool", Moment::After),
-            ("AfterAgent", Moment::Idle),
-            ("SessionEnd", Moment::End),
+            ("SessionStart", EventKind::SessionStart),
+            ("BeforeAgent", EventKind::UserPromptSubmit),
+            ("BeforeTool", EventKind::PreToolUse),
+            ("AfterTool", EventKind::PostToolUse),
+            ("AfterAgent", EventKind::Stop),
+            ("SessionEnd", EventKind::SessionEnd),
         ],
-        hears: &[Moment::Begin, Moment::Prompt, Moment::After],
+        context_events: &[
+            EventKind::SessionStart,
+            EventKind::UserPromptSubmit,
+            EventKind::PostToolUse,
+        ],
         tools: &[
-            ("write_file", Tool::Edit),
-            ("replace", Tool::Edit),
-            ("run_shell_command", Tool::Shell),
+            ("write_file", ToolKind::Edit),
+            ("replace", ToolKind::Edit),
+            ("run_shell_command", ToolKind::SystemShell),
         ],
-        form: Form::Gemini,
+        response_format: ResponseFormat::Gemini,
         binary: "gemini",
-        folder: ".gemini",
-        hooks: Hooks::Json {
+        config_dir: ".gemini",
+        hooks: HookConfig::Json(JsonHookConfig {
             file: ".gemini/settings.json",
-            start: None,
-            // The time is in milliseconds.
+            skeleton: None,
+            // Its timeouts are in milliseconds.
             entry: r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS000 }] }"#,
-            edits: "^(write_file|replace)$",
-            shells: "^run_shell_command$",
-            turn: Some(
+            edit_matcher: "^(write_file|replace)$",
+            shell_matcher: "^run_shell_command$",
+            shell_entry: Some(
                 r#"{ $MATCHER"hooks": [{ "name": "agentcoord: waiting for its turn", "type": "command", "command": "$EITHER", "timeout": $SECONDS000 }] }"#,
             ),
-            rival: None,
-            switch: None,
-        },
+            competing_file: None,
+            off_switch: None,
+        }),
         advice: Some("run `gemini` here and trust the folder: it runs no hooks of other folders"),
-        servers: Some(Servers::Json {
+        mcp: Some(McpConfig::Json {
             files: &[".gemini/settings.json"],
             key: "mcpServers",
             server: r#"{ "command": "agentcoord", "args": ["mcp"] }"#,
         }),
     },
-    Program {
+    Integration {
         name: "opencode",
         title: "opencode",
-        word: "opencode",
+        short_name: "opencode",
         guests: &[],
-        // The plugin gives the events this form.
-        fields: FIELDS,
-        events: EVENTS,
-        hears: &[Moment::After],
+        // Our plugin translates its events into the standard ones.
+        fields: STANDARD_FIELDS,
+        events: STANDARD_EVENTS,
+        context_events: &[EventKind::PostToolUse],
         tools: &[
-            ("edit", Tool::Edit),
-            ("write", Tool::Edit),
-            ("apply_patch", Tool::Edit),
-            ("bash", Tool::Shell),
+            ("edit", ToolKind::Edit),
+            ("write", ToolKind::Edit),
+            ("apply_patch", ToolKind::Edit),
+            ("bash", ToolKind::SystemShell),
         ],
-        form: Form::Claude,
+        response_format: ResponseFormat::Claude,
         binary: "opencode",
-        folder: ".opencode",
-        hooks: Hooks::Files(&[(".opencode/plugins/agentcoord.js", include_str!("templates/opencode.js"))]),
+        config_dir: ".opencode",
+        hooks: HookConfig::Files(&[OwnedFile::new(
+            ".opencode/plugins/agentcoord.js",
+            include_str!("templates/opencode.js"),
+        )]),
         advice: Some(
             "with a plugin, it waits about a minute for npm when it starts without a network; `offline=true` in ~/.npmrc \
              prevents that",
         ),
-        servers: Some(Servers::Json {
+        mcp: Some(McpConfig::Json {
             files: &["opencode.json", "opencode.jsonc"],
             key: "mcp",
             server: r#"{ "type": "local", "command": ["agentcoord", "mcp"] }"#,
         }),
     },
-    Program {
+    Integration {
         name: "goose",
         title: "Goose",
-        word: "goose",
+        short_name: "goose",
         guests: &[],
-        fields: Fields {
+        fields: EventFields {
             event: &["/event"],
             cwd: &["/working_dir"],
-            ..FIELDS
+            ..STANDARD_FIELDS
         },
         events: CLAUDE_EVENTS,
-        hears: &[],
-        tools: &[("write", Tool::Edit), ("edit", Tool::Edit), ("shell", Tool::Shell)],
-        form: Form::ExitCode,
+        context_events: &[],
+        tools: &[
+            ("write", ToolKind::Edit),
+            ("edit", ToolKind::Edit),
+            ("shell", ToolKind::SystemShell),
+        ],
+        response_format: ResponseFormat::ExitCode,
         binary: "goose",
-        folder: ".config/goose",
-        hooks: Hooks::Files(&[
-            (
+        config_dir: ".config/goose",
+        hooks: HookConfig::Files(&[
+            OwnedFile::new(
                 ".agents/plugins/agentcoord/plugin.json",
                 "{ \"name\": \"agentcoord\", \"version\": \"1.0.0\", \"description\": \"Locks files before an edit.\" }\n",
             ),
-            (
+            OwnedFile::new(
                 ".agents/plugins/agentcoord/hooks/hooks.json",
                 include_str!("templates/goose.json"),
             ),
         ]),
         advice: None,
-        servers: None,
+        mcp: None,
     },
-    Program {
+    Integration {
         name: "cline",
         title: "Cline",
-        word: "cline",
+        short_name: "cline",
         guests: &[],
-        fields: Fields {
+        fields: EventFields {
             event: &["/hookName"],
             session: &["/taskId"],
             cwd: &["/workspaceRoots/0"],
@@ -321,55 +351,55 @@ pub(crate) static PROGRAMS: [Program; 10] = [
             ],
         },
         events: &[
-            ("TaskStart", Moment::Begin),
-            ("TaskResume", Moment::Begin),
-            ("agent_start", Moment::Begin),
-            ("agent_resume", Moment::Begin),
-            ("prompt_submit", Moment::Prompt),
-            ("PreToolUse", Moment::Before),
-            ("tool_call", Moment::Before),
-            ("PostToolUse", Moment::After),
-            ("tool_result", Moment::After),
-            ("agent_end", Moment::Idle),
-            ("agent_abort", Moment::Idle),
-            ("agent_error", Moment::Idle),
-            ("session_shutdown", Moment::End),
-            ("TaskComplete", Moment::End),
-            ("TaskCancel", Moment::End),
+            ("TaskStart", EventKind::SessionStart),
+            ("TaskResume", EventKind::SessionStart),
+            ("agent_start", EventKind::SessionStart),
+            ("agent_resume", EventKind::SessionStart),
+            ("prompt_submit", EventKind::UserPromptSubmit),
+            ("PreToolUse", EventKind::PreToolUse),
+            ("tool_call", EventKind::PreToolUse),
+            ("PostToolUse", EventKind::PostToolUse),
+            ("tool_result", EventKind::PostToolUse),
+            ("agent_end", EventKind::Stop),
+            ("agent_abort", EventKind::Stop),
+            ("agent_error", EventKind::Stop),
+            ("session_shutdown", EventKind::SessionEnd),
+            ("TaskComplete", EventKind::SessionEnd),
+            ("TaskCancel", EventKind::SessionEnd),
         ],
-        hears: &[Moment::Begin, Moment::Before, Moment::After],
+        context_events: &[EventKind::SessionStart, EventKind::PreToolUse, EventKind::PostToolUse],
         tools: &[
-            ("write_to_file", Tool::Edit),
-            ("replace_in_file", Tool::Edit),
-            ("editor", Tool::Edit),
-            ("apply_patch", Tool::Edit),
-            ("execute_command", Tool::Shell),
-            ("run_commands", Tool::Shell),
+            ("write_to_file", ToolKind::Edit),
+            ("replace_in_file", ToolKind::Edit),
+            ("editor", ToolKind::Edit),
+            ("apply_patch", ToolKind::Edit),
+            ("execute_command", ToolKind::SystemShell),
+            ("run_commands", ToolKind::SystemShell),
         ],
-        form: Form::Cline,
+        response_format: ResponseFormat::Cline,
         binary: "cline",
-        folder: ".clinerules",
-        hooks: Hooks::Files(&[
-            (".clinerules/hooks/PreToolUse", SCRIPT),
-            (".clinerules/hooks/PostToolUse", SCRIPT),
-            (".clinerules/hooks/TaskStart", SCRIPT),
-            (".clinerules/hooks/TaskResume", SCRIPT),
-            (".clinerules/hooks/UserPromptSubmit", SCRIPT),
-            (".clinerules/hooks/TaskError", SCRIPT),
-            (".clinerules/hooks/TaskComplete", SCRIPT),
-            (".clinerules/hooks/TaskCancel", SCRIPT),
-            (".clinerules/hooks/SessionShutdown", SCRIPT),
+        config_dir: ".clinerules",
+        hooks: HookConfig::Files(&[
+            OwnedFile::new(".clinerules/hooks/PreToolUse", HOOK_SCRIPT),
+            OwnedFile::new(".clinerules/hooks/PostToolUse", HOOK_SCRIPT),
+            OwnedFile::new(".clinerules/hooks/TaskStart", HOOK_SCRIPT),
+            OwnedFile::new(".clinerules/hooks/TaskResume", HOOK_SCRIPT),
+            OwnedFile::new(".clinerules/hooks/UserPromptSubmit", HOOK_SCRIPT),
+            OwnedFile::new(".clinerules/hooks/TaskError", HOOK_SCRIPT),
+            OwnedFile::new(".clinerules/hooks/TaskComplete", HOOK_SCRIPT),
+            OwnedFile::new(".clinerules/hooks/TaskCancel", HOOK_SCRIPT),
+            OwnedFile::new(".clinerules/hooks/SessionShutdown", HOOK_SCRIPT),
         ]),
         advice: Some("switch hooks on in its settings"),
-        servers: None,
+        mcp: None,
     },
-    Program {
+    Integration {
         name: "windsurf",
         title: "Windsurf",
-        word: "windsurf",
+        short_name: "windsurf",
         guests: &[],
-        // The event says which tool runs.
-        fields: Fields {
+        // The event's name also identifies the tool.
+        fields: EventFields {
             event: &["/agent_action_name"],
             session: &["/trajectory_id"],
             cwd: &["/tool_info/cwd"],
@@ -377,82 +407,88 @@ pub(crate) static PROGRAMS: [Program; 10] = [
             input: &["/tool_info"],
         },
         events: &[
-            ("pre_write_code", Moment::Before),
-            ("post_write_code", Moment::After),
-            ("pre_run_command", Moment::Before),
-            ("post_run_command", Moment::After),
+            ("pre_write_code", EventKind::PreToolUse),
+            ("post_write_code", EventKind::PostToolUse),
+            ("pre_run_command", EventKind::PreToolUse),
+            ("post_run_command", EventKind::PostToolUse),
         ],
-        hears: &[],
+        context_events: &[],
         tools: &[
-            ("pre_write_code", Tool::Edit),
-            ("post_write_code", Tool::Edit),
-            ("pre_run_command", Tool::Shell),
-            ("post_run_command", Tool::Shell),
+            ("pre_write_code", ToolKind::Edit),
+            ("post_write_code", ToolKind::Edit),
+            ("pre_run_command", ToolKind::SystemShell),
+            ("post_run_command", ToolKind::SystemShell),
         ],
-        form: Form::ExitCode,
+        response_format: ResponseFormat::ExitCode,
         binary: "windsurf",
-        folder: ".windsurf",
-        hooks: Hooks::Json {
+        config_dir: ".windsurf",
+        hooks: HookConfig::Json(JsonHookConfig {
             file: ".windsurf/hooks.json",
-            start: None,
+            skeleton: None,
             entry: r#"{ "command": "$CALL", "show_output": false }"#,
-            edits: "",
-            shells: "",
-            turn: None,
-            rival: None,
-            switch: None,
-        },
+            edit_matcher: "",
+            shell_matcher: "",
+            shell_entry: None,
+            competing_file: None,
+            off_switch: None,
+        }),
         advice: None,
-        servers: None,
+        mcp: None,
     },
-    Program {
+    Integration {
         name: "kiro",
         title: "Kiro",
-        word: "kiro",
+        short_name: "kiro",
         guests: &[],
-        fields: FIELDS,
+        fields: STANDARD_FIELDS,
         events: &[
-            ("agentSpawn", Moment::Begin),
-            ("userPromptSubmit", Moment::Prompt),
-            ("preToolUse", Moment::Before),
-            ("postToolUse", Moment::After),
-            ("PreToolUse", Moment::Before),
-            ("PostToolUse", Moment::After),
+            ("agentSpawn", EventKind::SessionStart),
+            ("userPromptSubmit", EventKind::UserPromptSubmit),
+            ("preToolUse", EventKind::PreToolUse),
+            ("postToolUse", EventKind::PostToolUse),
+            ("PreToolUse", EventKind::PreToolUse),
+            ("PostToolUse", EventKind::PostToolUse),
         ],
-        hears: &[Moment::Begin, Moment::Prompt],
+        context_events: &[EventKind::SessionStart, EventKind::UserPromptSubmit],
         tools: &[
-            ("fs_write", Tool::Edit),
-            ("str_replace", Tool::Edit),
-            ("fs_append", Tool::Edit),
-            ("delete_file", Tool::Edit),
-            ("execute_bash", Tool::Shell),
+            ("fs_write", ToolKind::Edit),
+            ("str_replace", ToolKind::Edit),
+            ("fs_append", ToolKind::Edit),
+            ("delete_file", ToolKind::Edit),
+            ("execute_bash", ToolKind::SystemShell),
         ],
-        form: Form::ExitCode,
+        response_format: ResponseFormat::ExitCode,
         binary: "kiro-cli",
-        folder: ".kiro",
-        hooks: Hooks::Files(&[(".kiro/hooks/agentcoord.json", include_str!("templates/kiro.json"))]),
+        config_dir: ".kiro",
+        hooks: HookConfig::Files(&[OwnedFile::new(
+            ".kiro/hooks/agentcoord.json",
+            include_str!("templates/kiro.json"),
+        )]),
         advice: None,
-        servers: Some(Servers::Json {
+        mcp: Some(McpConfig::Json {
             files: &[".kiro/settings/mcp.json"],
             key: "mcpServers",
-            server: SERVER,
+            server: STDIO_SERVER,
         }),
     },
-    Program {
+    Integration {
         name: "amp",
         title: "Amp",
-        word: "amp",
+        short_name: "amp",
         guests: &[],
-        // The plugin gives the events this form.
-        fields: FIELDS,
-        events: EVENTS,
-        hears: &[],
-        tools: &[("edit", Tool::Edit), ("shell", Tool::Shell)],
-        form: Form::Claude,
+        // Our plugin translates its events into the standard ones.
+        fields: STANDARD_FIELDS,
+        events: STANDARD_EVENTS,
+        context_events: &[],
+        tools: &[("edit", ToolKind::Edit), ("shell", ToolKind::SystemShell)],
+        response_format: ResponseFormat::Claude,
         binary: "amp",
-        folder: ".amp",
-        hooks: Hooks::Files(&[(".amp/plugins/agentcoord.ts", include_str!("templates/amp.ts"))]),
+        config_dir: ".amp",
+        hooks: HookConfig::Files(&[OwnedFile::new(
+            ".amp/plugins/agentcoord.ts",
+            include_str!("templates/amp.ts"),
+        )]),
         advice: None,
-        servers: None,
+        mcp: None,
     },
 ];

@@ -8,12 +8,12 @@ use std::path::PathBuf;
 use agentcoord::environment::Environment;
 use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord_git::{Checkout, CommitId, Git, GitCommand, GitError, Interrupt, RepoPath, TreeId};
+use agentcoord_hooks::install::is_our_git_hook;
 use agentcoord_land::{Contents, PreparedWorktree, Purpose};
 use agentcoord_system::files::path_of;
 use agentcoord_system::programs;
 
 use crate::commands::checks::scratch_settings;
-use crate::commands::init::git_hook;
 use crate::commands::locks::run::Held;
 use crate::commands::run::workspace;
 use crate::context::Context;
@@ -40,7 +40,7 @@ pub(super) enum Outcome {
 /// Returns whether a commit has to run in a scratch worktree. AgentCoord's own hook only looks, and in a repository's
 /// first commit there's nothing for a hook to restore.
 pub(super) fn is_needed(checkout: &Checkout) -> Result<bool, CliError> {
-    Ok(checkout.has_commit_hooks(|text| !git_hook::is_ours(text))? && checkout.git.find_commit("HEAD")?.is_some())
+    Ok(checkout.has_commit_hooks(|text| !is_our_git_hook(text))? && checkout.git.find_commit("HEAD")?.is_some())
 }
 
 /// Commits the files on the branch.

@@ -8,6 +8,7 @@ use agentcoord::core::lock::{Lock, LockPath, ReleaseLock, RenewLock};
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Store};
 use agentcoord_caller::is_in_owner_chain;
+use agentcoord_hooks::integrations::Reply;
 
 use super::before::TTL;
 use super::change::{Change, Shell};
@@ -17,7 +18,6 @@ use super::scene::{Scene, foreign_change, place, telling};
 use super::turn;
 use crate::error::CliError;
 use crate::output::Stamp;
-use crate::programs::Reply;
 
 /// Locks are renewed when they have lost more than this of their time. Most calls follow within seconds, and need no
 /// write.

@@ -15,6 +15,7 @@ use agentcoord::escape::excerpt;
 use agentcoord::{Error, Noun, Store};
 use agentcoord_caller::is_in_owner_chain;
 use agentcoord_git::trial_merge;
+use agentcoord_hooks::integrations::Reply;
 use agentcoord_system::quote::shell_quote as quoted;
 
 use super::change::Change;
@@ -25,7 +26,6 @@ use super::scene::{Scene, foreign_change, is_elsewhere, place, telling};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Stamp;
-use crate::programs::Reply;
 
 /// A command may run so long before its agent counts as stuck. The event after it ends this time.
 const COMMAND: u64 = 3_600_000;
@@ -67,7 +67,7 @@ impl Scene<'_> {
         let refusals = [self.sweeps().await?, self.belongs_to_others()];
         for reason in refusals.into_iter().flatten() {
             if !self.only_warns() {
-                return Ok(Reply::Refuse(reason));
+                return Ok(Reply::BlockTool(reason));
             }
             texts.push(reason);
         }
@@ -208,7 +208,7 @@ impl Scene<'_> {
         self.memory
             .change(|known| known.wanted.extend(held.iter().map(|path| place(here, path))));
         let words: Vec<String> = held.iter().map(|path| quoted(path.as_str())).collect();
-        Reply::Refuse(format!(
+        Reply::BlockTool(format!(
             "{reason} Nothing was changed. Work on something else, and you'll be notified when it's free. To wait for it: \
              agentcoord locks wait {} --wait 10m",
             words.join(" ")

@@ -6,10 +6,10 @@ use agentcoord::Store;
 use agentcoord::core::agent::Agent as Other;
 use agentcoord::core::store::Backend;
 use agentcoord::escape::escape_line;
+use agentcoord_hooks::install::{Gap, find_gaps};
 
 use super::agents::Agent;
 use super::often;
-use crate::commands::init::unprotected::{self, Unprotected};
 use crate::commands::tasks;
 use crate::context::Context;
 use crate::error::CliError;
@@ -37,11 +37,11 @@ pub(super) async fn of(context: &Context, agent: &Agent) -> Result<String, CliEr
          @NAME`; more in `agentcoord help agents`.\n",
         agent.name
     );
-    for off in unprotected::find(context.settings()) {
-        let (name, Unprotected { why, next, .. }) = (off.name(), off);
+    for Gap { part, reason, fix } in find_gaps(context.settings()) {
+        let name = part.scope();
         // Git's hook is told about and not written again: it can belong to a hook manager, and a person may have removed it.
-        let next = next.map(|next| format!("; run `{next}`")).unwrap_or_default();
-        let gap = format!("AgentCoord is off for {name}: {why}{next}. Tell the user.");
+        let next = fix.map(|next| format!("; run `{next}`")).unwrap_or_default();
+        let gap = format!("AgentCoord is off for {name}: {reason}{next}. Tell the user.");
         text.push_str(&(escape_line(&gap) + "\n"));
     }
     let often = often::changed(&context.settings().root);

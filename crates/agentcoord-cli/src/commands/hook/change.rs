@@ -3,12 +3,11 @@
 //! Programs change the names of their tools' arguments from version to version. So a tool is known by its name, and its
 //! arguments by what they are: a file, a list of them, a patch, a command.
 
+use agentcoord_hooks::integrations::ToolKind;
 use agentcoord_shell::{Dialect, patched_files};
 use agentcoord_system::programs::USES_POWERSHELL;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-use crate::programs::Tool;
 
 /// Arguments with the name of a file, or a list of names.
 const FILES: [&str; 10] = [
@@ -64,10 +63,10 @@ pub(super) struct Shell {
 }
 
 impl Change {
-    pub(super) fn of(tool: Tool, input: &Value) -> Self {
+    pub(super) fn of(tool: ToolKind, input: &Value) -> Self {
         match tool {
-            Tool::Question => Self::Nothing,
-            Tool::Edit => {
+            ToolKind::Question => Self::Nothing,
+            ToolKind::Edit => {
                 // A patch names all of its files. A `path` beside it can be the directory in which it applies.
                 let mut files = patches(input);
                 if files.is_empty() {
@@ -81,8 +80,8 @@ impl Change {
                     Self::Files(files)
                 }
             }
-            Tool::Shell | Tool::Sh | Tool::PowerShell => {
-                let is_powershell = tool == Tool::PowerShell || tool == Tool::Shell && USES_POWERSHELL;
+            ToolKind::SystemShell | ToolKind::PosixShell | ToolKind::PowerShell => {
+                let is_powershell = tool == ToolKind::PowerShell || tool == ToolKind::SystemShell && USES_POWERSHELL;
                 let language = if is_powershell {
                     Dialect::PowerShell
                 } else {
@@ -203,7 +202,7 @@ mod tests {
             (json!({"diff": "--- a/c.rs\n+++ b/c.rs\n@@ -1 +1 @@\n"}), &["c.rs"]),
         ] {
             assert_eq!(
-                Change::of(Tool::Edit, &input),
+                Change::of(ToolKind::Edit, &input),
                 Change::Files(files.iter().map(ToString::to_string).collect()),
                 "{input}"
             );
@@ -216,7 +215,7 @@ mod tests {
             json!({"file_path": ""}),
             json!([[]]),
         ] {
-            assert_eq!(Change::of(Tool::Edit, &input), Change::Unreadable, "{input}");
+            assert_eq!(Change::of(ToolKind::Edit, &input), Change::Unreadable, "{input}");
         }
     }
 
@@ -231,7 +230,7 @@ mod tests {
             (json!({"command_line": "make", "cwd": "src"}), "make", Some("src")),
             (json!("make"), "make", None),
         ] {
-            let Change::Shell(shell) = Change::of(Tool::Shell, &input) else {
+            let Change::Shell(shell) = Change::of(ToolKind::SystemShell, &input) else {
                 panic!("{input}")
             };
             assert_eq!(
@@ -240,6 +239,6 @@ mod tests {
                 "{input}"
             );
         }
-        assert_eq!(Change::of(Tool::Shell, &json!({"pid": 7})), Change::Nothing);
+        assert_eq!(Change::of(ToolKind::SystemShell, &json!({"pid": 7})), Change::Nothing);
     }
 }

@@ -3,20 +3,20 @@
 use std::path::PathBuf;
 
 use agentcoord_caller::session_id_from_process;
+use agentcoord_hooks::integrations::{EventFields, EventKind, INTEGRATIONS, Integration};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::change::{Change, Shell};
-use crate::programs::{Fields, Moment, PROGRAMS, Program};
 
 /// What has happened, or is about to happen, in a conversation.
 #[derive(Clone, Debug)]
 pub(super) struct Event {
     /// The program in whose form it came.
-    pub(super) program: &'static Program,
+    pub(super) program: &'static Integration,
     /// The event's name, which the answer repeats.
     pub(super) name: String,
-    pub(super) moment: Moment,
+    pub(super) moment: EventKind,
     /// The word of the program that has sent it.
     pub(super) sender: &'static str,
     /// The program's id of the agent's session.
@@ -73,12 +73,12 @@ impl Event {
     ///
     /// # Errors
     /// Why the event means nothing.
-    pub(super) fn of(program: &'static Program, event: &Value) -> Result<Option<Self>, &'static str> {
+    pub(super) fn of(program: &'static Integration, event: &Value) -> Result<Option<Self>, &'static str> {
         let word = |pointers: &[&str]| {
             let texts = pointers.iter().filter_map(|pointer| event.pointer(pointer)?.as_str());
             texts.into_iter().find(|text| !text.is_empty()).map(str::to_owned)
         };
-        let Fields {
+        let EventFields {
             event: name,
             session,
             cwd,
@@ -87,14 +87,14 @@ impl Event {
         } = &program.fields;
         let Some(name) = word(name) else {
             // Copilot CLI and Cursor run Claude Code's hooks, and send some events to them in their own form.
-            let is_known = PROGRAMS.iter().any(|program| word(program.fields.event).is_some());
+            let is_known = INTEGRATIONS.iter().any(|program| word(program.fields.event).is_some());
             return if is_known {
                 Ok(None)
             } else {
                 Err("an event had an unknown form")
             };
         };
-        let Some((moment, sender)) = program.moment(&name).zip(program.sender(event)) else {
+        let Some((moment, sender)) = program.event_kind(&name).zip(program.identify_sender(event)) else {
             return Ok(None);
         };
         // An empty id is a mistake of the program. Without the field, all events of a process are one conversation.
@@ -117,11 +117,11 @@ impl Event {
         let call = word(tool).zip(input.iter().find_map(|pointer| event.pointer(pointer)));
         let is_request = |(tool, _): &(String, &Value)| {
             // How other programs read the answer is not known.
-            moment == Moment::Permission && sender == program.word && !program.asks(tool)
+            moment == EventKind::PermissionRequest && sender == program.short_name && !program.is_question_tool(tool)
         };
         let change = call
             .as_ref()
-            .and_then(|(tool, input)| Some(Change::of(program.tool(sender, tool)?, input)));
+            .and_then(|(tool, input)| Some(Change::of(program.tool_kind(sender, tool)?, input)));
         Ok(Some(Self {
             program,
             name,
@@ -147,7 +147,7 @@ impl Event {
 
     /// Returns whether the model reads what a hook says to this event.
     pub(super) fn is_heard(&self) -> bool {
-        self.program.hears.contains(&self.moment)
+        self.program.accepts_context(self.moment)
     }
 
     /// Returns the key of the tool's run, which the events before and after it share.

@@ -11,13 +11,13 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::core::time::millis;
 use agentcoord::notes::{self, Note};
+use agentcoord_hooks::integrations::EventKind;
 use agentcoord_system::machine::file_clock;
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
 use super::change::Change;
 use super::event::{Event, Subagent};
-use crate::programs::Moment;
 
 /// The directory of the notes in the state directory.
 const NOTES: &str = "hooks";
@@ -86,11 +86,14 @@ impl Prompt {
     pub(super) fn is_over(&self, event: &Event) -> bool {
         let is_same = self.subagent == event.subagent.as_ref().map(|subagent| subagent.id.clone());
         match event.moment {
-            Moment::End => true,
-            Moment::Prompt | Moment::Idle | Moment::SubagentEnd => is_same,
+            EventKind::SessionEnd => true,
+            EventKind::UserPromptSubmit | EventKind::Stop | EventKind::SubagentStop => is_same,
             // Other tools may run while this one waits.
-            Moment::After => is_same && self.change == event.change,
-            Moment::Begin | Moment::SubagentBegin | Moment::Before | Moment::Permission => false,
+            EventKind::PostToolUse => is_same && self.change == event.change,
+            EventKind::SessionStart
+            | EventKind::SubagentStart
+            | EventKind::PreToolUse
+            | EventKind::PermissionRequest => false,
         }
     }
 }
@@ -148,7 +151,7 @@ pub(super) fn leave(state_dir: &Path, name: &str, file: &str, key: &str, text: &
 pub(super) fn with_agent(event: Event, state_dir: &Path) -> Event {
     let notes = |session: &str| Memory::new(state_dir, &format!("below {session}"));
     match &event.subagent {
-        Some(subagent) if event.moment == Moment::SubagentBegin => {
+        Some(subagent) if event.moment == EventKind::SubagentStart => {
             // The event can come under the session of the agent, which stays the agent.
             for session in [&event.own_session, &subagent.id]
                 .into_iter()

@@ -35,6 +35,7 @@ use agentcoord::settings::keys::MAX_PROMPT_WAIT;
 use agentcoord::settings::{HookMode, Overrides, Settings};
 use agentcoord_build_queue::MAX_HOOK_WAIT;
 use agentcoord_caller::Conversation;
+use agentcoord_hooks::integrations::{EventKind, HookCall, Integration, Reply, Response};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -48,7 +49,6 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
 use crate::process::runtime;
-use crate::programs::{Answer, Moment, Program, Reply, SHELL};
 
 /// How long the store may take.
 const PATIENCE: Duration = Duration::from_secs(4);
@@ -71,9 +71,6 @@ pub(crate) struct Args {
     #[arg(hide = true, trailing_var_arg = true, allow_hyphen_values = true)]
     rest: Vec<String>,
 }
-
-/// The word with which `doctor` calls a hook.
-pub(crate) const CHECK: &str = "--check";
 
 /// Answers an event, when global options stand before `hook`.
 ///
@@ -104,10 +101,10 @@ pub(crate) fn answer(Args { program, rest }: &Args) -> Exit {
         drop(merges::attempt(Path::new(note)));
         return Exit::Done;
     }
-    let is_check = rest.iter().any(|word| word == CHECK);
-    let may_wait = rest.iter().any(|word| word == SHELL);
-    let Some(program) = Program::named(program) else {
-        let problem = format!("unknown program `{program}`; use one of {}", Program::names());
+    let is_check = HookCall::SelfTest.is_selected_by(rest);
+    let may_wait = HookCall::BeforeShell.is_selected_by(rest);
+    let Some(program) = Integration::find(program) else {
+        let problem = format!("unknown program `{program}`; use one of {}", Integration::list_names());
         output::complain(&format!("agentcoord hook: {problem}\n"));
         missed(UNKNOWN, &problem);
         return Exit::Done;
@@ -122,8 +119,8 @@ pub(crate) fn answer(Args { program, rest }: &Args) -> Exit {
         Ok(respond(event, is_check, may_wait))
     });
     let waits = match moment.recv_timeout(LIMIT) {
-        Ok(Moment::Permission) => MAX_PROMPT_WAIT,
-        Ok(Moment::Before) if may_wait => MAX_HOOK_WAIT + LIMIT,
+        Ok(EventKind::PermissionRequest) => MAX_PROMPT_WAIT,
+        Ok(EventKind::PreToolUse) if may_wait => MAX_HOOK_WAIT + LIMIT,
         _ => Duration::ZERO,
     };
     let outcome = answer.and_then(|it| {
@@ -132,8 +129,8 @@ pub(crate) fn answer(Args { program, rest }: &Args) -> Exit {
     });
     match outcome {
         // A program that does not read the answer goes on without it.
-        Some(Ok(Some(Answer::Print(text)))) => drop(output::print(&format!("{text}\n"))),
-        Some(Ok(Some(Answer::Fail(reason)))) => {
+        Some(Ok(Some(Response::Print(text)))) => drop(output::print(&format!("{text}\n"))),
+        Some(Ok(Some(Response::Fail(reason)))) => {
             output::complain(&format!("{reason}\n"));
             return Exit::Code(2);
         }
@@ -148,7 +145,7 @@ pub(crate) fn answer(Args { program, rest }: &Args) -> Exit {
 }
 
 /// Returns the name of the note about a call.
-fn noted(program: &Program, is_check: bool) -> &'static str {
+fn noted(program: &Integration, is_check: bool) -> &'static str {
     if is_check { CHECKED } else { program.name }
 }
 
@@ -180,7 +177,7 @@ fn start<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option
 ///
 /// # Errors
 /// Why the event means nothing.
-fn read(program: &'static Program, source: impl Read) -> Result<Option<Event>, &'static str> {
+fn read(program: &'static Integration, source: impl Read) -> Result<Option<Event>, &'static str> {
     let mut source = BufReader::new(source.take(EVENT));
     // Programs on Windows may begin with a byte order mark.
     let has_mark = source.fill_buf().is_ok_and(|begin| begin.starts_with(MARK));
@@ -190,7 +187,7 @@ fn read(program: &'static Program, source: impl Read) -> Result<Option<Event>, &
 }
 
 /// Returns the answer to an event, in the program's form; none: the program goes on.
-fn respond(mut event: Event, is_check: bool, may_wait: bool) -> Option<Answer> {
+fn respond(mut event: Event, is_check: bool, may_wait: bool) -> Option<Response> {
     let home = Workspace::discover(&event.cwd, Environment::process().state_home().as_deref()).ok();
     if let Some(home) = &home {
         event = memory::with_agent(event, &home.state_dir);
@@ -202,13 +199,16 @@ fn respond(mut event: Event, is_check: bool, may_wait: bool) -> Option<Answer> {
         .filter_map(|area| reply(&event, area, &conversation, is_check));
     let reply = replies.reduce(both)?;
     // The turn comes last: a refused command must take no slot.
-    let may_run = may_wait && !is_check && event.moment == Moment::Before && !matches!(reply, Reply::Refuse(_));
+    let may_run =
+        may_wait && !is_check && event.moment == EventKind::PreToolUse && !matches!(reply, Reply::BlockTool(_));
     let turn = if may_run {
         take_turn(&event, &conversation)
     } else {
         None
     };
-    event.program.answer(&event.name, turn.into_iter().fold(reply, both))
+    event
+        .program
+        .encode_reply(&event.name, turn.into_iter().fold(reply, both))
 }
 
 /// Waits for the turn of a heavy command. When that fails, the command runs at once.
@@ -226,8 +226,8 @@ fn take_turn(event: &Event, conversation: &Conversation) -> Option<Reply> {
 /// Joins the answers for two repositories: a refusal wins, then what the model reads.
 fn both(one: Reply, other: Reply) -> Reply {
     match (one, other) {
-        (Reply::Tell(one), Reply::Tell(other)) => Reply::Tell(format!("{one}\n{other}")),
-        (Reply::Silence | Reply::Tell(_), other) if other != Reply::Silence => other,
+        (Reply::AddContext(one), Reply::AddContext(other)) => Reply::AddContext(format!("{one}\n{other}")),
+        (Reply::Silence | Reply::AddContext(_), other) if other != Reply::Silence => other,
         (one, _) => one,
     }
 }
@@ -254,8 +254,8 @@ fn reply(event: &Event, area: Area, conversation: &Conversation, is_check: bool)
         memory,
     });
     let patience = match event.moment {
-        Moment::End => LAST_PATIENCE,
-        Moment::Permission => PATIENCE + asks_people.unwrap_or_default(),
+        EventKind::SessionEnd => LAST_PATIENCE,
+        EventKind::PermissionRequest => PATIENCE + asks_people.unwrap_or_default(),
         _ => PATIENCE,
     };
     let shared = Arc::clone(&case);
@@ -285,13 +285,13 @@ fn reply(event: &Event, area: Area, conversation: &Conversation, is_check: bool)
     match outcome {
         Ok(reply) => deliver(&case, reply),
         Err(error) => {
-            let refusal = if event.moment == Moment::Before {
+            let refusal = if event.moment == EventKind::PreToolUse {
                 offline::refusal(&case, held, &error)
             } else {
                 None
             };
             refusal
-                .map(Reply::Refuse)
+                .map(Reply::BlockTool)
                 .or_else(|| unprotected(event, &case.memory, &error))
         }
     }
@@ -305,7 +305,7 @@ async fn work(case: &Case, is_check: bool) -> (Result<Reply, CliError>, Option<S
     }
     let outcome = moments::act(case).await;
     // On a full disk, nothing can be locked, but the locks of others can be read.
-    let is_open = outcome.is_err() && case.event.moment == Moment::Before;
+    let is_open = outcome.is_err() && case.event.moment == EventKind::PreToolUse;
     (
         outcome,
         if is_open {
@@ -326,7 +326,7 @@ fn unusable(
 ) -> Option<Reply> {
     let Ok(workspace) = Workspace::discover(&area.directory, None) else {
         // There is no place to note that it was told, such as in a repository of another user.
-        let is_begin = event.moment == Moment::Begin && event.is_heard() && !is_check;
+        let is_begin = event.moment == EventKind::SessionStart && event.is_heard() && !is_check;
         return is_begin.then(|| off(error));
     };
     Calls::add(
@@ -350,16 +350,16 @@ fn deliver(
 ) -> Option<Reply> {
     let notes = context.notes();
     let text = match reply {
-        Reply::Refuse(_) | Reply::Continue(_) | Reply::Allow | Reply::Deny(_) => {
+        Reply::BlockTool(_) | Reply::ContinueTurn(_) | Reply::Allow | Reply::Deny(_) => {
             // Such an answer has no field for more texts, so these wait for the next one.
             memory.change(|known| known.pending.extend(notes));
             return Some(reply);
         }
-        Reply::Tell(text) => Some(text),
+        Reply::AddContext(text) => Some(text),
         Reply::Silence => None,
     };
     // `forget` has deleted the notes of the conversation, and a change would create them again.
-    if event.moment == Moment::End {
+    if event.moment == EventKind::SessionEnd {
         return None;
     }
     if notes.is_empty() && text.is_none() && !memory.has_pending() {
@@ -384,15 +384,16 @@ fn unprotected(event: &Event, memory: &Memory, error: &CliError) -> Option<Reply
 
 fn off(error: &CliError) -> Reply {
     let message = excerpt(error.message.trim_end_matches('.'));
-    Reply::Tell(format!(
+    Reply::AddContext(format!(
         "AgentCoord does not protect your edits at the moment: {message}. Tell the user."
     ))
 }
 
 #[cfg(test)]
 mod tests {
+    use agentcoord_hooks::integrations::INTEGRATIONS;
+
     use super::*;
-    use crate::programs::PROGRAMS;
 
     #[test]
     fn panic_or_a_hang_is_no_answer() {
@@ -417,7 +418,7 @@ mod tests {
             r#"{"hook_event_name":7}"#,
             &deep,
         ] {
-            for program in &PROGRAMS {
+            for program in &INTEGRATIONS {
                 assert!(read(program, text.as_bytes()).is_err(), "{text:.20}");
             }
         }

@@ -8,6 +8,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
 use agentcoord::escape::excerpt;
+use agentcoord_hooks::integrations::{EventKind, Reply};
 
 use super::agents::{self, Agent};
 use super::scene::{Case, Scene, is_elsewhere, telling};
@@ -15,7 +16,6 @@ use super::{brief, permission};
 use crate::commands::tasks;
 use crate::error::CliError;
 use crate::output::Render;
-use crate::programs::{Moment, Reply};
 
 /// Most messages that are shown at once.
 const MESSAGES: usize = 10;
@@ -34,15 +34,15 @@ pub(super) async fn act(
     }: &Case,
 ) -> Result<Reply, CliError> {
     permission::withdraw(context, event, memory).await;
-    if matches!(event.moment, Moment::End | Moment::SubagentEnd) {
+    if matches!(event.moment, EventKind::SessionEnd | EventKind::SubagentStop) {
         agents::end(context, event, memory).await?;
-        if event.moment == Moment::End {
+        if event.moment == EventKind::SessionEnd {
             // After the agents: the notes name the subagents that end here.
             memory.forget();
         }
         return Ok(Reply::Silence);
     }
-    if event.moment == Moment::Begin {
+    if event.moment == EventKind::SessionStart {
         Agent::rebind(context).await?;
         Agent::end_former(context).await?;
     }
@@ -54,7 +54,7 @@ pub(super) async fn act(
         agent: Agent::of(context, event, memory).await?,
     };
     match event.moment {
-        Moment::Begin => {
+        EventKind::SessionStart => {
             if let Some(unseen) = context.connection().await?.unseen() {
                 context.note(unseen);
             }
@@ -68,30 +68,32 @@ pub(super) async fn act(
                      user.\n"
                 )
             });
-            Ok(Reply::Tell(
+            Ok(Reply::AddContext(
                 twice.unwrap_or_default() + &brief::of(context, &scene.agent).await?,
             ))
         }
-        Moment::SubagentBegin => Ok(Reply::Tell(format!(
+        EventKind::SubagentStart => Ok(Reply::AddContext(format!(
             "You are {0} in AgentCoord. Your files are locked for you, also against other subagents. Add `--as {0}` to \
              `agentcoord` commands.",
             scene.agent.name
         ))),
-        Moment::Prompt => scene.prompt().await,
-        Moment::Before => scene.before().await,
-        Moment::Permission if context.settings().permission_prompt_wait().is_none() || event.request.is_none() => {
+        EventKind::UserPromptSubmit => scene.prompt().await,
+        EventKind::PreToolUse => scene.before().await,
+        EventKind::PermissionRequest
+            if context.settings().permission_prompt_wait().is_none() || event.request.is_none() =>
+        {
             scene.asks().await
         }
-        Moment::Permission => permission::ask(context, event, memory, &scene.agent).await,
-        Moment::After => {
+        EventKind::PermissionRequest => permission::ask(context, event, memory, &scene.agent).await,
+        EventKind::PostToolUse => {
             // The tool has run, so the user has answered. No event tells the answer itself.
             if memory.change(|known| std::mem::take(&mut known.asks)) {
                 scene.status("working").await?;
             }
             scene.after().await
         }
-        Moment::Idle => scene.idle().await,
-        Moment::SubagentEnd | Moment::End => Ok(Reply::Silence),
+        EventKind::Stop => scene.idle().await,
+        EventKind::SubagentStop | EventKind::SessionEnd => Ok(Reply::Silence),
     }
 }
 
@@ -210,10 +212,10 @@ impl Scene<'_> {
         if !self.event.again {
             let answers = self.messages(true).await?;
             if !answers.is_empty() {
-                return Ok(Reply::Continue(answers.join("\n")));
+                return Ok(Reply::ContinueTurn(answers.join("\n")));
             }
             if let Some(reminder) = self.reminder().await? {
-                return Ok(Reply::Continue(reminder));
+                return Ok(Reply::ContinueTurn(reminder));
             }
         }
         self.status(&Activity::Idle.to_status()).await?;

@@ -10,6 +10,7 @@ use agentcoord::core::approval::{ApprovalStatus, CancelApproval, Consumed, Reque
 use agentcoord::core::op::Actor;
 use agentcoord::duration;
 use agentcoord::escape::escape_line;
+use agentcoord_hooks::integrations::Reply;
 use agentcoord_shell::APPLY_PATCH_HEADER;
 use agentcoord_system::signals::leave_terminal;
 use serde_json::{Map, Value, json};
@@ -22,7 +23,6 @@ use super::memory::{Memory, Prompt};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::process::Ending;
-use crate::programs::Reply;
 
 /// Most characters of a prompt in the status of an agent.
 const SHORT: usize = 100;

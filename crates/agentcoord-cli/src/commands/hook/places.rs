@@ -10,12 +10,12 @@ use agentcoord::Workspace;
 use agentcoord::core::lock::LockPath;
 use agentcoord::environment::Environment;
 use agentcoord::escape::excerpt;
+use agentcoord_hooks::integrations::EventKind;
 use agentcoord_shell::{Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse, effects};
 use agentcoord_system::files::real;
 
 use super::change::{Change, Shell};
 use super::event::Event;
-use crate::programs::Moment;
 
 /// The changes in one repository, or in a directory without one.
 #[derive(Debug, Default)]
@@ -59,7 +59,7 @@ pub(super) fn of(event: &Event, home: Option<Workspace>) -> Vec<Area> {
         known: known.into_iter().collect(),
         ..Places::default()
     };
-    let is_prompt = event.moment == Moment::Permission;
+    let is_prompt = event.moment == EventKind::PermissionRequest;
     match &event.change {
         Change::Files(files) if !is_prompt => {
             files

@@ -12,6 +12,7 @@ use agentcoord::core::op::sha256;
 use agentcoord::settings::HookMode;
 use agentcoord::{Error, Noun, Workspace};
 use agentcoord_git::checkout_roots;
+use agentcoord_hooks::integrations::Reply;
 
 use super::agents::Agent;
 use super::event::Event;
@@ -19,7 +20,6 @@ use super::memory::Memory;
 use super::places::Area;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::programs::Reply;
 
 /// Characters of a prompt that others see.
 const SHOWN: usize = 60;
@@ -152,7 +152,7 @@ pub(super) fn telling(texts: &[String]) -> Reply {
     if texts.is_empty() {
         Reply::Silence
     } else {
-        Reply::Tell(texts.join("\n"))
+        Reply::AddContext(texts.join("\n"))
     }
 }
 

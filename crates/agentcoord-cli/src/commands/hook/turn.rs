@@ -13,6 +13,7 @@ use agentcoord_build_queue::{
     describe_busy_slots,
 };
 use agentcoord_caller::find_command_parent;
+use agentcoord_hooks::integrations::Reply;
 use agentcoord_shell::find_heavy_command;
 
 use super::agents::Agent;
@@ -22,7 +23,6 @@ use super::event::Event;
 use super::memory::Memory;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::programs::Reply;
 
 // A lock of a hook ends after 10 minutes without a renewal.
 const RENEWAL: Duration = Duration::from_secs(180);
@@ -76,12 +76,12 @@ pub(super) async fn wait(context: &Context, event: &Event, memory: &Memory, word
                 words,
             })?;
             Ok(behind.map_or(Reply::Silence, |behind| {
-                Reply::Tell(format!(
+                Reply::AddContext(format!(
                     "This command waited {seconds} s for its turn on this machine, because {behind}."
                 ))
             }))
         }
-        KeeperReply::Busy(Busy { running, waiting }) => Ok(Reply::Refuse(format!(
+        KeeperReply::Busy(Busy { running, waiting }) => Ok(Reply::BlockTool(format!(
             "This machine is busy: {}, and {waiting} more commands wait. Do something else, and run the same command \
                  again later.",
             describe_busy_slots(&running)

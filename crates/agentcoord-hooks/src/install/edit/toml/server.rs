@@ -1,83 +1,82 @@
-//! The MCP server in a program's configuration file of TOML: a table at the end of the file, or in the line that has all
-//! servers.
+//! Our MCP server, in Codex's TOML configuration.
 
-use toml::Table;
 use toml::de::DeTable;
 
-/// The table. Codex passes no variable of the user on unless it is listed.
-const TABLE: &str = r#"
+use super::parse;
+use crate::install::edit::{Edit, MCP_SERVER_COMMAND, MCP_SERVER_NAME};
+use crate::install::error::ConfigError;
+
+const SERVERS_KEY: &str = "mcp_servers";
+
+/// Our server. Codex only passes on the environment variables that are listed.
+const SERVER_TABLE: &str = r#"
 [mcp_servers.agentcoord]
 command = "agentcoord"
 args = ["mcp"]
 env_vars = ["AGENTCOORD_AGENT", "AGENTCOORD_BACKEND", "AGENTCOORD_NAMESPACE", "AGENTCOORD_REDIS_URL", "AGENTCOORD_STATE_DIR"]
 "#;
 
-/// Returns the text of a configuration file with the server. Without `text` the file is new.
-///
-/// # Errors
-/// What is wrong with the file.
-pub(super) fn add(text: Option<&str>) -> Result<String, String> {
-    let Some(text) = text else {
-        return Ok(TABLE.trim_start().to_owned());
-    };
-    let servers = parse(text)?.remove("mcp_servers");
-    if servers.is_some_and(|servers| servers.get("agentcoord").is_some()) {
-        return Ok(text.to_owned());
+/// Our server's table. It goes at the end of the file, unless the servers are in an inline table.
+pub(in crate::install) struct TomlServer;
+
+impl Edit for TomlServer {
+    fn command(&self) -> String {
+        MCP_SERVER_COMMAND.to_owned()
     }
-    let new = match list(text) {
-        Some(at) if text[at..].trim_start().starts_with('}') => [&text[..at], &in_line(), &text[at..]].concat(),
-        Some(at) => [&text[..at], &in_line(), ",", &text[at..]].concat(),
-        None => format!("{text}{TABLE}"),
-    };
-    // `mcp_servers` may be no table, and the file must stay valid.
-    parse(&new).map(|_| new)
+
+    fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError> {
+        let Some(text) = text else {
+            return Ok(SERVER_TABLE.trim_start().to_owned());
+        };
+        let servers = parse(text)?.remove(SERVERS_KEY);
+        if servers.is_some_and(|servers| servers.get(MCP_SERVER_NAME).is_some()) {
+            return Ok(text.to_owned());
+        }
+
+        let added = match find_inline_servers(text).map(|start| text.split_at(start)) {
+            Some((before, after)) if after.trim_start().starts_with('}') => [before, &inline_entry(), after].concat(),
+            Some((before, after)) => [before, &inline_entry(), ",", after].concat(),
+            None => format!("{text}{SERVER_TABLE}"),
+        };
+
+        // `mcp_servers` might not be a table, and the file has to stay valid.
+        parse(&added)?;
+        Ok(added)
+    }
+
+    fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError> {
+        parse(text)?;
+        if text == SERVER_TABLE.trim_start() {
+            return Ok(None);
+        }
+
+        let forms = [SERVER_TABLE.to_owned(), inline_entry() + ",", inline_entry()];
+        let rest = forms
+            .iter()
+            .fold(text.to_owned(), |text, form| text.replacen(form, "", 1));
+        Ok(Some(rest))
+    }
 }
 
-/// Returns where the first server stands, if one line has all of them.
-fn list(text: &str) -> Option<usize> {
-    let start = DeTable::parse(text).ok()?.get_ref().get("mcp_servers")?.span().start;
+/// Returns the offset just after the opening brace, if the servers are in an inline table.
+fn find_inline_servers(text: &str) -> Option<usize> {
+    let start = DeTable::parse(text).ok()?.get_ref().get(SERVERS_KEY)?.span().start;
     text[start..].starts_with('{').then_some(start + 1)
 }
 
-fn in_line() -> String {
-    let fields: Vec<&str> = TABLE.trim().lines().skip(1).collect();
-    format!(" agentcoord = {{ {} }}", fields.join(", "))
-}
-
-/// Returns the text without the server; none when nothing is left of the file.
-///
-/// # Errors
-/// What is wrong with the file.
-pub(super) fn remove(text: &str) -> Result<Option<String>, String> {
-    parse(text)?;
-    if text == TABLE.trim_start() {
-        return Ok(None);
-    }
-    let forms = [TABLE.to_owned(), in_line() + ",", in_line()];
-    Ok(Some(
-        forms
-            .iter()
-            .fold(text.to_owned(), |text, form| text.replacen(form, "", 1)),
-    ))
-}
-
-/// Parses a file of TOML.
-///
-/// # Errors
-/// What is wrong with it, and where.
-pub(super) fn parse(text: &str) -> Result<Table, String> {
-    text.parse().map_err(|error: toml::de::Error| {
-        let line = error.span().map_or(1, |span| text[..span.start].split('\n').count());
-        format!("it is not valid TOML: {} on line {line}", error.message())
-    })
+fn inline_entry() -> String {
+    let fields: Vec<&str> = SERVER_TABLE.trim().lines().skip(1).collect();
+    format!(" {MCP_SERVER_NAME} = {{ {} }}", fields.join(", "))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::install::edit::assert_round_trip;
 
     #[test]
-    fn file_is_the_same_after_the_server_was_added_and_removed() {
+    fn adding_and_removing_restores_the_file() {
+        assert_round_trip(&TomlServer, None);
         for text in [
             "",
             "a = 1",
@@ -88,17 +87,14 @@ mod tests {
             "mcp_servers = { other = { command = \"x\" } } # mine\n[b]\nc = 2\n",
             "mcp_servers.other = { command = \"x\" }\n",
         ] {
-            let added = add(Some(text)).expect("a good file");
-            assert_eq!(add(Some(&added)).expect("a good file"), added, "twice changes nothing");
-            assert_eq!(remove(&added).expect("a good file").as_deref(), Some(text), "{added}");
+            assert_round_trip(&TomlServer, Some(text));
         }
-        assert_eq!(remove(&add(None).expect("a new file")).expect("a good file"), None);
     }
 
     #[test]
-    fn files_that_cannot_have_the_server_are_refused() {
+    fn files_that_cannot_hold_the_server_are_refused() {
         for text in ["a = ", "mcp_servers = 1"] {
-            assert!(add(Some(text)).is_err(), "{text}");
+            assert!(TomlServer.add_to(Some(text)).is_err(), "{text}");
         }
     }
 }

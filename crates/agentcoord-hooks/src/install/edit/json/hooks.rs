@@ -1,0 +1,332 @@
+//! Our hooks, in a coding agent's JSON configuration.
+//!
+//! Under `hooks`, each event has a list of entries. An entry is either a command, or a group with its own list of
+//! commands, which is also called `hooks`.
+
+use std::time::Duration;
+
+use agentcoord::settings::keys::MAX_PROMPT_WAIT;
+use jsonc_parser::ast::{Array, Object, Value};
+
+use super::document::{Document, KeyPath, remove_all};
+use super::syntax::{Child, Container, Splice, parse_root};
+use crate::install::edit::Edit;
+use crate::install::error::ConfigError;
+use crate::integrations::{EventKind, HookCall, Integration, JsonHookConfig};
+
+const HOOKS_KEY: &str = "hooks";
+
+/// How long a coding agent lets a hook run before killing it.
+const HOOK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The timeout for a hook that may wait for a person or a build slot. The hook itself gives up sooner.
+const WAITING_HOOK_TIMEOUT: Duration = Duration::from_secs(MAX_PROMPT_WAIT.as_secs() + 100);
+
+/// Our entries for all of a coding agent's events.
+pub(in crate::install) struct JsonHooks {
+    integration: &'static Integration,
+    config: &'static JsonHookConfig,
+}
+
+/// What has to happen to an event's existing list of entries.
+enum ListUpdate {
+    UpToDate,
+    /// Add our entries, possibly in place of a legacy one.
+    Add(Splice),
+    /// Take a legacy command out of a group that also has the user's commands. Our entries still have to be added.
+    RemoveLegacy(Splice),
+}
+
+impl JsonHooks {
+    pub(in crate::install) fn new(integration: &'static Integration, config: &'static JsonHookConfig) -> Self {
+        Self { integration, config }
+    }
+
+    /// Returns the text of our entries for one kind of event.
+    fn render_entries(&self, kind: EventKind) -> Vec<String> {
+        let config = self.config;
+        let render = |matcher, timeout| self.render_entry(config.entry, matcher, timeout, HookCall::Standard);
+
+        match (kind, config.shell_entry) {
+            (EventKind::PreToolUse, Some(template)) => vec![
+                render(config.edit_matcher, HOOK_TIMEOUT),
+                self.render_entry(
+                    template,
+                    config.shell_matcher,
+                    WAITING_HOOK_TIMEOUT,
+                    HookCall::BeforeShell,
+                ),
+            ],
+            (EventKind::PreToolUse | EventKind::PostToolUse, _) => {
+                let all_tools = format!("{}|{}", config.edit_matcher, config.shell_matcher);
+                vec![render(&all_tools, HOOK_TIMEOUT)]
+            }
+            (EventKind::PermissionRequest, _) => vec![render("", WAITING_HOOK_TIMEOUT)],
+            _ => vec![render("", HOOK_TIMEOUT)],
+        }
+    }
+
+    /// Fills in a template. An empty `matcher` leaves that field out.
+    fn render_entry(&self, template: &str, matcher: &str, timeout: Duration, call: HookCall) -> String {
+        let matcher_field = if matcher.is_empty() {
+            String::new()
+        } else {
+            format!(r#""matcher": "{matcher}", "#)
+        };
+
+        template
+            .replace("$MATCHER", &matcher_field)
+            .replace("$SECONDS", &timeout.as_secs().to_string())
+            .replace("$EITHER", &self.integration.polyglot_command(call))
+            .replace("$CALL", &self.integration.sh_command(call))
+            .replace("$BARE", &self.integration.bare_command(call))
+    }
+
+    /// Replaces commands that only work in `sh`, if this coding agent may also run them in PowerShell.
+    fn upgrade_to_polyglot(&self, text: &str) -> String {
+        let mut text = text.to_owned();
+        if !self.config.entry.contains("$EITHER") {
+            return text;
+        }
+
+        for call in [HookCall::Standard, HookCall::BeforeShell] {
+            let old = format!("\"{}\"", self.integration.sh_command(call));
+            let new = format!("\"{}\"", self.integration.polyglot_command(call));
+            text = text.replace(&old, &new);
+        }
+        text
+    }
+
+    fn add_entries(&self, text: Option<&str>) -> Result<String, ConfigError> {
+        let mut document = Document::new(text);
+        let list_break = document.line_break(2);
+        let entry_break = document.line_break(3);
+
+        // Each event is inserted at the start, so going backwards leaves them in order.
+        for &(event, kind) in self.integration.events.iter().rev() {
+            let entries = self.render_entries(kind);
+            let new_list = format!("[{entry_break}{}{list_break}]", join_lines(&entries, &entry_break));
+            if document.insert_if_absent(event_path(event), &new_list)? {
+                continue;
+            }
+
+            match self.plan_list_update(&document, event, &entries)? {
+                ListUpdate::UpToDate => {}
+                ListUpdate::Add(splice) => splice.apply_to(&mut document.text),
+                ListUpdate::RemoveLegacy(splice) => {
+                    splice.apply_to(&mut document.text);
+                    return self.add_entries(Some(&document.text));
+                }
+            }
+        }
+        Ok(document.text)
+    }
+
+    fn plan_list_update(
+        &self,
+        document: &Document,
+        event: &'static str,
+        entries: &[String],
+    ) -> Result<ListUpdate, ConfigError> {
+        let text = &document.text;
+        let root = parse_root(text)?;
+        let list = find_entry_list(&root, event).ok_or(ConfigError::NotAHookList { event })?;
+        let container = Container::from_array(list);
+
+        // Keep the list's layout, because removal deletes a list that starts with a line break along with its last entry.
+        let entry_break = document.line_break(3);
+        let on_separate_lines = join_lines(entries, &entry_break);
+        let in_list_layout = if container.starts_with_line_break(text) {
+            on_separate_lines.clone()
+        } else {
+            entries.join(", ")
+        };
+
+        let legacy_command = self.integration.legacy_command();
+        if let Some(legacy) = find_command(list, |command| command == legacy_command) {
+            return Ok(
+                match legacy.in_shared_group.and_then(|command| command.removal_range(text)) {
+                    Some(range) => ListUpdate::RemoveLegacy(Splice::delete(range)),
+                    None => ListUpdate::Add(Splice {
+                        range: legacy.entry.range(),
+                        text: in_list_layout,
+                    }),
+                },
+            );
+        }
+
+        Ok(if self.find_our_command(list).is_some() {
+            ListUpdate::UpToDate
+        } else if list.elements.is_empty() {
+            ListUpdate::Add(container.prepend_text(in_list_layout))
+        } else {
+            ListUpdate::Add(container.prepend_child(&on_separate_lines, &entry_break))
+        })
+    }
+
+    fn find_our_command(&self, list: &Array<'_>) -> Option<FoundCommand> {
+        let our_command = self.command();
+        find_command(list, |command| command.contains(&our_command))
+    }
+
+    /// Locates our first command for an event, followed by its ancestors from the inside out.
+    fn locate_hook(&self, root: &Object<'_>, event: &'static str) -> Option<Vec<Child>> {
+        let found = self.find_our_command(find_entry_list(root, event)?)?;
+
+        let mut ancestry = Vec::from_iter(found.in_shared_group);
+        ancestry.push(found.entry);
+        ancestry.extend(event_path(event).locate(root)?);
+        Some(ancestry)
+    }
+}
+
+impl Edit for JsonHooks {
+    fn command(&self) -> String {
+        self.integration.bare_command(HookCall::Standard)
+    }
+
+    fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError> {
+        match text {
+            Some(text) => self.add_entries(Some(&self.upgrade_to_polyglot(text))),
+            None => self.add_entries(self.config.skeleton),
+        }
+    }
+
+    fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError> {
+        let events = self.integration.events;
+        let rest = remove_all(text, |_, root| {
+            events.iter().find_map(|(event, _)| self.locate_hook(root, event))
+        })?;
+
+        Ok(rest.filter(|rest| Some(rest.as_str()) != self.config.skeleton))
+    }
+}
+
+/// The position of a command in an event's list of entries.
+struct FoundCommand {
+    entry: Child,
+    /// The command within the entry, if that's a group with other commands in it.
+    in_shared_group: Option<Child>,
+}
+
+/// Finds the first command whose command line matches.
+fn find_command(list: &Array<'_>, matches: impl Fn(&str) -> bool) -> Option<FoundCommand> {
+    let is_match = |value: &Value<'_>| {
+        let command = value.as_object().and_then(|object| object.get_string("command"));
+        command.is_some_and(|command| matches(&command.value))
+    };
+
+    list.elements.iter().enumerate().find_map(|(index, entry)| {
+        let in_shared_group = if is_match(entry) {
+            None
+        } else {
+            let group = entry.as_object()?.get_array(HOOKS_KEY)?;
+            let position = group.elements.iter().position(is_match)?;
+            (group.elements.len() > 1).then(|| Child::element(group, position))
+        };
+
+        Some(FoundCommand {
+            entry: Child::element(list, index),
+            in_shared_group,
+        })
+    })
+}
+
+fn find_entry_list<'a>(root: &'a Object<'a>, event: &str) -> Option<&'a Array<'a>> {
+    root.get_object(HOOKS_KEY)?.get_array(event)
+}
+
+fn event_path(event: &'static str) -> KeyPath {
+    KeyPath {
+        section: HOOKS_KEY,
+        key: event,
+    }
+}
+
+fn join_lines(entries: &[String], line_break: &str) -> String {
+    entries.join(&format!(",{line_break}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::install::edit::assert_round_trip;
+    use crate::install::edit::json::SAMPLE_FILES;
+    use crate::integrations::{HookConfig, INTEGRATIONS};
+
+    fn json_hooks(integration: &'static Integration) -> Option<JsonHooks> {
+        match &integration.hooks {
+            HookConfig::Json(config) => Some(JsonHooks::new(integration, config)),
+            HookConfig::Files(_) => None,
+        }
+    }
+
+    fn hooks_for(name: &str) -> JsonHooks {
+        Integration::find(name).and_then(json_hooks).expect("JSON hooks")
+    }
+
+    fn with_stop_entries(entries: &str) -> String {
+        format!(r#"{{"hooks":{{"Stop":[{entries}]}}}}"#)
+    }
+
+    #[test]
+    fn adding_and_removing_restores_the_file() {
+        for hooks in INTEGRATIONS.iter().filter_map(json_hooks) {
+            assert_round_trip(&hooks, None);
+            for text in SAMPLE_FILES {
+                assert_round_trip(&hooks, Some(text));
+                assert_eq!(hooks.remove_from(text), Ok(Some(text.to_owned())));
+            }
+        }
+    }
+
+    #[test]
+    fn users_hooks_next_to_ours_are_kept() {
+        let claude = hooks_for("claude-code");
+        let ours = claude.render_entries(EventKind::Stop).remove(0);
+        let shared_group = ours.replace("[{", r#"[{"command":"beep"}, {"#);
+
+        for (entries, rest) in [
+            (shared_group, r#"{ "hooks": [{"command":"beep"}] }"#),
+            (format!("{ours}, 1"), " 1"),
+            (format!("1, {ours}"), "1"),
+        ] {
+            let text = with_stop_entries(&entries);
+
+            assert_eq!(claude.remove_from(&text), Ok(Some(with_stop_entries(rest))));
+            assert_eq!(hooks_for("codex").remove_from(&text), Ok(Some(text)));
+        }
+    }
+
+    #[test]
+    fn legacy_commands_are_replaced() {
+        let claude = hooks_for("claude-code");
+        let legacy_command = claude.integration.legacy_command();
+        let legacy = format!(r#"{{"command":"{legacy_command}"}}"#);
+        let install_over = |entries: &str| -> serde_json::Value {
+            let text = claude.add_to(Some(&with_stop_entries(entries))).expect("a valid file");
+            serde_json::from_str(&text).expect("JSON")
+        };
+
+        for (entries, rest) in [
+            (format!(r#"{{"hooks":[{legacy}]}}"#), ""),
+            (format!(r#"{{"hooks":[1,{legacy}]}}"#), r#"{"hooks":[1]}"#),
+        ] {
+            assert_eq!(install_over(&entries), install_over(rest));
+        }
+    }
+
+    #[test]
+    fn files_that_cannot_hold_hooks_are_refused() {
+        for text in [
+            "[]",
+            "{",
+            "{a: 1}",
+            "{\"hooks\": []}",
+            "{\"hooks\": {\"Stop\": {}}}",
+            "{\"a\": 1 \"b\": 2}",
+        ] {
+            assert!(hooks_for("claude-code").add_to(Some(text)).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Our MCP server, in a coding agent's JSON configuration.
+
+use jsonc_parser::common::Ranged;
+
+use super::document::{Document, KeyPath, remove_all};
+use crate::install::edit::{Edit, MCP_SERVER_COMMAND, MCP_SERVER_NAME};
+use crate::install::error::ConfigError;
+
+/// Our server's property. If the user has defined a different server under our name, it's left alone.
+pub(in crate::install) struct JsonServer {
+    path: KeyPath,
+    definition: &'static str,
+}
+
+impl JsonServer {
+    pub(in crate::install) fn new(section: &'static str, definition: &'static str) -> Self {
+        let path = KeyPath {
+            section,
+            key: MCP_SERVER_NAME,
+        };
+        Self { path, definition }
+    }
+}
+
+impl Edit for JsonServer {
+    fn command(&self) -> String {
+        MCP_SERVER_COMMAND.to_owned()
+    }
+
+    fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError> {
+        let mut document = Document::new(text);
+        document.insert_if_absent(self.path, self.definition)?;
+        Ok(document.text)
+    }
+
+    fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError> {
+        remove_all(text, |text, root| {
+            let server = root.get_object(self.path.section)?.get(self.path.key)?;
+            if server.value.text(text) != self.definition {
+                return None;
+            }
+            self.path.locate(root).map(Vec::from)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::install::edit::assert_round_trip;
+    use crate::install::edit::json::SAMPLE_FILES;
+
+    #[test]
+    fn adding_and_removing_restores_the_file() {
+        let server = JsonServer::new("mcpServers", "{ }");
+
+        assert_round_trip(&server, None);
+        for text in SAMPLE_FILES {
+            assert_round_trip(&server, Some(text));
+            assert_eq!(server.remove_from(text), Ok(Some(text.to_owned())));
+        }
+    }
+
+    #[test]
+    fn users_server_with_our_name_is_left_alone() {
+        let server = JsonServer::new("mcpServers", "{ }");
+        let text = r#"{"mcpServers":{"agentcoord":{"url":"http://127.0.0.1:7700/amber"}}}"#;
+
+        assert_eq!(server.add_to(Some(text)).as_deref(), Ok(text));
+        assert_eq!(server.remove_from(text), Ok(Some(text.to_owned())));
+    }
+}

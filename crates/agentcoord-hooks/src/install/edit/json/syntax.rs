@@ -1,0 +1,138 @@
+//! Parses JSON, and works out which bytes to change to insert or remove one child of an array or object.
+
+use jsonc_parser::ast::{Array, Object, Value};
+use jsonc_parser::common::{Range, Ranged};
+use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
+
+use crate::install::error::ConfigError;
+
+pub(super) fn parse_root(text: &str) -> Result<Object<'_>, ConfigError> {
+    let options = ParseOptions {
+        allow_loose_object_property_names: false,
+        allow_missing_commas: false,
+        allow_single_quoted_strings: false,
+        ..ParseOptions::default()
+    };
+    let parsed = parse_to_ast(text, &CollectOptions::default(), &options)
+        .map_err(|error| ConfigError::InvalidJson(error.to_string()))?;
+
+    match parsed.value {
+        Some(Value::Object(object)) => Ok(object),
+        _ => Err(ConfigError::NoRootObject),
+    }
+}
+
+/// New text for a range of bytes.
+pub(super) struct Splice {
+    pub(super) range: Range,
+    pub(super) text: String,
+}
+
+impl Splice {
+    pub(super) fn delete(range: Range) -> Self {
+        Self {
+            range,
+            text: String::new(),
+        }
+    }
+
+    pub(super) fn apply_to(&self, text: &mut String) {
+        text.replace_range(self.range.start..self.range.end, &self.text);
+    }
+}
+
+/// The position of an array or object, and of its children.
+pub(super) struct Container {
+    range: Range,
+    children: Vec<Range>,
+}
+
+impl Container {
+    pub(super) fn from_object(object: &Object<'_>) -> Self {
+        Self {
+            range: object.range,
+            children: object.properties.iter().map(Ranged::range).collect(),
+        }
+    }
+
+    pub(super) fn from_array(array: &Array<'_>) -> Self {
+        Self {
+            range: array.range,
+            children: array.elements.iter().map(Ranged::range).collect(),
+        }
+    }
+
+    pub(super) fn starts_with_line_break(&self, text: &str) -> bool {
+        text[self.contents_start()..].starts_with(['\n', '\r'])
+    }
+
+    /// Inserts a new first child. It goes after `line_break`, unless the container was empty.
+    pub(super) fn prepend_child(&self, child: &str, line_break: &str) -> Splice {
+        if self.children.is_empty() {
+            self.prepend_text(child.to_owned())
+        } else {
+            self.prepend_text(format!("{line_break}{child},"))
+        }
+    }
+
+    /// Inserts text directly after the opening bracket.
+    pub(super) fn prepend_text(&self, text: String) -> Splice {
+        let start = self.contents_start();
+        Splice {
+            range: Range::new(start, start),
+            text,
+        }
+    }
+
+    fn contents_start(&self) -> usize {
+        self.range.start + 1
+    }
+}
+
+/// An element of an array, or a property of an object.
+pub(super) struct Child {
+    parent: Container,
+    index: usize,
+}
+
+impl Child {
+    pub(super) fn element(array: &Array<'_>, index: usize) -> Self {
+        Self {
+            parent: Container::from_array(array),
+            index,
+        }
+    }
+
+    pub(super) fn find_property(object: &Object<'_>, key: &str) -> Option<Self> {
+        let index = object
+            .properties
+            .iter()
+            .position(|property| property.name.as_str() == key)?;
+        Some(Self {
+            parent: Container::from_object(object),
+            index,
+        })
+    }
+
+    pub(super) fn range(&self) -> Range {
+        self.parent.children[self.index]
+    }
+
+    /// Returns the bytes to delete to remove this child and its separator, or `None` if we created the parent just to
+    /// hold it, so that the parent should go instead.
+    pub(super) fn removal_range(&self, text: &str) -> Option<Range> {
+        let own = self.range();
+        let siblings = &self.parent.children;
+        if let Some(previous) = self.index.checked_sub(1) {
+            return Some(Range::new(siblings[previous].end, own.end));
+        }
+
+        let contents_start = self.parent.contents_start();
+        match siblings.get(1) {
+            Some(_) if text[own.end..].starts_with(',') => Some(Range::new(contents_start, own.end + 1)),
+            Some(next) => Some(Range::new(own.start, next.start)),
+            None if self.parent.starts_with_line_break(text) => None,
+            None => Some(Range::new(contents_start, own.end)),
+        }
+    }
+}

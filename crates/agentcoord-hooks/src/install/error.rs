@@ -1,0 +1,65 @@
+//! Why a configuration file can't be changed.
+
+use serde::{Serialize, Serializer};
+
+/// Why a configuration file can't be changed. Each message is meant to follow the file's name.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum ConfigError {
+    #[error("it lies outside of the repository")]
+    OutsideRepository,
+
+    #[error("{0}")]
+    Unreadable(String),
+
+    #[error("it is not UTF-8")]
+    NotUtf8,
+
+    #[error("it is not valid JSON: {0}")]
+    InvalidJson(String),
+
+    #[error("it does not contain an object")]
+    NoRootObject,
+
+    #[error("`{key}` is not an object")]
+    NotAnObject { key: &'static str },
+
+    #[error("`hooks.{event}` is not a list")]
+    NotAHookList { event: &'static str },
+
+    #[error("it is not valid TOML: {message} on line {line}")]
+    InvalidToml { message: String, line: usize },
+
+    #[error("{other_file} has hooks too, and {coding_agent} reads only one of the two files; move them here")]
+    CompetingHooks {
+        other_file: &'static str,
+        coding_agent: &'static str,
+    },
+
+    #[error("it exists already; let it run `{command}` too")]
+    ForeignFile { command: String },
+
+    #[error("it is written for `{interpreter}`; let it run `{command}`, and fail when the exit code is 4")]
+    NotAShellScript { interpreter: String, command: &'static str },
+
+    #[error("`core.hooksPath` leads out of this repository; add this line to the file: {line}")]
+    SharedGitHooks { line: &'static str },
+
+    #[error("git ignores the file, because it is not executable; run: chmod +x {quoted_path}")]
+    NotExecutable { quoted_path: String },
+
+    #[error("it cannot be written: it has changed in the meantime; run `agentcoord init` again")]
+    ChangedSincePlanned,
+
+    #[error("it cannot be written: it is read-only; make it writable, and run `agentcoord init` again")]
+    ReadOnly,
+
+    #[error("it cannot be written: {0}")]
+    Unwritable(String),
+}
+
+impl Serialize for ConfigError {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}

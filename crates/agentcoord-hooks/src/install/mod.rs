@@ -1,0 +1,25 @@
+//! Sets up a repository for coding agents: their hooks and MCP server, a git hook, and the project's check.
+//!
+//! [`plan_install`] and [`plan_removal`] only read files, and return a [`Plan`]. Previewing it is a dry run, and applying
+//! it writes the files. A file that can't be changed is reported as [`Skipped`], and doesn't stop the others.
+//!
+//! Afterwards, [`find_gaps`] reports whatever keeps the hooks from protecting the repository.
+
+mod detect;
+mod edit;
+mod error;
+mod file_change;
+mod gaps;
+mod git_hook;
+mod plan;
+mod planner;
+mod project_check;
+
+pub use self::detect::{detect_coding_agents, hooks_can_find_agentcoord};
+pub use self::edit::is_our_git_hook;
+pub use self::error::ConfigError;
+pub use self::file_change::{ChangeKind, Consumer, FileChange, Skipped};
+pub use self::gaps::{Gap, Protection, find_gaps};
+pub use self::plan::{Plan, Report};
+pub use self::planner::{plan_install, plan_removal};
+pub use self::project_check::{ProjectCommand, detect_check, propose_commands};

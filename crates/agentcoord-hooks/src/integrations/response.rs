@@ -1,0 +1,145 @@
+//! What a hook can reply, and how each coding agent expects that to be encoded.
+
+use serde_json::{Value, json};
+
+/// What a hook wants to happen after an event, independent of the coding agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reply {
+    /// Carry on as usual.
+    Silence,
+    /// Carry on, and show this text to the model.
+    AddContext(String),
+    /// Don't run the tool, and tell the model why.
+    BlockTool(String),
+    /// Don't end the turn yet, and tell the model why.
+    ContinueTurn(String),
+    /// A person has approved a permission prompt.
+    Allow,
+    /// A person has rejected a permission prompt. Tell the model why.
+    Deny(String),
+}
+
+/// A [`Reply`] that's been encoded for one coding agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Response {
+    /// Print this to stdout, and exit with code 0.
+    Print(String),
+    /// Print this to stderr, and exit with code 2.
+    Fail(String),
+}
+
+/// A way of encoding replies. The JSON formats are named after the coding agent that defined them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ResponseFormat {
+    Claude,
+    Gemini,
+    Cursor,
+    Cline,
+    /// Plain text. A tool is blocked by exiting with code 2, with the reason on stderr.
+    ExitCode,
+}
+
+impl ResponseFormat {
+    /// Returns `None` if there's nothing to print.
+    ///
+    /// Only Claude's format can answer a permission prompt, because the others have no event for one.
+    pub(super) fn encode(self, event_name: &str, reply: Reply) -> Option<Response> {
+        let json = match self {
+            Self::Claude => encode_for_claude(event_name, reply),
+            Self::Gemini => encode_for_gemini(event_name, reply),
+            Self::Cursor => encode_for_cursor(reply),
+            Self::Cline => encode_for_cline(reply),
+            Self::ExitCode => return encode_as_exit_code(reply),
+        };
+        json.map(|json| Response::Print(json.to_string()))
+    }
+}
+
+fn encode_for_claude(event_name: &str, reply: Reply) -> Option<Value> {
+    let output = match reply {
+        Reply::Silence => return None,
+        Reply::ContinueTurn(reason) => return Some(json!({"decision": "block", "reason": reason})),
+        Reply::AddContext(text) => json!({"hookEventName": event_name, "additionalContext": text}),
+        Reply::BlockTool(reason) => {
+            json!({"hookEventName": event_name, "permissionDecision": "deny", "permissionDecisionReason": reason})
+        }
+        Reply::Allow => json!({"hookEventName": event_name, "decision": {"behavior": "allow"}}),
+        Reply::Deny(reason) => {
+            json!({"hookEventName": event_name, "decision": {"behavior": "deny", "message": reason}})
+        }
+    };
+    Some(json!({"hookSpecificOutput": output}))
+}
+
+fn encode_for_gemini(event_name: &str, reply: Reply) -> Option<Value> {
+    match reply {
+        Reply::AddContext(_) | Reply::ContinueTurn(_) => encode_for_claude(event_name, reply),
+        Reply::BlockTool(reason) => Some(json!({"decision": "deny", "reason": reason})),
+        Reply::Silence | Reply::Allow | Reply::Deny(_) => None,
+    }
+}
+
+fn encode_for_cursor(reply: Reply) -> Option<Value> {
+    match reply {
+        Reply::AddContext(text) => Some(json!({"additional_context": text})),
+        Reply::ContinueTurn(reason) => Some(json!({"followup_message": reason})),
+        Reply::BlockTool(reason) => {
+            Some(json!({"permission": "deny", "user_message": reason, "agent_message": reason}))
+        }
+        Reply::Silence | Reply::Allow | Reply::Deny(_) => None,
+    }
+}
+
+fn encode_for_cline(reply: Reply) -> Option<Value> {
+    match reply {
+        Reply::AddContext(text) | Reply::ContinueTurn(text) => {
+            Some(json!({"cancel": false, "contextModification": text}))
+        }
+        Reply::BlockTool(reason) => Some(json!({"cancel": true, "errorMessage": reason})),
+        Reply::Silence | Reply::Allow | Reply::Deny(_) => None,
+    }
+}
+
+fn encode_as_exit_code(reply: Reply) -> Option<Response> {
+    match reply {
+        Reply::AddContext(text) | Reply::ContinueTurn(text) => Some(Response::Print(text)),
+        Reply::BlockTool(reason) => Some(Response::Fail(reason)),
+        Reply::Silence | Reply::Allow | Reply::Deny(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ResponseFormat::{Claude, Cline, Cursor, ExitCode, Gemini};
+    use super::*;
+
+    #[test]
+    fn every_format_can_block_a_tool() {
+        let block = |format: ResponseFormat| format.encode("PreToolUse", Reply::BlockTool("held".into()));
+
+        for (format, pointer) in [
+            (Claude, "/hookSpecificOutput/permissionDecisionReason"),
+            (Gemini, "/reason"),
+            (Cursor, "/agent_message"),
+            (Cline, "/errorMessage"),
+        ] {
+            let Some(Response::Print(text)) = block(format) else {
+                panic!("{format:?} printed nothing");
+            };
+            let response: Value = serde_json::from_str(&text).expect("JSON");
+            assert_eq!(response.pointer(pointer), Some(&json!("held")), "{text}");
+        }
+        assert_eq!(block(ExitCode), Some(Response::Fail("held".into())));
+    }
+
+    #[test]
+    fn only_claudes_format_answers_permission_prompts() {
+        for format in [Claude, Gemini, Cursor, Cline, ExitCode] {
+            assert_eq!(format.encode("Stop", Reply::Silence), None);
+            assert_eq!(
+                format.encode("PermissionRequest", Reply::Allow).is_some(),
+                format == Claude
+            );
+        }
+    }
+}
