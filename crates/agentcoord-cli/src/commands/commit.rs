@@ -2,11 +2,17 @@
 //!
 //! With `--check` it is git's pre-commit hook, for commits that are made without it.
 
+#[path = "../../../agentcoord-commit/src/branch.rs"]
 mod branch;
+#[path = "../../../agentcoord-commit/src/check/tree_check.rs"]
 pub(crate) mod check;
+#[path = "../../../agentcoord-commit/src/files/guard.rs"]
 mod guard;
+#[path = "../../../agentcoord-commit/src/commit/hooked.rs"]
 mod hooked;
+#[path = "../../../agentcoord-commit/src/message.rs"]
 mod message;
+#[path = "../../../agentcoord-commit/src/files/path_map.rs"]
 mod place;
 
 use std::collections::BTreeSet;
