@@ -1,35 +1,47 @@
-//! What `land`, `try` and `commit` have in common: the settings for checks and scratch worktrees, and a check's output.
+//! The command line's side of a check: explains a missing one, waits for a build slot and the lock, and shows the output.
 
-use std::io::{Read, Seek, SeekFrom};
-use std::path::{Path, PathBuf};
+use std::convert::Infallible;
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
+use std::path::Path;
+use std::time::Duration;
 
-use agentcoord::settings::keys::{CHECK, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP};
 use agentcoord::settings::{CommittedSettings, Settings};
-use agentcoord_git::Checkout;
+use agentcoord_build_queue::{BuildQueue, Slot};
+use agentcoord_commit::{Candidate, CheckResult, Notice, OutputMode, Reporter, RunOptions, TreeCheck};
+use agentcoord_git::{Checkout, TreeId};
 use agentcoord_hooks::install::detect_check;
-use agentcoord_land::{Recipe, ScratchSettings};
-use agentcoord_system::{machine, programs};
+use agentcoord_land::{Failure, Recipe};
 use anstream::adapter::strip_str;
 
+use crate::commands::locks::run;
+use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::process::search::search_path;
+use crate::output;
+use crate::process::Signals;
+
+/// The agents in one checkout run their checks one at a time, because tests that run together disturb each other.
+const CHECK_LOCK: &str = "@check";
 
 /// How much of a failed check's output is shown. A test suite can print megabytes, and a coding agent pays to read them.
 const MAX_SHOWN_LINES: usize = 20;
 const MAX_SHOWN_BYTES: u64 = 4_000;
 
-/// Returns the project's check and setup. They're settings that a person has approved, because a command given as an
-/// argument would get around a coding agent's permission rules.
-///
-/// # Errors
-/// `NOT_FOUND` if there's no check; `NOT_TRUSTED` if nobody has approved it.
-pub(super) fn require_recipe(
+/// The result of a check, as far as a command is concerned.
+pub(crate) enum Checked {
+    Passed(TreeId),
+    /// The command should exit like this. The check's output has been shown.
+    Failed(Exit),
+}
+
+/// Returns the project's check and setup, or an error that explains how to set one.
+pub(crate) fn require_recipe(
     settings: &Settings,
     checkout: &Checkout,
     committed: Option<&CommittedSettings>,
 ) -> Result<Recipe, CliError> {
-    if let Some(recipe) = find_recipe(settings, committed)? {
+    if let Some(recipe) = Recipe::from_settings(settings, committed)? {
         return Ok(recipe);
     }
 
@@ -50,57 +62,113 @@ pub(super) fn require_recipe(
         .next("have a person approve it", "agentcoord trust"))
 }
 
-/// Returns the project's check and setup, or `None` if there's no check.
-pub(super) fn find_recipe(
-    settings: &Settings,
-    committed: Option<&CommittedSettings>,
-) -> Result<Option<Recipe>, CliError> {
-    let Some(check) = settings.command(CHECK, committed)? else {
-        return Ok(None);
+/// Runs the project's check on `candidate`, unless it has already passed.
+pub(crate) async fn run_check(
+    context: &Context,
+    checkout: &Checkout,
+    candidate: Candidate<'_>,
+) -> Result<Checked, CliError> {
+    let settings = context.settings();
+    let recipe = require_recipe(settings, checkout, None)?;
+    let check = TreeCheck::new(settings, checkout, recipe, candidate)?;
+    if let Some(tree) = check.find_earlier_pass()? {
+        return Ok(Checked::Passed(tree));
+    }
+
+    // The slot comes before the lock, because an agent that's already in a slot may be waiting for the lock.
+    let mut signals = Signals::of_ending()?;
+    let queue = BuildQueue::new(settings);
+    let slots = queue.open_build_slots(queue.enclosing_tokens()).await;
+    let intent = format!(
+        "the check of {}",
+        context.invocation().agent_name().unwrap_or("a commit")
+    );
+    let slot = match &slots {
+        None => Slot::default(),
+        Some(slots) => tokio::select! {
+            slot = slots.acquire(&intent, Vec::new) => slot,
+            never = announce_wait_for_slot(context) => match never {},
+            exit = signals.next() => return Err(CliError::new(exit, "INTERRUPTED", "interrupted")),
+        },
     };
-    Ok(Some(Recipe {
-        check,
-        setup: settings.command(SETUP, committed)?,
-    }))
+
+    let checked = run_under_check_lock(context, &check, &slot).await;
+
+    slot.release().await;
+    if let Some(slots) = slots {
+        slots.close().await;
+    }
+    checked
 }
 
-pub(super) fn scratch_settings(settings: &Settings) -> ScratchSettings {
-    // A coding agent's sandbox may not let us write to the home directory.
-    let fallback = std::env::temp_dir().join(format!("agentcoord-worktrees-{}", machine::user()));
-    let preferred = settings
-        .environment()
-        .state_home()
-        .map(|home| home.join("agentcoord/worktrees"));
+async fn announce_wait_for_slot(context: &Context) -> Infallible {
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    context.note("waiting for a build slot; `agentcoord status` shows what's running");
+    std::future::pending().await
+}
 
-    ScratchSettings {
-        homes: preferred.into_iter().chain([fallback]).collect(),
-        variables: std::env::vars_os().collect(),
-        cache: settings.list(SCRATCH_CACHE).to_vec(),
-        copy: settings.list(SCRATCH_COPY).to_vec(),
-        link: settings.list(SCRATCH_LINK).to_vec(),
-        skip: settings.list(SCRATCH_SKIP).to_vec(),
-        has_lfs_content: settings.value(SCRATCH_LFS) == Some("content"),
+async fn run_under_check_lock(context: &Context, check: &TreeCheck<'_>, slot: &Slot) -> Result<Checked, CliError> {
+    let request = run::Args::of(CHECK_LOCK, "check").because("runs the check".to_owned());
+
+    run::holding(context, request, async |lock| {
+        let options = RunOptions {
+            output: if output::is_watched() {
+                OutputMode::Terminal
+            } else {
+                OutputMode::Log
+            },
+            variables: lock.variables().into_iter().chain([slot.variable()]).collect(),
+            reporter: context,
+        };
+
+        let mut interruption = Exit::Failed;
+        let stop = async { interruption = lock.interrupted().await };
+        let result = check.run(options, stop).await?;
+
+        Ok(match result {
+            CheckResult::Passed(tree) => Checked::Passed(tree),
+            CheckResult::Failed(failure) => Checked::Failed(exit_for_failure(failure)),
+            CheckResult::Stopped => Checked::Failed(interruption),
+        })
+    })
+    .await
+}
+
+fn exit_for_failure(failure: Failure) -> Exit {
+    let to_byte = |number: i32| u8::try_from(number).unwrap_or(1);
+
+    match failure {
+        Failure::ExitCode(code) => Exit::Code(to_byte(code)),
+        Failure::Signal(signal) => Exit::Signal(to_byte(signal)),
+        Failure::TimedOut(_) => Exit::CheckFailed,
     }
 }
 
-pub(super) fn shell() -> PathBuf {
-    programs::startable("sh", &search_path())
+impl Reporter for Context {
+    fn report(&self, notice: &Notice) {
+        if let Notice::FailureLogged(log) = notice {
+            output::complain(&format!("{}\n{notice}\n", last_lines(log).join("\n")));
+        } else {
+            self.note(&notice.to_string());
+        }
+    }
 }
 
 /// Returns the last lines of a log, without colours. A log that's gone has none.
-pub(super) fn last_lines(log: &Path) -> Vec<String> {
-    let read_end = || -> std::io::Result<Vec<u8>> {
-        let mut file = std::fs::File::open(log)?;
-        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(MAX_SHOWN_BYTES)))?;
-        let mut end = Vec::new();
-        file.take(MAX_SHOWN_BYTES).read_to_end(&mut end)?;
-        Ok(end)
-    };
+pub(crate) fn last_lines(log: &Path) -> Vec<String> {
+    let end = read_end(log).unwrap_or_default();
+    let text = strip_str(&String::from_utf8_lossy(&end)).to_string();
 
-    let text = strip_str(&String::from_utf8_lossy(&read_end().unwrap_or_default())).to_string();
     let lines: Vec<&str> = text.trim_end().lines().collect();
-    lines[lines.len().saturating_sub(MAX_SHOWN_LINES)..]
-        .iter()
-        .map(|line| (*line).to_owned())
-        .collect()
+    let first_shown = lines.len().saturating_sub(MAX_SHOWN_LINES);
+    lines[first_shown..].iter().map(ToString::to_string).collect()
+}
+
+fn read_end(log: &Path) -> io::Result<Vec<u8>> {
+    let mut file = File::open(log)?;
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(MAX_SHOWN_BYTES)))?;
+
+    let mut end = Vec::new();
+    file.take(MAX_SHOWN_BYTES).read_to_end(&mut end)?;
+    Ok(end)
 }

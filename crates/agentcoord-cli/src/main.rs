@@ -7,6 +7,7 @@
 //! - [`ui`]: the dashboard, `top` and notifications, which present and run commands
 //! - [`commands`]: what each command does
 //! - [`events`]: following and describing the events of the workspace
+//! - [`checks`], [`selection`]: what `commit`, `try` and `land` share
 //! - [`context`]: what every command gets: settings, options, a connection and input
 //! - [`flags`]: the global options
 //! - [`process`]: child processes and signals
@@ -20,6 +21,7 @@
 )]
 
 mod backend_name;
+mod checks;
 mod cli;
 mod clock;
 mod command_table;
@@ -33,6 +35,7 @@ mod output;
 mod process;
 #[cfg(test)]
 mod released;
+mod selection;
 mod synonyms;
 mod ui;
 

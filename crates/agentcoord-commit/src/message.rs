@@ -1,30 +1,42 @@
-//! What is added to the message of a commit: the issue that it closes, and the agent that made it.
+//! Adds to a commit message: the issue that it closes, and the agent that made it.
 
-/// Adds `Closes #42`. The tracker closes the issue when the commit reaches its main branch. Git finds trailers only in
-/// the last paragraph, so they stay there.
-pub(super) fn closing(message: &str, number: u32) -> String {
-    let (message, line) = (message.trim_end(), format!("Closes #{number}"));
-    if message.lines().any(|other| other.trim().eq_ignore_ascii_case(&line)) {
+/// Adds a line such as `Closes #42`, which makes the issue tracker close the issue once the commit reaches the main
+/// branch. The line goes above any trailers, because git only looks for those in the last paragraph.
+pub fn with_closed_issue(message: &str, number: u32) -> String {
+    let message = message.trim_end();
+    let closes = format!("Closes #{number}");
+    if message.lines().any(|line| line.trim().eq_ignore_ascii_case(&closes)) {
         return message.to_owned();
     }
-    match message.rsplit_once("\n\n") {
-        Some((text, last)) if last.lines().all(is_trailer) => format!("{text}\n\n{line}\n\n{last}"),
-        _ => format!("{message}\n\n{line}"),
+
+    match split_trailers(message) {
+        Some((text, trailers)) => format!("{text}\n\n{closes}\n\n{trailers}"),
+        None => format!("{message}\n\n{closes}"),
     }
 }
 
-/// Adds a trailer to a message, beside those that it has.
-pub(super) fn with_trailer(message: &str, name: &str, value: &str) -> String {
-    let (message, line) = (message.trim_end(), format!("{name}: {value}"));
-    match message.rsplit_once("\n\n") {
-        Some((_, last)) if last.lines().all(is_trailer) => format!("{message}\n{line}"),
-        _ => format!("{message}\n\n{line}"),
-    }
+/// Adds a trailer, after any that the message already has.
+pub fn with_trailer(message: &str, name: &str, value: &str) -> String {
+    let message = message.trim_end();
+    let separator = if split_trailers(message).is_some() {
+        "\n"
+    } else {
+        "\n\n"
+    };
+
+    format!("{message}{separator}{name}: {value}")
+}
+
+/// Splits off the last paragraph, if it consists of trailers.
+fn split_trailers(message: &str) -> Option<(&str, &str)> {
+    message
+        .rsplit_once("\n\n")
+        .filter(|(_, last_paragraph)| last_paragraph.lines().all(is_trailer))
 }
 
 fn is_trailer(line: &str) -> bool {
-    let name = line.split_once(": ").map(|(name, _)| name);
-    name.is_some_and(|name| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-'))
+    line.split_once(": ")
+        .is_some_and(|(name, _)| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-'))
 }
 
 #[cfg(test)]
@@ -45,13 +57,14 @@ mod tests {
                 "Parse\n\nCloses #42\n\nCo-authored-by: Ann <a@b>",
             ),
         ] {
-            assert_eq!(closing(message, 42), expected);
+            assert_eq!(with_closed_issue(message, 42), expected);
         }
     }
 
     #[test]
     fn agent_is_named_beside_other_trailers() {
         let named = |message| with_trailer(message, "Agent", "finch");
+
         assert_eq!(named("Parse times\n"), "Parse times\n\nAgent: finch");
         assert_eq!(named("Parse\n\nCloses #42"), "Parse\n\nCloses #42\n\nAgent: finch");
         assert_eq!(named("Parse\n\nFixes: 3f2a"), "Parse\n\nFixes: 3f2a\nAgent: finch");

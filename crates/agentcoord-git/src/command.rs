@@ -235,6 +235,12 @@ impl Git {
         Ok(value.map(|value| String::from_utf8_lossy(&value).trim_end().to_owned()))
     }
 
+    /// Reads a setting that names a file, expanding a leading `~`.
+    pub fn config_path(&self, name: &str) -> Result<Option<PathBuf>> {
+        let value = self.command(["config", "--type=path", name]).run_optional()?;
+        Ok(value.map(|path| path_of(path.trim_ascii_end())))
+    }
+
     /// Reads a boolean setting, which is false if it isn't set.
     pub fn is_enabled(&self, name: &str) -> Result<bool> {
         let value = self.command(["config", "--type=bool", "--get", name]).run_optional()?;

@@ -1,5 +1,7 @@
 //! The index, and how the files of a checkout differ from it.
 
+use std::ffi::OsStr;
+
 use crate::command::{Git, split_nul};
 use crate::error::{GitError, Result};
 use crate::id::{ObjectId, TreeId};
@@ -110,6 +112,17 @@ impl Git {
         split_nul(&output).map(entry).collect()
     }
 
+    /// Lists the changed, deleted and new files among `paths`, or in the whole checkout if there are none.
+    pub fn uncommitted_files(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
+        let status = self.status(&["--untracked-files=all"], paths)?;
+        Ok(status.into_iter().map(|entry| entry.path).collect())
+    }
+
+    /// Lists the files among `paths` that aren't in the index, including ignored ones.
+    pub fn files_outside_index(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
+        self.command(["ls-files", "--others", "-z"]).paths(paths).list_paths()
+    }
+
     /// Lists the ignored files and directories. A directory that's ignored as a whole is one entry.
     pub fn ignored_paths(&self) -> Result<Vec<RepoPath>> {
         let status = self.status(&["--ignored=matching", "--ignore-submodules=all"], &[])?;
@@ -146,6 +159,37 @@ impl Git {
         } else {
             self.command(["add", "--all"]).paths(&found).run().map(drop)
         }
+    }
+
+    /// Stages files that exist. It fails if one of them is ignored.
+    pub fn add(&self, files: &[RepoPath]) -> Result<()> {
+        if files.is_empty() {
+            return Ok(());
+        }
+        self.command(["add"]).paths(files).run().map(drop)
+    }
+
+    /// Stages files that exist, even ignored ones.
+    pub fn force_add(&self, files: &[RepoPath]) -> Result<()> {
+        if files.is_empty() {
+            return Ok(());
+        }
+        self.command(["add", "--force"]).paths(files).run().map(drop)
+    }
+
+    /// Stages the changes to all files that are already in the index.
+    pub fn add_tracked(&self) -> Result<()> {
+        self.command(["add", "--update"]).run().map(drop)
+    }
+
+    /// Sets the index entries of `paths` to those of a tree or commit, and leaves the files alone. If there are no paths,
+    /// it resets the whole index.
+    pub fn reset_index(&self, source: impl AsRef<OsStr>, paths: &[RepoPath]) -> Result<()> {
+        self.command(["reset", "--quiet"])
+            .arg(source)
+            .paths(paths)
+            .run()
+            .map(drop)
     }
 
     /// Puts entries into the index, replacing any conflict at their paths.

@@ -9,6 +9,11 @@ pub fn branch_ref(branch: &str) -> String {
     format!("refs/heads/{branch}")
 }
 
+/// Returns the name of the branch that a full ref stands for, or `None` if it isn't a branch.
+pub fn branch_name(full_ref: &str) -> Option<&str> {
+    full_ref.strip_prefix("refs/heads/")
+}
+
 impl Git {
     /// Resolves a revision to a commit, or to `None` if there's no such commit.
     pub fn find_commit(&self, revision: &str) -> Result<Option<CommitId>> {
@@ -22,6 +27,21 @@ impl Git {
             self.command(["rev-parse", "--verify", &format!("{revision}^{{commit}}")])
                 .run()?,
         )
+    }
+
+    /// Returns the commit that's checked out, or `None` if the branch has no commits yet.
+    pub fn find_head(&self) -> Result<Option<CommitId>> {
+        self.find_commit("HEAD")
+    }
+
+    /// Returns the commit that's checked out, which must exist.
+    pub fn resolve_head(&self) -> Result<CommitId> {
+        self.resolve("HEAD")
+    }
+
+    /// Returns the first parent of a commit, which must have one.
+    pub fn parent_of(&self, commit: &CommitId) -> Result<CommitId> {
+        self.resolve(&format!("{commit}^"))
     }
 
     /// Returns the tree of a commit.
@@ -50,7 +70,7 @@ impl Git {
     pub fn current_branch(&self) -> Result<Option<String>> {
         Ok(self
             .symbolic_ref("HEAD")?
-            .and_then(|name| name.strip_prefix("refs/heads/").map(str::to_owned)))
+            .and_then(|name| branch_name(&name).map(str::to_owned)))
     }
 
     /// Returns whether `ancestor` is `descendant`, or in its history.

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use agentcoord_git::{CommitId, Interrupt, Mode, RepoPath};
+use agentcoord_git::{Checkout, CommitId, Interrupt, Mode, RepoPath};
 
 use crate::auto_merge::warn_of_moved_entries;
 use crate::batch::{Environment, Head};
@@ -64,13 +64,40 @@ impl<'a> Landing<'a> {
         }
     }
 
-    /// Returns the commit that was queued.
-    pub fn tip(&self) -> &CommitId {
-        &self.entry.tip
+    /// Lists the files that the entry's commits change, except those that the agent has changed again in `worktree`.
+    pub fn finished_paths(&self, worktree: &Checkout, landed: &CommitId) -> Result<Vec<RepoPath>> {
+        let unfinished = self.unfinished_paths(worktree, landed)?;
+
+        let mut paths = self.changed_paths(landed)?;
+        paths.retain(|path| !unfinished.contains(path));
+        Ok(paths)
+    }
+
+    /// Lists the files with changes that are uncommitted, or in commits other than the ones that landed.
+    fn unfinished_paths(&self, worktree: &Checkout, landed: &CommitId) -> Result<Vec<RepoPath>> {
+        if !worktree.is_reachable() {
+            return Ok(Vec::new());
+        }
+
+        let git = &worktree.git;
+        let head = git.resolve_head()?;
+        let mut paths = git.uncommitted_files(&[])?;
+
+        // The agent may have continued on this branch, or started another one before or after the landing.
+        let tip = &self.entry.tip;
+        let start = if git.is_ancestor(tip, &head)? && !git.is_ancestor(landed, &head)? {
+            tip
+        } else {
+            landed
+        };
+        if let Some(fork) = git.merge_base(start, &head)?.filter(|fork| *fork != head) {
+            paths.extend(git.changed_paths(fork, &head)?);
+        }
+        Ok(paths)
     }
 
     /// Lists the files that the entry's commits change.
-    pub fn changed_paths(&self, landed: &CommitId) -> Result<Vec<RepoPath>> {
+    fn changed_paths(&self, landed: &CommitId) -> Result<Vec<RepoPath>> {
         let git = &self.environment.checkout.git;
         Ok(git.changed_paths(self.start_of_branch(landed)?, &self.entry.tip)?)
     }

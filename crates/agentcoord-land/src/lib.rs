@@ -19,6 +19,7 @@
 mod auto_merge;
 mod batch;
 mod check;
+mod configured;
 mod conflict;
 mod deliver;
 mod digest;
@@ -34,6 +35,7 @@ mod target;
 pub use auto_merge::AutoMerge;
 pub use batch::{Environment, Project};
 pub use check::{CheckOutput, CheckRunner, Failure, Recipe, Step, Verdict};
+pub use configured::{find_shell, read_settings_in_tree, read_settings_on_branch};
 pub use conflict::{ConflictKind, ConflictedFile, Conflicts};
 pub use error::{LandError, Result};
 pub use landing::Landing;

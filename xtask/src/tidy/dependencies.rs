@@ -44,11 +44,22 @@ const EDGES: &[(&str, &[&str])] = &[
         &["agentcoord", "agentcoord-git", "agentcoord-land", "agentcoord-system"],
     ),
     (
+        "agentcoord-commit",
+        &[
+            "agentcoord",
+            "agentcoord-caller",
+            "agentcoord-git",
+            "agentcoord-land",
+            "agentcoord-system",
+        ],
+    ),
+    (
         "agentcoord-cli",
         &[
             "agentcoord",
             "agentcoord-build-queue",
             "agentcoord-caller",
+            "agentcoord-commit",
             "agentcoord-git",
             "agentcoord-hooks",
             "agentcoord-land",

@@ -1,51 +1,33 @@
-//! `commit`: commits the files of one agent, in a worktree in which others edit and stage theirs.
+//! `commit`: commits one agent's files, in a checkout where others are editing and staging theirs.
 //!
-//! With `--check` it is git's pre-commit hook, for commits that are made without it.
+//! With `--check`, it acts as git's pre-commit hook, for commits that are made with git itself.
 
-#[path = "../../../agentcoord-commit/src/branch.rs"]
-mod branch;
-#[path = "../../../agentcoord-commit/src/check/tree_check.rs"]
-pub(crate) mod check;
-#[path = "../../../agentcoord-commit/src/files/guard.rs"]
-mod guard;
-#[path = "../../../agentcoord-commit/src/commit/hooked.rs"]
-mod hooked;
-#[path = "../../../agentcoord-commit/src/message.rs"]
-mod message;
-#[path = "../../../agentcoord-commit/src/files/path_map.rs"]
-mod place;
-
-use std::collections::BTreeSet;
-use std::path::Path;
-
-use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::CompleteTask;
 use agentcoord::settings::keys::COMMIT_TRAILER;
-use agentcoord::{Error, Noun};
 use agentcoord_caller::{CallerError, IfUnknown, LockOwner};
-use agentcoord_git::{Checkout, CommitId, Git, RepoPath, TreeId};
-use agentcoord_system::programs;
+use agentcoord_commit::{
+    AgentLocks, Candidate, CommitRequest, GitExit, NewCommit, Notice, Outcome, Reporter, Selection, create_commit,
+    guard, message,
+};
+use agentcoord_git::{Checkout, TreeId};
+use agentcoord_hooks::install::is_our_git_hook;
 use serde::Serialize;
 use serde_json::json;
 
-use self::branch::commit_branch;
-use self::check::{Checked, check_tree};
-use self::guard::refuse_held;
-use self::hooked::{GIT_COMMIT, Outcome};
-use self::place::Place;
-use super::locks::run::{self, Held};
+use super::locks::run::{Args as LockArgs, holding};
+use super::run::workspace;
 use super::tasks::held::Held as Claim;
 use super::tasks::next;
 use super::tasks::view::{MaybeTask, OneTask, went_on};
+use crate::checks::{Checked, run_check};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Page, Render, Taken};
-use crate::process::search;
+use crate::selection::select_files;
 
 /// The lock on git's index. Each worktree has its own.
-const INDEX: &str = "@git/index";
+const INDEX_LOCK: &str = "@git/index";
 
 /// What to commit.
 #[derive(Debug, clap::Args)]
@@ -105,12 +87,23 @@ pub(crate) struct View {
     exit: Option<Exit>,
 }
 
+impl View {
+    /// Nothing was committed. Git or the check has already said why.
+    fn failed(exit: Exit) -> Self {
+        Self {
+            exit: Some(exit),
+            ..Self::default()
+        }
+    }
+}
+
 impl Render for View {
     fn table(&self, page: &mut Page) {
         let (Some(commit), Some(branch)) = (&self.commit, &self.branch) else {
             return;
         };
         page.line(format!("committed {commit} on {branch}: {}", self.files.join(", ")));
+
         let others: Vec<&str> = self
             .released
             .iter()
@@ -123,6 +116,7 @@ impl Render for View {
         if !self.unchanged.is_empty() {
             page.line(format!("still locked, without a change: {}", self.unchanged.join(", ")));
         }
+
         went_on(self.done.as_ref(), self.next.as_ref(), page);
     }
 
@@ -143,337 +137,157 @@ impl Render for View {
     }
 }
 
-/// The files that an agent has changed in a checkout.
-pub(crate) struct Own {
-    pub(crate) checkout: Checkout,
-    place: Place,
-    pub(crate) files: Vec<RepoPath>,
-}
-
-impl Own {
-    /// Finds the changed files among these paths, or among those that the agent has locked.
-    ///
-    /// # Errors
-    /// `NOT_FOUND` when there are none.
-    pub(crate) async fn find(context: &Context, owner: Option<&LockOwner>, paths: &[String]) -> Result<Self, CliError> {
-        let checkout = Checkout::discover(&context.settings().cwd)?;
-        let place = Place::of(&context.settings().root, &checkout.root);
-        let wanted = if paths.is_empty() {
-            held(context, owner)
-                .await?
-                .iter()
-                .filter_map(|path| place.file(path))
-                .collect()
-        } else {
-            context
-                .lock_paths(paths)?
-                .iter()
-                .map(|path| place.named(path))
-                .collect::<Result<Vec<_>, _>>()?
-        };
-        let files = if wanted.is_empty() {
-            Vec::new()
-        } else {
-            changed(&checkout.git, &wanted)?
-        };
-        if files.is_empty() {
-            let hidden = checkout
-                .hidden_paths(&wanted)?
-                .iter()
-                .map(ToString::to_string)
-                .collect::<Vec<_>>();
-            let what = match (hidden.as_slice(), paths.is_empty()) {
-                ([], true) => "no file that you have locked has changed".to_owned(),
-                ([], false) => "these files have not changed".to_owned(),
-                (hidden, _) => format!("git is set to ignore changes of {}", hidden.join(", ")),
-            };
-            let error = CliError::new(Exit::NotFound, "NOT_FOUND", format!("nothing to commit: {what}"));
-            return Err(error.next("name the files", "agentcoord commit -m MESSAGE PATH..."));
-        }
-        Ok(Self { checkout, place, files })
-    }
-}
-
-/// Commits the files, or checks what is staged.
-///
-/// # Errors
-/// `LOCK_HELD` for files that another agent holds; `NOT_FOUND` when nothing has changed.
+/// Commits the files, or with `--check`, makes sure that no other agent holds a staged file.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let owner = match context.invocation().find_lock_owner(IfUnknown::Fail).await {
-        // An agent that has never called holds nothing.
+    let invocation = context.invocation();
+    let owner = match invocation.find_lock_owner(IfUnknown::Fail).await {
+        // An agent that has never run a command has no locks.
         Err(CallerError::UnknownAgent { .. }) => None,
         owner => owner?,
     };
-    let settings = context.settings();
-    let Some(mut message) = args.message else {
-        let git = Git::inside_hook(&settings.cwd);
-        let place = Place::of(
-            &settings.root,
-            Path::new(&git.command(["rev-parse", "--show-toplevel"]).text()?),
-        );
-        let staged = git
-            .command(["diff", "--cached", "--name-only", "--no-renames", "--no-relative", "-z"])
-            .list_paths()?;
-        refuse_held(context, owner.as_ref(), &place.paths(&staged)).await?;
+    let Some(message) = &args.message else {
+        guard::check_staged_files(invocation, owner.as_ref()).await?;
         return Ok(View::default());
     };
-    let Own { checkout, place, files } = Own::find(context, owner.as_ref(), &args.paths).await?;
-    refuse_held(context, owner.as_ref(), &place.paths(&files)).await?;
-    // Before the commit: without a task to complete, nothing is committed.
+
+    let selection = select_files(context, owner.as_ref(), &args.paths).await?;
+    guard::check_selection(invocation, owner.as_ref(), &selection).await?;
+
+    // Find the task first, so that nothing is committed if there's none to complete.
     let task = if args.done {
         Some(Claim::only(context).await?)
     } else {
         None
     };
-    if let Some(issue) = task.as_ref().and_then(|task| task.issue).filter(|_| args.closes) {
-        message = message::closing(&message, issue);
+
+    let mut message = message.clone();
+    if args.closes
+        && let Some(issue) = task.as_ref().and_then(|task| task.issue)
+    {
+        message = message::with_closed_issue(&message, issue);
     }
-    if let Some((trailer, owner)) = settings.value(COMMIT_TRAILER).zip(owner.as_ref()) {
+    if let Some(trailer) = context.settings().value(COMMIT_TRAILER)
+        && let Some(owner) = &owner
+    {
         message = message::with_trailer(&message, trailer, &owner.name);
     }
 
-    // This doesn't hold the lock on git's index, because the check can take long and others commit in the meantime.
-    let checked = if args.tries {
-        Some(check_tree(context, &checkout, || checkout.tree_with(&files)).await?)
-    } else {
-        None
-    };
-    let passed = match checked {
-        Some(Checked::Failed(exit)) => {
-            context.note("the check didn't pass, so nothing was committed");
-            return Ok(View {
-                exit: Some(exit),
-                ..View::default()
-            });
-        }
-        Some(Checked::Passed(tree)) => Some(tree),
-        None => None,
-    };
-
-    let committing = run::holding(context, run::Args::of(INDEX, "git"), async |held| {
-        let branch = commit_branch(&checkout)?;
-        if let Some(tree) = &passed
-            && checkout.tree_with(&files)? != *tree
-        {
-            let why =
-                "your files or the branch have changed since the check began; nothing was committed, so try again";
-            return Err(CliError::new(Exit::Refused, "REFUSED", why).retryable());
-        }
-
-        let outcome = if hooked::is_needed(&checkout)? {
-            hooked::commit(context, held, &checkout, &branch, &message, &files).await?
-        } else {
-            plain(held, &checkout, &message, &files).await?
-        };
-        Ok((branch, outcome))
-    });
-    let (branch, id, files) = match committing.await? {
-        (branch, Outcome::Committed { id, files }) => (branch, id, files),
-        (_, Outcome::Failed(exit)) => {
-            return Ok(View {
-                exit: Some(exit),
-                ..View::default()
-            });
-        }
-    };
-    if let Some(tree) = &passed
-        && let Some(exit) = recheck(context, &checkout, &branch, &id, tree).await?
-    {
-        return Ok(View {
-            exit: Some(exit),
-            ..View::default()
-        });
-    }
-
-    let committed = View {
-        commit: Some(checkout.git.abbreviate(&id)?),
-        branch: branch.strip_prefix("refs/heads/").map(str::to_owned),
-        files: place.paths(&files),
-        ..View::default()
-    };
-    let Some(owner) = owner else { return Ok(committed) };
-    let released = if args.keep {
-        Vec::new()
-    } else {
-        release(context, &owner, &committed.files, args.done).await?
-    };
-    // Locks of hooks end by themselves.
-    let taken = locks_here(context, &owner)
-        .await?
-        .into_iter()
-        .filter(|lock| lock.checkout.is_none());
-    let unchanged: BTreeSet<String> = taken
-        .flat_map(|lock| lock.record.paths)
-        .map(|path| path.to_string())
-        .collect();
-    let unchanged = if args.paths.is_empty() {
-        unchanged.into_iter().collect()
-    } else {
-        Vec::new()
-    };
-    let view = View {
-        released,
-        unchanged,
-        ..committed
-    };
-    let Some(task) = task else { return Ok(view) };
-    let (caller, result) = (task.caller.clone(), json!({"commit": view.commit}).to_string());
-    let body = CompleteTask::new(task.key.clone(), task.id.clone(), task.token, Some(result));
-    let done = Some(task.change(context, body).await?);
-    let next = if args.next {
-        Some(next::after(context, &caller).await?)
-    } else {
-        None
-    };
-    Ok(View { done, next, ..view })
-}
-
-/// Checks a commit again if git's hooks have changed it since it passed, and undoes it if it fails now. Returns the exit
-/// code in that case.
-async fn recheck(
-    context: &Context,
-    checkout: &Checkout,
-    branch: &str,
-    commit: &CommitId,
-    passed: &TreeId,
-) -> Result<Option<Exit>, CliError> {
-    let git = &checkout.git;
-    let tree = git.tree_of(commit)?;
-    if tree == *passed {
-        return Ok(None);
-    }
-    let Checked::Failed(exit) = check_tree(context, checkout, || Ok(tree.clone())).await? else {
-        return Ok(None);
-    };
-
-    let parent = git.resolve(&format!("{commit}^"))?;
-    if git.compare_and_swap(branch, commit, &parent, "commit: undone").is_err() {
-        let message = format!(
-            "git's hooks changed commit {}, and it now fails the check; it has newer commits on top",
-            commit.short()
-        );
-        return Err(CliError::new(Exit::CheckFailed, "FAILED", message));
-    }
-
-    git.command(["reset", "--quiet", "HEAD"])
-        .paths(&git.changed_paths(&parent, commit)?)
-        .run()?;
-    context.note(
-        "git's hooks changed the commit, and it then failed the check, so it was undone; your files have their changes",
-    );
-    Ok(Some(exit))
-}
-
-/// Commits files in the checkout itself.
-async fn plain(
-    held: &mut Held<'_>,
-    checkout: &Checkout,
-    message: &str,
-    files: &[RepoPath],
-) -> Result<Outcome, CliError> {
-    let git = &checkout.git;
-
-    // Each `git add` rewrites the whole index, which takes a second with a million files, so only new files are added.
-    let new = git.command(["ls-files", "--others", "-z"]).paths(files).list_paths()?;
-    if !new.is_empty() {
-        git.command(["add"]).paths(&new).run()?;
-    }
-
-    // Files that are named are committed alone, whatever others have staged.
-    let mut command = git.program(programs::startable("git", &search::search_path()));
-    command
-        .args(GIT_COMMIT)
-        .args([message, "--"])
-        .args(files.iter().map(RepoPath::pathspec));
-    Ok(match held.supervise(command.into()).await {
-        Exit::Code(0) => {
-            let id = git.resolve("HEAD")?;
-            Outcome::Committed {
-                files: git.paths_touched_by([&id])?,
-                id,
+    // The check runs without the index lock, because it can take long and others need to commit in the meantime.
+    let checkout = selection.checkout();
+    let checked_tree = if args.tries {
+        match run_check(context, checkout, Candidate::Files(selection.files())).await? {
+            Checked::Passed(tree) => Some(tree),
+            Checked::Failed(exit) => {
+                context.note("the check didn't pass, so nothing was committed");
+                return Ok(View::failed(exit));
             }
         }
-        exit => Outcome::Failed(exit),
-    })
+    } else {
+        None
+    };
+
+    let commit = match commit_under_index_lock(context, &selection, &message, checked_tree.as_ref()).await? {
+        Outcome::Committed(commit) => commit,
+        Outcome::Failed(exit) => return Ok(View::failed(exit.into())),
+    };
+    if let Some(tree) = &checked_tree
+        && let Checked::Failed(exit) = recheck_or_undo(context, checkout, &commit, tree).await?
+    {
+        return Ok(View::failed(exit));
+    }
+
+    let mut view = View {
+        commit: Some(checkout.git.abbreviate(&commit.id)?),
+        branch: commit.branch().map(str::to_owned),
+        files: selection.to_workspace_paths(&commit.files),
+        ..View::default()
+    };
+    if let Some(owner) = &owner {
+        release_locks(context, owner, checkout, &commit, &args, &mut view).await?;
+        if let Some(task) = task {
+            complete_task(context, task, &args, &mut view).await?;
+        }
+    }
+    Ok(view)
 }
 
-/// Releases the caller's locks on some files of a checkout. `find_files` is only asked if the caller has any locks.
-pub(crate) async fn release_files(
+async fn commit_under_index_lock(
+    context: &Context,
+    selection: &Selection,
+    message: &str,
+    checked_tree: Option<&TreeId>,
+) -> Result<Outcome, CliError> {
+    holding(context, LockArgs::of(INDEX_LOCK, "git"), async |lock| {
+        let request = CommitRequest {
+            selection,
+            message,
+            checked_tree,
+            settings: context.settings(),
+            hook_variables: workspace(context, lock.namespace()),
+            is_own_hook: is_our_git_hook,
+            reporter: context,
+        };
+        let run_git = async |command: std::process::Command| GitExit::from(lock.supervise(command.into()).await);
+
+        Ok(create_commit(&request, run_git).await?)
+    })
+    .await
+}
+
+/// Checks a commit again if git's hooks have changed it since it passed, and undoes it if it fails now.
+async fn recheck_or_undo(
     context: &Context,
     checkout: &Checkout,
-    find_files: impl FnOnce() -> Result<Vec<RepoPath>, CliError>,
+    commit: &NewCommit,
+    checked_tree: &TreeId,
+) -> Result<Checked, CliError> {
+    let tree = checkout.git.tree_of(&commit.id)?;
+    if tree == *checked_tree {
+        return Ok(Checked::Passed(tree));
+    }
+
+    let checked = run_check(context, checkout, Candidate::Tree(&tree)).await?;
+    if let Checked::Failed(_) = checked {
+        commit.undo(checkout)?;
+        context.report(&Notice::CommitUndone);
+    }
+    Ok(checked)
+}
+
+/// Releases the locks that the arguments ask for, and adds them to the view along with those that remain.
+async fn release_locks(
+    context: &Context,
+    owner: &LockOwner,
+    checkout: &Checkout,
+    commit: &NewCommit,
+    args: &Args,
+    view: &mut View,
 ) -> Result<(), CliError> {
-    let Some(owner) = context.invocation().find_lock_owner(IfUnknown::Register).await? else {
-        return Ok(());
-    };
-    if held(context, Some(&owner)).await?.is_empty() {
-        return Ok(());
+    let locks = AgentLocks::new(context.invocation(), owner);
+
+    if args.done {
+        view.released = locks.release_all().await?;
+    } else if !args.keep {
+        view.released = locks.release_files(checkout, &commit.files).await?;
     }
 
-    let files = Place::of(&context.settings().root, &checkout.root).paths(&find_files()?);
-    release(context, &owner, &files, false).await.map(drop)
-}
-
-/// Returns the files and directories that an agent has locked itself.
-async fn held(context: &Context, owner: Option<&LockOwner>) -> Result<Vec<LockPath>, CliError> {
-    let Some(owner) = owner else { return Ok(Vec::new()) };
-    let paths = locks_here(context, owner)
-        .await?
-        .into_iter()
-        .flat_map(|lock| lock.record.paths);
-    let paths: BTreeSet<LockPath> = paths.filter(|path| !path.as_str().starts_with('@')).collect();
-    Ok(paths.into_iter().collect())
-}
-
-/// Returns the locks of an agent that protect files of this checkout. The same path in another one has other changes.
-async fn locks_here(context: &Context, owner: &LockOwner) -> Result<Vec<Lock>, CliError> {
-    let settings = context.settings();
-    let here = agentcoord::checkout(&settings.root, &settings.state_dir)?;
-    let mut locks = context.store().await?.locks().of_session(&owner.owner.session).await?;
-    locks.retain(|lock| lock.checkout.as_ref().is_none_or(|checkout| *checkout == here));
-    Ok(locks)
-}
-
-/// Returns the changed and new files below some paths.
-fn changed(git: &Git, paths: &[RepoPath]) -> Result<Vec<RepoPath>, CliError> {
-    Ok(git
-        .status(&["--untracked-files=all"], paths)?
-        .into_iter()
-        .map(|entry| entry.path)
-        .collect())
-}
-
-/// Releases the locks of an agent on exactly these files, or on all.
-async fn release(context: &Context, owner: &LockOwner, files: &[String], all: bool) -> Result<Vec<String>, CliError> {
-    let connection = context.connection().await?;
-    let committed: BTreeSet<&str> = files.iter().map(String::as_str).collect();
-    // Two locks of an agent can be on one file.
-    let mut released = BTreeSet::new();
-    for lock in locks_here(context, owner).await? {
-        let paths: Vec<LockPath> = lock
-            .paths
-            .iter()
-            .filter(|path| all || committed.contains(path.as_str()))
-            .cloned()
-            .collect();
-        if paths.is_empty() {
-            continue;
-        }
-        match connection
-            .run(
-                &owner.actor(),
-                ReleaseLock {
-                    number: lock.number,
-                    paths,
-                },
-            )
-            .await
-        {
-            Ok(outcome) => released.extend(outcome.paths.iter().map(ToString::to_string)),
-            // It has ended in the meantime.
-            Err(Error::Stale { noun: Noun::Lock, .. }) => {}
-            Err(error) => return Err(error.into()),
-        }
+    // If the agent named the files, its other locks may well be on files that have changed.
+    let remaining = locks.explicit_paths().await?;
+    if args.paths.is_empty() {
+        view.unchanged = remaining;
     }
-    Ok(released.into_iter().collect())
+    Ok(())
+}
+
+/// Completes the task, claims the next one if the arguments ask for it, and adds both to the view.
+async fn complete_task(context: &Context, task: Claim, args: &Args, view: &mut View) -> Result<(), CliError> {
+    let caller = task.caller.clone();
+    let result = json!({"commit": view.commit}).to_string();
+    let body = CompleteTask::new(task.key.clone(), task.id.clone(), task.token, Some(result));
+    view.done = Some(task.change(context, body).await?);
+
+    if args.next {
+        view.next = Some(next::after(context, &caller).await?);
+    }
+    Ok(())
 }

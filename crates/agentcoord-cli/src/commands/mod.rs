@@ -11,8 +11,6 @@ pub(crate) mod approvals;
 pub(crate) mod approve;
 pub(crate) mod audit;
 pub(crate) mod board;
-#[path = "../checks.rs"]
-mod checks;
 pub(crate) mod commit;
 pub(crate) mod completions;
 pub(crate) mod config;

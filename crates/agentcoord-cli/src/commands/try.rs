@@ -1,13 +1,14 @@
 //! `try`: runs the project's check on an agent's own changes, while others are in the middle of theirs.
 
 use agentcoord_caller::IfUnknown;
+use agentcoord_commit::Candidate;
 
-use super::commit::Own;
-use super::commit::check::{Checked, check_tree};
+use crate::checks::{Checked, run_check};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Fact;
+use crate::selection::select_files;
 
 /// What to check.
 #[derive(Debug, clap::Args)]
@@ -21,21 +22,19 @@ pub(crate) struct Args {
     paths: Vec<String>,
 }
 
-/// # Errors
-/// `NOT_FOUND` when no file has changed, or no check is configured.
+/// Checks the last commit together with the agent's changes.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let owner = context.invocation().find_lock_owner(IfUnknown::Register).await?;
-    let Own { checkout, files, .. } = Own::find(context, owner.as_ref(), &args.paths).await?;
-    let exit = match check_tree(context, &checkout, || checkout.tree_with(&files)).await? {
+    let selection = select_files(context, owner.as_ref(), &args.paths).await?;
+
+    let exit = match run_check(context, selection.checkout(), Candidate::Files(selection.files())).await? {
         Checked::Passed(_) => Exit::Done,
         Checked::Failed(exit) => exit,
     };
-    let files: Vec<String> = files.iter().map(ToString::to_string).collect();
+
+    let files: Vec<String> = selection.files().iter().map(ToString::to_string).collect();
     let passed = exit == Exit::Done;
-    let line = format!(
-        "{}, with your changes alone: {}",
-        if passed { "passed" } else { "failed" },
-        files.join(", ")
-    );
+    let verdict = if passed { "passed" } else { "failed" };
+    let line = format!("{verdict}, with your changes alone: {}", files.join(", "));
     Ok(Fact::of_lines(vec![line], [("passed", passed.into()), ("files", files.into())]).with_exit(exit))
 }

@@ -4,6 +4,7 @@
 
 mod build_queue;
 mod caller;
+mod commit;
 mod landing;
 
 use std::error::Error as _;

@@ -3,129 +3,69 @@
 //! A hook can hide, restore and rewrite any file in the checkout where it runs. So git makes the commit in a scratch
 //! worktree that has only HEAD and this commit's files. What the hooks change in them is then applied to the checkout.
 
-use std::path::PathBuf;
+use std::process::Command;
 
-use agentcoord::environment::Environment;
 use agentcoord::settings::keys::LAND_TIMEOUT;
-use agentcoord_git::{Checkout, CommitId, Git, GitCommand, GitError, Interrupt, RepoPath, TreeId};
-use agentcoord_hooks::install::is_our_git_hook;
-use agentcoord_land::{Contents, PreparedWorktree, Purpose};
-use agentcoord_system::files::path_of;
-use agentcoord_system::programs;
+use agentcoord_git::{CommitId, Git, GitError, Interrupt, RepoPath};
+use agentcoord_land::{Contents, PreparedWorktree, Purpose, ScratchSettings};
 
-use crate::commands::checks::scratch_settings;
-use crate::commands::locks::run::Held;
-use crate::commands::run::workspace;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::process::search::search_path;
+use super::git_command;
+use super::hook_changes::Baseline;
+use super::outcome::{GitExit, NewCommit, Outcome, UNDO_REASON};
+use super::request::CommitRequest;
+use crate::error::{CommitError, Result};
+use crate::notice::Notice;
 
 /// How often to start over because someone else committed while the scratch worktree was being prepared.
 const MAX_ATTEMPTS: usize = 10;
-/// Git's exit code when it couldn't commit for a reason of its own.
-const FATAL: u8 = 128;
 
-/// The same cleanup as `git commit -m` does by default, whatever `commit.cleanup` says.
-pub(super) const GIT_COMMIT: [&str; 4] = ["commit", "--quiet", "--cleanup=whitespace", "--message"];
-
-/// What git has done.
-pub(super) enum Outcome {
-    /// The commit and its files, which include any that hooks added.
-    Committed { id: CommitId, files: Vec<RepoPath> },
-    /// Nothing, and git has said why.
-    Failed(Exit),
-}
-
-/// Returns whether a commit has to run in a scratch worktree. AgentCoord's own hook only looks, and in a repository's
-/// first commit there's nothing for a hook to restore.
-pub(super) fn is_needed(checkout: &Checkout) -> Result<bool, CliError> {
-    Ok(checkout.has_commit_hooks(|text| !is_our_git_hook(text))? && checkout.git.find_commit("HEAD")?.is_some())
-}
-
-/// Commits the files on the branch.
-///
-/// # Errors
-/// If the scratch worktree can't be prepared; `REFUSED` if someone else committed to the branch in the meantime.
-pub(super) async fn commit(
-    context: &Context,
-    held: &mut Held<'_>,
-    checkout: &Checkout,
-    branch: &str,
-    message: &str,
-    files: &[RepoPath],
-) -> Result<Outcome, CliError> {
-    let git = &checkout.git;
-    let (before, worktree) = prepare(context, checkout, branch, files)?;
+/// Commits the selected files on a branch, with the hooks running in a scratch worktree.
+pub(super) async fn commit_in_scratch_worktree(
+    request: &CommitRequest<'_>,
+    branch_ref: &str,
+    run_git: impl AsyncFnOnce(Command) -> GitExit,
+) -> Result<Outcome> {
+    let git = &request.selection.checkout().git;
+    let (baseline, worktree) = prepare_worktree(request, branch_ref)?;
 
     // Unless the files are staged first, the index would undo the commit as soon as the branch moves.
-    if let Err(error) = git.stage(files) {
+    if let Err(error) = git.stage(baseline.files) {
         worktree.release();
         return Err(error.into());
     }
 
-    let earlier_entries = worktree.git().reflog("HEAD")?.len();
-    let mut command = worktree.command(programs::startable("git", &search_path()));
-    // We find the commit in HEAD's reflog, which the user may have turned off.
-    command
-        .args(["-c", "core.logAllRefUpdates=true", "-c", "gc.auto=0"])
-        .env_remove("GIT_REFLOG_ACTION");
-    if !checkout.hooks_dir.starts_with(&checkout.common_dir) {
-        // Git would look in the scratch worktree, which doesn't have hooks that aren't committed.
-        command
-            .arg("-c")
-            .arg(format!("core.hooksPath={}", checkout.hooks_dir.display()));
-    }
-    let excludes = write_excludes(checkout, &worktree.provided_paths())?;
-    command
-        .arg("-c")
-        .arg(format!("core.excludesFile={}", excludes.display()));
-    command
-        .args(GIT_COMMIT)
-        .arg(message)
-        .envs(workspace(context, held.namespace()));
-    let exit = held.supervise(command.into()).await;
+    let reflog_length = worktree.git().reflog("HEAD")?.len();
+    let exit = run_git(git_command::for_scratch_worktree(request, &worktree)?).await;
 
-    let made = if exit == Exit::Code(0) {
-        commits_since(worktree.git(), earlier_entries)?
+    let new_commits = if exit == GitExit::SUCCESS {
+        list_new_commits(worktree.git(), reflog_length)?
     } else {
         Vec::new()
     };
-    let outcome = match (made.first(), made.last()) {
-        (Some(first), Some(last)) => verify(context, git, &before, branch, first, last),
-        _ if exit == Exit::Code(FATAL) && git.resolve(branch)? != before.commit => Err(lost_race()),
+    let outcome = match (new_commits.first(), new_commits.last()) {
+        (Some(first), Some(last)) => accept_commits(request, &baseline, first, last).map(Outcome::Committed),
+        _ if exit == GitExit::FATAL && git.resolve(branch_ref)? != baseline.tip => Err(CommitError::BranchMoved),
         _ => Ok(Outcome::Failed(exit)),
     };
-
-    // After a signal, the hooks' processes may still be writing there.
-    let has_exited = matches!(exit, Exit::Code(_));
-    let committed = if let Ok(Outcome::Committed { files, .. }) = &outcome {
-        files.as_slice()
-    } else {
-        &[]
+    let committed = match &outcome {
+        Ok(Outcome::Committed(commit)) => commit.files.as_slice(),
+        _ => &[],
     };
-    let after = if has_exited {
-        snapshot(worktree.git(), &[files, committed].concat())
-    } else {
-        Ok(before.tree.clone())
-    };
-    match after.and_then(|after| before.apply_hook_changes(git, &after, branch, committed)) {
-        Ok(skipped) if skipped.is_empty() => {}
-        Ok(skipped) => {
-            let skipped = skipped.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-            context.note(&format!(
-                "git's hooks changed {skipped}, but not in this checkout, where it has been edited since"
-            ));
-        }
-        Err(error) => {
-            context.note(&format!(
-                "this checkout may be missing changes from git's hooks: {error}"
-            ));
-        }
-    }
 
-    if let (Ok(Outcome::Failed(_)), Some(skipped)) = (&outcome, worktree.describe_skipped()) {
-        context.note(&skipped);
+    // After a signal, the hooks' processes may still be writing to the worktree, so it's neither read nor reused.
+    let has_exited = matches!(exit, GitExit::Code(_));
+    let after_hooks = if has_exited {
+        baseline.snapshot_worktree(worktree.git(), committed)
+    } else {
+        Ok(baseline.tree.clone())
+    };
+    let update = after_hooks.and_then(|tree| baseline.update_checkout(git, &tree, committed));
+    report_missing_hook_changes(request, update);
+
+    if let Ok(Outcome::Failed(_)) = outcome
+        && let Some(skipped) = worktree.describe_skipped()
+    {
+        request.reporter.report(&Notice::ScratchWorktree(skipped));
     }
     if has_exited {
         worktree.release();
@@ -134,179 +74,95 @@ pub(super) async fn commit(
 }
 
 /// Records the state of the checkout, and puts the commit's tree into a scratch worktree.
-fn prepare(
-    context: &Context,
-    checkout: &Checkout,
-    branch: &str,
-    files: &[RepoPath],
-) -> Result<(Before, PreparedWorktree), CliError> {
-    let git = &checkout.git;
-    let settings = scratch_settings(context.settings());
-    let interrupt = Interrupt::after(context.settings().duration(LAND_TIMEOUT));
+fn prepare_worktree<'a>(request: &CommitRequest<'a>, branch_ref: &'a str) -> Result<(Baseline<'a>, PreparedWorktree)> {
+    let selection = request.selection;
+    let checkout = selection.checkout();
+    let scratch = ScratchSettings::from_settings(request.settings);
+    let interrupt = Interrupt::after(request.settings.duration(LAND_TIMEOUT));
 
     for _ in 0..MAX_ATTEMPTS {
-        let commit = git.resolve(branch)?;
-        let before = Before {
-            commit,
-            index: git.write_tree()?,
-            tree: checkout.tree_with(files)?,
-            files: files.to_owned(),
+        let baseline = Baseline {
+            branch_ref,
+            tip: checkout.git.resolve(branch_ref)?,
+            index: checkout.git.write_tree()?,
+            tree: selection.write_tree()?,
+            files: selection.files(),
         };
         let contents = Contents {
-            head: branch,
-            tree: &before.tree,
+            head: branch_ref,
+            tree: &baseline.tree,
             setup: None,
         };
-        let worktree = PreparedWorktree::new(checkout, &Purpose::Hooks, contents, &settings, &interrupt)?;
+        let worktree = PreparedWorktree::new(checkout, &Purpose::Hooks, contents, &scratch, &interrupt)?;
 
-        if git.resolve(branch)? == before.commit {
-            return Ok((before, worktree));
+        if checkout.git.resolve(branch_ref)? == baseline.tip {
+            return Ok((baseline, worktree));
         }
+
         // The worktree lacks the new commit's changes, so committing it would undo them.
+        tracing::info!("starting over, because the branch moved while the scratch worktree was being prepared");
         worktree.release();
     }
-    Err(lost_race())
+    Err(CommitError::BranchMoved)
 }
 
-/// Lists the commits that were made in a worktree, oldest first. A post-commit hook may have added to ours or amended it.
-fn commits_since(git: &Git, earlier_entries: usize) -> Result<Vec<CommitId>, CliError> {
-    let new_entries = git.reflog("HEAD")?.into_iter().rev().skip(earlier_entries);
+/// Lists the commits made in a worktree since its reflog had `earlier_length` entries, oldest first. There can be
+/// several, because a post-commit hook may have added to ours or amended it.
+fn list_new_commits(git: &Git, earlier_length: usize) -> Result<Vec<CommitId>> {
+    let new_entries = git.reflog("HEAD")?.into_iter().rev().skip(earlier_length);
+
     Ok(new_entries
         .filter(|(_, reason)| reason.starts_with("commit"))
         .map(|(commit, _)| commit)
         .collect())
 }
 
-/// Makes sure that our commit didn't undo someone else's, and adds it to the checkout's reflog.
-fn verify(
-    context: &Context,
-    git: &Git,
-    before: &Before,
-    branch: &str,
+/// Accepts the commits from `first` to `last`, or takes them off the branch if they would undo someone else's.
+fn accept_commits(
+    request: &CommitRequest<'_>,
+    baseline: &Baseline<'_>,
     first: &CommitId,
     last: &CommitId,
-) -> Result<Outcome, CliError> {
-    let parent = git.resolve(&format!("{first}^"))?;
-    if parent != before.commit {
-        // Git commits on top of whatever the branch was when it started, which was newer than our worktree.
-        git.compare_and_swap(branch, last, &parent, "commit: undone")?;
-        return Err(lost_race());
+) -> Result<NewCommit> {
+    let git = &request.selection.checkout().git;
+    let branch_ref = baseline.branch_ref;
+
+    // Git commits on top of wherever the branch was when it started, which may be newer than our worktree.
+    let parent = git.parent_of(first)?;
+    if parent != baseline.tip {
+        git.compare_and_swap(branch_ref, last, &parent, UNDO_REASON)?;
+        return Err(CommitError::BranchMoved);
     }
 
-    if git.symbolic_ref("HEAD")?.as_deref() == Some(branch) {
-        let message = git.messages([last])?;
-        let reason = format!("commit: {}", message.lines().next().unwrap_or_default());
-        // This fails if someone has committed since, and then the reflog has their commit.
-        drop(git.compare_and_swap("HEAD", last, last, &reason));
+    if git.symbolic_ref("HEAD")?.as_deref() == Some(branch_ref) {
+        add_to_reflog(git, last)?;
     } else {
-        context.note(&format!(
-            "this checkout has left {branch} while git's hooks ran; your commit is there"
-        ));
+        request.reporter.report(&Notice::BranchSwitched(branch_ref.to_owned()));
     }
 
-    let id = if git.is_ancestor(first, last)? { first } else { last };
-    Ok(Outcome::Committed {
-        id: id.clone(),
+    let was_amended = !git.is_ancestor(first, last)?;
+    Ok(NewCommit {
+        id: if was_amended { last } else { first }.clone(),
         files: git.changed_paths(&parent, last)?,
+        branch_ref: branch_ref.to_owned(),
     })
 }
 
-fn lost_race() -> CliError {
-    let why = "another commit was made on this branch in the meantime; nothing was committed, so try again";
-    CliError::new(Exit::Refused, "REFUSED", why).retryable()
+/// Adds a commit to the reflog of the checkout's HEAD, as if it had been made there.
+fn add_to_reflog(git: &Git, commit: &CommitId) -> Result<()> {
+    let message = git.messages([commit])?;
+    let reason = format!("commit: {}", message.lines().next().unwrap_or_default());
+
+    // This fails if someone has committed since, and then the reflog has their commit.
+    drop(git.compare_and_swap("HEAD", commit, commit, &reason));
+    Ok(())
 }
 
-/// Writes a file that makes git ignore the `provided` paths, as well as what the user's own excludes name. The rules
-/// that hide them in the checkout may not be committed, and a hook that runs `git add --all` must not pick up a secret.
-fn write_excludes(checkout: &Checkout, provided: &[RepoPath]) -> Result<PathBuf, CliError> {
-    let default = || Some(Environment::process().config_home()?.join("git/ignore"));
-    let configured = checkout
-        .git
-        .command(["config", "--type=path", "core.excludesFile"])
-        .run_optional()?;
-    let own = configured.map(|path| path_of(path.trim_ascii_end())).or_else(default);
-
-    // Like git, we don't mind if that file doesn't exist.
-    let mut rules = own.and_then(|file| std::fs::read(file).ok()).unwrap_or_default();
-    for path in provided {
-        rules.push(b'\n');
-        rules.extend(path.ignore_pattern().as_encoded_bytes());
-    }
-
-    let file = checkout.private_dir("")?.join("hook-excludes");
-    std::fs::write(&file, rules).map_err(GitError::io("write", &file))?;
-    Ok(file)
-}
-
-/// Stores the files as the hooks have left them. One of `files` that a hook has only unstaged still counts, or else it
-/// would be deleted from the checkout.
-fn snapshot(git: &Git, files: &[RepoPath]) -> agentcoord_git::Result<TreeId> {
-    git.command(["add", "--update"]).run()?;
-
-    let unstaged = git.command(["ls-files", "--others", "-z"]).paths(files).list_paths()?;
-    if !unstaged.is_empty() {
-        git.command(["add", "--force"]).paths(&unstaged).run()?;
-    }
-    git.write_tree()
-}
-
-/// The state before git's hooks run.
-struct Before {
-    /// Where the branch is.
-    commit: CommitId,
-    index: TreeId,
-    /// What's being committed.
-    tree: TreeId,
-    /// The agent's files.
-    files: Vec<RepoPath>,
-}
-
-impl Before {
-    /// Brings the checkout's index and files up to date after the commit, or after hooks have refused it. `after` is the
-    /// tree that the hooks have left. Returns the files that were skipped because they've also changed in the checkout.
-    fn apply_hook_changes(
-        &self,
-        git: &Git,
-        after: &TreeId,
-        branch: &str,
-        committed: &[RepoPath],
-    ) -> agentcoord_git::Result<Vec<RepoPath>> {
-        let added = committed.iter().filter(|file| !self.files.contains(file));
-        let files: Vec<RepoPath> = self.files.iter().chain(added).cloned().collect();
-        let differing = |diff: GitCommand| {
-            diff.args(["--name-only", "--no-renames", "-z"])
-                .paths(&files)
-                .list_paths()
-        };
-
-        let staged = differing(git.command(["diff-index", "--cached", self.tree.as_str()]))?;
-        // If hooks reset a file to the last commit, it keeps the agent's edits.
-        let edited = differing(git.command(["diff-tree", "-r", self.commit.as_str(), after.as_str()]))?;
-        let mut changed = differing(git.command(["diff-tree", "-r", self.tree.as_str(), after.as_str()]))?;
-        changed.retain(|file| edited.contains(file));
-
-        if !changed.is_empty() {
-            git.refresh_index()?;
-        }
-        let apply = |file: &RepoPath| {
-            let diff = git.command(["diff-tree", "-p", "--binary", "--full-index", "--no-renames"]);
-            let patch = diff.args([&self.tree, after]).paths([file]).run()?;
-            git.command(["apply", "--index", "--whitespace=nowarn", "--no-ignore-whitespace"])
-                .stdin(patch)
-                .run()
-        };
-        changed.retain(|file| staged.contains(file) || apply(file).is_err());
-
-        // What others have staged stays.
-        let own = files
-            .iter()
-            .filter(|file| self.files.contains(file) || !staged.contains(file));
-        let source = if git.resolve(branch)? == self.commit {
-            self.index.as_str()
-        } else {
-            "HEAD"
-        };
-        git.command(["reset", "--quiet", source]).paths(own).run()?;
-        Ok(changed)
+/// The commit has been made or refused by now, so a failure to update the checkout is only a notice.
+fn report_missing_hook_changes(request: &CommitRequest<'_>, update: Result<Vec<RepoPath>, GitError>) {
+    match update {
+        Ok(skipped) if skipped.is_empty() => {}
+        Ok(skipped) => request.reporter.report(&Notice::HookChangesSkipped(skipped)),
+        Err(error) => request.reporter.report(&Notice::HookChangesFailed(error)),
     }
 }

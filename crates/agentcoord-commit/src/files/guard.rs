@@ -1,88 +1,107 @@
-//! Refuses a commit with files that another agent is editing in this checkout.
+//! Refuses a commit that includes files another agent is editing in this checkout.
 
 use std::collections::BTreeMap;
 
+use agentcoord::core::boxed;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
-use agentcoord_caller::{LockOwner, is_in_owner_chain};
-use serde_json::json;
+use agentcoord_caller::{Invocation, LockOwner, is_in_owner_chain};
+use agentcoord_git::Git;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
+use super::agent_locks::applies_in_checkout;
+use super::path_map::PathMapper;
+use super::selection::Selection;
+use crate::error::{CommitError, Conflict, Result};
 
-/// Refuses files that an unrelated agent holds for writing in this checkout.
-///
-/// # Errors
-/// `LOCK_HELD` with the files and their holders.
-pub(super) async fn refuse_held(
-    context: &Context,
-    owner: Option<&LockOwner>,
-    files: &[String],
-) -> Result<(), CliError> {
-    let (settings, store) = (context.settings(), context.store().await?);
-    let own = match owner {
-        Some(owner) => Some(owner.usable_locks(&store).await?.0),
-        None => None,
-    };
-    let here = agentcoord::checkout(&settings.root, &settings.state_dir)?;
-    let is_other = |lock: &Lock| {
-        // An agent commits for its subagents, and a subagent for its agent.
-        let is_related = own.as_ref().is_some_and(|own| is_in_owner_chain(lock, own));
-        lock.mode == LockMode::Exclusive
-            && !is_related
-            && lock.checkout.as_ref().is_none_or(|checkout| *checkout == here)
-    };
-    let mut held = BTreeMap::new();
-    for (path, state) in store.locks().list().await? {
-        if let Some(lock) = state.holders.into_iter().find(is_other) {
-            held.insert(path, lock.record.name);
-        }
-    }
-    let conflicts: Vec<(&String, &String)> = files
-        .iter()
-        // A lock on a directory holds the files in it.
-        .filter_map(|file| {
-            Some((
-                file,
-                LockPath::parse(file)
-                    .ok()?
-                    .covering()
-                    .iter()
-                    .find_map(|path| held.get(path))?,
-            ))
-        })
-        .collect();
+/// The name of the agent that holds each locked path.
+type Holders = BTreeMap<LockPath, String>;
+
+/// Fails if another agent has locked one of the selected files.
+pub async fn check_selection(invocation: &Invocation, owner: Option<&LockOwner>, selection: &Selection) -> Result<()> {
+    check_files(invocation, owner, &selection.to_workspace_paths(selection.files())).await
+}
+
+/// Fails if another agent has locked one of the files that git is about to commit. Call this from git's pre-commit hook.
+pub async fn check_staged_files(invocation: &Invocation, owner: Option<&LockOwner>) -> Result<()> {
+    let settings = invocation.settings();
+    let git = Git::inside_hook(&settings.cwd);
+    let mapper = PathMapper::new(&settings.root, &git.checkout_root()?);
+
+    check_files(invocation, owner, &mapper.to_workspace_paths(&git.staged_paths()?)).await
+}
+
+async fn check_files(invocation: &Invocation, owner: Option<&LockOwner>, files: &[String]) -> Result<()> {
+    let holders = list_other_holders(invocation, owner).await?;
+
+    let conflicts = find_conflicts(files, &holders);
     if conflicts.is_empty() {
         return Ok(());
     }
-    let shown: Vec<String> = conflicts
-        .iter()
-        .take(5)
-        .map(|(file, name)| format!("{file} ({name})"))
-        .collect();
-    let more = if conflicts.len() > 5 {
-        format!(" and {} more", conflicts.len() - 5)
-    } else {
-        String::new()
+
+    let is_agent = owner.is_some() || invocation.environment().is_agent_shell();
+    Err(CommitError::LockedByOthers { conflicts, is_agent })
+}
+
+/// Lists the paths that agents unrelated to `owner` have locked for writing in this checkout.
+#[boxed]
+async fn list_other_holders(invocation: &Invocation, owner: Option<&LockOwner>) -> Result<Holders> {
+    let settings = invocation.settings();
+    let store = invocation.store().await?;
+    let owner_path = match owner {
+        Some(owner) => Some(owner.usable_locks(&store).await?.0),
+        None => None,
     };
-    let message = format!(
-        "other agents are editing files of this commit: {}{more}; nothing was committed",
-        shown.join(", ")
-    );
-    let details = conflicts
-        .iter()
-        .map(|(file, name)| json!({"path": file, "holder": name}))
-        .collect::<Vec<_>>();
-    let error = CliError::new(Exit::Held, "LOCK_HELD", message)
-        .details(json!({"conflicts": details}))
-        .retryable();
-    let error = error.next("commit only your files", "agentcoord commit -m MESSAGE");
-    // Agents are not told how to get around it.
-    let is_agent = owner.is_some() || context.environment().is_agent_shell();
-    Err(if is_agent {
-        error
-    } else {
-        error.next("commit all the same", "git commit --no-verify")
-    })
+    let checkout_id = agentcoord::checkout(&settings.root, &settings.state_dir)?;
+
+    let blocks_commit = |lock: &Lock| {
+        // An agent may commit for its subagents, and a subagent for its agent.
+        let is_related = owner_path.as_ref().is_some_and(|path| is_in_owner_chain(lock, path));
+        lock.mode == LockMode::Exclusive && !is_related && applies_in_checkout(lock, &checkout_id)
+    };
+
+    let mut holders = Holders::new();
+    for (path, state) in store.locks().list().await? {
+        if let Some(lock) = state.holders.into_iter().find(blocks_commit) {
+            holders.insert(path, lock.record.name);
+        }
+    }
+    Ok(holders)
+}
+
+/// Finds the files that are locked, either themselves or through a directory that they're in.
+fn find_conflicts(files: &[String], holders: &Holders) -> Vec<Conflict> {
+    let find_conflict = |file: &String| {
+        // Nobody can have locked a file whose name isn't a valid lock path.
+        let covering = LockPath::parse(file).ok()?.covering();
+        let holder = covering.iter().find_map(|path| holders.get(path))?;
+
+        Some(Conflict {
+            path: file.clone(),
+            holder: holder.clone(),
+        })
+    };
+    files.iter().filter_map(find_conflict).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lock_on_a_directory_covers_the_files_in_it() {
+        let holders = [("src/", "finch"), ("src/a.rs", "wren"), ("README.md", "wren")]
+            .map(|(path, holder)| (LockPath::parse(path).expect("a valid path"), holder.to_owned()));
+        let holders = Holders::from(holders);
+
+        for (file, expected) in [
+            ("README.md", Some("wren")),
+            ("src/a.rs", Some("finch")),
+            ("src/deep/b.rs", Some("finch")),
+            ("src.rs", None),
+            ("docs/README.md", None),
+        ] {
+            let conflict = find_conflicts(&[file.to_owned()], &holders).pop();
+            assert_eq!(conflict.map(|conflict| conflict.holder).as_deref(), expected, "{file}");
+        }
+    }
 }

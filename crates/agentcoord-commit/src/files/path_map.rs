@@ -1,54 +1,116 @@
-//! Translates between the names that locks and git have for a file. Locks name it from the root of the workspace, and git
-//! from that of the checkout. They differ in a submodule.
+//! Translates between the names that locks and git have for a file.
+//!
+//! Locks name a file relative to the workspace, and git names it relative to the checkout. The two differ when the
+//! checkout is a submodule.
 
 use std::path::Path;
 
 use agentcoord::core::lock::LockPath;
 use agentcoord_git::RepoPath;
 
-use crate::error::CliError;
+use crate::error::{CommitError, Result};
 
-/// The place of a checkout in its workspace.
-pub(super) struct Place {
-    /// The directory of the submodule, with `/` at its end; else empty.
-    below: String,
+/// Converts lock paths for a git that runs in the root of the workspace, leaving out `@names`.
+pub fn to_repo_paths(paths: &[LockPath]) -> Vec<RepoPath> {
+    paths
+        .iter()
+        .filter(|path| is_file_path(path))
+        .map(|path| RepoPath::new(path.as_str()))
+        .collect()
 }
 
-impl Place {
-    pub(super) fn of(workspace: &Path, checkout: &Path) -> Self {
-        let below = checkout
-            .strip_prefix(workspace)
-            .map(|below| below.to_string_lossy().into_owned());
-        Self {
-            below: below
-                .ok()
-                .filter(|below| !below.is_empty())
-                .map_or_else(String::new, |below| below + "/"),
-        }
+/// Returns whether a lock is on a file or directory, rather than on a name such as `@check`.
+pub(super) fn is_file_path(path: &LockPath) -> bool {
+    !path.as_str().starts_with('@')
+}
+
+/// Translates paths between a workspace and one of its checkouts.
+#[derive(Debug)]
+pub(super) struct PathMapper {
+    /// The submodule's directory with a trailing `/`, or nothing if the checkout isn't a submodule.
+    prefix: String,
+}
+
+impl PathMapper {
+    pub(super) fn new(workspace_root: &Path, checkout_root: &Path) -> Self {
+        let prefix = match checkout_root.strip_prefix(workspace_root) {
+            Ok(submodule) if !submodule.as_os_str().is_empty() => format!("{}/", submodule.to_string_lossy()),
+            _ => String::new(),
+        };
+        Self { prefix }
     }
 
-    /// Returns a locked path as git names it; none outside of the checkout.
-    pub(super) fn file(&self, path: &LockPath) -> Option<RepoPath> {
+    /// Returns git's name for a path, or `None` if it's outside the checkout. A directory that contains the whole
+    /// checkout becomes its root.
+    pub(super) fn to_repo_path(&self, path: &LockPath) -> Option<RepoPath> {
         let path = path.as_str();
-        let is_around = path.ends_with('/') && self.below.starts_with(path);
-        if is_around {
-            Some(RepoPath::default())
-        } else {
-            path.strip_prefix(&self.below).map(RepoPath::new)
+        if path.ends_with('/') && self.prefix.starts_with(path) {
+            return Some(RepoPath::default());
+        }
+
+        path.strip_prefix(&self.prefix).map(RepoPath::new)
+    }
+
+    /// Returns git's name for a path that has to be inside the checkout.
+    pub(super) fn require_repo_path(&self, path: &LockPath) -> Result<RepoPath> {
+        self.to_repo_path(path).ok_or_else(|| CommitError::OutsideSubmodule {
+            path: path.clone(),
+            submodule: self.prefix.clone(),
+        })
+    }
+
+    pub(super) fn to_workspace_paths(&self, files: &[RepoPath]) -> Vec<String> {
+        files.iter().map(|file| format!("{}{file}", self.prefix)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lock_path(path: &str) -> LockPath {
+        LockPath::parse(path).expect("a valid path")
+    }
+
+    #[test]
+    fn paths_in_a_submodule_lose_and_regain_its_directory() {
+        let mapper = PathMapper::new(Path::new("shop"), Path::new("shop/vendor/lib"));
+
+        for (path, expected) in [
+            ("vendor/lib/a.rs", Some("a.rs")),
+            ("vendor/lib/src/", Some("src")),
+            ("vendor/lib/", Some("")),
+            ("vendor/", Some("")),
+            ("vendor/library/a.rs", None),
+            ("a.rs", None),
+        ] {
+            assert_eq!(
+                mapper.to_repo_path(&lock_path(path)),
+                expected.map(RepoPath::new),
+                "{path}"
+            );
+        }
+        assert_eq!(mapper.to_workspace_paths(&[RepoPath::new("a.rs")]), ["vendor/lib/a.rs"]);
+    }
+
+    #[test]
+    fn paths_in_other_checkouts_stay_the_same() {
+        for checkout_root in ["shop", "elsewhere"] {
+            let mapper = PathMapper::new(Path::new("shop"), Path::new(checkout_root));
+
+            assert_eq!(
+                mapper.to_repo_path(&lock_path("src/a.rs")),
+                Some(RepoPath::new("src/a.rs"))
+            );
+            assert_eq!(mapper.to_workspace_paths(&[RepoPath::new("src/a.rs")]), ["src/a.rs"]);
         }
     }
 
-    pub(super) fn paths(&self, files: &[RepoPath]) -> Vec<String> {
-        files.iter().map(|file| format!("{}{file}", self.below)).collect()
-    }
-
-    /// Returns a path of the command line as git names it.
-    ///
-    /// # Errors
-    /// `INVALID` outside of the checkout.
-    pub(super) fn named(&self, path: &LockPath) -> Result<RepoPath, CliError> {
-        let below = &self.below;
-        let why = || format!("path is `{path}`, which is not in the submodule {below}; commit it in its own directory");
-        self.file(path).ok_or_else(|| CliError::invalid(why()))
+    #[test]
+    fn names_are_not_files() {
+        assert_eq!(
+            to_repo_paths(&["@check", "src/"].map(lock_path)),
+            [RepoPath::new("src")]
+        );
     }
 }

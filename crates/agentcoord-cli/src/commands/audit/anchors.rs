@@ -6,12 +6,12 @@ use std::path::Path;
 
 use agentcoord::audit::{Anchor, MARK};
 use agentcoord::core::audit::verify::Witness;
-use agentcoord_git::Git;
+use agentcoord_git::{Git, NotesRef};
 
 use crate::error::CliError;
 
-/// The ref of the notes.
-pub(super) const NOTES: &str = "refs/notes/agentcoord-audit";
+/// The git notes that hold anchors.
+pub(super) const NOTES: NotesRef = NotesRef::named("agentcoord-audit");
 
 /// Appends an anchor to a file, and returns the file's name.
 ///
@@ -39,14 +39,7 @@ pub(super) fn append(file: &Path, line: &str) -> Result<String, CliError> {
 /// # Errors
 /// `GIT` where there is no repository or no commit.
 pub(super) fn note(root: &Path, line: &str) -> Result<String, CliError> {
-    let git = Git::at(root);
-    let commit = git.resolve("HEAD")?;
-    let notes = format!("--ref={NOTES}");
-    // A note is a commit, and needs an author even if git has none configured.
-    let author = ["user.name=agentcoord", "user.email=agentcoord@localhost"];
-    git.with_config(&author)
-        .command(["notes", &notes, "append", "-m", line, "HEAD"])
-        .run()?;
+    let commit = Git::at(root).append_note(NOTES, line)?;
     Ok(format!("{NOTES} on {commit}"))
 }
 
@@ -72,13 +65,9 @@ pub(super) fn of_file(file: &Path, namespace: &str) -> Result<Vec<Witness>, CliE
 /// # Errors
 /// `INVALID` for a line that begins like an anchor and is none.
 pub(super) fn of_notes(root: &Path, namespace: &str) -> Result<Vec<Witness>, CliError> {
-    // git fails without the ref, a matching line, a repository or git itself: there are no anchors then.
-    let found = Git::at(root).command(["grep", "-h", &format!("^{MARK} "), NOTES]).run();
-    of_text(
-        &String::from_utf8_lossy(&found.unwrap_or_default()),
-        namespace,
-        "the git notes",
-    )
+    // This fails if there are no notes, no matching line, no repository or no git, and then there are no anchors.
+    let lines = Git::at(root).find_note_lines(NOTES, MARK).unwrap_or_default();
+    of_text(&lines, namespace, "the git notes")
 }
 
 fn of_text(text: &str, namespace: &str, kept: &str) -> Result<Vec<Witness>, CliError> {

@@ -120,7 +120,7 @@ async fn land(
         };
 
         // Commits that are made while we wait weren't part of this request.
-        let requested = checkout.git.find_commit("HEAD")?;
+        let requested = checkout.git.find_head()?;
         let was_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
 
         let Some((entry, outcome)) = follow(context, queue, &entry, deadline).await? else {

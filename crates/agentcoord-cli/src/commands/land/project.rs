@@ -1,14 +1,13 @@
 //! Gives the merge queue the project's settings.
 
+use agentcoord::settings::Settings;
 use agentcoord::settings::keys::{
     CHECK, LAND_TIMEOUT, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP,
 };
-use agentcoord::settings::{CommittedSettings, REPOSITORY_FILE, Settings};
 use agentcoord::{CoordinationClient, FileLock};
-use agentcoord_git::{Checkout, RepoPath, TreeId};
-use agentcoord_land::{Project, Recipe};
+use agentcoord_git::{Checkout, TreeId};
+use agentcoord_land::{Project, Recipe, read_settings_in_tree};
 
-use crate::commands::checks::find_recipe;
 use crate::commands::locks::run::lock_variables;
 use crate::error::CliError;
 
@@ -20,8 +19,8 @@ pub(super) struct ConfiguredProject<'a> {
 
 impl Project for ConfiguredProject<'_> {
     fn recipe_for(&self, tree: &TreeId) -> Option<Recipe> {
-        let committed = read_committed_settings(self.settings, self.checkout, tree.as_str());
-        let recipe = committed.and_then(|committed| find_recipe(self.settings, committed.as_ref()));
+        let committed = read_settings_in_tree(self.settings, self.checkout, tree).map_err(CliError::from);
+        let recipe = committed.and_then(|committed| Ok(Recipe::from_settings(self.settings, committed.as_ref())?));
         recipe
             .inspect_err(|error| tracing::warn!("{}", error.message))
             .ok()
@@ -31,16 +30,6 @@ impl Project for ConfiguredProject<'_> {
     fn lock_variables(&self, lock: &FileLock) -> Vec<(String, String)> {
         lock_variables(self.client, lock.number(), lock.token())
     }
-}
-
-/// Reads the repository's settings file from a tree, a commit or a branch.
-pub(super) fn read_committed_settings(
-    settings: &Settings,
-    checkout: &Checkout,
-    revision: &str,
-) -> Result<Option<CommittedSettings>, CliError> {
-    let content = checkout.git.read_file(revision, &RepoPath::new(REPOSITORY_FILE))?;
-    Ok(content.and_then(|content| CommittedSettings::parse(settings, &checkout.root, content)))
 }
 
 /// Describes the settings that a branch is checked and signed with. One worker may land another's branch only if these

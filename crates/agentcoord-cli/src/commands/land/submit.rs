@@ -8,14 +8,17 @@ use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::{Caller, IfUnknown};
-use agentcoord_git::{Checkout, Interrupt, branch_ref};
-use agentcoord_land::{Entry, LandError, Options, Outcome, Prepared, Queue, Request, prepare};
+use agentcoord_git::{Checkout, Interrupt};
+use agentcoord_land::{
+    Entry, LandError, Options, Outcome, Prepared, Queue, Request, prepare, read_settings_in_tree,
+    read_settings_on_branch,
+};
 use agentcoord_system::signals::in_background;
 use tokio::time::Instant;
 
-use super::project::{batch_key, read_committed_settings};
+use super::project::batch_key;
 use super::view::View;
-use crate::commands::checks::require_recipe;
+use crate::checks::require_recipe;
 use crate::commands::run::workspace;
 use crate::context::Context;
 use crate::error::CliError;
@@ -53,7 +56,7 @@ pub(super) async fn submit(
     let settings = context.settings();
     let git = &checkout.git;
     let branch = git.current_branch()?;
-    let head = git.find_commit("HEAD")?;
+    let head = git.find_head()?;
 
     let mut earlier = None;
     for entry in queue.entries()? {
@@ -88,7 +91,7 @@ pub(super) async fn submit(
     require_recipe(
         settings,
         checkout,
-        read_committed_settings(settings, checkout, &branch_ref(&onto))?.as_ref(),
+        read_settings_on_branch(settings, checkout, &onto)?.as_ref(),
     )?;
 
     let interrupt = Interrupt::after(settings.duration(LAND_TIMEOUT));
@@ -97,7 +100,7 @@ pub(super) async fn submit(
             return Ok(Submitted::Queued(earlier));
         }
         (Err(error @ (LandError::Uncommitted(_) | LandError::DetachedHead)), Some(earlier))
-            if target.contains(git, &git.resolve("HEAD")?)? =>
+            if target.contains(git, &git.resolve_head()?)? =>
         {
             context.note(&format!(
                 "this is about {}; the current branch wasn't queued, because {error}",
@@ -114,7 +117,7 @@ pub(super) async fn submit(
         }
         (Ok(Prepared::Interrupted(entry)), _) => entry,
         (Ok(Prepared::Ready(entry, tree)), _) => {
-            let committed = read_committed_settings(settings, checkout, tree.as_str())?;
+            let committed = read_settings_in_tree(settings, checkout, &tree)?;
             require_recipe(settings, checkout, committed.as_ref())?;
             for key in committed
                 .iter()

@@ -6,15 +6,18 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::task::CompleteTask;
 use agentcoord::settings::keys::{LAND_ONTO, LAND_TIMEOUT};
 use agentcoord_build_queue::BuildQueue;
-use agentcoord_git::{Checkout, CommitId, RepoPath};
-use agentcoord_land::{Entry, Environment, LandError, Landing, Outcome, Queue, WorkerError};
+use agentcoord_caller::IfUnknown;
+use agentcoord_commit::AgentLocks;
+use agentcoord_git::{Checkout, CommitId};
+use agentcoord_land::{
+    Entry, Environment, LandError, Landing, Outcome, Queue, ScratchSettings, WorkerError, find_shell,
+};
 use agentcoord_system::signals::leave_terminal;
 use serde_json::json;
 
 use super::project::ConfiguredProject;
-use crate::commands::checks::{scratch_settings, shell};
+use crate::commands::run;
 use crate::commands::tasks::held::{Held as Claim, Which};
-use crate::commands::{commit, run};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -115,9 +118,9 @@ async fn land(
             checkout: stable,
             client: &client,
         },
-        scratch: &scratch_settings(settings),
+        scratch: &ScratchSettings::from_settings(settings),
         slots: slots.as_ref(),
-        shell: &shell(),
+        shell: &find_shell(settings.environment()),
         time_limit: settings.duration(LAND_TIMEOUT),
     };
     let landing = Landing::new(environment, entry);
@@ -161,40 +164,17 @@ async fn release_locks(
     landing: &Landing<'_>,
     commit: &CommitId,
 ) -> Result<(), CliError> {
-    commit::release_files(context, checkout, || {
-        let unfinished = list_unfinished_files(checkout, landing.tip(), commit)?;
-
-        let mut files = landing.changed_paths(commit)?;
-        files.retain(|file| !unfinished.contains(file));
-        Ok(files)
-    })
-    .await
-}
-
-/// Lists the files with changes that are uncommitted, or in commits other than the ones that landed.
-fn list_unfinished_files(checkout: &Checkout, tip: &CommitId, landed: &CommitId) -> Result<Vec<RepoPath>, CliError> {
-    if !checkout.is_reachable() {
-        return Ok(Vec::new());
-    }
-
-    let git = &checkout.git;
-    let head = git.resolve("HEAD")?;
-    let mut files = Vec::from_iter(
-        git.status(&["--untracked-files=all"], &[])?
-            .into_iter()
-            .map(|entry| entry.path),
-    );
-
-    // The agent may have continued on this branch, or started another one before or after the landing.
-    let start = if git.is_ancestor(tip, &head)? && !git.is_ancestor(landed, &head)? {
-        tip
-    } else {
-        landed
+    let Some(owner) = context.invocation().find_lock_owner(IfUnknown::Register).await? else {
+        return Ok(());
     };
-    if let Some(fork) = git.merge_base(start, &head)?.filter(|fork| *fork != head) {
-        files.extend(git.changed_paths(fork, &head)?);
+    let locks = AgentLocks::new(context.invocation(), &owner);
+    if locks.file_paths().await?.is_empty() {
+        return Ok(());
     }
-    Ok(files)
+
+    let files = landing.finished_paths(checkout, commit)?;
+    locks.release_files(checkout, &files).await?;
+    Ok(())
 }
 
 async fn complete_task(context: &Context, task: &str, commit: &CommitId) -> Result<String, CliError> {

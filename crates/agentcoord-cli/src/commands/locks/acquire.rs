@@ -6,7 +6,8 @@ use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, LockMode, Lo
 use agentcoord::core::store::Backend;
 use agentcoord::duration;
 use agentcoord_caller::{IfUnknown, LockOwner};
-use agentcoord_git::{Git, RepoPath, split_nul};
+use agentcoord_commit::to_repo_paths;
+use agentcoord_git::{Git, RecentCommit};
 use serde::Serialize;
 
 use super::alike;
@@ -147,7 +148,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     let conflicts = blocking(context, conflicts).await;
     if !grant.reacquired {
-        let commits = commits(context, &paths, began.elapsed());
+        let commits = describe_commits_during_wait(context, &paths, began.elapsed());
         return Ok(View {
             grant,
             since: None,
@@ -235,35 +236,21 @@ async fn ask(
     }
 }
 
-/// Returns the commits that changed files during a wait, each with these files.
-fn commits(context: &Context, paths: &[LockPath], waited: Duration) -> Vec<String> {
-    let files: Vec<RepoPath> = paths
-        .iter()
-        .map(LockPath::as_str)
-        .filter(|path| !path.starts_with('@'))
-        .map(RepoPath::new)
-        .collect();
-    // Git counts whole seconds, so after a short wait it would name commits from before it.
-    if waited < Duration::from_secs(1) || files.is_empty() {
+/// Describes the commits that changed `paths` while the caller was waiting for them.
+fn describe_commits_during_wait(context: &Context, paths: &[LockPath], waited: Duration) -> Vec<String> {
+    const MAX_COMMITS: usize = 10;
+
+    // Git counts whole seconds, so after a shorter wait it would list commits from before it.
+    if waited < Duration::from_secs(1) {
         return Vec::new();
     }
-    let since = format!("--since={} seconds ago", waited.as_secs() + 1);
-    let words = ["log", "--format=%x00%h %s", "--name-only", "--max-count=10", &since];
-    // Without git, or without a commit, there is nothing to tell.
-    let log = Git::at(&context.settings().root)
-        .command(words)
-        .paths(&files)
-        .run()
+
+    // Without git, or without a commit, there's nothing to report.
+    let commits = Git::at(&context.settings().root)
+        .recent_commits(&to_repo_paths(paths), waited, MAX_COMMITS)
         .unwrap_or_default();
-    let describe = |commit: String| {
-        let mut lines = commit.lines().filter(|line| !line.is_empty());
-        format!(
-            "{} ({})",
-            lines.next().unwrap_or_default(),
-            lines.collect::<Vec<_>>().join(", ")
-        )
-    };
-    split_nul(&log)
-        .map(|commit| describe(String::from_utf8_lossy(commit).into_owned()))
-        .collect()
+
+    let describe =
+        |commit: &RecentCommit| format!("{} {} ({})", commit.short_id, commit.subject, commit.files.join(", "));
+    commits.iter().map(describe).collect()
 }

@@ -1,61 +1,44 @@
 //! The commits that changed some files.
 
 use agentcoord::core::lock::LockPath;
+use agentcoord::duration;
 use agentcoord::settings::keys::COMMIT_TRAILER;
-use agentcoord_git::{Git, RepoPath};
+use agentcoord_commit::to_repo_paths;
+use agentcoord_git::{Git, LogEntry, LogQuery};
 
 use super::entry::Entry;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Stamp;
 
-/// The trailer that names the agent of a commit, unless the settings name another one.
-const TRAILER: &str = "Agent";
+/// The trailer that names a commit's agent, unless the settings name another one.
+const DEFAULT_TRAILER: &str = "Agent";
 
-/// Returns the commits of the branch after a time that changed these files, the newest first; none outside of git.
-///
-/// # Errors
-/// When git fails.
+/// Lists the current branch's commits that changed `paths` after `since`, newest first. Outside git, there are none.
 pub(super) fn read(context: &Context, paths: &[LockPath], since: Stamp, limit: usize) -> Result<Vec<Entry>, CliError> {
     let settings = context.settings();
     let git = Git::at(&settings.root);
-    if !matches!(git.find_commit("HEAD"), Ok(Some(_))) {
+    if !matches!(git.find_head(), Ok(Some(_))) {
         return Ok(Vec::new());
     }
-    let trailer = settings.value(COMMIT_TRAILER).unwrap_or(TRAILER);
-    let form = format!("--format=%h%x1f%at%x1f%an%x1f%(trailers:key={trailer},valueonly,separator=%x20)%x1f%s");
-    // Git reads a bare number as a time of today.
-    let after = format!("--since={}Z", since.rfc3339().get(..19).unwrap_or_default());
-    let most = format!("--max-count={limit}");
-    // Names that git knows as files: what begins with `@` is none.
-    let files: Vec<RepoPath> = paths
-        .iter()
-        .map(LockPath::as_str)
-        .filter(|path| !path.starts_with('@'))
-        .map(RepoPath::new)
-        .collect();
-    // Without any path, git would list all commits.
-    if files.is_empty() {
-        return Ok(Vec::new());
-    }
-    let lines = git.command(["log", &most, &after, &form]).paths(&files).run()?;
-    let entry = |line: &str| {
-        let [commit, at, author, agent, subject] = line.split('\u{1f}').collect::<Vec<_>>()[..] else {
-            return None;
-        };
-        let by = if agent.is_empty() {
-            author.to_owned()
-        } else {
-            format!("agent:{agent}")
-        };
-        let at = Stamp(at.parse::<u64>().ok()?.saturating_mul(1_000));
-        Some(Entry {
-            at,
-            by,
-            what: subject.to_owned(),
+
+    let commits = git.log(LogQuery {
+        paths: &to_repo_paths(paths),
+        since: &since.rfc3339(),
+        limit,
+        trailer: settings.value(COMMIT_TRAILER).unwrap_or(DEFAULT_TRAILER),
+    })?;
+    Ok(commits.into_iter().map(Entry::from).collect())
+}
+
+impl From<LogEntry> for Entry {
+    fn from(commit: LogEntry) -> Self {
+        Self {
+            at: Stamp(duration::millis(commit.authored_at)),
+            by: commit.trailer.map_or(commit.author, |agent| format!("agent:{agent}")),
+            what: commit.subject,
             paths: Vec::new(),
-            commit: Some(commit.to_owned()),
-        })
-    };
-    Ok(String::from_utf8_lossy(&lines).lines().filter_map(entry).collect())
+            commit: Some(commit.short_id),
+        }
+    }
 }

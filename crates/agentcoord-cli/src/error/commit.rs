@@ -1,0 +1,71 @@
+//! The exit codes and next steps for errors from committing or checking an agent's files.
+
+use agentcoord_commit::{CommitError, GitExit};
+use serde_json::{Value, json};
+
+use super::CliError;
+use crate::exit::Exit;
+
+impl From<CommitError> for CliError {
+    fn from(error: CommitError) -> Self {
+        let message = error.to_string();
+        let refused = Self::new(Exit::Refused, "REFUSED", &message);
+
+        match error {
+            CommitError::Git(error) => error.into(),
+            CommitError::Scratch(error) => error.into(),
+            CommitError::Caller(error) => error.into(),
+            CommitError::Backend(error) => error.into(),
+
+            CommitError::OutsideSubmodule { .. } => Self::invalid(message),
+            CommitError::LockedFilesUnchanged | CommitError::NamedFilesUnchanged | CommitError::ChangesIgnored(_) => {
+                Self::new(Exit::NotFound, "NOT_FOUND", message)
+                    .next("name the files", "agentcoord commit -m MESSAGE PATH...")
+            }
+            CommitError::LockedByOthers { conflicts, is_agent } => {
+                let conflicts: Vec<Value> = conflicts
+                    .iter()
+                    .map(|conflict| json!({"path": conflict.path, "holder": conflict.holder}))
+                    .collect();
+                let error = Self::new(Exit::Held, "LOCK_HELD", message)
+                    .details(json!({"conflicts": conflicts}))
+                    .retryable()
+                    .next("commit only your files", "agentcoord commit -m MESSAGE");
+
+                // Only people learn how to get around the guard.
+                if is_agent {
+                    error
+                } else {
+                    error.next("commit all the same", "git commit --no-verify")
+                }
+            }
+
+            CommitError::OperationInProgress(operation) => refused
+                .next("to see it", "git status")
+                .next("to continue, if it's yours", operation.finish_command()),
+            CommitError::DetachedHead => refused.next("to create a branch here", "git switch --create NAME"),
+            CommitError::ChangedSinceCheck | CommitError::BranchMoved => refused.retryable(),
+            CommitError::TooLateToUndo(_) => Self::new(Exit::CheckFailed, "FAILED", message),
+        }
+    }
+}
+
+impl From<GitExit> for Exit {
+    fn from(exit: GitExit) -> Self {
+        match exit {
+            GitExit::Code(code) => Self::Code(code),
+            GitExit::Signal(signal) => Self::Signal(signal),
+            GitExit::Unknown => Self::Failed,
+        }
+    }
+}
+
+impl From<Exit> for GitExit {
+    fn from(exit: Exit) -> Self {
+        match exit {
+            Exit::Code(code) => Self::Code(code),
+            Exit::Signal(signal) => Self::Signal(signal),
+            _ => Self::Unknown,
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Decides where a commit is made, and makes it in the checkout itself if no hook could do harm there.
+
+use std::process::Command;
+
+use super::git_command;
+use super::hooked::commit_in_scratch_worktree;
+use super::outcome::{GitExit, NewCommit, Outcome};
+use super::request::CommitRequest;
+use crate::branch::require_branch;
+use crate::error::{CommitError, Result};
+
+/// Commits the selected files on the current branch. The caller must keep other agents from committing in this checkout
+/// in the meantime.
+///
+/// `run_git` runs the `git commit` command and waits for it, so that the caller can pass signals on to it.
+pub async fn create_commit(
+    request: &CommitRequest<'_>,
+    run_git: impl AsyncFnOnce(Command) -> GitExit,
+) -> Result<Outcome> {
+    let branch_ref = require_branch(request.selection.checkout())?;
+
+    if let Some(checked_tree) = request.checked_tree
+        && request.selection.write_tree()? != *checked_tree
+    {
+        return Err(CommitError::ChangedSinceCheck);
+    }
+
+    if needs_scratch_worktree(request)? {
+        tracing::info!("committing in a scratch worktree, because the repository has git hooks");
+        commit_in_scratch_worktree(request, &branch_ref, run_git).await
+    } else {
+        commit_in_checkout(request, branch_ref, run_git).await
+    }
+}
+
+/// AgentCoord's own hook doesn't change any files, and in a repository's first commit there's nothing for a hook to
+/// restore.
+fn needs_scratch_worktree(request: &CommitRequest<'_>) -> Result<bool> {
+    let checkout = request.selection.checkout();
+    let has_other_hooks = checkout.has_commit_hooks(|script| !(request.is_own_hook)(script))?;
+
+    Ok(has_other_hooks && checkout.git.find_head()?.is_some())
+}
+
+async fn commit_in_checkout(
+    request: &CommitRequest<'_>,
+    branch_ref: String,
+    run_git: impl AsyncFnOnce(Command) -> GitExit,
+) -> Result<Outcome> {
+    let git = &request.selection.checkout().git;
+
+    // Each `git add` rewrites the whole index, which takes a second with a million files, so only new files are added.
+    git.add(&git.files_outside_index(request.selection.files())?)?;
+
+    let exit = run_git(git_command::for_checkout(request)).await;
+    if exit != GitExit::SUCCESS {
+        return Ok(Outcome::Failed(exit));
+    }
+
+    let id = git.resolve_head()?;
+    let files = git.paths_touched_by([&id])?;
+    Ok(Outcome::Committed(NewCommit { id, files, branch_ref }))
+}

@@ -1,0 +1,108 @@
+//! Why an agent's files couldn't be committed or checked.
+
+use agentcoord::core::lock::LockPath;
+use agentcoord_caller::CallerError;
+use agentcoord_git::{CommitId, GitError, Operation, RepoPath};
+use agentcoord_land::LandError;
+
+const MAX_LISTED_CONFLICTS: usize = 5;
+
+pub(crate) type Result<T, E = CommitError> = std::result::Result<T, E>;
+
+/// Why an agent's files couldn't be committed or checked. A failed check or git hook is an outcome, not an error.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum CommitError {
+    #[error(transparent)]
+    Git(#[from] GitError),
+
+    /// A scratch worktree couldn't be prepared, or a command couldn't be started in it.
+    #[error(transparent)]
+    Scratch(#[from] LandError),
+
+    #[error(transparent)]
+    Caller(#[from] CallerError),
+
+    #[error(transparent)]
+    Backend(#[from] agentcoord::Error),
+
+    #[error("path is `{path}`, which is not in the submodule {submodule}; commit it in its own directory")]
+    OutsideSubmodule { path: LockPath, submodule: String },
+
+    #[error("nothing to commit: no file that you have locked has changed")]
+    LockedFilesUnchanged,
+
+    #[error("nothing to commit: these files have not changed")]
+    NamedFilesUnchanged,
+
+    #[error("nothing to commit: git is set to ignore changes of {}", list_paths(.0))]
+    ChangesIgnored(Vec<RepoPath>),
+
+    #[error("other agents are editing files of this commit: {}; nothing was committed", list_conflicts(.conflicts))]
+    LockedByOthers {
+        conflicts: Vec<Conflict>,
+        /// Whether an agent, rather than a person, tried to commit.
+        is_agent: bool,
+    },
+
+    #[error("a {0} is under way in this checkout, and your commit would become part of it; nothing was committed")]
+    OperationInProgress(Operation),
+
+    #[error("HEAD is detached in this checkout, so your commit wouldn't be on any branch; nothing was committed")]
+    DetachedHead,
+
+    #[error("your files or the branch have changed since the check began; nothing was committed, so try again")]
+    ChangedSinceCheck,
+
+    #[error("another commit was made on this branch in the meantime; nothing was committed, so try again")]
+    BranchMoved,
+
+    #[error("git's hooks changed commit {}, and it now fails the check; it has newer commits on top", .0.short())]
+    TooLateToUndo(CommitId),
+}
+
+/// A file that another agent has locked.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Conflict {
+    /// The file, relative to the workspace.
+    pub path: String,
+    /// The agent's name.
+    pub holder: String,
+}
+
+pub(crate) fn list_paths(paths: &[RepoPath]) -> String {
+    paths.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+fn list_conflicts(conflicts: &[Conflict]) -> String {
+    let listed = conflicts
+        .iter()
+        .take(MAX_LISTED_CONFLICTS)
+        .map(|Conflict { path, holder }| format!("{path} ({holder})"))
+        .collect::<Vec<_>>()
+        .join(", ");
+
+    match conflicts.len().saturating_sub(MAX_LISTED_CONFLICTS) {
+        0 => listed,
+        more => format!("{listed} and {more} more"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_first_conflicts_are_listed() {
+        let conflicts = ["a", "b", "c", "d", "e", "f", "g"].map(|path| Conflict {
+            path: path.to_owned(),
+            holder: "x".to_owned(),
+        });
+
+        assert_eq!(list_conflicts(&conflicts[..5]), "a (x), b (x), c (x), d (x), e (x)");
+        assert_eq!(
+            list_conflicts(&conflicts),
+            "a (x), b (x), c (x), d (x), e (x) and 2 more"
+        );
+    }
+}

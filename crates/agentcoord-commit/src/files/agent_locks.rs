@@ -1,0 +1,103 @@
+//! Lists and releases an agent's own locks.
+
+use std::collections::BTreeSet;
+
+use agentcoord::core::boxed;
+use agentcoord::core::ids::Id;
+use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
+use agentcoord::core::store::Backend;
+use agentcoord::{Error, Noun};
+use agentcoord_caller::{Invocation, LockOwner};
+use agentcoord_git::{Checkout, RepoPath};
+
+use super::path_map::{PathMapper, is_file_path};
+use crate::error::Result;
+
+/// An agent's locks in the current checkout. Those in other checkouts don't count, because the same path has different
+/// changes there.
+#[derive(Clone, Copy, Debug)]
+pub struct AgentLocks<'a> {
+    invocation: &'a Invocation,
+    owner: &'a LockOwner,
+}
+
+impl<'a> AgentLocks<'a> {
+    /// The locks that `owner` has in the checkout where `invocation` runs. Each method reads them afresh.
+    pub fn new(invocation: &'a Invocation, owner: &'a LockOwner) -> Self {
+        Self { invocation, owner }
+    }
+
+    /// Lists the locked files and directories.
+    pub async fn file_paths(&self) -> Result<BTreeSet<LockPath>> {
+        let locks = self.list().await?;
+        let paths = locks.into_iter().flat_map(|lock| lock.record.paths);
+        Ok(paths.filter(is_file_path).collect())
+    }
+
+    /// Lists the paths that the agent locked explicitly. The locks that hooks take for it expire on their own.
+    pub async fn explicit_paths(&self) -> Result<Vec<String>> {
+        let locks = self.list().await?;
+        let paths: BTreeSet<String> = locks
+            .iter()
+            .filter(|lock| lock.checkout.is_none())
+            .flat_map(|lock| &lock.paths)
+            .map(ToString::to_string)
+            .collect();
+        Ok(paths.into_iter().collect())
+    }
+
+    /// Releases every lock, and returns the paths.
+    pub async fn release_all(&self) -> Result<Vec<String>> {
+        self.release_matching(&|_| true).await
+    }
+
+    /// Releases the locks on exactly these files, and returns their paths. Locks on their directories stay.
+    pub async fn release_files(&self, checkout: &Checkout, files: &[RepoPath]) -> Result<Vec<String>> {
+        let mapper = PathMapper::new(&self.invocation.settings().root, &checkout.root);
+        let files = BTreeSet::from_iter(mapper.to_workspace_paths(files));
+
+        self.release_matching(&|path| files.contains(path.as_str())).await
+    }
+
+    #[boxed]
+    async fn release_matching(&self, matches: &(dyn Fn(&LockPath) -> bool + Sync)) -> Result<Vec<String>> {
+        let connection = self.invocation.connection().await?;
+        // An agent can have two locks on one file.
+        let mut released = BTreeSet::new();
+
+        for lock in self.list().await? {
+            let paths: Vec<LockPath> = lock.paths.iter().filter(|path| matches(path)).cloned().collect();
+            if paths.is_empty() {
+                continue;
+            }
+
+            let request = ReleaseLock {
+                number: lock.number,
+                paths,
+            };
+            match connection.run(&self.owner.actor(), request).await {
+                Ok(outcome) => released.extend(outcome.paths.iter().map(ToString::to_string)),
+                // The lock has expired in the meantime.
+                Err(Error::Stale { noun: Noun::Lock, .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(released.into_iter().collect())
+    }
+
+    #[boxed]
+    async fn list(&self) -> Result<Vec<Lock>> {
+        let settings = self.invocation.settings();
+        let checkout_id = agentcoord::checkout(&settings.root, &settings.state_dir)?;
+        let store = self.invocation.store().await?;
+
+        let mut locks = store.locks().of_session(&self.owner.owner.session).await?;
+        locks.retain(|lock| applies_in_checkout(lock, &checkout_id));
+        Ok(locks)
+    }
+}
+
+/// Returns whether a lock protects the files of a checkout. One that names no checkout applies in all of them.
+pub(super) fn applies_in_checkout(lock: &Lock, checkout_id: &Id) -> bool {
+    lock.checkout.as_ref().is_none_or(|id| id == checkout_id)
+}

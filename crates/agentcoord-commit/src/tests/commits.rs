@@ -1,0 +1,165 @@
+//! Committing one agent's files, with and without git hooks.
+
+use std::process::Command;
+
+use agentcoord_git::{RepoPath, TreeId};
+
+use super::repository::Repository;
+use crate::error::Result;
+use crate::{CommitError, CommitRequest, GitExit, NewCommit, Outcome, create_commit};
+
+const FORMAT_A: &str = "echo formatted > a && git add a";
+
+/// Commits `paths`. `meanwhile` runs after everything has been prepared, just before git starts.
+async fn commit_with(
+    repository: &Repository,
+    paths: &[&str],
+    checked_tree: Option<&TreeId>,
+    meanwhile: impl FnOnce(),
+) -> Result<Outcome> {
+    let request = CommitRequest {
+        selection: &repository.select(paths)?,
+        message: "Change",
+        checked_tree,
+        settings: &repository.settings(),
+        hook_variables: Vec::new(),
+        is_own_hook: |_| false,
+        reporter: repository,
+    };
+    let run_git = async |mut command: Command| {
+        meanwhile();
+        let code = command.output().expect("git starts").status.code();
+        code.and_then(|code| code.try_into().ok())
+            .map_or(GitExit::Unknown, GitExit::Code)
+    };
+
+    create_commit(&request, run_git).await
+}
+
+async fn commit(repository: &Repository, paths: &[&str]) -> Result<NewCommit> {
+    match commit_with(repository, paths, None, || ()).await? {
+        Outcome::Committed(commit) => Ok(commit),
+        Outcome::Failed(exit) => panic!("git failed: {exit:?}"),
+    }
+}
+
+#[tokio::test]
+async fn what_others_have_staged_stays_staged() -> Result<()> {
+    let repository = Repository::new();
+    for file in ["a", "b", "c"] {
+        repository.write(file, "new");
+    }
+    repository.git(&["add", "b"]);
+
+    let commit = commit(&repository, &["a", "c"]).await?;
+
+    assert_eq!(commit.branch(), Some("main"));
+    assert_eq!(commit.files, ["a", "c"].map(RepoPath::new));
+    assert_eq!(repository.status(), ["M  b"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_hook_changes_only_the_committed_files() -> Result<()> {
+    let repository = Repository::new();
+    repository.install_pre_commit_hook(&format!("{FORMAT_A} && git checkout -- ."));
+    repository.write("a", "new");
+    repository.write("b", "unfinished");
+
+    commit(&repository, &["a"]).await?;
+
+    assert_eq!(repository.git(&["show", "HEAD:a"]), "formatted");
+    assert_eq!(repository.read("a"), "formatted");
+    assert_eq!(repository.read("b"), "unfinished");
+    assert_eq!(repository.status(), [" M b"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_edit_made_while_hooks_run_is_kept() -> Result<()> {
+    let repository = Repository::new();
+    repository.install_pre_commit_hook(FORMAT_A);
+    repository.write("a", "new");
+
+    commit_with(&repository, &["a"], None, || repository.write("a", "even newer")).await?;
+
+    assert_eq!(repository.git(&["show", "HEAD:a"]), "formatted");
+    assert_eq!(repository.read("a"), "even newer");
+    assert_eq!(
+        repository.notices(),
+        ["git's hooks changed a, but not in this checkout, where it has been edited since"]
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_hook_that_refuses_leaves_the_index_as_it_was() -> Result<()> {
+    let repository = Repository::new();
+    repository.install_pre_commit_hook("git reset --hard; exit 1");
+    repository.write("a", "new");
+
+    let outcome = commit_with(&repository, &["a"], None, || ()).await?;
+
+    assert!(matches!(outcome, Outcome::Failed(GitExit::Code(1))), "{outcome:?}");
+    assert_eq!(repository.read("a"), "new");
+    assert_eq!(repository.status(), [" M a"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_commit_that_someone_else_makes_in_the_meantime_is_not_undone() {
+    let repository = Repository::new();
+    repository.install_pre_commit_hook("true");
+    repository.write("a", "new");
+    repository.write("b", "theirs");
+    let commit_b = || drop(repository.git(&["commit", "--message=Theirs", "b"]));
+
+    let result = commit_with(&repository, &["a"], None, commit_b).await;
+
+    assert!(matches!(result, Err(CommitError::BranchMoved)), "{result:?}");
+    assert_eq!(repository.git(&["show", "HEAD:b"]), "theirs");
+    assert_eq!(repository.status(), [" M a"]);
+}
+
+#[tokio::test]
+async fn files_that_changed_after_the_check_are_not_committed() -> Result<()> {
+    let repository = Repository::new();
+    repository.write("a", "checked");
+    let checked_tree = repository.select(&["a"])?.write_tree()?;
+    repository.write("a", "unchecked");
+
+    let result = commit_with(&repository, &["a"], Some(&checked_tree), || ()).await;
+
+    assert!(matches!(result, Err(CommitError::ChangedSinceCheck)), "{result:?}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn nothing_is_committed_on_a_detached_head() {
+    let repository = Repository::new();
+    repository.git(&["switch", "--detach"]);
+    repository.write("a", "new");
+
+    let result = commit(&repository, &["a"]).await;
+
+    assert!(matches!(result, Err(CommitError::DetachedHead)), "{result:?}");
+}
+
+#[tokio::test]
+async fn only_the_latest_commit_can_be_undone() -> Result<()> {
+    let repository = Repository::new();
+    repository.write("a", "new");
+    repository.write("b", "new");
+    let first = commit(&repository, &["a"]).await?;
+    let second = commit(&repository, &["b"]).await?;
+
+    assert!(matches!(
+        first.undo(&repository.checkout),
+        Err(CommitError::TooLateToUndo(_))
+    ));
+    second.undo(&repository.checkout)?;
+
+    assert_eq!(repository.checkout.git.resolve_head()?, first.id);
+    assert_eq!(repository.status(), [" M b"]);
+    Ok(())
+}

@@ -1,0 +1,75 @@
+//! Selecting, guarding and releasing files, with real locks.
+
+use agentcoord::core::lock::{Acquire, AcquireLock};
+use agentcoord_caller::{IfUnknown, Invocation, LockOwner};
+use agentcoord_git::RepoPath;
+
+use super::repository::{Repository, lock_paths};
+use crate::error::Result;
+use crate::{AgentLocks, CommitError, Selection, guard};
+
+async fn lock(invocation: &Invocation, paths: &[&str]) -> Result<LockOwner> {
+    let owner = invocation.lock_owner(IfUnknown::Register).await?;
+    let request = AcquireLock::new(lock_paths(paths));
+
+    let outcome = invocation.connection().await?.acquire(&owner.actor(), request).await?;
+    assert!(matches!(outcome, Acquire::Granted(_)), "{outcome:?}");
+    Ok(owner)
+}
+
+#[tokio::test]
+async fn the_changed_files_among_an_agents_locks_are_selected_and_released() -> Result<()> {
+    let repository = Repository::new();
+    let finch = repository.invocation("finch");
+    let owner = lock(&finch, &["a", "b", "@database"]).await?;
+    repository.write("a", "new");
+    repository.write("c", "someone else's");
+
+    let selection = Selection::from_locks(repository.checkout.clone(), &finch, Some(&owner)).await?;
+    assert_eq!(selection.files(), [RepoPath::new("a")]);
+
+    let locks = AgentLocks::new(&finch, &owner);
+    assert_eq!(
+        locks.release_files(&repository.checkout, selection.files()).await?,
+        ["a"]
+    );
+    assert_eq!(locks.explicit_paths().await?, ["@database", "b"]);
+    assert_eq!(locks.release_all().await?, ["@database", "b"]);
+
+    let result = Selection::from_locks(repository.checkout.clone(), &finch, Some(&owner)).await;
+    assert!(matches!(result, Err(CommitError::LockedFilesUnchanged)), "{result:?}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn only_the_holder_may_commit_a_locked_file() -> Result<()> {
+    let repository = Repository::new();
+    let finch = repository.invocation("finch");
+    let wren = repository.invocation("wren");
+    let holder = lock(&finch, &["a"]).await?;
+    let other = lock(&wren, &["b"]).await?;
+    repository.write("a", "new");
+    let selection = repository.select(&["a"])?;
+
+    guard::check_selection(&finch, Some(&holder), &selection).await?;
+    let refusal = guard::check_selection(&wren, Some(&other), &selection).await;
+
+    assert_eq!(
+        refusal.expect_err("a conflict").to_string(),
+        "other agents are editing files of this commit: a (finch); nothing was committed"
+    );
+    Ok(())
+}
+
+#[test]
+fn an_empty_selection_says_whether_git_ignores_the_changes() {
+    let repository = Repository::new();
+    repository.git(&["update-index", "--assume-unchanged", "a"]);
+    repository.write("a", "new");
+
+    assert!(matches!(repository.select(&["a"]), Err(CommitError::ChangesIgnored(_))));
+    assert!(matches!(
+        repository.select(&["b"]),
+        Err(CommitError::NamedFilesUnchanged)
+    ));
+}

@@ -1,0 +1,6 @@
+//! Tests against real repositories.
+
+mod checks;
+mod commits;
+mod locks;
+mod repository;
