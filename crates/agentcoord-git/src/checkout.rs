@@ -79,13 +79,6 @@ pub struct Worktree {
     pub head_ref: Option<String>,
 }
 
-impl Git {
-    /// Returns the root of the checkout. Unlike [`Checkout::discover`], this works with [`Git::inside_hook`].
-    pub fn checkout_root(&self) -> Result<PathBuf> {
-        self.command(["rev-parse", "--show-toplevel"]).text().map(PathBuf::from)
-    }
-}
-
 impl Checkout {
     /// Finds the checkout that contains a directory.
     pub fn discover(dir: &Path) -> Result<Self> {

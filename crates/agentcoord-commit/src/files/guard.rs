@@ -25,7 +25,7 @@ pub async fn check_selection(invocation: &Invocation, owner: Option<&LockOwner>,
 pub async fn check_staged_files(invocation: &Invocation, owner: Option<&LockOwner>) -> Result<()> {
     let settings = invocation.settings();
     let git = Git::inside_hook(&settings.cwd);
-    let mapper = PathMapper::new(&settings.root, &git.checkout_root()?);
+    let mapper = PathMapper::new(&settings.root, &git.toplevel()?);
 
     check_files(invocation, owner, &mapper.to_workspace_paths(&git.staged_paths()?)).await
 }
