@@ -1,9 +1,12 @@
 //! The `check` and `setup` commands, in the repository's AgentCoord settings.
 
+use std::ops::Range;
+
 use agentcoord::settings::Key;
 use agentcoord::settings::keys::SETUP;
+use toml_edit::Table;
 
-use super::parse;
+use super::syntax::{content_start, delete_ranges, has_comment, key_value_span, line_start, parse, whole_lines};
 use crate::install::edit::Edit;
 use crate::install::error::ConfigError;
 
@@ -11,6 +14,8 @@ const CHECK_COMMENT: &str = "# `agentcoord try` runs this on the changes of one 
 const SETUP_COMMENT: &str = "# Installs the dependencies in the scratch worktree, before the check runs there.";
 
 /// A setting that holds a command, below a comment that explains it. An existing value is never replaced.
+///
+/// The comment is also how we know that the setting is ours, since the user could have chosen the same command.
 pub(in crate::install) struct CommandSetting<'a> {
     key: Key,
     command: &'a str,
@@ -23,7 +28,7 @@ impl<'a> CommandSetting<'a> {
 
     /// Returns whether the settings have this command because we added it.
     pub(in crate::install) fn is_in(&self, text: &str) -> bool {
-        text.contains(&self.render())
+        parse(text).is_ok_and(|document| self.find_our_lines(text, &document).is_some())
     }
 
     fn comment(&self) -> &'static str {
@@ -34,8 +39,20 @@ impl<'a> CommandSetting<'a> {
         }
     }
 
-    fn render(&self) -> String {
-        format!("{}\n{} = \"{}\"\n", self.comment(), self.key, self.command)
+    /// Finds our comment and the setting below it, unless the user has changed the value or commented on it.
+    fn find_our_lines(&self, text: &str, root: &Table) -> Option<Range<usize>> {
+        if root.get(self.key.name)?.as_str()? != self.command {
+            return None;
+        }
+        let setting = whole_lines(text, key_value_span(root, self.key.name)?);
+        if has_comment(&text[setting.clone()]) {
+            return None;
+        }
+
+        let above = text[..setting.start].trim_end();
+        let comment_start = line_start(above, above.len());
+        let is_our_comment = above[comment_start..].trim_start() == self.comment();
+        is_our_comment.then_some(comment_start..setting.end)
     }
 }
 
@@ -51,12 +68,19 @@ impl Edit for CommandSetting<'_> {
         }
 
         // It goes first, because a key below a table header would belong to that table.
-        Ok(self.render() + text)
+        let (byte_order_mark, rest) = text.split_at(content_start(text));
+        let lines = format!("{}\n{} = \"{}\"\n", self.comment(), self.key, self.command);
+        Ok([byte_order_mark, &lines, rest].concat())
     }
 
     fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError> {
-        let rest = text.replacen(&self.render(), "", 1);
-        Ok(Some(rest).filter(|rest| !rest.is_empty()))
+        let document = parse(text)?;
+        let Some(lines) = self.find_our_lines(text, &document) else {
+            return Ok(Some(text.to_owned()));
+        };
+
+        let rest = delete_ranges(text, vec![lines]);
+        Ok(if rest.is_empty() { None } else { Some(rest) })
     }
 }
 
@@ -66,25 +90,65 @@ mod tests {
 
     use super::*;
     use crate::install::edit::assert_round_trip;
+    use crate::install::edit::toml::SAMPLE_FILES;
+
+    const MAKE_TEST: CommandSetting<'_> = CommandSetting {
+        key: CHECK,
+        command: "make test",
+    };
 
     #[test]
     fn adding_and_removing_restores_the_file() {
-        let check = CommandSetting::new(CHECK, "make test");
+        assert_round_trip(&MAKE_TEST, None);
+        for text in SAMPLE_FILES {
+            assert_round_trip(&MAKE_TEST, Some(text));
+            assert_round_trip(&CommandSetting::new(SETUP, "npm ci"), Some(text));
+        }
+    }
 
-        assert_round_trip(&check, None);
-        for text in [
-            "output = \"json\" # mine\n",
-            "# first\n\n[hooks]\nmode = \"warn\"",
-            "\r\noutput = \"json\"\r\n",
+    #[test]
+    fn existing_value_is_not_replaced() {
+        let text = "check = \"cargo test\"\n";
+
+        assert_eq!(MAKE_TEST.add_to(Some(text)).as_deref(), Ok(text));
+    }
+
+    #[test]
+    fn reformatted_setting_is_removed() {
+        for (text, expected) in [
+            ("$COMMENT\r\ncheck = \"make test\"\r\na = 1\r\n", Some("a = 1\r\n")),
+            ("$COMMENT\ncheck='make test'", None),
+            ("  $COMMENT \n\n  \"check\"   = \"\"\"make test\"\"\" \n", None),
+            ("\u{feff}$COMMENT\ncheck = \"make test\"\na = 1", Some("\u{feff}a = 1")),
+            (
+                "a = 1\n# mine\n$COMMENT\ncheck = 'make test'\n# too\n",
+                Some("a = 1\n# mine\n# too\n"),
+            ),
         ] {
-            assert_round_trip(&check, Some(text));
+            let text = text.replace("$COMMENT", CHECK_COMMENT);
 
-            let added = check.add_to(Some(text)).expect("valid settings");
-            assert_eq!(
-                parse(&added).expect("valid settings")["check"].as_str(),
-                Some("make test")
-            );
-            assert_eq!(CommandSetting::new(CHECK, "cargo test").add_to(Some(&added)), Ok(added));
+            assert!(MAKE_TEST.is_in(&text), "{text}");
+            assert_eq!(MAKE_TEST.remove_from(&text), Ok(expected.map(str::to_owned)), "{text}");
+        }
+    }
+
+    #[test]
+    fn setting_that_the_user_wrote_or_changed_is_kept() {
+        for text in [
+            "check = \"make test\"\n",
+            "\u{feff}check = \"make test\"\n",
+            "$COMMENT\ncheck = \"make test -j4\"\n",
+            "$COMMENT\ncheck = \"make test\" # mine\n",
+            "$COMMENT Mine.\ncheck = \"make test\"\n",
+            "$COMMENT\n# mine\ncheck = \"make test\"\n",
+            "a = 1 $COMMENT\ncheck = \"make test\"\n",
+            "[other]\n$COMMENT\ncheck = \"make test\"\n",
+            "notes = '''\n$COMMENT\ncheck = \"make test\"\n'''\n",
+        ] {
+            let text = text.replace("$COMMENT", CHECK_COMMENT);
+
+            assert!(!MAKE_TEST.is_in(&text), "{text}");
+            assert_eq!(MAKE_TEST.remove_from(&text), Ok(Some(text)));
         }
     }
 }
