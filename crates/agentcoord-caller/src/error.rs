@@ -61,6 +61,9 @@ pub enum CallerError {
     #[error("`{0}` is for people only; run it without --as, in a terminal that was not started by an agent")]
     HumansOnly(String),
 
+    #[error("the store: no engine was chosen")]
+    NoBackendChosen,
+
     #[error(transparent)]
     Settings(#[from] SettingsError),
 

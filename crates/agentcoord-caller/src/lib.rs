@@ -12,6 +12,7 @@
 
 mod agent;
 mod ancestry;
+mod backend_status;
 mod conversation;
 mod error;
 mod human_only;
@@ -28,6 +29,7 @@ pub mod variables;
 
 pub use self::agent::IfUnknown;
 pub use self::ancestry::{CodingAgent, find_command_parent, nearest_coding_agent, session_id_from_process};
+pub use self::backend_status::BackendStatus;
 pub use self::conversation::Conversation;
 pub use self::error::{CallerError, EndedSession};
 pub use self::human_only::require_person;

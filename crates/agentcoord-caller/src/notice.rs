@@ -26,6 +26,9 @@ pub enum Notice {
     NotShared(String),
     /// Redis is configured in a way that can lose locks and tasks.
     RedisRisk(Risk),
+    /// Another repository uses the same namespace, so the two share their locks. That may be a mistake, such as a
+    /// variable set in a shell profile.
+    SharedNamespace { namespace: String, first_commit: String },
     /// The shell has been given this agent name.
     NameAssigned(String),
     /// A new agent was registered, whose name differs from an existing one only in case or punctuation.
@@ -58,6 +61,13 @@ impl fmt::Display for Notice {
             Self::Fallback(serving) => f.write_str(&describe_fallback(serving)),
             Self::NotShared(text) | Self::News(text) => f.write_str(text),
             Self::RedisRisk(risk) => write!(f, "{risk}; set `{}` there", risk.fix()),
+            Self::SharedNamespace {
+                namespace,
+                first_commit,
+            } => write!(
+                f,
+                "namespace {namespace} belongs to another repository, with the first commit {first_commit}"
+            ),
             Self::NameAssigned(name) => write!(f, "you are {name}; choose another name with --as, or AGENTCOORD_AGENT"),
             Self::SimilarName { name, existing } => {
                 write!(

@@ -72,6 +72,7 @@ impl From<CallerError> for CliError {
                 Self::invalid(message)
             }
             CallerError::HumansOnly(_) => Self::new(Exit::Refused, "HUMANS_ONLY", message),
+            CallerError::NoBackendChosen => Self::new(Exit::Failed, "FAILED", message),
             CallerError::Settings(error) => error.into(),
             CallerError::Backend(error) => error.into(),
         }

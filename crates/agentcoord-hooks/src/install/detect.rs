@@ -30,7 +30,7 @@ pub fn detect_coding_agents(root: &Path, environment: &Environment) -> Vec<&'sta
 }
 
 /// Returns whether `agentcoord` is in one of the directories that hooks look in.
-pub fn hooks_can_find_agentcoord(environment: &Environment) -> bool {
+pub(super) fn hooks_can_find_agentcoord(environment: &Environment) -> bool {
     let install_dirs = INSTALL_DIRS
         .iter()
         .map(|dir| environment.expand_path(dir, Path::new("/")));

@@ -3,7 +3,8 @@
 //! [`plan_install`] and [`plan_removal`] only read files, and return a [`Plan`]. Previewing it is a dry run, and applying
 //! it writes the files. A file that can't be changed is reported as [`Skipped`], and doesn't stop the others.
 //!
-//! Afterwards, [`find_gaps`] reports whatever keeps the hooks from protecting the repository.
+//! Afterwards, [`find_gaps`] reports whatever keeps the hooks from protecting the repository, and [`probe`] runs them
+//! to see whether they work.
 
 mod detect;
 mod edit;
@@ -13,9 +14,10 @@ mod gaps;
 mod git_hook;
 mod plan;
 mod planner;
+pub mod probe;
 mod project_check;
 
-pub use self::detect::{detect_coding_agents, hooks_can_find_agentcoord};
+pub use self::detect::detect_coding_agents;
 pub use self::edit::is_our_git_hook;
 pub use self::error::ConfigError;
 pub use self::file_change::{ChangeKind, Consumer, FileChange, Skipped};

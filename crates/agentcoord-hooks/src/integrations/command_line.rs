@@ -37,7 +37,7 @@ impl HookCall {
 }
 
 /// Returns `sh` code that adds the usual install directories to `PATH`, and succeeds if `agentcoord` is then found.
-pub fn find_agentcoord_script() -> String {
+pub(crate) fn find_agentcoord_script() -> String {
     // Gemini CLI expands `$PATH` in its settings, to a value that may contain spaces. It leaves `${PATH-}` alone, which
     // means the same to `sh`.
     format!(
@@ -64,7 +64,7 @@ impl Integration {
     /// - If `agentcoord` is missing, `cat` consumes the event, because a coding agent that can't write it reports an
     ///   error. `cat` runs in the background, since some of them never close stdin.
     /// - It names `sh` explicitly, because some coding agents run hooks in the user's shell, which may be fish.
-    pub fn sh_command(&self, call: HookCall) -> String {
+    pub(crate) fn sh_command(&self, call: HookCall) -> String {
         // Only coding agents that take exit code 2 to mean "blocked" may ever see a failure.
         let forward_block = match self.response_format {
             ResponseFormat::ExitCode => "[ $? -eq 2 ] && exit 2; ",
@@ -101,7 +101,7 @@ impl Integration {
     }
 
     /// Returns whether this coding agent's hooks run through `sh` on the current system.
-    pub fn needs_sh(&self) -> bool {
+    pub(crate) fn needs_sh(&self) -> bool {
         let template = self.hooks.main_template();
         let has_windows_command = template.contains("$BARE") || template.contains("$EITHER");
 

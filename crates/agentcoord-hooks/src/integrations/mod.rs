@@ -12,8 +12,8 @@ mod table;
 
 use serde_json::{Value, json};
 
-pub(crate) use self::command_line::INSTALL_DIRS;
-pub use self::command_line::{HookCall, find_agentcoord_script};
+pub use self::command_line::HookCall;
+pub(crate) use self::command_line::{INSTALL_DIRS, find_agentcoord_script};
 pub(crate) use self::config::{HookConfig, JsonHookConfig, McpConfig, OwnedFile};
 pub use self::event::{EventFields, EventKind, ToolKind};
 use self::response::ResponseFormat;
@@ -118,7 +118,7 @@ impl Integration {
     }
 
     /// Builds an event like the ones this coding agent sends, for testing that its hooks work.
-    pub fn sample_event(&self, cwd: &str) -> Value {
+    pub(crate) fn sample_event(&self, cwd: &str) -> Value {
         let (event_name, _) = self.events[0];
 
         let mut event = json!({});

@@ -1,6 +1,7 @@
 //! `store` alone: the engine of the workspace, the state of the other one, and the places of the data.
 
-use agentcoord::{Connection, RedisNow, Style, duration};
+use agentcoord::{RedisNow, duration};
+use agentcoord_caller::BackendStatus;
 use serde::Serialize;
 
 use crate::backend_name::display_name;
@@ -13,8 +14,6 @@ use crate::output::{Page, Render};
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args;
-
-const FULL: &str = "the disk of the state directory is full: nothing can be recorded";
 
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
@@ -30,15 +29,15 @@ pub(crate) struct View {
     redis: Redis,
     files: Files,
     journal: Journal,
-    pub(crate) risks: Vec<RiskView>,
+    risks: Vec<RiskView>,
 }
 
 /// A setting of Redis that puts locks and tasks at risk.
 #[derive(Debug, Serialize)]
-pub(crate) struct RiskView {
-    pub(crate) what: String,
+struct RiskView {
+    what: String,
     /// The setting that ends it.
-    pub(crate) fix: &'static str,
+    fix: &'static str,
 }
 
 #[derive(Debug, Serialize)]
@@ -64,20 +63,6 @@ struct Files {
 struct Journal {
     bytes: u64,
     processes: usize,
-}
-
-impl View {
-    /// Returns the engine, and why it is not the configured one or can record nothing.
-    pub(crate) fn summary(&self) -> (&'static str, Option<&str>) {
-        let degraded = || self.reason.as_deref().unwrap_or("Redis is configured, and files serve");
-        (
-            self.engine,
-            self.files
-                .disk_full
-                .then_some(FULL)
-                .or_else(|| self.degraded.then(degraded)),
-        )
-    }
 }
 
 impl Render for View {
@@ -128,7 +113,10 @@ impl Render for View {
             ("replica", replica),
             ("journals", self.files.lag.map(|_| journal)),
             ("state dir", Some(self.files.state_dir.clone())),
-            ("disk", self.files.disk_full.then(|| FULL.to_owned())),
+            (
+                "disk",
+                self.files.disk_full.then(|| BackendStatus::DISK_FULL.to_owned()),
+            ),
             ("unseen", self.files.unseen.map(ToOwned::to_owned)),
         ]);
     }
@@ -144,32 +132,8 @@ impl Render for View {
 /// When the state directory cannot be read.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     let settings = context.settings();
-    let connection = Connection::unopened(settings.connection_config()?, Style::OneShot)?;
-    context.invocation().report_if_copied(&connection);
-    let condition = match connection.condition().await? {
-        Some(condition) if condition.degraded => {
-            // A return to Redis may be due. The answer then shows its result.
-            connection.housekeeping().await;
-            connection.condition().await?.unwrap_or(condition)
-        }
-        Some(condition) => condition,
-        // The first command of a workspace chooses the engine.
-        None => {
-            context.connection().await?;
-            let chosen = connection.condition().await?;
-            chosen.ok_or_else(|| CliError::internal("the store", "no engine was chosen"))?
-        }
-    };
-    if condition.redis == RedisNow::Serves
-        && let Some(commit) = connection.other_repository().await?
-    {
-        // Two repositories with one name share locks. That can be a mistake, such as a variable in the profile of a
-        // shell.
-        let name = connection.namespace();
-        context.note(&format!(
-            "namespace {name} belongs to another repository, with the first commit {commit}"
-        ));
-    }
+    let BackendStatus { connection, condition } = context.invocation().backend_status().await?;
+
     let return_after = duration::format_short(duration::millis(connection.config().return_after));
     let files = Files {
         serves: condition.engine != "redis",

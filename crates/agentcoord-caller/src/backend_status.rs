@@ -1,0 +1,55 @@
+//! Inspects the workspace's backend, even when it can't be reached.
+
+use agentcoord::core::boxed;
+use agentcoord::{Condition, Connection, RedisNow, Style};
+
+use crate::error::CallerError;
+use crate::invocation::Invocation;
+use crate::notice::Notice;
+
+/// The state of the workspace's backend.
+#[derive(Debug)]
+pub struct BackendStatus {
+    /// The connection that was used to find out, which may never have been opened.
+    pub connection: Connection,
+    /// Which backend is active, and the state of the other one.
+    pub condition: Condition,
+}
+
+impl BackendStatus {
+    /// What to tell the user when the connection has no space left.
+    pub const DISK_FULL: &str = "the disk of the state directory is full: nothing can be recorded";
+}
+
+impl Invocation {
+    /// Finds out which backend is active and how healthy it is. In a new workspace, this chooses one.
+    #[boxed]
+    pub async fn backend_status(&self) -> Result<BackendStatus, CallerError> {
+        let connection = Connection::unopened(self.settings().connection_config()?, Style::OneShot)?;
+        self.report_if_copied(&connection);
+
+        let condition = match connection.condition().await? {
+            Some(condition) if condition.degraded => {
+                // A switch back to Redis may be due, in which case we report how that went.
+                connection.housekeeping().await;
+                connection.condition().await?.unwrap_or(condition)
+            }
+            Some(condition) => condition,
+            None => {
+                // The first connection to a workspace chooses its backend.
+                self.connection().await?;
+                connection.condition().await?.ok_or(CallerError::NoBackendChosen)?
+            }
+        };
+
+        if condition.redis == RedisNow::Serves
+            && let Some(first_commit) = connection.other_repository().await?
+        {
+            self.report(&Notice::SharedNamespace {
+                namespace: connection.namespace().to_owned(),
+                first_commit,
+            });
+        }
+        Ok(BackendStatus { connection, condition })
+    }
+}
