@@ -39,6 +39,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-system",
         ],
     ),
+    ("agentcoord-plan", &["agentcoord"]),
     (
         "agentcoord-hooks",
         &["agentcoord", "agentcoord-git", "agentcoord-land", "agentcoord-system"],
@@ -64,6 +65,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-hooks",
             "agentcoord-land",
             "agentcoord-mcp",
+            "agentcoord-plan",
             "agentcoord-shell",
             "agentcoord-system",
         ],

@@ -3,19 +3,33 @@
 //! [`content`] tells the format. Tasks as JSON [lines] are read twice and never held together. Issues of GitHub and plans
 //! become [changes], which are decided for all items before one is written.
 
+#[path = "../../../../../agentcoord-plan/src/invalid_entries.rs"]
 mod bad;
+#[path = "../../../../../agentcoord-plan/src/diff/changes.rs"]
 mod changes;
+#[path = "../../../../../agentcoord-plan/src/formats/detect.rs"]
 mod content;
+#[path = "../../../../../agentcoord-plan/src/stream/dependencies.rs"]
 mod dependencies;
+#[path = "../../../../../agentcoord-plan/src/formats/unsupported.rs"]
 mod foreign;
+#[path = "../../../../../agentcoord-plan/src/formats/issues.rs"]
 mod issues;
+#[path = "../../../../../agentcoord-plan/src/item.rs"]
 mod item;
+#[path = "../../../../../agentcoord-plan/src/matching/matcher.rs"]
 mod known;
+#[path = "../../../../../agentcoord-plan/src/formats/json_lines.rs"]
 mod line;
+#[path = "../../../../../agentcoord-plan/src/stream/writer.rs"]
 mod lines;
+#[path = "../../../../../agentcoord-plan/src/formats/markdown/mod.rs"]
 mod markdown;
+#[path = "../../../../../agentcoord-plan/src/diff/plan.rs"]
 mod plan;
+#[path = "../../../../../agentcoord-plan/src/source/mod.rs"]
 mod source;
+#[path = "../../../../../agentcoord-plan/src/formats/trackers/entry.rs"]
 mod tracked;
 mod view;
 

@@ -3,11 +3,16 @@
 //!
 //! What encloses an item is its context, so an agent knows what "write tests" is about.
 
+#[path = "checkbox.rs"]
 mod mark;
+#[path = "blocks.rs"]
 mod parts;
 #[cfg(test)]
+#[path = "samples.rs"]
 mod samples;
+#[path = "spec_kit.rs"]
 mod stages;
+#[path = "title.rs"]
 mod title;
 
 use pulldown_cmark::HeadingLevel;

@@ -1,0 +1,1 @@
+//! Turns plans, issue exports and JSON lines into tasks.
