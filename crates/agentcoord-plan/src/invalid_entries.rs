@@ -1,61 +1,114 @@
-//! The wrong lines of an import, and the error that lists them.
+//! Collects the invalid lines or issues of a source, so that one error can report them all.
 
-use serde_json::{Value, json};
+use std::fmt;
 
-use crate::error::CliError;
+/// The most problems that an error spells out. The rest are only counted.
+pub(crate) const MAX_LISTED_PROBLEMS: usize = 20;
 
-/// Wrong lines that an error lists.
-pub(super) const LISTED: usize = 20;
-
-/// Wrong lines or issues: their number, and the first of them.
-#[derive(Debug)]
-pub(super) struct Bad {
-    what: &'static str,
-    pub(super) count: usize,
-    pub(super) first: Vec<(usize, String)>,
+/// What a source consists of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EntryKind {
+    /// JSON lines, identified by their line numbers.
+    Line,
+    /// GitHub issues, identified by their issue numbers.
+    Issue,
 }
 
-impl Bad {
-    pub(super) fn of(what: &'static str) -> Self {
+impl fmt::Display for EntryKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Line => "line",
+            Self::Issue => "issue",
+        })
+    }
+}
+
+/// A line or issue that can't be imported.
+#[derive(Debug)]
+pub struct InvalidEntry {
+    /// The line or issue number.
+    pub number: usize,
+    /// What's wrong with it.
+    pub reason: String,
+}
+
+/// The invalid entries of a source: how many there are, and what's wrong with the first few.
+#[derive(Debug)]
+pub struct InvalidEntries {
+    kind: EntryKind,
+    count: usize,
+    listed: Vec<InvalidEntry>,
+}
+
+impl InvalidEntries {
+    pub(crate) fn new(kind: EntryKind) -> Self {
         Self {
-            what,
+            kind,
             count: 0,
-            first: Vec::new(),
+            listed: Vec::new(),
         }
     }
 
-    pub(super) fn note(&mut self, line: usize, why: String) {
+    pub(crate) fn add(&mut self, number: usize, reason: impl fmt::Display) {
         self.count += 1;
-        // The checks run one after the other, so wrong lines do not come in order.
-        let at = self.first.partition_point(|(other, _)| *other <= line);
-        if at < LISTED {
-            self.first.insert(at, (line, why));
-            self.first.truncate(LISTED);
+
+        // The checks run one after another, so entries don't arrive in order.
+        let position = self.listed.partition_point(|entry| entry.number <= number);
+        if position < MAX_LISTED_PROBLEMS {
+            let reason = reason.to_string();
+            self.listed.insert(position, InvalidEntry { number, reason });
+            self.listed.truncate(MAX_LISTED_PROBLEMS);
         }
     }
 
-    pub(super) fn refusal(self, name: &str) -> CliError {
-        let what = self.what;
-        let lines: Vec<Value> = self
-            .first
-            .iter()
-            .map(|(line, why)| json!({what: line, "why": why}))
-            .collect();
-        let count = if self.count == 1 {
-            format!("1 {what} is")
-        } else {
-            format!("{} {what}s are", self.count)
-        };
-        let mut notes: Vec<String> = self
-            .first
-            .iter()
-            .map(|(line, why)| format!("{what} {line}: {why}"))
-            .collect();
-        if self.count > LISTED {
-            notes.push(format!("and {} more", self.count - LISTED));
+    pub(crate) fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
+    /// Whether the entries are lines or issues.
+    pub fn kind(&self) -> EntryKind {
+        self.kind
+    }
+
+    /// The number of invalid entries, including those that aren't listed.
+    pub fn count(&self) -> usize {
+        self.count
+    }
+
+    /// The entries with the lowest numbers, in order.
+    pub fn listed(&self) -> &[InvalidEntry] {
+        &self.listed
+    }
+
+    /// The number of entries that were only counted.
+    pub fn unlisted_count(&self) -> usize {
+        self.count - self.listed.len()
+    }
+}
+
+impl fmt::Display for InvalidEntries {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.count {
+            1 => write!(f, "1 {} is invalid", self.kind),
+            count => write!(f, "{count} {}s are invalid", self.kind),
         }
-        CliError::invalid(format!("{name}: {count} invalid; nothing was written"))
-            .details(json!({"bad": self.count, format!("{what}s"): lines}))
-            .notes(notes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lowest_numbers_are_listed_in_order_and_the_rest_are_counted() {
+        let mut entries = InvalidEntries::new(EntryKind::Line);
+        for number in (1..=25).rev() {
+            entries.add(number, "wrong");
+        }
+
+        let numbers: Vec<usize> = entries.listed().iter().map(|entry| entry.number).collect();
+        assert_eq!(numbers, Vec::from_iter(1..=20));
+        assert_eq!(entries.unlisted_count(), 5);
+        assert_eq!(entries.to_string(), "25 lines are invalid");
     }
 }

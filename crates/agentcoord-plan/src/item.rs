@@ -1,52 +1,41 @@
-//! An item of a plan, whatever format it comes from.
+//! An item of a plan, in a form that's independent of the plan's format.
 
-/// Items that a note names.
-const NAMED: usize = 5;
-
+/// An item of a plan. Each open item gets a task.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Item {
-    /// Its id in the tool that it comes from.
-    pub(super) id: Option<String>,
-    pub(super) state: State,
-    pub(super) title: String,
-    /// The headings and items around it.
-    pub(super) context: String,
-    pub(super) description: Option<String>,
-    pub(super) priority: Option<u8>,
-    pub(super) tags: Vec<String>,
-    /// The places of the items that come first.
-    pub(super) after: Vec<usize>,
+pub(crate) struct Item {
+    /// Its id in the tool that it comes from. Markdown items have none.
+    pub(crate) id: Option<String>,
+    pub(crate) state: ItemState,
+    pub(crate) title: String,
+    /// The headings and items that enclose it, as in `Shop > Login`.
+    pub(crate) context: String,
+    pub(crate) description: Option<String>,
+    pub(crate) priority: Option<u8>,
+    pub(crate) tags: Vec<String>,
+    /// The indices of the items that it waits for.
+    pub(crate) dependencies: Vec<usize>,
 }
 
-/// What a plan says about an item.
+/// An item's state according to the plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum State {
+pub(crate) enum ItemState {
     #[default]
     Open,
     Done,
-    /// Neither, such as deferred: its task stays as it is.
+    /// Anything else, such as deferred. Its task is left as it is.
     Other,
 }
 
 impl Item {
-    pub(super) fn titled(title: &str) -> Self {
+    /// Creates an open item, collapsing the whitespace in its title.
+    pub(crate) fn titled(title: &str) -> Self {
         Self {
             title: title.split_whitespace().collect::<Vec<_>>().join(" "),
             ..Self::default()
         }
     }
-}
 
-/// What a format has and an import leaves out: each kind with its items.
-pub(super) type LeftOut = Vec<(&'static str, Vec<String>)>;
-
-/// Returns the first of some texts, and the number of the others.
-pub(super) fn listed(texts: &[String]) -> String {
-    let more = texts.len().saturating_sub(NAMED);
-    let first = texts[..texts.len() - more].join("; ");
-    if more > 0 {
-        format!("{first}; and {more} more")
-    } else {
-        first
+    pub(crate) fn is_open(&self) -> bool {
+        self.state == ItemState::Open
     }
 }

@@ -1,1 +1,36 @@
 //! Turns plans, issue exports and JSON lines into tasks.
+//!
+//! This crate is internal to AgentCoord, and its API may change in any release.
+//!
+//! An import starts from a [`Source`]. [`Import::read`] detects its format, which determines what happens next:
+//!
+//! - A [`Plan`] or a list of [`Issues`] is compared with the tasks of earlier imports. The resulting [`Diff`] covers
+//!   every item before anything is written, and can be previewed or applied.
+//! - [`JsonLines`] are streamed, so there can be any number of them. One pass validates every line, and a second pass
+//!   over the [`ValidLines`] previews or creates the tasks.
+//!
+//! Either way the result is a [`Preview`] or a [`Report`]. Warnings and progress go to a [`Reporter`].
+
+mod diff;
+mod error;
+mod formats;
+mod import;
+mod invalid_entries;
+mod item;
+mod matching;
+mod report;
+mod reporter;
+mod source;
+mod stream;
+mod validation;
+mod warning;
+
+pub use self::diff::{Diff, Issues, Plan};
+pub use self::error::PlanError;
+pub use self::import::Import;
+pub use self::invalid_entries::{EntryKind, InvalidEntries, InvalidEntry};
+pub use self::report::{Action, PlannedChange, Preview, Report};
+pub use self::reporter::{ProgressBar, Reporter, Stage};
+pub use self::source::Source;
+pub use self::stream::{JsonLines, TaskIds, ValidLines};
+pub use self::warning::{Guess, Mismatch, SkipReason, Warning};

@@ -59,11 +59,15 @@ pub mod escape;
 #[doc(hidden)]
 pub mod location;
 #[doc(hidden)]
+pub mod priority;
+#[doc(hidden)]
 pub mod private_file;
 #[doc(hidden)]
 pub mod settings;
 #[doc(hidden)]
 pub mod suggest;
+#[doc(hidden)]
+pub mod timestamp;
 
 pub use agentcoord_core as core;
 pub use agentcoord_core::task::NewTask;

@@ -1,22 +1,26 @@
-//! Priorities of tasks as people and other tools write them.
+//! Task priorities as people and other tools write them.
 
-/// Parses a priority: 1 to 5, or a word. `P0` to `P4` count the other way round, as in most trackers.
-///
-/// # Errors
-/// A message that names what is allowed.
-pub(crate) fn parse(typed: &str) -> Result<u8, String> {
-    match typed.trim().to_lowercase().as_str() {
+/// Some text isn't a priority.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("use 1 to 5, or low, normal, high, or P0 to P4")]
+pub struct PriorityError;
+
+/// Parses a number from 1 to 5, or a word such as `high`. `P0` to `P4` count the other way round, as in most trackers.
+pub fn parse(text: &str) -> Result<u8, PriorityError> {
+    match text.trim().to_lowercase().as_str() {
         "low" | "lowest" | "minor" => Ok(1),
         "normal" | "medium" => Ok(3),
         "high" | "highest" | "urgent" | "critical" => Ok(5),
-        word => {
-            let urgency = word
-                .strip_prefix('p')
-                .and_then(|n| n.parse().ok())
-                .and_then(|n| 5u8.checked_sub(n));
-            let level = urgency.or_else(|| word.parse().ok()).filter(|n| (1..=5).contains(n));
-            level.ok_or_else(|| "use 1 to 5, or low, normal, high, or P0 to P4".to_owned())
-        }
+        other => parse_number(other)
+            .filter(|priority| (1..=5).contains(priority))
+            .ok_or(PriorityError),
+    }
+}
+
+fn parse_number(text: &str) -> Option<u8> {
+    match text.strip_prefix('p') {
+        Some(rank) => 5_u8.checked_sub(rank.parse().ok()?),
+        None => text.parse().ok(),
     }
 }
 
@@ -36,11 +40,12 @@ mod tests {
             ("p2", 3),
             ("P4", 1),
         ];
-        for (typed, priority) in cases {
-            assert_eq!(parse(typed), Ok(priority), "{typed}");
+        for (text, priority) in cases {
+            assert_eq!(parse(text), Ok(priority), "{text}");
         }
-        for typed in ["0", "6", "P5", "p", "soon", ""] {
-            assert!(parse(typed).is_err(), "{typed}");
+
+        for text in ["0", "6", "P5", "p", "soon", ""] {
+            assert_eq!(parse(text), Err(PriorityError), "{text}");
         }
     }
 }

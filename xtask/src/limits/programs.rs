@@ -47,7 +47,7 @@ const LIMITS: &str = "
 /// Time from the signal to the kill, for a command of `run` or `locks run`.
 -cli/src/process/mod.rs PATIENCE; // ms
 /// Largest plan for `tasks import`; JSON lines have no limit.
--plan/src/source/mod.rs TEXT_BYTES; // bytes
+-plan/src/source/mod.rs MAX_TEXT_BYTES; // bytes
 /// Pages that one call of `tasks` reads.
 -cli/src/commands/tasks/list.rs LOOKS;
 /// Pages that one call of `board search` reads.

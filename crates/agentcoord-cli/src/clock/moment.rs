@@ -4,6 +4,7 @@
 use std::cell::RefCell;
 
 use agentcoord::duration;
+use agentcoord::timestamp::{self, TimestampError};
 use jiff::civil::{DateTime, Time};
 use jiff::{Timestamp, ToSpan, ZonedDateTime};
 
@@ -35,20 +36,15 @@ pub(crate) fn future(text: &str) -> Result<Stamp, String> {
     parse(text.trim().strip_prefix("in ").unwrap_or(text), false)
 }
 
-/// # Errors
-/// A message for the user.
-pub(crate) fn exact(text: &str) -> Result<Stamp, String> {
-    let at: Timestamp = text
-        .trim()
-        .parse()
-        .map_err(|_| "expected a time such as 2026-01-31T12:00:00Z".to_owned())?;
-    stamp(at)
+/// Parses an RFC 3339 timestamp, and none of the relative or local forms.
+pub(crate) fn exact(text: &str) -> Result<Stamp, TimestampError> {
+    timestamp::parse(text).map(Stamp)
 }
 
 fn stamp(at: Timestamp) -> Result<Stamp, String> {
-    u64::try_from(at.as_millisecond())
+    timestamp::to_unix_millis(at)
         .map(Stamp)
-        .map_err(|_| "a time after 1970".to_owned())
+        .map_err(|error| error.to_string())
 }
 
 fn parse(text: &str, is_past: bool) -> Result<Stamp, String> {
@@ -171,10 +167,5 @@ mod tests {
         ] {
             assert!(future(text).is_err(), "{text}");
         }
-        assert!(exact("1h").is_err(), "read again later, it would mean another time");
-        assert!(
-            exact("2026-01-31 12:00").is_err(),
-            "it would mean another time in another zone"
-        );
     }
 }

@@ -6,6 +6,7 @@ mod build_queue;
 mod caller;
 mod commit;
 mod landing;
+mod plan;
 
 use std::error::Error as _;
 

@@ -1,122 +1,148 @@
-//! What an import changes in the queue: first decided for all items, then written, or with `--dry-run` only shown.
+//! The changes that an import makes to the queue, and how they're previewed and applied.
 
-use agentcoord::core::op::{Actor, Verb};
+use agentcoord::Connection;
+use agentcoord::core::boxed;
+use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CancelTask, CreateTasks, NewTask, RedriveTask, SettleTask, UpdateTask};
-use agentcoord_caller::IfUnknown;
 
-use super::view::{Shown, View};
-use crate::context::Context;
-use crate::error::CliError;
+use crate::error::PlanError;
+use crate::report::{Action, PlannedChange, Preview, Report};
 
-/// A request about one task.
+/// Everything that an import would change. Nothing has been written yet.
 #[derive(Debug)]
-pub(super) enum Step {
-    Create(Box<NewTask>),
-    Redrive(RedriveTask),
+pub struct Diff {
+    pub(super) changes: Vec<Change>,
+}
+
+/// What happens to the task of one item or issue.
+#[derive(Debug)]
+pub(super) enum Change {
+    Create {
+        task: Box<NewTask>,
+        dependency_titles: Vec<String>,
+    },
+    Existing(ExistingTask),
+}
+
+/// A task from an earlier import, and the edits that bring it up to date.
+#[derive(Debug)]
+pub(super) struct ExistingTask {
+    pub(super) short_id: String,
+    pub(super) current_title: String,
+    pub(super) new_title: String,
+    /// This is empty if the task stays as it is.
+    pub(super) edits: Vec<Edit>,
+}
+
+/// A request that changes an existing task.
+#[derive(Debug)]
+pub(super) enum Edit {
+    Requeue(RedriveTask),
     Update(UpdateTask),
-    Settle(SettleTask),
+    Complete(SettleTask),
     Cancel(CancelTask),
 }
 
-/// What happens to the task of one item; nothing when there is no step.
-#[derive(Debug, Default)]
-pub(super) struct Change {
-    pub(super) title: String,
-    /// The task, if it exists.
-    pub(super) id: Option<String>,
-    /// Its former title, if that changes.
-    pub(super) was: Option<String>,
-    /// The titles of the tasks that come first.
-    pub(super) after: Vec<String>,
-    pub(super) steps: Vec<Step>,
-}
+impl Diff {
+    /// Describes the changes without making them.
+    pub fn preview(self) -> Preview {
+        let mut preview = Preview::default();
 
-impl Change {
-    fn word(&self) -> Option<&'static str> {
-        match self.steps.last()? {
-            Step::Create(_) => Some("create"),
-            Step::Redrive(_) | Step::Update(_) => Some("update"),
-            Step::Settle(_) => Some("complete"),
-            Step::Cancel(_) => Some("cancel"),
+        for change in self.changes {
+            match change {
+                Change::Create {
+                    task,
+                    dependency_titles,
+                } => preview.add(PlannedChange::create(task.title, dependency_titles)),
+                Change::Existing(task) => task.add_to_preview(&mut preview),
+            }
         }
+        preview
+    }
+
+    /// Makes the changes on behalf of `actor`. Existing tasks are edited first, and then the new ones are created.
+    pub async fn apply(self, connection: &Connection, actor: &Actor) -> Result<Report, PlanError> {
+        let mut report = Report::default();
+        let mut new_tasks = Vec::new();
+
+        for change in self.changes {
+            match change {
+                Change::Create { task, .. } => new_tasks.push(*task),
+                Change::Existing(task) => task.apply(connection, actor, &mut report).await?,
+            }
+        }
+
+        create_tasks(connection, actor, new_tasks, &mut report).await?;
+        Ok(report)
     }
 }
 
-/// Writes the changes, or only shows them.
-///
-/// # Errors
-/// Those of the verbs.
-pub(super) async fn run(context: &Context, changes: Vec<Change>, dry_run: bool) -> Result<View, CliError> {
-    let mut view = if dry_run { View::dry() } else { View::default() };
-    let mut new = Vec::new();
-    let actor = match dry_run {
-        // A dry run writes nothing, and so must not register an agent.
-        true => Actor::System,
-        false => context.invocation().principal(IfUnknown::Register).await?.actor,
-    };
-    for change in changes {
-        let word = change.word();
-        match word {
-            Some("create") => view.created += usize::from(dry_run),
-            Some("update") => view.updated += 1,
-            Some(_) => view.closed += 1,
-            None => view.duplicates += 1,
-        }
-        let Change {
-            title,
-            id,
-            was,
-            after,
-            steps,
-        } = change;
-        view.items.extend(id.clone());
-        if dry_run {
-            if let Some(change) = word {
-                view.show(Shown {
-                    change,
-                    id,
-                    title,
-                    was,
-                    after,
-                });
-            }
-            continue;
-        }
-        for step in steps {
-            let connection = context.connection().await?;
-            match step {
-                Step::Create(task) => new.push(*task),
-                Step::Redrive(body) => drop(connection.run(&actor, body).await?),
-                Step::Update(body) => drop(connection.run(&actor, body).await?),
-                Step::Settle(body) => drop(connection.run(&actor, body).await?),
-                Step::Cancel(body) => drop(connection.run(&actor, body).await?),
-            }
-        }
+impl ExistingTask {
+    /// Sums up the edits. The last one determines how the task ends up.
+    fn action(&self) -> Option<Action> {
+        self.edits.last().map(|edit| match edit {
+            Edit::Requeue(_) | Edit::Update(_) => Action::Update,
+            Edit::Complete(_) => Action::Complete,
+            Edit::Cancel(_) => Action::Cancel,
+        })
     }
-    while !new.is_empty() {
-        // New tasks go together, because each request is a round trip. A request has limits.
-        let later = new.split_off(CreateTasks::chunk(new.iter()));
-        let body = CreateTasks {
-            tasks: std::mem::replace(&mut new, later),
+
+    fn add_to_preview(self, preview: &mut Preview) {
+        preview.report.task_ids.push(self.short_id.clone());
+
+        let Some(action) = self.action() else {
+            preview.report.duplicates += 1;
+            return;
         };
-        for task in context.connection().await?.run(&actor, body).await?.items {
-            *(if task.duplicate {
-                &mut view.duplicates
-            } else {
-                &mut view.created
-            }) += 1;
-            view.items.push(task.key);
-        }
+
+        let is_renamed = self.current_title != self.new_title;
+        preview.add(PlannedChange {
+            action,
+            task_id: Some(self.short_id),
+            title: self.new_title,
+            previous_title: is_renamed.then_some(self.current_title),
+            dependencies: Vec::new(),
+        });
     }
-    Ok(view)
+
+    #[boxed]
+    async fn apply(self, connection: &Connection, actor: &Actor, report: &mut Report) -> agentcoord::Result<()> {
+        match self.action() {
+            Some(action) => report.count_action(action),
+            None => report.duplicates += 1,
+        }
+        report.task_ids.push(self.short_id);
+
+        for edit in self.edits {
+            match edit {
+                Edit::Requeue(request) => drop(connection.run(actor, request).await?),
+                Edit::Update(request) => drop(connection.run(actor, request).await?),
+                Edit::Complete(request) => drop(connection.run(actor, request).await?),
+                Edit::Cancel(request) => drop(connection.run(actor, request).await?),
+            }
+        }
+        Ok(())
+    }
 }
 
-/// Checks a new task, and returns it with its derived fields.
-///
-/// # Errors
-/// A sentence that names the wrong field.
-pub(super) fn checked(task: NewTask) -> Result<NewTask, String> {
-    let mut sealed = CreateTasks::new(vec![task]);
-    sealed.validate().map_err(|e| e.to_string())?;
-    Ok(sealed.tasks.remove(0))
+/// Creates tasks in as few requests as the limits allow, because each request is a round trip.
+#[boxed]
+async fn create_tasks(
+    connection: &Connection,
+    actor: &Actor,
+    mut tasks: Vec<NewTask>,
+    report: &mut Report,
+) -> agentcoord::Result<()> {
+    while !tasks.is_empty() {
+        let count = CreateTasks::chunk(tasks.iter());
+        let request = CreateTasks {
+            tasks: tasks.drain(..count).collect(),
+        };
+
+        for task in connection.run(actor, request).await?.items {
+            report.count_creation(&task);
+            report.task_ids.push(task.key);
+        }
+    }
+    Ok(())
 }

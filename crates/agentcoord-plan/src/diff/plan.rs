@@ -1,231 +1,284 @@
-//! A plan: tasks that a person or another tool keeps in a file. Each import makes the queue what the file says, but leaves
-//! alone what an agent has begun or finished.
+//! Compares a plan with the queue.
+//!
+//! Each import makes the queue match the plan, except that it leaves alone any task that an agent has started or
+//! finished.
 
+use std::collections::BTreeMap;
+
+use agentcoord::Store;
 use agentcoord::core::task::{NewTask, SettleTask};
-use serde_json::json;
 
-use super::changes::{Change, Step, checked};
-use super::item::{Item, State, listed};
-use super::known::{self, Known, Tasks};
-use crate::context::Context;
-use crate::error::CliError;
+use super::changes::{Change, Diff, Edit, ExistingTask};
+use super::order::{Cycle, sort_topologically};
+use crate::error::PlanError;
+use crate::invalid_entries::MAX_LISTED_PROBLEMS;
+use crate::item::{Item, ItemState};
+use crate::matching::{IdAllocator, ImportedTask, Matches, find_imported_tasks};
+use crate::reporter::Reporter;
+use crate::validation::seal_and_validate;
+use crate::warning::{Mismatch, Warning};
 
-/// Decides what happens to the tasks of the items, in an order in which each comes after those it waits for. `plan` tells it
-/// from other plans: its path, or its text if it has none. Messages and descriptions name it by `path`.
-///
-/// # Errors
-/// `INVALID` with the wrong items.
-pub(super) async fn changes(
-    context: &Context,
-    plan: &str,
-    path: Option<&str>,
-    mut items: Vec<Item>,
-) -> Result<Vec<Change>, CliError> {
-    let file = path.unwrap_or("stdin");
-    for item in &mut items {
-        // An agent that claims the task finds the whole plan there.
-        let around = item
-            .id
-            .as_deref()
-            .into_iter()
-            .chain(Some(item.context.as_str()).filter(|text| !text.is_empty()));
-        let around = around.collect::<Vec<_>>().join(", ");
-        let place = match (path, around.as_str()) {
-            (Some(file), "") => Some(format!("From {file}")),
-            (Some(file), around) => Some(format!("From {file}: {around}")),
-            (None, "") => None,
-            (None, around) => Some(format!("From {around}")),
-        };
-        let parts: Vec<String> = item.description.take().into_iter().chain(place).collect();
-        item.description = Some(parts.join("\n\n")).filter(|text| !text.is_empty());
-    }
-    let order = order(&items).map_err(|circle| {
-        let titles: Vec<String> = circle.iter().map(|i| format!("`{}`", items[*i].title)).collect();
-        CliError::invalid(format!(
-            "{file}: {} wait for each other; nothing was written",
-            titles.join(" and ")
-        ))
-    })?;
-    let mut tasks = Tasks::find(&context.store().await?, plan, &items).await?;
-    let (mut changes, mut bad, mut told) = (Vec::new(), Vec::new(), Told::default());
-    // The tasks that others can wait for, and whether each is new.
-    let mut ids: Vec<Option<(String, bool)>> = vec![None; items.len()];
-    for i in order {
-        let item = &items[i];
-        let first: Vec<(usize, String, bool)> = item
-            .after
-            .iter()
-            .filter_map(|at| ids[*at].clone().map(|(id, is_new)| (*at, id, is_new)))
-            .collect();
-        let known = tasks.of_items[i].take();
-        let mut change = Change {
-            title: item.title.clone(),
-            ..Change::default()
-        };
-        let mut task = NewTask::titled(item.title.clone());
-        task.description.clone_from(&item.description);
-        task.tags.clone_from(&item.tags);
-        match known {
-            None if item.state != State::Open => continue,
-            None => {
-                let (id, key) = tasks.begin(item);
-                task.priority = item.priority.unwrap_or(task.priority);
-                task.depends_on = first.iter().map(|(_, id, _)| id.clone()).collect();
-                change.after = first.iter().map(|(at, ..)| items[*at].title.clone()).collect();
-                ids[i] = Some((id.to_string(), true));
-                match checked(NewTask {
-                    id,
-                    key: Some(key),
-                    ..task
-                }) {
-                    Ok(task) => change.steps.push(Step::Create(Box::new(task))),
-                    Err(why) => bad.push(format!("`{}`: {why}", item.title)),
-                }
-            }
-            Some(known) => {
-                change.id = Some(known.key.clone());
-                if !known.task.status.is_final() && item.state == State::Open {
-                    ids[i] = Some((known.key.clone(), false));
-                    let new = first
-                        .iter()
-                        .filter(|(.., is_new)| *is_new)
-                        .map(|(at, ..)| items[*at].title.as_str());
-                    let new: Vec<&str> = new.collect();
-                    // A task gets its dependencies when it is created. Later ones can only be told.
-                    if !new.is_empty() {
-                        told.parts.push(format!("{}: {}", name(&known), new.join(", ")));
-                    }
-                }
-                match follow(item, &known, task, file, &mut told) {
-                    Some(step) => change.steps.push(step),
-                    None if item.state != State::Open => continue,
-                    None => {}
-                }
-                if known.task.title != item.title && !change.steps.is_empty() {
-                    change.was = Some(known.task.title);
-                }
-            }
-        }
-        changes.push(change);
-    }
-    if !bad.is_empty() {
-        let count = bad.len();
-        bad.truncate(super::bad::LISTED);
-        let details = json!({"bad": count, "items": bad});
-        let message = format!("{file}: {count} of its tasks cannot be created; nothing was written");
-        return Err(CliError::invalid(message).details(details).notes(bad));
-    }
-    told.gone = tasks.left.iter().filter(|known| known.waits()).map(name).collect();
-    told.tell(context, file);
-    Ok(changes)
+/// Tasks that a person or another tool maintains in a file.
+#[derive(Debug)]
+pub struct Plan {
+    /// What distinguishes this plan from others. The ids of its tasks are derived from it.
+    key: String,
+    /// What messages call it.
+    file: String,
+    items: Vec<Item>,
+    /// The indices of the items, with each after its dependencies.
+    order: Vec<usize>,
 }
 
-/// Returns the request that makes a task what its item says, if that needs one.
-fn follow(item: &Item, known: &Known, task: NewTask, file: &str, told: &mut Told) -> Option<Step> {
-    match item.state {
-        State::Done if known.waits() => {
-            let note = Some(format!("done in {file}"));
-            Some(Step::Settle(SettleTask {
-                key: known.key.clone(),
-                note,
-            }))
-        }
-        State::Done if !known.task.status.is_final() => {
-            told.held.push(name(known));
-            None
-        }
-        State::Open if known.is_as(item) => {
-            if known.task.status.is_final() {
-                told.ended
-                    .push(format!("{}, {}", name(known), known.task.status.word()));
+impl Plan {
+    pub(crate) fn at_path(path: &str, mut items: Vec<Item>) -> Result<Self, PlanError> {
+        append_origins(&mut items, Some(path));
+        Self::new(path.to_owned(), path.to_owned(), items)
+    }
+
+    pub(crate) fn without_path(key: String, file: String, mut items: Vec<Item>) -> Result<Self, PlanError> {
+        append_origins(&mut items, None);
+        Self::new(key, file, items)
+    }
+
+    fn new(key: String, file: String, items: Vec<Item>) -> Result<Self, PlanError> {
+        let order = sort_topologically(&items).map_err(|Cycle(cycle)| PlanError::DependencyCycle {
+            file: file.clone(),
+            titles: cycle.iter().map(|&index| items[index].title.clone()).collect(),
+        })?;
+
+        Ok(Self {
+            key,
+            file,
+            items,
+            order,
+        })
+    }
+
+    /// Works out which tasks have to be created, updated or completed, and warns about differences that will remain.
+    pub async fn diff(self, store: &Store, reporter: &dyn Reporter) -> Result<Diff, PlanError> {
+        let (Matches { mut by_item, orphans }, ids) = find_imported_tasks(store, &self.key, &self.items).await?;
+        let mut builder = DiffBuilder::new(&self, ids);
+
+        for &index in &self.order {
+            match by_item[index].take() {
+                Some(task) => builder.add_existing_task(index, task),
+                None if self.items[index].is_open() => builder.add_new_task(index),
+                None => {}
             }
-            None
         }
-        State::Open if known.waits() => Some(Step::Update(known::update(known, item, task))),
-        State::Open => {
-            let is_renamed = item.title != known.task.title;
-            let there = if is_renamed {
-                format!(", there `{}`", item.title)
-            } else {
-                String::new()
+
+        for task in orphans.iter().filter(|task| task.is_queued()) {
+            builder.record_mismatch(Mismatch::Removed, task.to_string());
+        }
+        builder.finish(reporter)
+    }
+}
+
+/// Ends each description by saying where the item comes from, so that the agent who claims it can find the whole plan.
+fn append_origins(items: &mut [Item], path: Option<&str>) {
+    for item in items {
+        let Some(origin) = describe_origin(item, path) else {
+            continue;
+        };
+        item.description = Some(match &item.description {
+            Some(description) => format!("{description}\n\n{origin}"),
+            None => origin,
+        });
+    }
+}
+
+fn describe_origin(item: &Item, path: Option<&str>) -> Option<String> {
+    let location = match (item.id.as_deref(), item.context.as_str()) {
+        (Some(id), "") => id.to_owned(),
+        (Some(id), context) => format!("{id}, {context}"),
+        (None, context) => context.to_owned(),
+    };
+
+    match (path, location.as_str()) {
+        (Some(path), "") => Some(format!("From {path}")),
+        (Some(path), location) => Some(format!("From {path}: {location}")),
+        (None, "") => None,
+        (None, location) => Some(format!("From {location}")),
+    }
+}
+
+/// An unfinished task that other tasks can wait for.
+#[derive(Debug)]
+struct Blocker<'a> {
+    task_id: String,
+    title: &'a str,
+    /// Whether this import creates it.
+    is_new: bool,
+}
+
+/// Decides what happens to each item's task. Items must be added after their dependencies.
+struct DiffBuilder<'a> {
+    plan: &'a Plan,
+    ids: IdAllocator,
+    /// By the index of their item.
+    blockers: BTreeMap<usize, Blocker<'a>>,
+    changes: Vec<Change>,
+    /// Why items can't become tasks.
+    problems: Vec<String>,
+    mismatches: BTreeMap<Mismatch, Vec<String>>,
+}
+
+impl<'a> DiffBuilder<'a> {
+    fn new(plan: &'a Plan, ids: IdAllocator) -> Self {
+        Self {
+            plan,
+            ids,
+            blockers: BTreeMap::new(),
+            changes: Vec::new(),
+            problems: Vec::new(),
+            mismatches: BTreeMap::new(),
+        }
+    }
+
+    fn add_new_task(&mut self, index: usize) {
+        let item = &self.plan.items[index];
+        let identity = self.ids.allocate(item);
+        let blocker = Blocker {
+            task_id: identity.id.to_string(),
+            title: &item.title,
+            is_new: true,
+        };
+
+        let task = NewTask {
+            id: identity.id,
+            key: Some(identity.idempotency_key),
+            depends_on: self.blockers_for(item).map(|blocker| blocker.task_id.clone()).collect(),
+            ..desired_task(item)
+        };
+        match seal_and_validate(task) {
+            Ok(task) => self.changes.push(Change::Create {
+                task: Box::new(task),
+                dependency_titles: self
+                    .blockers_for(item)
+                    .map(|blocker| blocker.title.to_owned())
+                    .collect(),
+            }),
+            Err(error) => self.problems.push(format!("`{}`: {error}", item.title)),
+        }
+
+        self.blockers.insert(index, blocker);
+    }
+
+    fn add_existing_task(&mut self, index: usize, task: ImportedTask) {
+        let item = &self.plan.items[index];
+
+        if item.is_open() && !task.status.is_final() {
+            self.check_for_new_dependencies(item, &task);
+            let blocker = Blocker {
+                task_id: task.short_id.clone(),
+                title: &item.title,
+                is_new: false,
             };
-            told.begun.push(name(known) + &there);
-            None
+            self.blockers.insert(index, blocker);
         }
-        State::Done | State::Other => None,
-    }
-}
 
-/// Returns a task as notes name it.
-fn name(known: &Known) -> String {
-    format!("{} ({})", known.task.title, known.key)
-}
-
-/// Tasks that differ from the plan, because an import does not change them.
-#[derive(Debug, Default)]
-struct Told {
-    held: Vec<String>,
-    ended: Vec<String>,
-    begun: Vec<String>,
-    gone: Vec<String>,
-    parts: Vec<String>,
-}
-
-impl Told {
-    fn tell(self, context: &Context, file: &str) {
-        let notes = [
-            (self.ended, format!("open in {file}, but their tasks have ended")),
-            (
-                self.begun,
-                format!("changed in {file}, but an agent has begun or finished them"),
-            ),
-            (self.held, format!("done in {file}, but an agent works on them")),
-            (self.gone, format!("in the queue, but not in {file} any more")),
-            (
-                self.parts,
-                "should wait for new items, but are older than those".to_owned(),
-            ),
-        ];
-        for (tasks, what) in notes.into_iter().filter(|(tasks, _)| !tasks.is_empty()) {
-            context.note(&format!("{what}: {}", listed(&tasks)));
-        }
-    }
-}
-
-/// Returns the places of the items, each after those of the open ones that come first.
-///
-/// # Errors
-/// The items of a circle.
-fn order(items: &[Item]) -> Result<Vec<usize>, Vec<usize>> {
-    #[derive(Clone, Copy, PartialEq, Eq)]
-    enum Seen {
-        No,
-        Open,
-        Done,
-    }
-    let (mut seen, mut order) = (vec![Seen::No; items.len()], Vec::with_capacity(items.len()));
-    for first in 0..items.len() {
-        // Not recursive: in a long plan, each item can wait for the one before, and the stack has a limit.
-        let mut path = if seen[first] == Seen::No {
-            vec![(first, 0)]
-        } else {
-            Vec::new()
+        let edit = match item.state {
+            ItemState::Open => self.sync_open_item(item, &task),
+            ItemState::Done => self.sync_done_item(&task),
+            ItemState::Other => None,
         };
-        while let Some((i, next)) = path.last_mut() {
-            let (at, after) = (*i, items[*i].after.get(*next).copied());
-            *next += 1;
-            seen[at] = Seen::Open;
-            match after {
-                Some(after) if items[after].state != State::Open || seen[after] == Seen::Done => {}
-                Some(after) if seen[after] == Seen::No => path.push((after, 0)),
-                Some(after) => return Err(path.iter().map(|(i, _)| *i).skip_while(|i| *i != after).collect()),
-                None => {
-                    seen[at] = Seen::Done;
-                    order.push(at);
-                    path.pop();
-                }
-            }
+
+        // An open item is reported even if its task stays as it is.
+        if edit.is_some() || item.is_open() {
+            self.changes.push(Change::Existing(ExistingTask {
+                short_id: task.short_id,
+                current_title: task.title,
+                new_title: item.title.clone(),
+                edits: edit.into_iter().collect(),
+            }));
         }
     }
-    Ok(order)
+
+    /// A task gets its dependencies when it's created, so all that can be done about later ones is to warn.
+    fn check_for_new_dependencies(&mut self, item: &Item, task: &ImportedTask) {
+        let titles: Vec<&str> = self
+            .blockers_for(item)
+            .filter(|blocker| blocker.is_new)
+            .map(|blocker| blocker.title)
+            .collect();
+
+        if !titles.is_empty() {
+            self.record_mismatch(Mismatch::NewDependencies, format!("{task}: {}", titles.join(", ")));
+        }
+    }
+
+    fn sync_open_item(&mut self, item: &Item, task: &ImportedTask) -> Option<Edit> {
+        if task.is_up_to_date(item) {
+            if task.status.is_final() {
+                self.record_mismatch(Mismatch::OpenButFinished, format!("{task}, {}", task.status.word()));
+            }
+            return None;
+        }
+
+        if task.is_queued() {
+            return Some(Edit::Update(task.build_update(item, desired_task(item))));
+        }
+
+        let description = if item.title == task.title {
+            task.to_string()
+        } else {
+            format!("{task}, there `{}`", item.title)
+        };
+        self.record_mismatch(Mismatch::EditedButStarted, description);
+        None
+    }
+
+    fn sync_done_item(&mut self, task: &ImportedTask) -> Option<Edit> {
+        if task.is_queued() {
+            return Some(Edit::Complete(SettleTask {
+                key: task.short_id.clone(),
+                note: Some(format!("done in {}", self.plan.file)),
+            }));
+        }
+
+        if !task.status.is_final() {
+            self.record_mismatch(Mismatch::DoneButClaimed, task.to_string());
+        }
+        None
+    }
+
+    fn blockers_for(&self, item: &Item) -> impl Iterator<Item = &Blocker<'a>> {
+        item.dependencies.iter().filter_map(|index| self.blockers.get(index))
+    }
+
+    fn record_mismatch(&mut self, mismatch: Mismatch, description: String) {
+        self.mismatches.entry(mismatch).or_default().push(description);
+    }
+
+    fn finish(mut self, reporter: &dyn Reporter) -> Result<Diff, PlanError> {
+        let file = &self.plan.file;
+
+        if !self.problems.is_empty() {
+            let count = self.problems.len();
+            self.problems.truncate(MAX_LISTED_PROBLEMS);
+            return Err(PlanError::InvalidItems {
+                file: file.clone(),
+                count,
+                reasons: self.problems,
+            });
+        }
+
+        for (mismatch, tasks) in self.mismatches {
+            let file = file.clone();
+            reporter.warn(&Warning::OutOfSync { file, mismatch, tasks });
+        }
+        Ok(Diff { changes: self.changes })
+    }
+}
+
+/// The task that an item describes, apart from its identity and dependencies.
+fn desired_task(item: &Item) -> NewTask {
+    let defaults = NewTask::titled(item.title.clone());
+    NewTask {
+        description: item.description.clone(),
+        tags: item.tags.clone(),
+        priority: item.priority.unwrap_or(defaults.priority),
+        ..defaults
+    }
 }

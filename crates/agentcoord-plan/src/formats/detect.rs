@@ -1,230 +1,206 @@
-//! What a file contains, told by its content: its name says little, and stdin has none.
+//! Detects a source's format from its content. A file name says little, and stdin doesn't have one.
 
-use serde_json::{Map, Value};
+use serde_json::{Value, json};
 
-use super::foreign;
-use super::source::Source;
-use crate::error::CliError;
+use super::json::{self, ObjectKind};
+use super::trackers::TaskList;
+use super::{cursor, unsupported};
+use crate::error::PlanError;
+use crate::source::{Source, text};
 
-/// What an import reads.
+/// What a source contains.
 #[derive(Debug)]
-pub(super) enum Content {
-    /// One object with the fields of a task on each line.
-    Lines,
-    /// Issues of GitHub.
+pub(crate) enum Content {
+    /// One task per line, in AgentCoord's own format. The lines are still in the source.
+    JsonLines,
+    /// GitHub issues.
     Issues(Vec<Value>),
-    /// Tasks of other tools, in lists with names.
-    Tracked(Vec<(String, Vec<Value>)>),
-    /// Markdown, or text that may be.
+    /// The tasks of another tracker.
+    Tracker(Vec<TaskList>),
+    /// Text that may be Markdown.
     Text(String),
 }
 
-/// Returns the content of a source.
+/// Detects what `source` contains.
 ///
-/// # Errors
-/// `INVALID` for a format that an import does not read.
-pub(super) fn of(source: &mut Source) -> Result<Content, CliError> {
-    let begin = source.begin()?;
-    // First, because such text has zero bytes and would be refused as a binary file.
-    if foreign::utf_16(&begin) {
-        let text = source.whole()?;
-        source.replace(foreign::from_utf_16(&text).as_bytes())?;
-        return of(source);
+/// This converts the source where necessary: UTF-16 becomes UTF-8, a code fence is unwrapped, and a JSON array of
+/// tasks becomes JSON lines.
+pub(crate) fn detect_content(source: &mut Source) -> Result<Content, PlanError> {
+    let head = source.read_head()?;
+
+    // UTF-16 contains zero bytes, so it has to be converted before the check for binary files.
+    if text::is_utf16(&head) {
+        let decoded = text::decode_utf16(&source.read_all()?);
+        source.replace_content(&decoded)?;
+        return detect_content(source);
     }
-    if let Some(format) = foreign::binary(&begin) {
-        return Err(foreign::refusal(source.name(), format));
+    if let Some(format) = unsupported::detect_binary_format(&head) {
+        return Err(unsupported_format(source, format));
     }
-    let begin = String::from_utf8_lossy(&begin);
-    let begin = begin.trim_start_matches(is_blank);
-    if begin.starts_with("```")
-        && let Some(json) = fenced(&String::from_utf8_lossy(&source.whole()?))
+
+    let head = String::from_utf8_lossy(&head);
+    let head = head.trim_start_matches(text::is_blank);
+
+    if head.starts_with("```")
+        && let Some(json) = unwrap_fenced_json(&String::from_utf8_lossy(&source.read_all()?))
     {
-        source.replace(json.as_bytes())?;
-        return of(source);
+        source.replace_content(json)?;
+        return detect_content(source);
     }
-    // A list of tasks may begin with `[ ]`, and other Markdown with `[name](address)`.
-    let is_array = begin
+
+    if looks_like_json_lines(head) {
+        detect_json_lines(source)
+    } else if looks_like_json_document(head) {
+        detect_json_document(source)
+    } else {
+        detect_text(source)
+    }
+}
+
+/// Extracts the JSON from a text that's a single code block, which is how chat assistants reply.
+fn unwrap_fenced_json(text: &str) -> Option<&str> {
+    let (_, after_fence) = text.split_once('\n')?;
+    let (code, after_block) = after_fence.rsplit_once("```")?;
+
+    let is_json = code.trim_start().starts_with(['{', '[']);
+    (is_json && after_block.trim().is_empty()).then_some(code)
+}
+
+/// A first line that holds a whole object, or that's longer than the head, is probably one of many.
+fn looks_like_json_lines(head: &str) -> bool {
+    let first_line = head.split(['\n', '\r']).next().unwrap_or(head);
+    head.starts_with('{') && (first_line.trim_end().ends_with('}') || first_line.len() == head.len())
+}
+
+fn looks_like_json_document(head: &str) -> bool {
+    // Markdown can start with a bracket too, as in `[x] title` and `[name](address)`.
+    let is_array = head
         .strip_prefix('[')
         .is_some_and(|rest| rest.trim_start().starts_with(['{', '"', ']']));
-    let first = begin.split(['\n', '\r']).next().unwrap_or(begin);
-    // A first line with a whole object, or one that is longer than what was read, is probably one of many.
-    if begin.starts_with('{') && (first.trim_end().ends_with('}') || first.len() == begin.len()) {
-        return of_lines(source);
-    }
-    if is_array || ["{", "//", "/*"].iter().any(|first| begin.starts_with(first)) {
-        return of_values(source);
-    }
-    match String::from_utf8(source.whole()?) {
-        Ok(text) => {
-            let text = clean(&text);
-            let todos = todos(&text).map(|todos| Content::Tracked(vec![(String::new(), todos)]));
-            Ok(todos.unwrap_or(Content::Text(text)))
-        }
-        Err(_) => Err(foreign::refusal(source.name(), "text in another encoding than UTF-8")),
-    }
+
+    is_array || ["{", "//", "/*"].iter().any(|start| head.starts_with(start))
 }
 
-/// Returns whether text may begin with a character that says nothing.
-pub(super) fn is_blank(c: char) -> bool {
-    c.is_whitespace() || c == '\u{feff}'
-}
-
-/// Returns the JSON of a code block that is the whole text, as chats answer.
-fn fenced(text: &str) -> Option<String> {
-    let (_, inner) = text.split_once('\n')?;
-    let (inner, rest) = inner.rsplit_once("```")?;
-    (inner.trim_start().starts_with(['{', '[']) && rest.trim().is_empty()).then(|| inner.to_owned())
-}
-
-/// Returns text with line feeds and plain blanks only.
-fn clean(text: &str) -> String {
-    let text = text.replace("\r\n", "\n");
-    let plain = |c| match c {
-        '\r' | '\u{2028}' | '\u{2029}' => Some('\n'),
-        '\u{a0}' | '\u{2007}' | '\u{202f}' => Some(' '),
-        '\u{feff}' | '\u{200b}' | '\u{2060}' | '\u{ad}' => None,
-        c => Some(c),
+/// Only other tools' formats are read into memory. A file in our own format may have a million lines.
+fn detect_json_lines(source: &mut Source) -> Result<Content, PlanError> {
+    let Some(Value::Object(first)) = parse_first_line(source)? else {
+        return Ok(Content::JsonLines);
     };
-    text.chars().filter_map(plain).collect()
-}
 
-/// Returns JSON with plain blanks between its parts. What is written in an editor for text may have others.
-pub(super) fn clean_json(text: &str) -> String {
-    let (mut is_text, mut is_escaped) = (false, false);
-    let plain = |c| {
-        if !is_text && c != '\n' && is_blank(c) {
-            return ' ';
-        }
-        is_text ^= c == '"' && !is_escaped;
-        is_escaped = c == '\\' && !is_escaped;
-        c
-    };
-    text.chars().map(plain).collect()
-}
-
-/// Returns the tasks in the head of a plan of Cursor: a list `todos` in YAML, with one field a line. The text below it has
-/// the details.
-fn todos(text: &str) -> Option<Vec<Value>> {
-    let (head, _) = text.strip_prefix("---\n")?.split_once("\n---")?;
-    let (_, list) = head.split_once("\ntodos:\n")?;
-    let mut todos: Vec<Map<String, Value>> = Vec::new();
-    for line in list.lines().take_while(|line| line.starts_with([' ', '-'])) {
-        let field = line.trim_start();
-        if field.starts_with("- ") {
-            todos.push(Map::new());
-        }
-        let (name, value) = field.trim_start_matches("- ").split_once(": ")?;
-        let plain = || value.trim_matches('\'').replace("''", "'");
-        // A value in double quotes is read as JSON, and one in single quotes has only `''` as an escape.
-        let value = serde_json::from_str(value)
-            .ok()
-            .filter(Value::is_string)
-            .unwrap_or_else(|| plain().into());
-        todos.last_mut()?.insert(name.to_owned(), value);
-    }
-    (!todos.is_empty()).then(|| todos.into_iter().map(Value::Object).collect())
-}
-
-/// What an object is, told by its fields.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    /// A task with the fields of this import.
-    Own,
-    Issue,
-    Tracked,
-}
-
-fn kind(object: &Map<String, Value>) -> Kind {
-    let has = |names: &[&str]| names.iter().any(|name| object.contains_key(*name));
-    match object {
-        _ if has(&["number"]) || (has(&["body", "labels"]) && !has(&["id", "status"])) => Kind::Issue,
-        _ if super::tracked::title(object).is_some() && has(&["id", "status", "content", "subject"]) => Kind::Tracked,
-        _ => Kind::Own,
+    if json::classify_object(&first) == ObjectKind::Task && json::find_task_lists(&first).is_empty() {
+        Ok(Content::JsonLines)
+    } else {
+        detect_json_document(source)
     }
 }
 
-/// Returns the content of a file with a whole object in its first line.
-fn of_lines(source: &mut Source) -> Result<Content, CliError> {
+fn parse_first_line(source: &mut Source) -> Result<Option<Value>, PlanError> {
     let mut lines = source.lines()?;
-    let mut first = None;
-    while let Some((_, line)) = lines.next()? {
-        if !line.trim_ascii().is_empty() {
-            first = serde_json::from_str(&clean_json(&String::from_utf8_lossy(line))).ok();
-            break;
+
+    while let Some(line) = lines.next_line()? {
+        if !line.bytes.trim_ascii().is_empty() {
+            let json = text::normalize_json_whitespace(&String::from_utf8_lossy(line.bytes));
+            // If the line is invalid, validation will report it along with any others.
+            return Ok(serde_json::from_str(&json).ok());
         }
     }
-    match first {
-        // Only foreign tasks are read as a whole. A file of our own may have a million lines.
-        Some(Value::Object(first)) if kind(&first) != Kind::Own || !lists(&first).is_empty() => of_values(source),
-        _ => Ok(Content::Lines),
+    Ok(None)
+}
+
+/// Handles JSON that's read into memory: a sequence of objects, an array of them, or an object with lists of them.
+fn detect_json_document(source: &mut Source) -> Result<Content, PlanError> {
+    let json = text::normalize_json_whitespace(&String::from_utf8_lossy(&source.read_all()?));
+    let values = json::parse_values(&json).map_err(|cause| PlanError::InvalidJson {
+        file: source.name().to_owned(),
+        cause,
+    })?;
+
+    let lists = json::group_into_lists(values);
+    if lists.is_empty() {
+        return Err(unsupported_format(source, "a JSON object without a list of tasks"));
+    }
+
+    let kind = json::classify_lists(&lists);
+    if kind == ObjectKind::TrackerTask {
+        return Ok(Content::Tracker(lists));
+    }
+
+    let entries = lists.into_iter().flat_map(|list| list.entries);
+    if kind == ObjectKind::Issue {
+        return Ok(Content::Issues(entries.collect()));
+    }
+
+    source.replace_content(&entries.map(to_json_line).collect::<String>())?;
+    Ok(Content::JsonLines)
+}
+
+/// A bare string stands for a task with that title.
+fn to_json_line(entry: Value) -> String {
+    match entry {
+        Value::String(title) => format!("{}\n", json!({ "title": title })),
+        entry => format!("{entry}\n"),
     }
 }
 
-/// Returns the content of JSON that is read as a whole: objects one after the other, an array of them, or an object that has
-/// lists of them.
-fn of_values(source: &mut Source) -> Result<Content, CliError> {
-    let text = clean_json(&String::from_utf8_lossy(&source.whole()?));
-    let values = serde_json::Deserializer::from_str(&text)
-        .into_iter()
-        .collect::<Result<Vec<Value>, _>>();
-    // One value may have comments and commas at the end, as in files that people write.
-    let loose = || jsonc_parser::parse_to_serde_value(&text, &jsonc_parser::ParseOptions::default());
-    let values = values.or_else(|error| loose().map(|value| vec![value]).map_err(|_| error));
-    let name = source.name().to_owned();
-    let mut values =
-        values.map_err(|e| CliError::invalid(format!("{name}: not valid JSON: {e}; nothing was written")))?;
-    let groups = match values.as_mut_slice() {
-        [Value::Array(items)] => vec![(String::new(), std::mem::take(items))],
-        // An object with a title is a task itself, whatever lists it has.
-        [Value::Object(object)] if !object.contains_key("title") => lists(object),
-        _ => vec![(String::new(), values)],
+fn detect_text(source: &mut Source) -> Result<Content, PlanError> {
+    let Ok(text) = String::from_utf8(source.read_all()?) else {
+        return Err(unsupported_format(source, "text in another encoding than UTF-8"));
     };
-    if groups.is_empty() {
-        return Err(foreign::refusal(&name, "a JSON object without a list of tasks"));
-    }
-    let mut kinds = groups
-        .iter()
-        .flat_map(|(_, items)| items)
-        .map(|item| item.as_object().map(kind));
-    match kinds.find(|kind| *kind != Some(Kind::Own)) {
-        Some(Some(Kind::Tracked)) => return Ok(Content::Tracked(groups)),
-        Some(Some(Kind::Issue)) => {
-            return Ok(Content::Issues(
-                groups.into_iter().flat_map(|(_, items)| items).collect(),
-            ));
-        }
-        _ => {}
-    }
-    let line = |item| match item {
-        Value::String(title) => serde_json::json!({ "title": title }).to_string() + "\n",
-        item => item.to_string() + "\n",
-    };
-    source.replace(
-        groups
-            .into_iter()
-            .flat_map(|(_, items)| items)
-            .map(line)
-            .collect::<String>()
-            .as_bytes(),
-    )?;
-    Ok(Content::Lines)
+    let text = text::normalize_text(&text);
+
+    Ok(match cursor::parse_todos(&text) {
+        Some(todos) => Content::Tracker(vec![TaskList::unnamed(todos)]),
+        None => Content::Text(text),
+    })
 }
 
-/// Returns the lists of tasks in an object, each with the name of the object that has it.
-fn lists(object: &Map<String, Value>) -> Vec<(String, Vec<Value>)> {
-    let is_task = |item: &Value| {
-        item.as_object()
-            .is_some_and(|item| super::tracked::title(item).is_some())
-    };
-    let list = |object: &Map<String, Value>| {
-        let mut lists = object.values().filter_map(Value::as_array);
-        lists.find(|items| items.iter().any(is_task)).cloned()
-    };
-    if let Some(items) = list(object) {
-        return vec![(String::new(), items)];
+fn unsupported_format(source: &Source, format: &'static str) -> PlanError {
+    PlanError::UnsupportedFormat {
+        file: source.name().to_owned(),
+        format,
     }
-    let inner = object
-        .iter()
-        .filter_map(|(name, value)| Some((name.clone(), list(value.as_object()?)?)));
-    inner.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn detect(bytes: &[u8]) -> &'static str {
+        let mut source = Source::from_reader("file", bytes).expect("a source");
+        match detect_content(&mut source) {
+            Ok(Content::JsonLines) => "lines",
+            Ok(Content::Issues(_)) => "issues",
+            Ok(Content::Tracker(_)) => "tracker",
+            Ok(Content::Text(_)) => "text",
+            Err(PlanError::UnsupportedFormat { format, .. }) => format,
+            Err(error) => panic!("{error}"),
+        }
+    }
+
+    #[test]
+    fn the_content_determines_the_format() {
+        let cases: &[(&[u8], &str)] = &[
+            (b"- [ ] a", "text"),
+            (b"[x] a", "text"),
+            (b"[name](address)", "text"),
+            (b"\xff\xfe-\0 \0a\0", "text"),
+            (b"{\"title\": \"a\"}\n{\"title\": \"b\"}", "lines"),
+            (b"\xef\xbb\xbf{\"title\": \"a\"}\r\n", "lines"),
+            (b"[\"a\", \"b\"]", "lines"),
+            (b"// Tasks\n[{\"title\": \"a\"},]", "lines"),
+            (b"```json\n[{\"title\": \"a\"}]\n```\n", "lines"),
+            (b"[{\"number\": 1, \"title\": \"a\"}]", "issues"),
+            (b"{\"id\": \"bd-1\", \"title\": \"a\"}\n", "tracker"),
+            (b"{\"main\": {\"tasks\": [{\"id\": 1, \"title\": \"a\"}]}}", "tracker"),
+            (b"---\nname: x\ntodos:\n  - id: a\n    content: b\n---\n", "tracker"),
+            (b"{\n\"name\": \"x\"\n}", "a JSON object without a list of tasks"),
+            (b"%PDF-1.7", "a PDF document"),
+            (b"a\0b", "a binary file"),
+            (b"gr\xf6\xdfe", "text in another encoding than UTF-8"),
+        ];
+
+        for (bytes, format) in cases {
+            assert_eq!(detect(bytes), *format, "{}", bytes.escape_ascii());
+        }
+    }
 }

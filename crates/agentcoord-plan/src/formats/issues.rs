@@ -1,25 +1,49 @@
-//! Issues of GitHub, as `gh issue list --json` prints them. An issue has one task, which follows it: a later import
-//! updates the task, or closes it.
+//! GitHub issues, as `gh issue list --json` prints them.
 
 use std::collections::BTreeMap;
 
 use agentcoord::core::invisible::is_invisible;
 use agentcoord::core::limits;
-use agentcoord::core::record::TaskRecord;
-use agentcoord::core::table::Keyed;
-use agentcoord::core::task::{CancelTask, Issue, NewTask, RedriveTask, TaskStatus, UpdateTask};
+use agentcoord::core::task::{Issue, NewTask};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::bad::Bad;
-use super::changes::{Change, Step, checked};
-use crate::context::Context;
-use crate::error::CliError;
+use crate::error::PlanError;
+use crate::invalid_entries::{EntryKind, InvalidEntries};
+use crate::validation::seal_and_validate;
 
-/// The command that lists issues with all fields that an import reads.
-pub(super) const LIST: &str = "gh issue list --state all --limit 1000 --json number,title,body,labels,state,url";
+/// The issues of an export.
+#[derive(Debug)]
+pub(crate) struct IssueExport {
+    /// Ordered by number. `gh` prints the newest first, but the oldest should be claimed first.
+    pub(crate) issues: BTreeMap<u32, ParsedIssue>,
+    pub(crate) invalid: InvalidEntries,
+}
 
-/// An issue. `gh` prints what it is asked for, so other fields are ignored.
+/// An issue, and the task that it stands for.
+#[derive(Debug)]
+pub(crate) struct ParsedIssue {
+    pub(crate) issue: Issue,
+    task: NewTask,
+}
+
+impl ParsedIssue {
+    pub(crate) fn title(&self) -> &str {
+        &self.task.title
+    }
+
+    /// Returns the task, linked to its issue.
+    pub(crate) fn into_task(self) -> NewTask {
+        NewTask {
+            issue: Some(self.issue),
+            ..self.task
+        }
+    }
+}
+
+/// The fields of an issue. `gh` prints whichever ones it's asked for, so unknown fields are ignored.
+///
+/// Users see this type's name in serde's error for an entry that isn't an object.
 #[derive(Debug, Deserialize)]
 struct Line {
     number: u32,
@@ -35,163 +59,128 @@ struct Label {
     name: String,
 }
 
-/// Parses an issue, and what its task has from it.
-fn parse(line: Line) -> Result<(Issue, NewTask), String> {
-    let closed = match line.state.as_deref() {
+#[derive(Debug, thiserror::Error)]
+enum IssueError {
+    #[error("state: `{0}` is neither OPEN nor CLOSED")]
+    UnknownState(String),
+
+    #[error("number: another issue has it too")]
+    RepeatedNumber,
+
+    #[error(transparent)]
+    InvalidTask(#[from] agentcoord::Error),
+}
+
+/// Parses the issues in `file`. It fails if one has the wrong shape, and collects those that only have bad values.
+pub(crate) fn parse_export(file: &str, values: Vec<Value>) -> Result<IssueExport, PlanError> {
+    let mut issues = BTreeMap::new();
+    let mut invalid = InvalidEntries::new(EntryKind::Issue);
+
+    for (index, value) in values.into_iter().enumerate() {
+        let fields = deserialize_issue(file, index, value)?;
+        let number = fields.number;
+
+        match parse_issue(fields) {
+            Ok(issue) => {
+                if issues.insert(number, issue).is_some() {
+                    invalid.add(number as usize, IssueError::RepeatedNumber);
+                }
+            }
+            Err(error) => invalid.add(number as usize, error),
+        }
+    }
+    Ok(IssueExport { issues, invalid })
+}
+
+fn deserialize_issue(file: &str, index: usize, value: Value) -> Result<Line, PlanError> {
+    serde_path_to_error::deserialize(value).map_err(|error| {
+        let json_path = match error.path().to_string().as_str() {
+            "." => format!("[{index}]"),
+            field => format!("[{index}].{field}"),
+        };
+        PlanError::MalformedIssue {
+            file: file.to_owned(),
+            json_path,
+            cause: error.into_inner(),
+        }
+    })
+}
+
+fn parse_issue(fields: Line) -> Result<ParsedIssue, IssueError> {
+    let closed = match fields.state {
         None => false,
         Some(state) if state.eq_ignore_ascii_case("open") => false,
         Some(state) if state.eq_ignore_ascii_case("closed") => true,
-        Some(other) => return Err(format!("state: `{other}` is neither OPEN nor CLOSED")),
+        Some(state) => return Err(IssueError::UnknownState(state)),
     };
-    // https://github.com/ann/shop/issues/42
-    let repository = line.url.as_deref().and_then(|url| {
-        let (_, rest) = url.split_once("://")?;
-        Some(rest.split_once("/issues/")?.0.to_owned())
-    });
-    let mut task = NewTask::titled(line.title);
-    task.id = Issue::task_id(line.number);
-    // Two imports at the same time then create one task, and neither fails.
-    task.key = Some(format!("import/issue/{}", line.number));
-    task.description = line
+
+    let description = fields
         .body
         .map(|body| body.replace("\r\n", "\n"))
         .filter(|body| !body.trim().is_empty());
-    let labels = line.labels.unwrap_or_default().into_iter();
-    // An emoji in a label may consist of several, joined by an invisible character, which no tag has.
-    task.tags = labels
-        .map(|label| label.name.replace(is_invisible, "").trim().to_owned())
-        .collect();
-    task.tags.truncate(limits::TAGS);
-    let task = checked(task)?;
-    Ok((
-        Issue {
-            number: line.number,
-            repository,
-            closed,
-            digest: task.digest.clone(),
-        },
-        task,
-    ))
-}
+    let labels = fields.labels.unwrap_or_default();
 
-/// Decides what makes each task what its issue is.
-///
-/// # Errors
-/// `INVALID` with the wrong issues.
-pub(super) async fn changes(context: &Context, file: &str, values: Vec<Value>) -> Result<Vec<Change>, CliError> {
-    let mut bad = Bad::of("issue");
-    // By number, because `gh` prints the newest first, and the oldest is to be claimed first.
-    let mut issues = BTreeMap::new();
-    for (i, value) in values.into_iter().enumerate() {
-        let line: Line = serde_path_to_error::deserialize(value).map_err(|error| {
-            let field = Some(error.path().to_string()).filter(|path| path != ".");
-            let field = field.map(|path| format!(".{path}")).unwrap_or_default();
-            let message = format!("{file}: [{i}]{field}: {}; nothing was written", error.inner());
-            CliError::invalid(message).next("list the issues with all fields", LIST)
-        })?;
-        let number = line.number;
-        match parse(line) {
-            Ok(parsed) => {
-                if issues.insert(number, parsed).is_some() {
-                    bad.note(number as usize, "number: another issue has it too".to_owned());
-                }
-            }
-            Err(why) => bad.note(number as usize, why),
-        }
-    }
-    let numbers: Vec<u32> = issues.keys().copied().collect();
-    let known = context.store().await?.tasks_of_issues(&numbers).await?;
-    let (mut new, mut changes) = (Vec::new(), Vec::new());
-    for ((number, (mut issue, task)), known) in issues.into_iter().zip(known) {
-        match known {
-            Some(known) => {
-                if let Err(why) = keep_repository(&mut issue, &known) {
-                    bad.note(number as usize, why);
-                }
-                changes.push((issue, task, known));
-            }
-            None if issue.closed => {}
-            None => new.push(NewTask {
-                issue: Some(issue),
-                ..task
-            }),
-        }
-    }
-    if bad.count > 0 {
-        return Err(bad.refusal(file));
-    }
-    let followed = changes
-        .into_iter()
-        .map(|(issue, task, known)| follow(context, issue, task, known));
-    let created = new.into_iter().map(|task| Change {
-        title: task.title.clone(),
-        steps: vec![Step::Create(Box::new(task))],
-        ..Change::default()
-    });
-    Ok(followed.chain(created).collect())
-}
+    let task = seal_and_validate(NewTask {
+        id: Issue::task_id(fields.number),
+        // With this key, two concurrent imports create one task, and neither of them fails.
+        key: Some(format!("import/issue/{}", fields.number)),
+        description,
+        tags: labels.iter().take(limits::TAGS).map(label_to_tag).collect(),
+        ..NewTask::titled(fields.title)
+    })?;
 
-/// Takes over the repository that an earlier import has named.
-fn keep_repository(issue: &mut Issue, known: &Keyed<TaskRecord>) -> Result<(), String> {
-    let Some(of) = known.issue.as_ref().and_then(|issue| issue.repository.as_ref()) else {
-        return Ok(());
+    let issue = Issue {
+        number: fields.number,
+        repository: fields.url.as_deref().and_then(repository_from_url),
+        closed,
+        digest: task.digest.clone(),
     };
-    let here = issue.repository.get_or_insert_with(|| of.clone());
-    if here == of {
-        return Ok(());
-    }
-    // The number of the issue would mean two things in this workspace.
-    let (key, number) = (&known.key, issue.number);
-    Err(format!(
-        "url: it is of {here}, but task {key} is #{number} of {of}; if that has moved, import without url"
-    ))
+    Ok(ParsedIssue { issue, task })
 }
 
-/// Decides what makes a task what its issue is.
-fn follow(context: &Context, issue: Issue, task: NewTask, known: Keyed<TaskRecord>) -> Change {
-    let (number, closed, key) = (issue.number, issue.closed, known.key.clone());
-    let mut steps = Vec::new();
-    let is_reopened = !closed && known.issue.as_ref().is_some_and(|issue| issue.closed);
-    // A task that a person has cancelled stays cancelled.
-    if is_reopened && known.status == TaskStatus::Cancelled {
-        steps.push(Step::Redrive(RedriveTask { key: key.clone() }));
-    } else if is_reopened && known.status == TaskStatus::Completed {
-        context.note(&format!(
-            "#{number} was opened again, but its task {key} is done; add another task for the rest"
-        ));
+/// Some emoji consist of several that are joined by an invisible character, and tags can't contain those.
+fn label_to_tag(label: &Label) -> String {
+    label.name.replace(is_invisible, "").trim().to_owned()
+}
+
+/// Extracts `github.com/ann/shop` from `https://github.com/ann/shop/issues/42`.
+fn repository_from_url(url: &str) -> Option<String> {
+    let (_, address) = url.split_once("://")?;
+    let (repository, _) = address.split_once("/issues/")?;
+    Some(repository.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_issue_becomes_a_task() {
+        let issue = json!({
+            "number": 42, "title": "Fix it", "body": "a\r\nb", "labels": [{"name": " bug "}], "state": "OPEN",
+            "url": "https://github.com/ann/shop/issues/42", "author": "ann",
+        });
+
+        let mut export = parse_export("file", vec![issue]).expect("an export");
+        let parsed = export.issues.remove(&42).expect("the issue");
+        assert_eq!(parsed.issue.repository.as_deref(), Some("github.com/ann/shop"));
+
+        let task = parsed.into_task();
+        assert_eq!(task.key.as_deref(), Some("import/issue/42"));
+        assert_eq!(task.description.as_deref(), Some("a\nb"));
+        assert_eq!(task.tags, ["bug"]);
     }
-    let (title, was) = (
-        task.title.clone(),
-        Some(known.title.clone()).filter(|was| *was != task.title),
-    );
-    if known.issue.as_ref() != Some(&issue) {
-        steps.push(Step::Update(UpdateTask::new(
-            key.clone(),
-            NewTask {
-                issue: Some(issue),
-                ..task
-            },
-        )));
-    }
-    if closed && !known.status.is_final() {
-        if let Some(holder) = known.name.as_ref().filter(|_| known.session.is_some()) {
-            let cancel = format!("agentcoord tasks cancel '#{number}'");
-            context.note(&format!(
-                "#{number} is closed, but {holder} works on it; to stop that: {cancel}"
-            ));
-        } else {
-            let reason = Some(format!("issue #{number} was closed"));
-            steps.push(Step::Cancel(CancelTask {
-                key: key.clone(),
-                reason,
-            }));
-        }
-    }
-    Change {
-        title,
-        id: Some(key),
-        was,
-        after: Vec::new(),
-        steps,
+
+    #[test]
+    fn bad_values_are_collected_but_a_wrong_shape_fails() {
+        let issue = json!({"number": 1, "title": "a"});
+        let merged = json!({"number": 2, "title": "b", "state": "MERGED"});
+        let export = parse_export("file", vec![issue.clone(), merged, issue]).expect("an export");
+        assert_eq!(export.invalid.count(), 2);
+
+        let error = parse_export("file", vec![json!({"number": 1, "title": 2})]).expect_err("a wrong shape");
+        assert!(error.to_string().starts_with("file: [0].title: invalid type"));
     }
 }

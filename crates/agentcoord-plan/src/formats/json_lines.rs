@@ -1,29 +1,75 @@
-//! One line of an import with its task, and the keys of all lines.
+//! AgentCoord's own format: one JSON object per line, with the fields of a task.
 
 use std::path::Path;
 
 use agentcoord::core::op::{Verb, sha256};
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
-use agentcoord::{Error, duration};
+use agentcoord::duration::{self, DurationError};
+use agentcoord::priority::{self, PriorityError};
+use agentcoord::timestamp::{self, TimestampError};
 use serde::Deserialize;
 use serde_json::value::{Number, Value};
 
-use super::bad::Bad;
-use super::content::{clean_json, is_blank};
-use crate::clock::moment;
-use crate::commands::tasks::priority;
-use crate::context::Context;
-use crate::error::CliError;
+use crate::source::Line;
+use crate::source::text::{is_blank, normalize_json_whitespace};
 
-/// Keys in one lookup.
-const LOOK: usize = 1_000;
-/// The prefix of generated keys, for lines without their own.
-const MADE: &str = "import/";
+/// The prefix of the idempotency keys that are generated for lines without their own.
+pub(crate) const GENERATED_KEY_PREFIX: &str = "import/";
 
-/// A line of the file. Numbers may have any size here, so that the error can say what is allowed.
-#[derive(Debug, Default, Deserialize)]
+/// The task on one line.
+#[derive(Debug)]
+pub(crate) struct ParsedLine {
+    /// The sealed task, with placeholders for its dependencies.
+    pub(crate) task: NewTask,
+    /// The keys and ids that it depends on. They can only be resolved once every line has been read.
+    pub(crate) references: Vec<String>,
+}
+
+/// Why a line isn't a valid task.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LineError {
+    #[error("not UTF-8")]
+    NotUtf8,
+
+    #[error("not a JSON object")]
+    NotAnObject,
+
+    #[error("not valid JSON: {0}")]
+    Syntax(String),
+
+    #[error("not valid JSON: more than one value")]
+    TrailingValue,
+
+    /// A field is missing, unknown or of the wrong type.
+    #[error("{0}")]
+    Shape(String),
+
+    #[error("priority: `{0}`: {1}")]
+    UnknownPriority(String, PriorityError),
+
+    #[error("priority: `{0}` is neither a number nor a word")]
+    PriorityType(Value),
+
+    #[error("{field}: {cause}")]
+    Duration { field: &'static str, cause: DurationError },
+
+    #[error("{field}: `{given}` is neither a duration such as \"30m\" nor a number of seconds")]
+    DurationType { field: &'static str, given: Value },
+
+    #[error("not_before: {0}")]
+    NotBefore(#[from] TimestampError),
+
+    #[error("touches: {0}")]
+    Touches(agentcoord::Error),
+
+    #[error(transparent)]
+    InvalidTask(agentcoord::Error),
+}
+
+/// Numbers may be any size here, so that the error can say what's allowed.
+#[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Line {
+struct TaskFields {
     title: String,
     description: Option<String>,
     priority: Option<Value>,
@@ -43,188 +89,196 @@ struct Line {
     key: Option<String>,
 }
 
-/// Converts a number, if it fits.
-fn whole<T: TryFrom<u64>>(field: &'static str, given: &Number, allowed: &str) -> Result<T, String> {
-    let text = given.to_string();
-    // Tables write 4 as 4.0.
-    let number = text.strip_suffix(".0").unwrap_or(&text).parse::<u64>();
-    let fits = number.ok().and_then(|number| T::try_from(number).ok());
-    fits.ok_or_else(|| Error::invalid(field, given.to_string(), allowed).to_string())
-}
-
-/// Converts a number, or a word such as "high".
-fn level(given: &Value) -> Result<u8, String> {
-    match given {
-        Value::Number(number) => whole("priority", number, "1 to 5"),
-        Value::String(word) => priority::parse(word).map_err(|why| format!("priority: `{word}`: {why}")),
-        other => Err(format!("priority: `{other}` is neither a number nor a word")),
-    }
-}
-
-/// Converts a number of seconds, or words such as "30m", to milliseconds.
-fn span(field: &str, given: &Value) -> Result<u64, String> {
-    let seconds = given.as_u64().map(|seconds| seconds.saturating_mul(1_000));
-    match (seconds, given) {
-        (Some(millis), _) => Ok(millis),
-        (None, Value::String(words)) => duration::parse(words)
-            .map(duration::millis)
-            .map_err(|e| format!("{field}: {e}")),
-        (None, other) => Err(format!(
-            "{field}: `{other}` is neither a duration such as \"30m\" nor a number of seconds"
-        )),
-    }
-}
-
-/// Parses a line of JSON. The error names the wrong field.
-fn read(text: &str) -> Result<Line, String> {
-    let mut json = serde_json::Deserializer::from_str(text);
-    let line = serde_path_to_error::deserialize(&mut json).map_err(|error| {
-        let field = error.path().to_string();
-        // serde adds a position, but its line number is that within this text: always the first.
-        let why = error.inner().to_string();
-        let why = why.split(" at line ").next().unwrap_or(&why);
-        match (error.inner().is_data(), field.as_str()) {
-            (false, _) => format!("not valid JSON: {why}"),
-            // The message names the field already, or is about the whole line.
-            (true, field) if field == "." || why.contains(&format!("`{field}`")) => why.to_owned(),
-            (true, field) => format!("{field}: {why}"),
-        }
-    })?;
-    json.end()
-        .map_err(|_| "not valid JSON: more than one value".to_owned())?;
-    Ok(line)
-}
-
-/// A task, and its dependencies as words. Their ids are known only when all lines are.
-pub(super) struct Parsed {
-    pub(super) task: NewTask,
-    pub(super) depends_on: Vec<String>,
-}
-
-/// Parses the task of a line; none for an empty one. `root` is that of the worktree.
-pub(super) fn parse(root: &Path, number: usize, bytes: &[u8]) -> Result<Option<Parsed>, String> {
-    let text = std::str::from_utf8(bytes)
-        .map_err(|_| "not UTF-8".to_owned())?
-        .trim_matches(is_blank);
+/// Parses and validates the task on a line, or returns `None` if the line is blank. Paths are relative to `root`.
+pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLine>, LineError> {
+    let text = str::from_utf8(line.bytes).map_err(|_| LineError::NotUtf8)?;
+    let text = text.trim_matches(is_blank);
     if text.is_empty() {
         return Ok(None);
     }
     if !text.starts_with('{') {
-        return Err("not a JSON object".to_owned());
+        return Err(LineError::NotAnObject);
     }
-    let mut line = if text.is_ascii() {
-        read(text)
+
+    let fields = if text.is_ascii() {
+        deserialize_fields(text)?
     } else {
-        read(&clean_json(text))
-    }?;
-    line.depends_on.sort();
-    line.depends_on.dedup();
-    let mut task = NewTask::titled(line.title);
-    task.description = line.description;
-    if let Some(priority) = &line.priority {
-        task.priority = level(priority)?;
+        deserialize_fields(&normalize_json_whitespace(text))?
+    };
+
+    let mut task = build_task(root, fields)?;
+    task.key.get_or_insert_with(|| generate_key(text, line.number));
+
+    task.depends_on.sort();
+    task.depends_on.dedup();
+    let references = task.depends_on.clone();
+
+    let task = seal_with_placeholders(task).map_err(LineError::InvalidTask)?;
+    Ok(Some(ParsedLine { task, references }))
+}
+
+/// The key is stored with the task, so its form must not change.
+fn generate_key(text: &str, line_number: usize) -> String {
+    format!("{GENERATED_KEY_PREFIX}{}/{line_number}", &sha256(text.as_bytes())[..32])
+}
+
+fn deserialize_fields(json: &str) -> Result<TaskFields, LineError> {
+    let mut deserializer = serde_json::Deserializer::from_str(json);
+    let fields = serde_path_to_error::deserialize(&mut deserializer).map_err(|error| explain_json_error(&error))?;
+    deserializer.end().map_err(|_| LineError::TrailingValue)?;
+    Ok(fields)
+}
+
+/// Rewords serde's error so that it names the field.
+fn explain_json_error(error: &serde_path_to_error::Error<serde_json::Error>) -> LineError {
+    // serde appends a position, but it only ever sees one line, so the line number would be misleading.
+    let message = error.inner().to_string();
+    let message = message.split(" at line ").next().unwrap_or(&message);
+
+    if !error.inner().is_data() {
+        return LineError::Syntax(message.to_owned());
     }
-    task.tags = line.tags;
-    task.requires = line.requires;
-    let touches = agentcoord::lock_paths(root, root, &line.touches).map_err(|e| format!("touches: {e}"))?;
+
+    let field = error.path().to_string();
+    let is_about_whole_line = field == ".";
+    if is_about_whole_line || message.contains(&format!("`{field}`")) {
+        LineError::Shape(message.to_owned())
+    } else {
+        LineError::Shape(format!("{field}: {message}"))
+    }
+}
+
+fn build_task(root: &Path, fields: TaskFields) -> Result<NewTask, LineError> {
+    let mut task = NewTask {
+        description: fields.description,
+        tags: fields.tags,
+        requires: fields.requires,
+        depends_on: fields.depends_on,
+        payload: fields.payload.map(|payload| payload.to_string()),
+        key: fields.key,
+        ..NewTask::titled(fields.title)
+    };
+
+    if let Some(priority) = fields.priority {
+        task.priority = parse_priority(priority)?;
+    }
+
+    let touches = agentcoord::lock_paths(root, root, &fields.touches).map_err(LineError::Touches)?;
     task.touches = touches.iter().map(ToString::to_string).collect();
-    if let Some(attempts) = &line.max_attempts {
-        task.max_attempts = whole("max_attempts", attempts, "1 to 1000")?;
+
+    if let Some(max_attempts) = fields.max_attempts {
+        task.max_attempts = parse_integer("max_attempts", &max_attempts, "1 to 1000")?;
     }
-    task.lease = line.lease.map(|lease| span("lease", &lease)).transpose()?;
-    task.backoff = line
-        .backoff
-        .map(|pause| span("backoff", &pause).map(Backoff::from_pause))
-        .transpose()?;
-    let start = line
-        .not_before
-        .map(|text| moment::exact(&text).map_err(|e| format!("not_before: {e}")));
-    task.not_before = start.transpose()?.map(|at| at.0);
-    task.depends_on.clone_from(&line.depends_on);
-    task.payload = line.payload.filter(|v| !v.is_null()).map(|v| v.to_string());
-    let made = || format!("{MADE}{}/{number}", &sha256(text.as_bytes())[..32]);
-    task.key = Some(line.key.unwrap_or_else(made));
-    // The digest covers the words, because the ids differ between imports.
-    let mut sealed = CreateTasks::new(vec![task]);
-    for task in &mut sealed.tasks {
-        // Only the number of dependencies can be checked here.
-        task.depends_on.fill(task.id.as_str().to_owned());
+    if let Some(lease) = fields.lease {
+        task.lease = Some(parse_millis("lease", lease)?);
     }
-    sealed.validate().map_err(|e| e.to_string())?;
-    Ok(sealed.tasks.pop().map(|task| Parsed {
-        task,
-        depends_on: line.depends_on,
-    }))
+    if let Some(backoff) = fields.backoff {
+        task.backoff = Some(Backoff::from_pause(parse_millis("backoff", backoff)?));
+    }
+    if let Some(not_before) = fields.not_before {
+        task.not_before = Some(timestamp::parse(&not_before)?);
+    }
+    Ok(task)
 }
 
-/// The keys of all lines. Repeated keys, and keys that belong to another task already, are found before anything is
-/// written. For each key, only a digest and a line number stay in memory.
-#[derive(Debug, Default)]
-pub(super) struct Keys {
-    seen: Vec<([u8; 16], u32)>,
-    /// Keys that have not been looked up yet, each with its line and the digest of its content.
-    unknown: Vec<(usize, String, String)>,
+/// Seals the task with its references as written, because the ids that they resolve to differ between imports and
+/// mustn't affect the digest. Placeholders then stand in for them, so only their number is validated.
+fn seal_with_placeholders(task: NewTask) -> agentcoord::Result<NewTask> {
+    let placeholder = task.id.as_str().to_owned();
+
+    let mut request = CreateTasks::new(vec![task]);
+    request.tasks[0].depends_on.fill(placeholder);
+    request.validate()?;
+    Ok(request.tasks.remove(0))
 }
 
-impl Keys {
-    pub(super) fn note(&mut self, line: usize, task: &NewTask) {
-        // A generated key contains the line's number, so it is never repeated.
-        let Some(key) = task.key.as_ref().filter(|key| !key.starts_with(MADE)) else {
-            return;
-        };
-        self.seen.push((digest(key), u32::try_from(line).unwrap_or(u32::MAX)));
-        self.unknown.push((line, key.clone(), task.digest.clone()));
+/// Accepts a number, or a word such as "high".
+fn parse_priority(given: Value) -> Result<u8, LineError> {
+    match given {
+        Value::Number(number) => parse_integer("priority", &number, "1 to 5"),
+        Value::String(word) => priority::parse(&word).map_err(|cause| LineError::UnknownPriority(word, cause)),
+        other => Err(LineError::PriorityType(other)),
+    }
+}
+
+/// Accepts a whole number that fits in `T`. The range in `allowed` is only quoted here, and enforced by validation.
+fn parse_integer<T: TryFrom<u64>>(field: &'static str, given: &Number, allowed: &str) -> Result<T, LineError> {
+    let text = given.to_string();
+    // Spreadsheets export 4 as 4.0.
+    let digits = text.strip_suffix(".0").unwrap_or(&text);
+
+    let integer = digits.parse::<u64>().ok().and_then(|integer| T::try_from(integer).ok());
+    integer.ok_or_else(|| LineError::InvalidTask(agentcoord::Error::invalid(field, text, allowed)))
+}
+
+/// Accepts a number of seconds, or a duration such as "30m".
+fn parse_millis(field: &'static str, given: Value) -> Result<u64, LineError> {
+    if let Some(seconds) = given.as_u64() {
+        return Ok(seconds.saturating_mul(1_000));
     }
 
-    pub(super) fn are_many(&self) -> bool {
-        self.unknown.len() >= LOOK
+    let Some(text) = given.as_str() else {
+        return Err(LineError::DurationType { field, given });
+    };
+    duration::parse(text)
+        .map(duration::millis)
+        .map_err(|cause| LineError::Duration { field, cause })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(text: &str) -> Result<Option<ParsedLine>, LineError> {
+        let root = tempfile::tempdir().expect("a directory");
+        let bytes = text.as_bytes();
+        parse_line(root.path(), Line { number: 3, bytes })
     }
 
-    /// Looks up the keys since the last lookup. Notes the lines with the key of a task that has other content.
-    pub(super) async fn look_up(&mut self, context: &Context, bad: &mut Bad) -> Result<(), CliError> {
-        if self.unknown.is_empty() {
-            return Ok(());
+    #[test]
+    fn fields_are_read_as_people_write_them() {
+        let text = r#"{"title": "a", "priority": "high", "max_attempts": 4.0, "lease": "2m", "payload": null,
+            "not_before": "1970-01-01T00:00:01Z", "depends_on": ["z", "y", "z"], "key": "k"}"#;
+
+        let ParsedLine { task, references } = parse(text).expect("valid").expect("a task");
+        assert_eq!(task.priority, 5);
+        assert_eq!(task.max_attempts, 4);
+        assert_eq!(task.lease, Some(120_000));
+        assert_eq!(task.payload, None);
+        assert_eq!(task.not_before, Some(1_000));
+        assert_eq!(task.key.as_deref(), Some("k"));
+        assert_eq!(references, ["y", "z"]);
+    }
+
+    #[test]
+    fn generated_keys_match_those_of_released_versions() {
+        let line = parse("\u{feff}{\"title\":\"a\"} ").expect("valid").expect("a task");
+        assert_eq!(
+            line.task.key.as_deref(),
+            Some("import/c66a6f9e3a6339f6c80c5fb40a9c15c1/3")
+        );
+    }
+
+    #[test]
+    fn errors_name_the_field() {
+        let cases = [
+            ("[]", "not a JSON object"),
+            ("{", "not valid JSON: EOF while parsing an object"),
+            (r#"{"title": "a"} {}"#, "not valid JSON: more than one value"),
+            ("{}", "missing field `title`"),
+            (r#"{"title": 1}"#, "title: invalid type: integer `1`, expected a string"),
+            (
+                r#"{"title": "a", "priority": true}"#,
+                "priority: `true` is neither a number nor a word",
+            ),
+            (
+                r#"{"title": "a", "lease": "-1s"}"#,
+                "lease: a duration cannot be negative",
+            ),
+        ];
+
+        for (text, message) in cases {
+            assert_eq!(parse(text).expect_err(text).to_string(), message);
         }
-        let unknown = std::mem::take(&mut self.unknown);
-        let keys: Vec<&str> = unknown.iter().map(|(_, key, _)| key.as_str()).collect();
-        let known = context.store().await?.task_keys(&keys).await?;
-        for ((line, _, digest), known) in unknown.into_iter().zip(known) {
-            if known.is_some_and(|known| known.digest != digest) {
-                bad.note(line, "key: a task with this key and other content exists".to_owned());
-            }
-        }
-        Ok(())
     }
-
-    /// Sorts the keys, once all lines are read.
-    pub(super) fn sort(&mut self) {
-        self.seen.sort_unstable();
-    }
-
-    /// Returns the lines with the key of an earlier one, and the first line that has it.
-    pub(super) fn repeated(&self) -> impl Iterator<Item = (usize, usize)> {
-        // The keys are sorted with their lines, so equal ones are neighbours, and the earliest line comes first.
-        let by_key = self.seen.chunk_by(|(one, _), (other, _)| one == other);
-        by_key.flat_map(|same| {
-            same[1..]
-                .iter()
-                .map(move |(_, line)| (*line as usize, same[0].1 as usize))
-        })
-    }
-
-    /// Returns the first line that has a key.
-    pub(super) fn line_of(&self, key: &str) -> Option<usize> {
-        let digest = digest(key);
-        let at = self.seen.partition_point(|(other, _)| *other < digest);
-        self.seen
-            .get(at)
-            .filter(|(other, _)| *other == digest)
-            .map(|(_, line)| *line as usize)
-    }
-}
-
-fn digest(key: &str) -> [u8; 16] {
-    u128::from_str_radix(&sha256(key.as_bytes())[..32], 16)
-        .unwrap_or_default()
-        .to_be_bytes()
 }

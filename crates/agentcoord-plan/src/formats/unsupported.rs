@@ -1,9 +1,9 @@
-//! Formats that an import does not read. The error names them, because a list of wrong lines would not.
+//! Recognises formats that can't be imported, so that the error can name the format instead of listing bad lines.
 
-use crate::error::CliError;
+use super::markdown::Document;
 
-/// The first bytes of files that are no text.
-const MAGIC: &[(&[u8], &str)] = &[
+/// The first bytes of common binary formats, and what to call each format.
+const MAGIC_NUMBERS: &[(&[u8], &str)] = &[
     (b"\x89PNG", "a PNG picture"),
     (b"\xff\xd8\xff", "a JPEG picture"),
     (b"GIF8", "a GIF picture"),
@@ -15,115 +15,132 @@ const MAGIC: &[(&[u8], &str)] = &[
     (b"SQLite format 3\0", "an SQLite database"),
 ];
 
-pub(super) fn refusal(name: &str, format: &str) -> CliError {
-    let reads = "an import reads Markdown, JSON lines, a JSON array, `gh issue list --json`, and the tasks of Task Master and Beads";
-    CliError::invalid(format!("{name} is {format}; nothing was written"))
-        .notes(vec![reads.to_owned()])
-        .next("see the forms", "agentcoord tasks import --help")
-}
+/// How many lines are inspected to recognise a text format.
+const SAMPLE_LINES: usize = 50;
 
-/// Returns whether text begins as that of some editors on Windows, in 16 bits a character.
-pub(super) fn utf_16(begin: &[u8]) -> bool {
-    begin.starts_with(&[0xff, 0xfe]) || begin.starts_with(&[0xfe, 0xff])
-}
-
-/// Returns such text.
-pub(super) fn from_utf_16(bytes: &[u8]) -> String {
-    let unit = if bytes.starts_with(&[0xff, 0xfe]) {
-        u16::from_le_bytes
-    } else {
-        u16::from_be_bytes
-    };
-    let units = bytes[2..].chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-    char::decode_utf16(units)
-        .map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER))
-        .collect()
-}
-
-/// Returns the name of a format that is no text.
-pub(super) fn binary(begin: &[u8]) -> Option<&'static str> {
-    let known = MAGIC
+/// Names the format of a binary file from its first bytes. UTF-16 must already have been converted.
+pub(super) fn detect_binary_format(head: &[u8]) -> Option<&'static str> {
+    MAGIC_NUMBERS
         .iter()
-        .find(|(magic, _)| begin.starts_with(magic))
-        .map(|(_, name)| *name);
-    // Text with 16 bits a character also has such bytes, and was converted before.
-    known.or_else(|| begin.contains(&0).then_some("a binary file"))
+        .find(|(magic, _)| head.starts_with(magic))
+        .map(|(_, format)| *format)
+        .or_else(|| head.contains(&0).then_some("a binary file"))
 }
 
-/// Returns whether a text is one of Org mode. Its headings look like items of Markdown.
-pub(super) fn is_org(text: &str) -> bool {
-    text.starts_with("#+")
-        || [concat!("\n** TO", "DO "), "\n** DONE "]
-            .iter()
-            .any(|heading| text.contains(heading))
-}
+/// Names the format of a text that isn't Markdown, even though parsing it as a `document` may have found list items.
+pub(crate) fn detect_text_format(text: &str, document: &Document) -> Option<&'static str> {
+    if is_org(text) {
+        return Some("an Org file");
+    }
 
-/// Returns the name of a format of text that is not Markdown, although it may have lines that look like items of a list.
-pub(super) fn text(text: &str, has_items: bool) -> Option<&'static str> {
+    // A text with checkboxes is a plan, whatever else it looks like.
+    if document.has_checkboxes() {
+        return None;
+    }
+
     let lines: Vec<&str> = text
         .lines()
         .filter(|line| !line.trim().is_empty() && !line.starts_with('#'))
-        .take(50)
+        .take(SAMPLE_LINES)
         .collect();
-    let first = lines.first()?.trim();
-    let begins = |word: &str| {
-        first
-            .get(..word.len())
-            .is_some_and(|begin| begin.eq_ignore_ascii_case(word))
-    };
-    if ["<!doctype html", "<html", "<head", "<body"].into_iter().any(begins) {
-        return Some("an HTML page");
+    let first_line = lines.first()?.trim();
+
+    if starts_with_any_tag(first_line, &["<!doctype html", "<html", "<head", "<body"]) {
+        Some("an HTML page")
+    } else if starts_with_any_tag(first_line, &["<?xml", "<svg"]) {
+        Some("XML")
+    } else if lines.iter().any(|line| starts_json(line)) {
+        Some("JSON with other text around it")
+    } else if is_yaml(&lines) {
+        Some("YAML")
+    } else if is_toml_header(first_line) && lines.iter().any(|line| line.contains(" = ")) {
+        Some("TOML")
+    } else if document.items.is_empty() && is_table(&lines) {
+        Some("a table, such as CSV")
+    } else {
+        None
     }
-    if begins("<?xml") || begins("<svg") {
-        return Some("XML");
-    }
-    let begin = |line: &str, kinds: &[&str]| kinds.iter().any(|kind| line.starts_with(kind));
-    if lines.iter().any(|line| begin(line.trim(), &["{\"", "[{"])) {
-        return Some("JSON with other text around it");
-    }
-    // A field has a word before a colon, as in `title: x` and `- title: x`. Items can begin so, but YAML has other lines, too.
-    let field = |line: &str| {
-        let (key, value) = line.trim_start_matches([' ', '-']).split_once(':')?;
-        (!key.contains(' ') && (value.is_empty() || value.starts_with(' '))).then_some(!value.is_empty())
-    };
-    let fields = lines.iter().filter(|line| field(line).is_some()).count();
-    let is_map = lines
+}
+
+/// Org mode's headings look like Markdown list items.
+fn is_org(text: &str) -> bool {
+    const HEADINGS: [&str; 2] = [concat!("\n** TO", "DO "), "\n** DONE "];
+
+    text.starts_with("#+") || HEADINGS.iter().any(|heading| text.contains(heading))
+}
+
+fn starts_with_any_tag(line: &str, tags: &[&str]) -> bool {
+    tags.iter().any(|tag| {
+        line.get(..tag.len())
+            .is_some_and(|start| start.eq_ignore_ascii_case(tag))
+    })
+}
+
+fn starts_json(line: &str) -> bool {
+    let line = line.trim_start();
+    line.starts_with("{\"") || line.starts_with("[{")
+}
+
+fn is_toml_header(line: &str) -> bool {
+    line.starts_with('[') && line.ends_with(']')
+}
+
+/// Markdown items can look like fields too, as in `- Login: fix it`, but YAML also has fields that aren't list items.
+fn is_yaml(lines: &[&str]) -> bool {
+    let field_count = lines.iter().filter_map(|line| yaml_field_value(line)).count();
+    let has_mapping = lines
         .iter()
-        .any(|line| !line.trim_start().starts_with('-') && field(line) == Some(true));
-    if fields * 2 > lines.len() && is_map {
-        return Some("YAML");
-    }
-    if begin(first, &["["]) && first.ends_with(']') && lines.iter().any(|line| line.contains(" = ")) {
-        return Some("TOML");
-    }
-    let is_table = |delimiter: char| {
-        let columns = |line: &&str| line.matches(delimiter).count();
-        let of_first = lines.first().map_or(0, columns);
-        let fits = lines.iter().filter(|line| columns(line) >= of_first).count();
-        lines.len() > 1 && of_first > 0 && fits * 10 >= lines.len() * 8
-    };
-    let is_csv = !has_items && [',', ';', '\t'].into_iter().any(is_table);
-    is_csv.then_some("a table, such as CSV")
+        .filter(|line| !line.trim_start().starts_with('-'))
+        .filter_map(|line| yaml_field_value(line))
+        .any(|value| !value.is_empty());
+
+    field_count * 2 > lines.len() && has_mapping
+}
+
+/// Returns what follows the colon in a line such as `title: x`, `- title: x` or `tasks:`.
+fn yaml_field_value(line: &str) -> Option<&str> {
+    let (key, value) = line.trim_start_matches([' ', '-']).split_once(':')?;
+    (!key.contains(' ') && (value.is_empty() || value.starts_with(' '))).then_some(value)
+}
+
+/// Whether at least 80% of the lines have as many columns as the first.
+fn is_table(lines: &[&str]) -> bool {
+    let [header, _, ..] = lines else { return false };
+
+    [',', ';', '\t'].into_iter().any(|delimiter| {
+        let delimiter_count = header.matches(delimiter).count();
+        let full_rows = lines
+            .iter()
+            .filter(|line| line.matches(delimiter).count() >= delimiter_count)
+            .count();
+        delimiter_count > 0 && full_rows * 10 >= lines.len() * 8
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::formats::markdown::parse_document;
 
     #[test]
-    fn lists_with_colons_and_commas_are_no_other_format() {
-        for plan in [
-            "- Login: reset it\n- Billing: add it",
-            "Backlog:\n- Login: reset it\n- Bills",
-            "1. a, b\n2. c, d",
-        ] {
-            assert_eq!(text(plan, true), None, "{plan}");
-        }
-        for yaml in [
-            "title: Login\npriority: 1",
-            "- title: Login\n  priority: 1\n- title: Bills",
-        ] {
-            assert_eq!(text(yaml, true), Some("YAML"), "{yaml}");
+    fn other_text_formats_are_told_apart_from_plans() {
+        let cases = [
+            ("- Login: reset it\n- Billing: add it", None),
+            ("Backlog:\n- Login: reset it\n- Bills", None),
+            ("1. a, b\n2. c, d", None),
+            ("title: Login\nowner: Ann\n- [ ] Fix it", None),
+            ("title: Login\npriority: 1", Some("YAML")),
+            ("- title: Login\n  priority: 1\n- title: Bills", Some("YAML")),
+            ("#+TITLE: Plan\n- [ ] Fix it", Some("an Org file")),
+            ("<!DOCTYPE html>\n<p>", Some("an HTML page")),
+            ("<?xml version=\"1.0\"?>", Some("XML")),
+            ("Here you go\n[{\"title\": 1}]", Some("JSON with other text around it")),
+            ("[task]\ntitle = \"a\"", Some("TOML")),
+            ("title,priority\nLogin,1", Some("a table, such as CSV")),
+        ];
+
+        for (text, format) in cases {
+            assert_eq!(detect_text_format(text, &parse_document(text)), format, "{text}");
         }
     }
 }

@@ -1,118 +1,177 @@
-//! The dependencies of lines: keys of earlier lines, and existing tasks. They are looked up before anything is written.
+//! Checks and resolves the `depends_on` field of JSON lines. Each reference in it is either the key of an earlier line
+//! or the id of an existing task.
 
 use std::collections::BTreeMap;
 
+use agentcoord::core::boxed;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::NewTask;
 use agentcoord::{Error, Store};
 
-use super::bad::{Bad, LISTED};
-use super::line::Keys;
-use crate::error::CliError;
+use super::keys::{KeyIndex, LOOKUP_BATCH_KEYS};
+use crate::error::PlanError;
+use crate::formats::json_lines::ParsedLine;
+use crate::invalid_entries::{InvalidEntries, MAX_LISTED_PROBLEMS};
 
-/// Keys in one lookup.
-const LOOK: usize = 1_000;
+const FIELD: &str = "depends_on";
 
-/// The words that lines depend on, each with its lines.
+/// The lines that use each reference.
+type LinesByReference = BTreeMap<String, Vec<usize>>;
+
+/// Why a reference doesn't lead to a task.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ReferenceError {
+    #[error("{FIELD}: `{key}` is the key of line {line}, which must come earlier")]
+    DefinedTooLate { key: String, line: usize },
+
+    #[error("{FIELD}: `{0}` is neither the key of an earlier line nor the id of a task")]
+    Unknown(String),
+
+    #[error("{FIELD}: `{0}` is no longer the key of an earlier line")]
+    KeyRemoved(String),
+
+    #[error(transparent)]
+    InvalidId(#[from] Error),
+}
+
+/// The references in a file, as collected by the first pass.
 #[derive(Debug, Default)]
-pub(super) struct Dependencies(BTreeMap<String, Vec<usize>>);
+pub(super) struct References(LinesByReference);
 
-impl Dependencies {
-    pub(super) fn note(&mut self, line: usize, words: Vec<String>) {
-        for word in words {
-            self.0.entry(word).or_default().push(line);
+impl References {
+    pub(super) fn add(&mut self, line: usize, references: Vec<String>) {
+        for reference in references {
+            self.0.entry(reference).or_default().push(line);
         }
     }
 
-    /// Finds the line or the task of each word, and notes the lines with an unknown word.
-    pub(super) async fn look_up(self, keys: &Keys, store: &Store, bad: &mut Bad) -> Result<Named, CliError> {
-        let (mut of_lines, mut ids) = (Vec::new(), BTreeMap::<String, Vec<usize>>::new());
-        for (word, lines) in self.0 {
-            if let Some(first) = keys.line_of(&word) {
-                // Tasks are created in the order of their lines, so the first one must exist when the other is written.
-                for line in lines.into_iter().filter(|line| *line <= first) {
-                    bad.note(
-                        line,
-                        format!("depends_on: `{word}` is the key of line {first}, which must come earlier"),
-                    );
-                }
-                of_lines.push(word);
-            } else if let Ok(id) = IdPrefix::parse("depends_on", &word) {
-                ids.entry(id.as_str().to_owned()).or_default().extend(lines);
+    /// Reports the lines whose references lead nowhere, and prepares to resolve the others.
+    #[boxed]
+    pub(super) async fn check(
+        self,
+        keys: &KeyIndex,
+        store: &Store,
+        invalid: &mut InvalidEntries,
+    ) -> Result<DependencyResolver, PlanError> {
+        let mut referenced_keys = Vec::new();
+        let mut task_ids = LinesByReference::new();
+
+        for (reference, lines) in self.0 {
+            if let Some(key_line) = keys.find_line(&reference) {
+                report_forward_references(&reference, key_line, &lines, invalid);
+                referenced_keys.push(reference);
+            } else if let Ok(id) = IdPrefix::parse(FIELD, &reference) {
+                task_ids.entry(id.as_str().to_owned()).or_default().extend(lines);
             } else {
-                note_unknown(&word, lines, bad);
+                report_unknown_reference(&reference, &lines, invalid);
             }
         }
-        note_missing(ids, store, bad).await?;
-        let mut named = BTreeMap::new();
-        for words in of_lines.chunks(LOOK) {
-            let known = store
-                .task_keys(&words.iter().map(String::as_str).collect::<Vec<_>>())
-                .await?;
-            named.extend(
-                words
-                    .iter()
-                    .cloned()
-                    .zip(known.into_iter().map(|known| Some(known?.key))),
-            );
-        }
-        Ok(Named(named))
+
+        report_missing_tasks(task_ids, store, invalid).await?;
+        Ok(DependencyResolver::load(&referenced_keys, store).await?)
     }
 }
 
-/// Notes the lines that depend on a missing task, until the list is full.
-async fn note_missing(mut ids: BTreeMap<String, Vec<usize>>, store: &Store, bad: &mut Bad) -> Result<(), CliError> {
-    while !ids.is_empty() && bad.count <= LISTED {
-        let prefixes: Result<Vec<_>, _> = ids.keys().map(|id| IdPrefix::parse("depends_on", id)).collect();
-        match store.tasks().keys(&prefixes?).await {
+/// Tasks are created in the order of their lines, so a line can only depend on earlier ones.
+fn report_forward_references(key: &str, key_line: usize, lines: &[usize], invalid: &mut InvalidEntries) {
+    let error = ReferenceError::DefinedTooLate {
+        key: key.to_owned(),
+        line: key_line,
+    };
+    for &line in lines.iter().filter(|&&line| line <= key_line) {
+        invalid.add(line, &error);
+    }
+}
+
+fn report_unknown_reference(reference: &str, lines: &[usize], invalid: &mut InvalidEntries) {
+    let error = ReferenceError::Unknown(reference.to_owned());
+    for &line in lines {
+        invalid.add(line, &error);
+    }
+}
+
+/// Each lookup only finds one missing task, so this stops once there are more problems than an error can list.
+async fn report_missing_tasks(
+    mut task_ids: LinesByReference,
+    store: &Store,
+    invalid: &mut InvalidEntries,
+) -> agentcoord::Result<()> {
+    while !task_ids.is_empty() && invalid.count() <= MAX_LISTED_PROBLEMS {
+        let prefixes = task_ids
+            .keys()
+            .map(|id| IdPrefix::parse(FIELD, id))
+            .collect::<Result<Vec<_>, _>>()?;
+
+        match store.tasks().keys(&prefixes).await {
             Ok(_) => break,
-            Err(Error::NotFound { id, .. }) if ids.contains_key(&id) => {
-                // Ids are looked up in order, so those before this one exist.
-                ids = ids.split_off(&id);
-                note_unknown(&id, ids.remove(&id).unwrap_or_default(), bad);
+            Err(Error::NotFound { id, .. }) if task_ids.contains_key(&id) => {
+                // Ids are looked up in order, so the ones before this exist.
+                task_ids = task_ids.split_off(&id);
+                let lines = task_ids.remove(&id).unwrap_or_default();
+                report_unknown_reference(&id, &lines, invalid);
             }
-            Err(error) => return Err(error.into()),
+            Err(error) => return Err(error),
         }
     }
     Ok(())
 }
 
-fn note_unknown(word: &str, lines: Vec<usize>, bad: &mut Bad) {
-    for line in lines {
-        bad.note(
-            line,
-            format!("depends_on: `{word}` is neither the key of an earlier line nor the id of a task"),
-        );
-    }
+/// A task whose references have been replaced with task ids.
+#[derive(Debug)]
+pub(super) struct ResolvedTask {
+    pub(super) task: NewTask,
+    pub(super) depends_on_earlier_line: bool,
 }
 
-/// The tasks of the lines that others depend on, by key. An id is none until its line is read again, unless the task
-/// exists.
+/// Replaces references with task ids during the second pass.
 #[derive(Debug)]
-pub(super) struct Named(BTreeMap<String, Option<String>>);
+pub(super) struct DependencyResolver {
+    /// The task id for each key that's referred to. Unless the task exists already, it's `None` until the second pass
+    /// reaches the key's line.
+    task_ids: BTreeMap<String, Option<String>>,
+}
 
-impl Named {
-    pub(super) fn note(&mut self, task: &NewTask) {
-        if let Some(id) = task.key.as_ref().and_then(|key| self.0.get_mut(key)) {
-            id.get_or_insert_with(|| task.id.as_str().to_owned());
+impl DependencyResolver {
+    async fn load(keys: &[String], store: &Store) -> agentcoord::Result<Self> {
+        let mut task_ids = BTreeMap::new();
+
+        for batch in keys.chunks(LOOKUP_BATCH_KEYS) {
+            let batch: Vec<&str> = batch.iter().map(String::as_str).collect();
+            let records = store.task_keys(&batch).await?;
+
+            for (key, record) in batch.into_iter().zip(records) {
+                task_ids.insert(key.to_owned(), record.map(|record| record.key));
+            }
         }
+        Ok(Self { task_ids })
     }
 
-    /// Returns the ids that a line depends on, and whether one of them is the task of another line.
-    pub(super) fn ids(&self, words: Vec<String>) -> Result<(Vec<String>, bool), String> {
-        let mut follows = false;
-        let id = |word: String| match self.0.get(&word) {
-            Some(id) => {
-                follows = true;
-                id.clone()
-                    .ok_or_else(|| format!("depends_on: `{word}` is no longer the key of an earlier line"))
-            }
-            None => IdPrefix::parse("depends_on", &word)
-                .map(|id| id.as_str().to_owned())
-                .map_err(|e| e.to_string()),
-        };
-        let ids = words.into_iter().map(id).collect::<Result<_, _>>()?;
-        Ok((ids, follows))
+    /// Resolves a line's references, and remembers its task for later lines. Lines must be passed in order.
+    pub(super) fn resolve(&mut self, line: ParsedLine) -> Result<ResolvedTask, ReferenceError> {
+        let ParsedLine { mut task, references } = line;
+
+        let depends_on_earlier_line = references.iter().any(|reference| self.task_ids.contains_key(reference));
+        task.depends_on = references
+            .into_iter()
+            .map(|reference| self.resolve_reference(reference))
+            .collect::<Result<_, _>>()?;
+
+        if let Some(task_id) = task.key.as_ref().and_then(|key| self.task_ids.get_mut(key)) {
+            task_id.get_or_insert_with(|| task.id.as_str().to_owned());
+        }
+
+        Ok(ResolvedTask {
+            task,
+            depends_on_earlier_line,
+        })
+    }
+
+    fn resolve_reference(&self, reference: String) -> Result<String, ReferenceError> {
+        match self.task_ids.get(&reference) {
+            Some(Some(task_id)) => Ok(task_id.clone()),
+            Some(None) => Err(ReferenceError::KeyRemoved(reference)),
+            None => Ok(IdPrefix::parse(FIELD, &reference)?.as_str().to_owned()),
+        }
     }
 }

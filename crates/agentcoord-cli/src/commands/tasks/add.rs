@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
-use agentcoord::duration;
+use agentcoord::{duration, priority};
 use agentcoord_caller::IfUnknown;
 
 use super::view::OneTask;
-use super::{id, priority, show};
+use super::{id, show};
 use crate::clock::moment;
 use crate::context::{Context, input};
 use crate::error::CliError;

@@ -15,8 +15,6 @@ mod import;
 mod left;
 pub(crate) mod list;
 pub(crate) mod next;
-#[path = "../../../../agentcoord/src/priority.rs"]
-mod priority;
 mod progress;
 mod retry;
 pub(crate) mod show;

@@ -1,145 +1,198 @@
-//! The parts of a Markdown text that can be tasks: items of lists, and headings with what is below them. Code, quotes and
-//! comments have none.
+//! Splits Markdown into the blocks that can be tasks: list items, and headings with the text below them.
+//!
+//! Nothing inside code, a quote or a comment is a block.
 
+use std::iter;
 use std::ops::Range;
 
 use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 
-use super::mark::{self, Mark};
-use super::title::Title;
+use super::checkbox::{self, Mark};
+use super::title::TitleBuilder;
 
-/// An item or a heading.
+/// A list item, or a heading with its section.
 #[derive(Debug)]
-pub(super) struct Part {
-    pub(super) kind: Kind,
+pub(super) struct Block {
+    pub(super) kind: BlockKind,
     pub(super) mark: Option<Mark>,
-    /// The item or the heading around it.
-    pub(super) around: Option<usize>,
+    /// The index of the item or heading that encloses it.
+    pub(super) parent: Option<usize>,
     pub(super) title: String,
-    /// Where its description begins: after the title, or with it if the title does not say all.
-    pub(super) description: usize,
+    /// The byte offset of its description. That's after the title, unless the title had to leave something out.
+    pub(super) description_start: usize,
     pub(super) range: Range<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum BlockKind {
     Heading(HeadingLevel),
-    Bullet,
-    Number,
+    BulletItem,
+    NumberedItem,
 }
 
-pub(super) fn read(text: &str) -> Vec<Part> {
+impl Block {
+    pub(super) fn is_heading(&self) -> bool {
+        matches!(self.kind, BlockKind::Heading(_))
+    }
+
+    /// The indices of the blocks that enclose this one, from the inside out.
+    pub(super) fn ancestors(&self, blocks: &[Block]) -> impl Iterator<Item = usize> {
+        iter::successors(self.parent, |&ancestor| blocks[ancestor].parent)
+    }
+}
+
+/// Returns the blocks of a text, in document order.
+pub(super) fn parse_blocks(text: &str) -> Vec<Block> {
     let options = Options::ENABLE_STRIKETHROUGH | Options::ENABLE_TABLES | Options::ENABLE_YAML_STYLE_METADATA_BLOCKS;
-    let mut reader = Reader {
+    let mut parser = BlockParser {
         text,
-        parts: Vec::new(),
-        headings: Vec::new(),
-        items: Vec::new(),
-        quotes: 0,
-        title: None,
+        ..BlockParser::default()
     };
-    let mut lists = Vec::new();
+
     for (event, range) in Parser::new_ext(text, options).into_offset_iter() {
+        parser.handle_event(event, range);
+    }
+
+    // The last sections run to the end of the text.
+    parser.close_sections(HeadingLevel::H1, text.len());
+    parser.blocks
+}
+
+#[derive(Default)]
+struct BlockParser<'a> {
+    text: &'a str,
+    blocks: Vec<Block>,
+    /// The indices of the headings that enclose the current position.
+    open_headings: Vec<usize>,
+    /// The indices of the list items that enclose the current position.
+    open_items: Vec<usize>,
+    /// The kind of item in each list that encloses the current position.
+    open_lists: Vec<BlockKind>,
+    quote_depth: usize,
+    /// The last block's title, while it's being read.
+    title: Option<PendingTitle>,
+}
+
+#[derive(Default)]
+struct PendingTitle {
+    builder: TitleBuilder,
+    /// The byte offset after the checkbox. It's known once the title's first event has arrived.
+    start: Option<usize>,
+}
+
+impl BlockParser<'_> {
+    fn handle_event(&mut self, event: Event<'_>, range: Range<usize>) {
         match event {
             Event::Start(Tag::BlockQuote(_)) => {
-                reader.end_title(range.start);
-                reader.quotes += 1;
+                self.finish_title(range.start);
+                self.quote_depth += 1;
             }
-            Event::End(TagEnd::BlockQuote(_)) => reader.quotes -= 1,
-            _ if reader.quotes > 0 => {}
-            Event::Start(Tag::List(first)) => {
-                reader.end_title(range.start);
-                lists.push(if first.is_some() { Kind::Number } else { Kind::Bullet });
+            Event::End(TagEnd::BlockQuote(_)) => self.quote_depth -= 1,
+            _ if self.quote_depth > 0 => {}
+
+            Event::Start(Tag::List(first_number)) => {
+                self.finish_title(range.start);
+                self.open_lists.push(match first_number {
+                    Some(_) => BlockKind::NumberedItem,
+                    None => BlockKind::BulletItem,
+                });
             }
-            Event::End(TagEnd::List(_)) => drop(lists.pop()),
-            Event::Start(Tag::Item) => reader.begin(lists.last().copied().unwrap_or(Kind::Bullet), range),
+            Event::End(TagEnd::List(_)) => {
+                self.open_lists.pop();
+            }
+
+            Event::Start(Tag::Item) => {
+                let kind = self.open_lists.last().copied().unwrap_or(BlockKind::BulletItem);
+                self.open_block(kind, range);
+            }
             Event::End(TagEnd::Item) => {
-                reader.end_title(range.end);
-                reader.items.pop();
+                self.finish_title(range.end);
+                self.open_items.pop();
             }
-            // A heading within an item is a part of it.
-            Event::Start(Tag::Heading { level, .. }) if reader.items.is_empty() => {
-                reader.end_headings(level, range.start);
-                reader.begin(Kind::Heading(level), range);
+
+            // A heading inside a list item is just part of that item.
+            Event::Start(Tag::Heading { level, .. }) if self.open_items.is_empty() => {
+                self.close_sections(level, range.start);
+                self.open_block(BlockKind::Heading(level), range);
             }
-            Event::End(TagEnd::Paragraph | TagEnd::Heading(_)) => reader.end_title(range.end),
+
+            Event::End(TagEnd::Paragraph | TagEnd::Heading(_)) => self.finish_title(range.end),
             Event::Start(Tag::CodeBlock(_) | Tag::HtmlBlock | Tag::Table(_)) | Event::Rule => {
-                reader.end_title(range.start);
+                self.finish_title(range.start);
             }
-            event => reader.add(&event, range),
+            event => self.extend_title(&event, range),
         }
     }
-    // No heading follows the last ones, so the text ends them.
-    reader.end_headings(HeadingLevel::H1, text.len());
-    reader.parts
-}
 
-struct Reader<'a> {
-    text: &'a str,
-    parts: Vec<Part>,
-    /// The headings and the items around the current position.
-    headings: Vec<usize>,
-    items: Vec<usize>,
-    quotes: usize,
-    /// The title of the last part, while it is read, and where it begins.
-    title: Option<(Title, Option<usize>)>,
-}
-
-impl Reader<'_> {
-    fn begin(&mut self, kind: Kind, range: Range<usize>) {
-        let around = self.items.last().or(self.headings.last()).copied();
-        let open = if matches!(kind, Kind::Heading(_)) {
-            &mut self.headings
-        } else {
-            &mut self.items
-        };
-        open.push(self.parts.len());
-        self.parts.push(Part {
+    fn open_block(&mut self, kind: BlockKind, range: Range<usize>) {
+        let block = Block {
             kind,
             mark: None,
-            around,
+            parent: self.open_items.last().or(self.open_headings.last()).copied(),
             title: String::new(),
-            description: range.start,
+            description_start: range.start,
             range,
-        });
-        self.title = Some((Title::default(), None));
+        };
+
+        if block.is_heading() {
+            self.open_headings.push(self.blocks.len());
+        } else {
+            self.open_items.push(self.blocks.len());
+        }
+
+        self.blocks.push(block);
+        self.title = Some(PendingTitle::default());
     }
 
-    /// Ends the headings that one of this level follows.
-    fn end_headings(&mut self, level: HeadingLevel, end: usize) {
-        while let Some(last) = self.headings.last().copied()
-            && matches!(self.parts[last].kind, Kind::Heading(of) if of >= level)
+    /// Closes the sections that end when a heading of this level starts at offset `end`.
+    fn close_sections(&mut self, level: HeadingLevel, end: usize) {
+        while let Some(&innermost) = self.open_headings.last()
+            && matches!(self.blocks[innermost].kind, BlockKind::Heading(open_level) if open_level >= level)
         {
-            self.parts[last].range.end = end;
-            self.headings.pop();
+            self.blocks[innermost].range.end = end;
+            self.open_headings.pop();
         }
     }
 
-    fn add(&mut self, event: &Event<'_>, range: Range<usize>) {
-        let (Some((title, begin)), Some(part)) = (&mut self.title, self.parts.last_mut()) else {
+    fn extend_title(&mut self, event: &Event<'_>, range: Range<usize>) {
+        let (Some(title), Some(block)) = (&mut self.title, self.blocks.last_mut()) else {
             return;
         };
-        let from = begin.get_or_insert_with(|| {
-            // `\[ ]` is no box.
-            let is_literal = self.text[..range.start].ends_with('\\');
-            let marked = mark::of(&self.text[range.start..part.range.end]);
-            let marked = marked.filter(|_| !is_literal && !matches!(part.kind, Kind::Heading(_)));
-            let length = marked.as_ref().map_or(0, |(_, length)| *length);
-            part.mark = marked.map(|(mark, _)| mark);
-            range.start + length
-        });
-        title.add(event, range, self.text, *from);
+
+        let start = *title
+            .start
+            .get_or_insert_with(|| consume_mark(self.text, block, range.start));
+        title.builder.add_event(event, range, self.text, start);
     }
 
-    /// Ends the title with the paragraph that it is. What follows belongs to the description.
-    fn end_title(&mut self, end: usize) {
-        let Some((title, begin)) = self.title.take() else {
+    /// Ends the title at offset `end`. Whatever follows belongs to the description.
+    fn finish_title(&mut self, end: usize) {
+        let (Some(title), Some(block)) = (self.title.take(), self.blocks.last_mut()) else {
             return;
         };
-        let Some(part) = self.parts.last_mut() else { return };
-        if title.is_struck() && part.mark != Some(Mark::Done) {
-            part.mark = part.mark.as_ref().map(|_| Mark::Done);
+
+        // Striking out an item is a way of dropping it.
+        if title.builder.is_struck_out() && block.mark.is_some() {
+            block.mark = Some(Mark::Done);
         }
-        (part.title, part.description) = title.finish(begin.unwrap_or(end)..end);
+
+        let title = title.builder.finish(title.start.unwrap_or(end)..end);
+        block.title = title.text;
+        block.description_start = title.description_start;
     }
+}
+
+/// Records the mark at `offset` in the block, if there is one, and returns the offset at which the title starts.
+fn consume_mark(text: &str, block: &mut Block, offset: usize) -> usize {
+    // `\[ ]` isn't a checkbox.
+    let is_escaped = text[..offset].ends_with('\\');
+    if is_escaped || block.is_heading() {
+        return offset;
+    }
+
+    let Some(marked) = checkbox::parse_mark(&text[offset..block.range.end]) else {
+        return offset;
+    };
+    block.mark = Some(marked.mark);
+    block.range.end - marked.rest.len()
 }

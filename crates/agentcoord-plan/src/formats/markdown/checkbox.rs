@@ -1,127 +1,122 @@
-//! The marks before the title of an item, and the spellings of items that Markdown does not have.
+//! Recognises checkboxes and list items in all the ways that people and their editors write them.
 
-use pulldown_cmark::HeadingLevel;
+const OPEN_SYMBOLS: &[char] = &['☐', '⬜', '◻', '□', '▢', '🔲', '🔳'];
+const DONE_SYMBOLS: &[char] = &['☑', '☒', '✅', '✔', '✓', '🗹'];
+/// Follows a symbol to select its emoji form.
+const EMOJI_SELECTOR: char = '\u{fe0f}';
 
-/// What the mark of an item says.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Mark {
-    /// `[ ]`: to be done.
-    Open,
-    /// `[x]`.
-    Done,
-    /// Another sign between brackets, as of an item that was moved, cancelled or begun.
-    Other(String),
-}
+/// The keywords that Org mode and some lists use instead of checkboxes.
+const OPEN_KEYWORD: &str = concat!("TO", "DO");
+const DONE_KEYWORD: &str = "DONE";
 
-const OPEN: &[char] = &['☐', '⬜', '◻', '□', '▢', '🔲', '🔳'];
-const DONE: &[char] = &['☑', '☒', '✅', '✔', '✓', '🗹'];
-/// The word for it, in lists and in Org mode.
-const TO_DO: &str = concat!("TO", "DO");
-/// Bullets of word processors and chats.
+/// The bullets of word processors and chat apps.
 const BULLETS: &[char] = &['•', '◦', '▪', '‣', '●', '○'];
-/// Dashes that a word processor makes of a `-`. They begin an item only before a box.
+/// Markdown's bullets, and the dashes that word processors turn `-` into. These only count before a checkbox.
 const DASHES: &[char] = &['-', '*', '+', '–', '—', '−', '·'];
 
-/// Returns the mark at the beginning of an item, and its length in bytes.
-pub(super) fn of(text: &str) -> Option<(Mark, usize)> {
-    let word = |word: &str, mark| {
-        let rest = text.strip_prefix(word)?;
-        let length = word.len() + usize::from(rest.starts_with(':'));
-        rest.starts_with([':', ' ']).then_some((mark, length))
-    };
-    boxed(text)
-        .or_else(|| word(TO_DO, Mark::Open))
-        .or_else(|| word("DONE", Mark::Done))
+/// What an item's checkbox says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mark {
+    /// `[ ]`
+    Open,
+    /// `[x]`
+    Done,
+    /// Another symbol in brackets, such as for an item that was moved, cancelled or started.
+    Other(char),
 }
 
-/// Returns the box at the beginning of a text, and its length in bytes.
-pub(super) fn boxed(text: &str) -> Option<(Mark, usize)> {
-    let first = text.chars().next()?;
-    if OPEN.contains(&first) || DONE.contains(&first) {
-        let mark = if OPEN.contains(&first) { Mark::Open } else { Mark::Done };
-        // The selector of the emoji form.
-        let selector = text[first.len_utf8()..].chars().next().filter(|c| *c == '\u{fe0f}');
-        return Some((mark, first.len_utf8() + selector.map_or(0, char::len_utf8)));
-    }
-    let (inner, rest) = text.strip_prefix('[')?.split_once(']')?;
-    let length = inner.len() + 2;
-    let mut signs = inner.chars().filter(|c| !c.is_whitespace());
-    let (sign, more) = (signs.next(), signs.next());
-    // `[x](address)`, `[x][name]` and `[x]: address` are links.
-    if more.is_some() || rest.starts_with(['(', '[', ':']) {
+/// A text that starts with a mark.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Marked<'a> {
+    pub(super) mark: Mark,
+    /// What follows the mark.
+    pub(super) rest: &'a str,
+}
+
+/// Parses the checkbox or keyword at the start of an item.
+pub(super) fn parse_mark(text: &str) -> Option<Marked<'_>> {
+    parse_checkbox(text)
+        .or_else(|| parse_keyword(text, OPEN_KEYWORD, Mark::Open))
+        .or_else(|| parse_keyword(text, DONE_KEYWORD, Mark::Done))
+}
+
+/// Parses the checkbox at the start of a text.
+pub(super) fn parse_checkbox(text: &str) -> Option<Marked<'_>> {
+    parse_symbol(text).or_else(|| parse_brackets(text))
+}
+
+fn parse_keyword<'a>(text: &'a str, keyword: &str, mark: Mark) -> Option<Marked<'a>> {
+    let rest = text.strip_prefix(keyword)?;
+    if !rest.starts_with([':', ' ']) {
         return None;
     }
-    match sign {
-        None if inner.chars().count() <= 3 => Some((Mark::Open, length)),
-        Some('x' | 'X') => Some((Mark::Done, length)),
-        Some(c) if DONE.contains(&c) => Some((Mark::Done, length)),
-        // A number refers to a source, and a letter is a label.
-        Some(c) if !c.is_alphanumeric() && rest.starts_with(' ') => Some((Mark::Other(c.to_string()), length)),
-        _ => None,
-    }
+
+    let rest = rest.strip_prefix(':').unwrap_or(rest);
+    Some(Marked { mark, rest })
 }
 
-/// Writes lines as items that a reader takes for items and Markdown does not: `[ ] title`, `-[ ] title`, `• title`. No
-/// line is added or removed.
-pub(super) fn spelled(text: &str) -> String {
-    let mut spelled = String::with_capacity(text.len() + 64);
+fn parse_symbol(text: &str) -> Option<Marked<'_>> {
+    let (mark, rest) = match text.strip_prefix(OPEN_SYMBOLS) {
+        Some(rest) => (Mark::Open, rest),
+        None => (Mark::Done, text.strip_prefix(DONE_SYMBOLS)?),
+    };
+
+    let rest = rest.strip_prefix(EMOJI_SELECTOR).unwrap_or(rest);
+    Some(Marked { mark, rest })
+}
+
+fn parse_brackets(text: &str) -> Option<Marked<'_>> {
+    let (inside, rest) = text.strip_prefix('[')?.split_once(']')?;
+
+    let mut symbols = inside.chars().filter(|c| !c.is_whitespace());
+    let symbol = symbols.next();
+
+    // `[x](address)`, `[x][name]` and `[x]: address` are links.
+    if symbols.next().is_some() || rest.starts_with(['(', '[', ':']) {
+        return None;
+    }
+
+    let mark = match symbol {
+        None if inside.chars().count() <= 3 => Mark::Open,
+        Some('x' | 'X') => Mark::Done,
+        Some(symbol) if DONE_SYMBOLS.contains(&symbol) => Mark::Done,
+        // A digit is a citation, and a letter is a label.
+        Some(symbol) if !symbol.is_alphanumeric() && rest.starts_with(' ') => Mark::Other(symbol),
+        _ => return None,
+    };
+    Some(Marked { mark, rest })
+}
+
+/// Rewrites lines that a person would read as list items but Markdown doesn't, such as `[ ] title`, `-[ ] title` and
+/// `• title`. Line numbers stay the same.
+pub(super) fn normalize_list_items(text: &str) -> String {
+    let mut normalized = String::with_capacity(text.len());
+
     for line in text.split_inclusive('\n') {
-        let body = line.trim_start_matches([' ', '\t']);
-        let bullet = body.chars().next().unwrap_or_default();
-        let after = &body[bullet.len_utf8().min(body.len())..];
-        let is_item = (BULLETS.contains(&bullet) && after.starts_with(' '))
-            || (DASHES.contains(&bullet) && boxed(after.trim_start()).is_some());
-        let item = if is_item {
-            Some(after.trim_start_matches(' '))
-        } else {
-            boxed(body).map(|_| body)
-        };
-        match item {
-            Some(item) => {
-                spelled.push_str(&line[..line.len() - body.len()]);
-                spelled.push_str("- ");
-                spelled.push_str(item);
-            }
-            None => spelled.push_str(line),
+        let content = line.trim_start_matches([' ', '\t']);
+        let indent = &line[..line.len() - content.len()];
+
+        match list_item_text(content) {
+            Some(item) => normalized.extend([indent, "- ", item]),
+            None => normalized.push_str(line),
         }
     }
-    spelled
+    normalized
 }
 
-/// Returns the length of the number before the title of a step: a heading such as `Step 2: Add a reader` or `### 2. Add a
-/// reader`. Numbers of higher headings are those of chapters.
-pub(super) fn step(heading: &str, level: HeadingLevel) -> Option<usize> {
-    let is_named = |word: &&&str| {
-        heading
-            .get(..word.len())
-            .is_some_and(|start| start.eq_ignore_ascii_case(word))
-    };
-    let named = ["step ", "task "].iter().find(is_named).map_or(0, |word| word.len());
-    let digits = heading[named..]
-        .find(|c: char| !c.is_ascii_digit() && c != '.')
-        .unwrap_or(0);
-    let (number, rest) = heading[named..].split_at(digits);
-    let title = rest.trim_start_matches([':', ')', '-', '–', '—', ' ']);
-    let has_number = number.starts_with(|c: char| c.is_ascii_digit()) && title.len() < rest.len() && !title.is_empty();
-    let is_step = named > 0 || (level >= HeadingLevel::H3 && (number.contains('.') || rest.starts_with([')', ':'])));
-    (has_number && is_step).then_some(heading.len() - title.len())
-}
+/// Returns what follows the bullet, if the unindented line reads as a list item.
+fn list_item_text(line: &str) -> Option<&str> {
+    if let Some(rest) = line.strip_prefix(BULLETS)
+        && rest.starts_with(' ')
+    {
+        return Some(rest.trim_start_matches(' '));
+    }
 
-/// Returns whether a heading says that the plan is below it, beside others about goals and risks.
-pub(super) fn is_plan(heading: &str) -> bool {
-    const WORDS: &[&str] = &[
-        "plan",
-        "steps",
-        "tasks",
-        "todo",
-        "backlog",
-        "milestones",
-        "phase",
-        "roadmap",
-        "next",
-    ];
-    heading
-        .to_lowercase()
-        .split(|c: char| !c.is_alphanumeric())
-        .any(|word| WORDS.contains(&word))
+    if let Some(rest) = line.strip_prefix(DASHES)
+        && parse_checkbox(rest.trim_start()).is_some()
+    {
+        return Some(rest.trim_start_matches(' '));
+    }
+
+    parse_checkbox(line).is_some().then_some(line)
 }

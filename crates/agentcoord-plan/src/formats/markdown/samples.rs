@@ -1,11 +1,12 @@
-//! Kinds of plans, and the tasks that their authors meant.
+//! Tests the parser against the many ways in which people write plans.
 
-use super::read;
-use crate::commands::tasks::import::item::State;
+use super::parse_document;
+use crate::item::Item;
+use crate::warning::{SkipReason, Warning};
 
-/// A text, and its open tasks: the title, then ` | ` and the description, then ` < ` and the tasks that come first.
+/// Each text with its open tasks, written as `title | description < dependencies`.
 const SAMPLES: &[(&str, &[&str])] = &[
-    // Check boxes as GitHub shows them.
+    // Checkboxes as GitHub renders them.
     ("- [ ] Fix the login", &["Fix the login"]),
     ("* [ ] Fix the login", &["Fix the login"]),
     ("+ [ ] Fix the login", &["Fix the login"]),
@@ -21,7 +22,7 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ("- [ ] Fix the login.", &["Fix the login."]),
     ("text before\n- [ ] Without an empty line", &["Without an empty line"]),
     ("- [ ] One\n\n- [ ] Two\n\n\n- [ ] Three", &["One", "Two", "Three"]),
-    // Slips and other editors.
+    // Typos and other editors.
     ("-[ ] No blank", &["No blank"]),
     ("- [] Nothing between", &["Nothing between"]),
     ("- [  ] Two blanks", &["Two blanks"]),
@@ -89,7 +90,7 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ),
     ("- [ ] Use 5 < 6 and a * b * c", &["Use 5 < 6 and a * b * c"]),
     ("- [ ] a: b", &["a: b"]),
-    // Marks of planners.
+    // Annotations from planning tools.
     ("- [ ] Fix #auth @ann !high", &["Fix #auth @ann !high"]),
     (
         "- [ ] Pay rent \u{1f4c5} 2026-12-24 \u{1f53c}",
@@ -125,7 +126,7 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ),
     ("- [ ] **Task 1:** Add a reader", &["Task 1: Add a reader"]),
     ("- [ ]* 3.1 Optional test", &["* 3.1 Optional test"]),
-    // Parts and wholes.
+    // Nested tasks.
     (
         "- [ ] Login\n  - [ ] Form\n  - [ ] Test",
         &["Login < Form, Test", "Form", "Test"],
@@ -143,7 +144,7 @@ const SAMPLES: &[(&str, &[&str])] = &[
         "- [ ] Login\n  Details.\n  - [ ] Form\n\n  More.",
         &["Login | Details.\n\nMore. < Form", "Form"],
     ),
-    // What is no task.
+    // Things that aren't tasks.
     ("```\n- [ ] example\n```\n- [ ] Open", &["Open"]),
     ("~~~md\n- [ ] example\n~~~", &[]),
     ("# Plan\n\n    - [ ] example", &[]),
@@ -162,7 +163,7 @@ const SAMPLES: &[(&str, &[&str])] = &[
         &["Inside"],
     ),
     ("| a | b |\n|---|---|\n| 1 | 2 |\n\n- [ ] Open", &["Open"]),
-    // Without any check box.
+    // Plans without checkboxes.
     ("1. Add a reader\n2. Test it", &["Add a reader", "Test it"]),
     (
         "Here is the plan:\n\n1. Add a reader\n   - of dates\n2. Test it\n\nGoals:\n\n- fast",
@@ -214,46 +215,46 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ("", &[]),
 ];
 
-fn tasks(text: &str) -> Vec<String> {
-    let items = read(text).items;
-    let is_open = |item: &&super::Item| item.state == State::Open;
-    let title = |i: &usize| items[*i].title.as_str();
-    let open = items.iter().filter(is_open).map(|item| {
-        let first: Vec<&str> = item
-            .after
-            .iter()
-            .filter(|i| items[**i].state == State::Open)
-            .map(title)
-            .collect();
-        let description = item
-            .description
-            .as_ref()
-            .map(|text| format!(" | {text}"))
-            .unwrap_or_default();
-        let first = if first.is_empty() {
-            String::new()
-        } else {
-            format!(" < {}", first.join(", "))
-        };
-        format!("{}{description}{first}", item.title)
-    });
-    open.collect()
+fn open_tasks(text: &str) -> Vec<String> {
+    let items = parse_document(text).items;
+    let open_items = items.iter().filter(|item| item.is_open());
+    open_items.map(|item| summarize_item(item, &items)).collect()
 }
 
-#[test]
-fn each_kind_of_plan_has_the_tasks_that_its_author_meant() {
-    let wrong: Vec<String> = SAMPLES
+fn summarize_item(item: &Item, items: &[Item]) -> String {
+    let mut summary = item.title.clone();
+    if let Some(description) = &item.description {
+        summary = format!("{summary} | {description}");
+    }
+
+    let dependencies: Vec<&str> = item
+        .dependencies
         .iter()
-        .filter_map(|(text, expected)| {
-            Some((text, expected, tasks(text))).filter(|(_, expected, tasks)| tasks != *expected)
-        })
-        .map(|(text, expected, tasks)| format!("{text}\n  expected {expected:?}\n  but got  {tasks:?}\n"))
+        .map(|&index| &items[index])
+        .filter(|dependency| dependency.is_open())
+        .map(|dependency| dependency.title.as_str())
         .collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    if !dependencies.is_empty() {
+        summary = format!("{summary} < {}", dependencies.join(", "));
+    }
+    summary
 }
 
 #[test]
-fn phases_and_stories_of_spec_kit_have_their_order() {
+fn each_plan_yields_the_tasks_that_its_author_meant() {
+    let mut failures = Vec::new();
+    for (text, expected) in SAMPLES {
+        let tasks = open_tasks(text);
+        if tasks != *expected {
+            failures.push(format!("{text}\n  expected {expected:?}\n  but got  {tasks:?}\n"));
+        }
+    }
+
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[test]
+fn spec_kit_phases_and_stories_become_dependencies() {
     let plan = "## Setup\n- [ ] T1 a\n- [ ] T2 [P] b\n- [ ] T3 c\n## Stories\n- [ ] T4 [P] [US1] d\n- [ ] T5 [US1] e\n\
                 ### Second\n- [ ] T6 [US2] f\n- [ ] T7 [US2] g\n## Polish\n- [ ] T8 h\n- [ ] T9 [P] i\n## Notes\n- [P] means beside others\n- [ ] It works";
     let expected = [
@@ -262,18 +263,18 @@ fn phases_and_stories_of_spec_kit_have_their_order() {
         "T3 c < T1 a, T2 [P] b",
         "T4 [P] [US1] d < T3 c",
         "T5 [US1] e < T4 [P] [US1] d",
-    ];
-    let more = ["T6 [US2] f < T3 c", "T7 [US2] g < T6 [US2] f"];
-    let last = [
+        "T6 [US2] f < T3 c",
+        "T7 [US2] g < T6 [US2] f",
         "T8 h < T5 [US1] e, T7 [US2] g",
         "T9 [P] i < T5 [US1] e, T7 [US2] g",
         "It works",
     ];
-    assert_eq!(tasks(plan), [&expected[..], &more, &last].concat());
+
+    assert_eq!(open_tasks(plan), expected);
 }
 
 #[test]
-fn long_paragraph_has_a_short_title_and_loses_nothing() {
+fn a_long_paragraph_gets_a_short_title_and_loses_nothing() {
     let rest =
         "It is read at each start, and that takes a second, so nobody waits for it any more than once in a while";
     let cases = [
@@ -288,8 +289,9 @@ fn long_paragraph_has_a_short_title_and_loses_nothing() {
             "It is read at each start, and that takes a second, so nobody waits for it any more than once in a whileIt is read at…",
         ),
     ];
+
     for (paragraph, title) in cases {
-        let item = read(&format!("- [ ] {paragraph}")).items.remove(0);
+        let item = parse_document(&format!("- [ ] {paragraph}")).items.remove(0);
         assert_eq!(item.title, title);
         assert_eq!(item.description, Some(paragraph));
     }
@@ -297,18 +299,26 @@ fn long_paragraph_has_a_short_title_and_loses_nothing() {
 
 #[test]
 fn headings_and_items_around_a_task_are_its_context() {
-    let items = read("# Shop\n## Login\n- [ ] Reset\n  - notes\n    - [ ] Test\n# Blog\n- [ ] Test").items;
+    let items = parse_document("# Shop\n## Login\n- [ ] Reset\n  - notes\n    - [ ] Test\n# Blog\n- [ ] Test").items;
     let contexts: Vec<&str> = items.iter().map(|item| item.context.as_str()).collect();
     assert_eq!(contexts, ["Shop > Login", "Shop > Login > Reset > notes", "Blog"]);
 }
 
 #[test]
-fn open_items_that_are_left_out_are_named() {
-    let left = read("- [-] Old\n- [ ] Open\n\n1. Build\n\n```\n- [ ] example\n```\n> - [ ] quoted").left;
-    let [(_, other), (_, hidden), (_, steps)] = &left[..] else {
-        panic!("{left:?}")
+fn skipped_items_are_reported_with_their_lines() {
+    let text = "- [-] Old\n- [ ] Open\n\n1. Build\n\n```\n- [ ] example\n```\n> - [ ] quoted";
+    let skipped = |reason, items: &[&str]| Warning::Skipped {
+        reason,
+        items: items.iter().map(ToString::to_string).collect(),
     };
-    assert_eq!(*steps, ["line 4: Build"]);
-    assert_eq!(*other, ["line 1: [-] Old"]);
-    assert_eq!(*hidden, ["line 7: - [ ] example", "line 9: > - [ ] quoted"]);
+
+    let expected = [
+        skipped(SkipReason::UnknownMark, &["line 1: [-] Old"]),
+        skipped(
+            SkipReason::NotInList,
+            &["line 7: - [ ] example", "line 9: > - [ ] quoted"],
+        ),
+        skipped(SkipReason::StepWithoutCheckbox, &["line 4: Build"]),
+    ];
+    assert_eq!(parse_document(text).warnings, expected);
 }

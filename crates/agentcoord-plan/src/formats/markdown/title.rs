@@ -1,150 +1,198 @@
-//! The title of an item: the text of its first paragraph, as a reader sees it.
+//! Builds an item's title from its first paragraph, as a reader would see it.
 
 use std::ops::Range;
 
 use pulldown_cmark::{Event, LinkType, Tag, TagEnd};
 
-/// A longer paragraph is no title. Its first sentence is.
-const LONG: usize = 120;
-/// A shorter line was not broken because it was full.
-const FULL: usize = 50;
+/// A longer paragraph is shortened to its first sentence.
+const MAX_TITLE_CHARS: usize = 120;
+/// A shorter line was broken on purpose, rather than wrapped.
+const MIN_WRAPPED_LINE_CHARS: usize = 50;
 
-#[derive(Debug, Default)]
+/// A finished title.
+#[derive(Debug)]
 pub(super) struct Title {
-    text: String,
-    /// Marks of emphasis that belong to a name, such as `__init__.py`.
-    kept: Vec<&'static str>,
-    /// Whether something of the paragraph is missing in the text.
-    lacks: bool,
-    /// Where the lines begin that are no part of the title.
-    end: Option<usize>,
-    /// The end of the bold text at the beginning.
-    bold: usize,
-    struck: usize,
-    has_plain: bool,
+    pub(super) text: String,
+    /// The byte offset from which the description has to take over, so that nothing is lost.
+    pub(super) description_start: usize,
 }
 
-impl Title {
-    pub(super) fn is_empty(&self) -> bool {
-        self.text.trim().is_empty()
-    }
+/// Collects the plain text of a paragraph.
+#[derive(Debug, Default)]
+pub(super) struct TitleBuilder {
+    text: String,
+    /// For each open emphasis, the delimiter to keep because it's really part of a name such as `__init__.py`.
+    literal_delimiters: Vec<&'static str>,
+    /// Whether the paragraph has something that plain text can't show, such as a link's address.
+    is_lossy: bool,
+    /// The byte offset of the first line that isn't part of the title.
+    end: Option<usize>,
+    /// The length of the bold text at the start, or 0 if there is none.
+    bold_prefix_length: usize,
+    strikethrough_depth: usize,
+    has_unstruck_text: bool,
+}
 
-    /// Adds text before any other.
-    fn push(&mut self, text: &str) {
-        if self.end.is_none() {
-            self.has_plain |= self.struck == 0 && !text.trim().is_empty();
-            self.text.push_str(text);
+impl TitleBuilder {
+    /// Adds an inline event that covers `range` in `source`. Anything before `title_start` is the checkbox.
+    pub(super) fn add_event(&mut self, event: &Event<'_>, range: Range<usize>, source: &str, title_start: usize) {
+        if range.end <= title_start {
+            return;
         }
-    }
 
-    /// Adds a part of the paragraph. `from` is the position in `source` from which text counts.
-    pub(super) fn add(&mut self, event: &Event<'_>, range: Range<usize>, source: &str, from: usize) {
         match event {
-            _ if range.end <= from => {}
-            Event::Text(text) => self.push(text.get(from.saturating_sub(range.start)..).unwrap_or(text)),
-            Event::Code(code) => self.push(&format!("`{code}`")),
-            // An author who begins a new line with a new sentence means a new thought.
-            Event::SoftBreak if self.text.chars().count() < FULL && begins_sentence(&source[range.end..]) => {
-                self.end.get_or_insert(range.end);
+            Event::Text(text) => {
+                let checkbox_length = title_start.saturating_sub(range.start);
+                self.push_text(text.get(checkbox_length..).unwrap_or(text));
             }
-            Event::SoftBreak => self.push(" "),
-            Event::InlineHtml(html) if html.starts_with("<!--") => self.lacks = true,
-            Event::InlineHtml(html) if !html.starts_with("<br") => self.push(html),
-            Event::HardBreak | Event::InlineHtml(_) if !self.is_empty() => drop(self.end.get_or_insert(range.end)),
-            Event::Start(Tag::Emphasis | Tag::Strong) => {
-                let marks = mark_of_name(&source[range]);
-                self.push(marks);
-                self.kept.push(marks);
-            }
-            Event::End(end @ (TagEnd::Emphasis | TagEnd::Strong)) => {
-                let marks = self.kept.pop().unwrap_or_default();
-                self.push(marks);
-                if *end == TagEnd::Strong && self.bold == 0 && source[from..].trim_start().starts_with("**") {
-                    self.bold = self.text.len();
+            Event::Code(code) => self.push_text(&format!("`{code}`")),
+
+            // An author who starts a new sentence on a new line has moved on to the details.
+            Event::SoftBreak if self.is_short() && starts_sentence(&source[range.end..]) => self.end_at(range.end),
+            Event::SoftBreak => self.push_text(" "),
+
+            Event::InlineHtml(html) if html.starts_with("<!--") => self.is_lossy = true,
+            Event::InlineHtml(html) if !html.starts_with("<br") => self.push_text(html),
+            Event::HardBreak | Event::InlineHtml(_) if !self.is_empty() => self.end_at(range.end),
+
+            Event::Start(Tag::Emphasis | Tag::Strong) => self.open_emphasis(&source[range]),
+            Event::End(TagEnd::Emphasis) => self.close_emphasis(),
+            Event::End(TagEnd::Strong) => {
+                self.close_emphasis();
+                if self.bold_prefix_length == 0 && source[title_start..].trim_start().starts_with("**") {
+                    self.bold_prefix_length = self.text.len();
                 }
             }
-            Event::Start(Tag::Strikethrough) => self.struck += 1,
-            Event::End(TagEnd::Strikethrough) => self.struck = self.struck.saturating_sub(1),
+
+            Event::Start(Tag::Strikethrough) => self.strikethrough_depth += 1,
+            Event::End(TagEnd::Strikethrough) => self.strikethrough_depth = self.strikethrough_depth.saturating_sub(1),
+
             Event::Start(Tag::Link { link_type, .. }) => {
-                self.lacks |= !matches!(link_type, LinkType::Autolink | LinkType::Email);
+                self.is_lossy |= !matches!(link_type, LinkType::Autolink | LinkType::Email);
             }
-            Event::Start(Tag::Image { .. }) => self.lacks = true,
+            Event::Start(Tag::Image { .. }) => self.is_lossy = true,
             _ => {}
         }
     }
 
-    /// Returns whether all of it is struck out: the author has dropped the item.
-    pub(super) fn is_struck(&self) -> bool {
-        !self.has_plain && !self.is_empty()
+    /// Whether the whole title is struck out.
+    pub(super) fn is_struck_out(&self) -> bool {
+        !self.has_unstruck_text && !self.is_empty()
     }
 
-    /// Returns the title of a paragraph, and where begins what it does not say.
-    pub(super) fn finish(self, paragraph: Range<usize>) -> (String, usize) {
+    /// Finishes the title of the paragraph at this byte range.
+    pub(super) fn finish(self, paragraph: Range<usize>) -> Title {
         let text = self.text.split_whitespace().collect::<Vec<_>>().join(" ");
-        let text = text.trim_end_matches(':').to_owned();
-        if text.chars().count() <= LONG {
-            // What the title lacks must be in the description, which then has the whole paragraph.
-            return (
-                text,
-                if self.lacks {
-                    paragraph.start
-                } else {
-                    self.end.unwrap_or(paragraph.end)
-                },
-            );
+        let text = text.trim_end_matches(':');
+
+        // Whenever the title leaves something out, the description repeats the whole paragraph.
+        if !fits_in_title(text) {
+            return Title {
+                text: self.shorten(text),
+                description_start: paragraph.start,
+            };
         }
-        let bold = self
-            .text
-            .get(..self.bold)
-            .unwrap_or_default()
-            .trim()
-            .trim_end_matches([':', '.']);
-        let has_name = bold.contains(' ') && bold.chars().count() <= LONG;
-        (
-            if has_name {
-                bold.to_owned()
-            } else {
-                first_sentence(&text)
-            },
-            paragraph.start,
-        )
+
+        let description_start = if self.is_lossy {
+            paragraph.start
+        } else {
+            self.end.unwrap_or(paragraph.end)
+        };
+        Title {
+            text: text.to_owned(),
+            description_start,
+        }
+    }
+
+    /// Shortens a long paragraph to its bold opening words, its first sentence, or as many words as fit.
+    fn shorten(&self, paragraph: &str) -> String {
+        let bold_prefix = self.text.get(..self.bold_prefix_length).unwrap_or_default();
+        let bold_prefix = bold_prefix.trim().trim_end_matches([':', '.']);
+        if bold_prefix.contains(' ') && fits_in_title(bold_prefix) {
+            return bold_prefix.to_owned();
+        }
+
+        match first_sentence(paragraph) {
+            Some(sentence) if fits_in_title(sentence) => sentence.trim_end_matches(['.', ';']).to_owned(),
+            _ => truncate_at_word(paragraph),
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.text.trim().is_empty()
+    }
+
+    fn is_short(&self) -> bool {
+        self.text.chars().count() < MIN_WRAPPED_LINE_CHARS
+    }
+
+    /// Appends text, unless the title has already ended.
+    fn push_text(&mut self, text: &str) {
+        if self.end.is_none() {
+            self.has_unstruck_text |= self.strikethrough_depth == 0 && !text.trim().is_empty();
+            self.text.push_str(text);
+        }
+    }
+
+    fn end_at(&mut self, offset: usize) {
+        self.end.get_or_insert(offset);
+    }
+
+    fn open_emphasis(&mut self, emphasis: &str) {
+        let delimiter = literal_delimiter(emphasis);
+        self.push_text(delimiter);
+        self.literal_delimiters.push(delimiter);
+    }
+
+    fn close_emphasis(&mut self) {
+        let delimiter = self.literal_delimiters.pop().unwrap_or_default();
+        self.push_text(delimiter);
     }
 }
 
-fn begins_sentence(line: &str) -> bool {
+fn fits_in_title(text: &str) -> bool {
+    text.chars().count() <= MAX_TITLE_CHARS
+}
+
+fn starts_sentence(line: &str) -> bool {
     line.trim_start().starts_with(char::is_uppercase)
 }
 
-/// Returns the marks around an emphasis that are no emphasis to its author: those of `__init__.py` and `**/*.rs`.
-fn mark_of_name(source: &str) -> &'static str {
-    let inner = source.trim_start_matches(['*', '_']);
-    match source.len() - inner.len() {
-        2.. if source.starts_with("__") => "__",
-        2.. if inner.starts_with(['/', '.']) => "**",
-        1 if inner.starts_with(['/', '.']) => "*",
+/// Returns the delimiter if the author didn't mean it as emphasis, as in `__init__.py` and `**/*.rs`, or else `""`.
+fn literal_delimiter(emphasis: &str) -> &'static str {
+    let content = emphasis.trim_start_matches(['*', '_']);
+    let is_path = content.starts_with(['/', '.']);
+
+    match emphasis.len() - content.len() {
+        2.. if emphasis.starts_with("__") => "__",
+        2.. if is_path => "**",
+        1 if is_path => "*",
         _ => "",
     }
 }
 
-/// Returns the first sentence; without one, as many words as fit into a title.
-fn first_sentence(text: &str) -> String {
-    let ends = text.match_indices(['.', '!', '?', ';']).map(|(at, end)| at + end.len());
-    let is_end = |at: &usize| {
-        let (before, after) = text.split_at(*at);
-        let word = before.rsplit(' ').next().unwrap_or_default();
-        // Not after `e.g.` and `v1.`, and not before `rs` in `a.rs`.
-        let is_short = word.len() <= 3 || word[..word.len() - 1].contains('.');
-        after.starts_with(' ') && !is_short && !after.trim_start().starts_with(char::is_lowercase)
-    };
-    let sentence = ends
-        .filter(is_end)
-        .map(|at| &text[..at])
-        .next()
-        .filter(|s| s.chars().count() <= LONG);
-    if let Some(sentence) = sentence {
-        return sentence.trim_end_matches(['.', ';']).to_owned();
-    }
-    let most = text.char_indices().nth(LONG - 1).map_or(text.len(), |(at, _)| at);
-    let end = text[..most].rfind(' ').unwrap_or(most);
+/// Returns the first sentence with its punctuation, if another one follows it.
+fn first_sentence(text: &str) -> Option<&str> {
+    text.match_indices(['.', '!', '?', ';'])
+        .map(|(offset, punctuation)| text.split_at(offset + punctuation.len()))
+        .find(|(before, after)| is_sentence_boundary(before, after))
+        .map(|(sentence, _)| sentence)
+}
+
+/// A sentence doesn't end after `e.g.` or `v1.`, or in the middle of `a.rs`.
+fn is_sentence_boundary(before: &str, after: &str) -> bool {
+    let last_word = before.rsplit(' ').next().unwrap_or_default();
+    let is_abbreviation = last_word.len() <= 3 || last_word[..last_word.len() - 1].contains('.');
+
+    !is_abbreviation && after.starts_with(' ') && !after.trim_start().starts_with(char::is_lowercase)
+}
+
+fn truncate_at_word(text: &str) -> String {
+    let limit = text
+        .char_indices()
+        .nth(MAX_TITLE_CHARS - 1)
+        .map_or(text.len(), |(offset, _)| offset);
+    let end = text[..limit].rfind(' ').unwrap_or(limit);
+
     format!("{}…", text[..end].trim_end_matches([',', ':', '-', '–', ' ']))
 }

@@ -1,16 +1,14 @@
-//! Tasks of other tools that keep them as JSON: Task Master, Beads, the lists of coding agents. Most have ids there.
+//! Reads one task of a tracker, under whichever names that tracker gives its fields.
 
-use std::collections::BTreeMap;
-
+use agentcoord::priority::{self, PriorityError};
 use serde_json::{Map, Value};
 
-use super::item::{Item, LeftOut, State};
-use crate::commands::tasks::priority;
+use crate::item::{Item, ItemState};
 
-/// Fields that have a title, the best first.
-const TITLES: &[&str] = &["title", "subject", "content", "summary", "task", "text"];
-/// Fields that belong to the description, each with its heading.
-const TEXTS: &[(&str, &str)] = &[
+/// The fields that can hold the title, in order of preference.
+const TITLE_FIELDS: &[&str] = &["title", "subject", "content", "summary", "task", "text"];
+/// The fields that make up the description, each with the heading that introduces it.
+const DESCRIPTION_FIELDS: &[(&str, &str)] = &[
     ("description", ""),
     ("details", ""),
     ("design", "Design:\n"),
@@ -19,7 +17,12 @@ const TEXTS: &[(&str, &str)] = &[
     ("acceptanceCriteria", "Acceptance criteria:\n"),
     ("testStrategy", "Test strategy:\n"),
 ];
-const OPEN: &[&str] = &[
+const DEPENDENCY_FIELDS: &[&str] = &["dependencies", "depends_on", "blockedBy"];
+const TAG_FIELDS: &[&str] = &["labels", "tags"];
+/// Boolean fields that stand in for a status.
+const DONE_FIELDS: &[&str] = &["done", "completed"];
+
+const OPEN_STATUSES: &[&str] = &[
     "",
     "open",
     "pending",
@@ -32,7 +35,7 @@ const OPEN: &[&str] = &[
     "new",
     "backlog",
 ];
-const DONE: &[&str] = &[
+const DONE_STATUSES: &[&str] = &[
     "done",
     "completed",
     "complete",
@@ -43,206 +46,230 @@ const DONE: &[&str] = &[
     "tombstone",
 ];
 
-/// Returns the title of an object, if it is a task.
-pub(super) fn title(object: &Map<String, Value>) -> Option<&str> {
-    let texts = TITLES.iter().filter_map(|name| object.get(*name)?.as_str());
-    texts.map(str::trim).find(|title| !title.is_empty())
+type Object = Map<String, Value>;
+
+/// An item whose references to other items haven't been resolved yet.
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) item: Item,
+    pub(super) references: References,
+    /// What precedes the ids in its list, if the file has several lists.
+    pub(super) id_prefix: String,
+    /// The tracker's own status, in lowercase words.
+    pub(super) status: String,
 }
 
-/// An item, and the ids that it refers to.
-struct Entry {
-    item: Item,
-    /// The id of the task that it is a part of.
-    part_of: Option<String>,
-    /// Ids of tasks that come first. Those of a part may be relative to the whole.
-    after: Vec<String>,
-    /// What stands before the ids of its list, if the file has several.
-    scope: String,
-    status: String,
+impl Entry {
+    /// Whether its own status is neither open nor done, regardless of its parent's.
+    pub(super) fn has_unknown_status(&self) -> bool {
+        state_for_status(&self.status) == ItemState::Other
+    }
 }
 
-/// Reads the tasks of lists.
-///
-/// # Errors
-/// A sentence for an entry that is no task.
-pub(super) fn read(lists: Vec<(String, Vec<Value>)>) -> Result<(Vec<Item>, LeftOut), String> {
-    let mut entries = Vec::new();
-    let has_several = lists.len() > 1;
-    for (name, values) in lists {
-        let scope = if has_several { format!("{name}/") } else { String::new() };
-        for value in values {
-            add(&mut entries, &value, &scope, None)?;
-        }
-    }
-    let mut places: BTreeMap<String, usize> = BTreeMap::new();
-    for (i, entry) in entries.iter_mut().enumerate() {
-        let Some(id) = &mut entry.item.id else { continue };
-        // Task Master has numbered some subtasks alike. References mean the first one.
-        let same = (2..).map(|number| format!("{id}/{number}"));
-        *id = std::iter::once(id.clone())
-            .chain(same)
-            .find(|id| !places.contains_key(id))
-            .unwrap_or_default();
-        places.insert(id.clone(), i);
-    }
-    let others = entries
-        .iter()
-        .filter(|entry| entry.item.state == State::Other && !OPEN.contains(&entry.status.as_str()));
-    let others = others
-        .map(|entry| format!("{} ({})", entry.item.title, entry.status))
-        .collect();
-    let (mut missing, mut wholes) = (Vec::new(), vec![None; entries.len()]);
-    for i in 0..entries.len() {
-        let Entry {
-            part_of, after, scope, ..
-        } = &entries[i];
-        wholes[i] = part_of.as_ref().and_then(|id| places.get(id)).copied();
-        let whole = part_of.as_deref().unwrap_or_default();
-        let place = |id: &String| {
-            let forms = [format!("{whole}.{id}"), format!("{scope}{id}"), id.clone()];
-            forms
-                .iter()
-                .find_map(|id| places.get(id))
-                .copied()
-                .filter(|place| *place != i)
-        };
-        let (found, lost): (Vec<_>, Vec<_>) = after.iter().map(|id| (id, place(id))).partition(|(_, at)| at.is_some());
-        let title = &entries[i].item.title;
-        missing.extend(lost.into_iter().map(|(id, _)| format!("{title} ({id})")));
-        entries[i].item.after = found.into_iter().filter_map(|(_, place)| place).collect();
-    }
-    // Copied before the loop adds the parts of each whole to it. A part would otherwise wait for the parts before it.
-    let own: Vec<Vec<usize>> = entries.iter().map(|entry| entry.item.after.clone()).collect();
-    for (i, whole) in wholes.iter().enumerate() {
-        // Bounded, because tasks of a file can be parts of each other.
-        let mut around: Vec<usize> = std::iter::successors(*whole, |i| wholes[*i])
-            .take(entries.len())
-            .collect();
-        // A part waits for what the whole waits for.
-        let inherited: Vec<usize> = around
-            .iter()
-            .flat_map(|whole| &own[*whole])
-            .copied()
-            .filter(|at| *at != i)
-            .collect();
-        entries[i].item.after.extend(inherited);
-        if let Some(whole) = whole {
-            entries[*whole].item.after.push(i);
-        }
-        around.reverse();
-        let titles: Vec<String> = around.into_iter().map(|i| entries[i].item.title.clone()).collect();
-        entries[i].item.context = titles.join(" > ");
-    }
-    let left = vec![
-        ("items with another status", others),
-        ("dependencies that are not there", missing),
-    ];
-    Ok((entries.into_iter().map(|entry| entry.item).collect(), left))
+/// The ids that an entry refers to.
+#[derive(Debug)]
+pub(super) struct References {
+    pub(super) parent: Option<String>,
+    /// A subtask's dependencies may be relative to its parent.
+    pub(super) dependencies: Vec<String>,
 }
 
-fn add(entries: &mut Vec<Entry>, value: &Value, scope: &str, whole: Option<(&str, State)>) -> Result<(), String> {
-    let object = value.as_object().ok_or_else(|| format!("`{value}` is no task"))?;
-    let title = title(object).ok_or_else(|| format!("an entry has no title: {value}"))?;
-    let word = |name: &str| object.get(name).and_then(word);
-    let id = word("id").map(|id| match whole {
-        // A subtask has a number within its task.
-        Some((whole, _)) if !format!("{scope}{id}").starts_with(&format!("{whole}.")) => format!("{whole}.{id}"),
-        _ => format!("{scope}{id}"),
-    });
-    let (mut part_of, mut after) = (whole.map(|(id, _)| id.to_owned()), Vec::new());
-    let references = ["dependencies", "depends_on", "blockedBy"]
+/// The task that a subtask is nested in.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Parent<'a> {
+    id: &'a str,
+    state: ItemState,
+}
+
+/// Why an entry isn't a task.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum EntryError {
+    #[error("`{0}` is no task")]
+    NotAnObject(Value),
+
+    #[error("an entry has no title: {0}")]
+    NoTitle(Value),
+
+    #[error("`{title}`: `{reference}` is no id of a task")]
+    InvalidReference { title: String, reference: Value },
+
+    #[error("`{title}`: priority: {cause}")]
+    InvalidPriority { title: String, cause: PriorityError },
+}
+
+/// Finds an object's title. An object without one isn't a task.
+pub(crate) fn find_title(object: &Object) -> Option<&str> {
+    TITLE_FIELDS
         .iter()
-        .filter_map(|name| object.get(*name)?.as_array());
-    for reference in references.flatten() {
-        match (
-            self::word(reference),
-            reference.get("depends_on_id").and_then(self::word),
-        ) {
-            (Some(id), _) => after.push(id),
-            (None, Some(id)) => match reference.get("type").and_then(Value::as_str) {
-                Some("parent-child") => part_of = Some(id),
-                Some("blocks") | None => after.push(id),
-                Some(_) => {}
-            },
-            (None, None) => return Err(format!("`{title}`: `{reference}` is no id of a task")),
-        }
-    }
-    let texts = TEXTS
-        .iter()
-        .filter_map(|(name, heading)| Some(format!("{heading}{}", text(object.get(*name)?)?)));
-    let is_done = ["done", "completed"]
-        .iter()
-        .any(|name| object.get(*name) == Some(&Value::Bool(true)));
-    let status = word("status")
-        .or_else(|| is_done.then(|| "done".to_owned()))
-        .unwrap_or_default()
-        .trim()
-        .to_lowercase()
-        .replace(['_', '-'], " ");
-    let state = match status.as_str() {
-        // What is left of a task that has ended has ended, too.
-        status if OPEN.contains(&status) => whole.map_or(State::Open, |(_, state)| state),
-        status if DONE.contains(&status) => State::Done,
-        _ => State::Other,
-    };
-    let level = |value: &Value| match value {
-        Value::Number(number) => priority::parse(&format!("p{number}")),
-        value => priority::parse(value.as_str().unwrap_or_default()),
-    };
-    let priority = object
-        .get("priority")
-        .filter(|value| !value.is_null())
-        .map(level)
-        .transpose();
-    let tags = ["labels", "tags"]
-        .iter()
-        .filter_map(|name| object.get(*name)?.as_array())
-        .flatten();
-    let tags = tags.filter_map(|tag| {
-        tag.as_str()
-            .or_else(|| tag.get("name")?.as_str())
-            .map(ToOwned::to_owned)
-    });
-    let description = texts.collect::<Vec<_>>().join("\n\n");
-    let item = Item {
-        id: id.clone(),
-        state,
-        description: Some(description).filter(|text| !text.is_empty()),
-        priority: priority.map_err(|why| format!("`{title}`: priority: {why}"))?,
-        tags: tags.collect(),
-        ..Item::titled(title)
-    };
-    entries.push(Entry {
-        item,
-        part_of,
-        after,
-        scope: scope.to_owned(),
-        status,
-    });
-    for part in object.get("subtasks").and_then(Value::as_array).into_iter().flatten() {
-        add(entries, part, scope, id.as_deref().map(|id| (id, state)))?;
+        .filter_map(|field| object.get(*field)?.as_str())
+        .map(str::trim)
+        .find(|title| !title.is_empty())
+}
+
+/// Appends the entry for `value`, followed by the entries for its subtasks.
+pub(super) fn add_entry_and_subtasks(
+    entries: &mut Vec<Entry>,
+    value: &Value,
+    id_prefix: &str,
+    parent: Option<Parent<'_>>,
+) -> Result<(), EntryError> {
+    let entry = parse_entry(value, id_prefix, parent)?;
+    let id = entry.item.id.clone();
+    let state = entry.item.state;
+    entries.push(entry);
+
+    let parent = id.as_deref().map(|id| Parent { id, state });
+    for subtask in value["subtasks"].as_array().into_iter().flatten() {
+        add_entry_and_subtasks(entries, subtask, id_prefix, parent)?;
     }
     Ok(())
 }
 
-/// Returns a word or a number.
-fn word(value: &Value) -> Option<String> {
-    value
-        .as_str()
-        .map(ToOwned::to_owned)
-        .or_else(|| value.as_number().map(ToString::to_string))
+fn parse_entry(value: &Value, id_prefix: &str, parent: Option<Parent<'_>>) -> Result<Entry, EntryError> {
+    let object = value
+        .as_object()
+        .ok_or_else(|| EntryError::NotAnObject(value.clone()))?;
+    let title = find_title(object).ok_or_else(|| EntryError::NoTitle(value.clone()))?;
+
+    let references = read_references(object, title, parent)?;
+    let priority = read_priority(object).map_err(|cause| EntryError::InvalidPriority {
+        title: title.to_owned(),
+        cause,
+    })?;
+
+    let status = read_status(object);
+    let state = match (state_for_status(&status), parent) {
+        // When a task ends, so does whatever is left of it.
+        (ItemState::Open, Some(parent)) => parent.state,
+        (state, _) => state,
+    };
+
+    let item = Item {
+        id: read_id(object, id_prefix, parent),
+        state,
+        description: read_description(object),
+        priority,
+        tags: read_tags(object),
+        ..Item::titled(title)
+    };
+    Ok(Entry {
+        item,
+        references,
+        id_prefix: id_prefix.to_owned(),
+        status,
+    })
 }
 
-/// Returns a text, or the lines of a list of texts.
-fn text(value: &Value) -> Option<String> {
-    let items = |list: &Vec<Value>| {
-        list.iter()
-            .filter_map(|item| Some(format!("- {}", item.as_str()?)))
-            .collect::<Vec<_>>()
+fn read_id(object: &Object, id_prefix: &str, parent: Option<Parent<'_>>) -> Option<String> {
+    let local_id = scalar_to_string(object.get("id")?)?;
+    let id = format!("{id_prefix}{local_id}");
+
+    match parent {
+        // Subtasks are often numbered within their parent.
+        Some(parent) if !id.starts_with(&format!("{}.", parent.id)) => Some(format!("{}.{local_id}", parent.id)),
+        _ => Some(id),
+    }
+}
+
+fn read_references(object: &Object, title: &str, parent: Option<Parent<'_>>) -> Result<References, EntryError> {
+    let mut references = References {
+        parent: parent.map(|parent| parent.id.to_owned()),
+        dependencies: Vec::new(),
     };
-    let text = value
-        .as_str()
-        .map(|text| text.trim().to_owned())
-        .or_else(|| value.as_array().map(|l| items(l).join("\n")))?;
+
+    for reference in array_elements(object, DEPENDENCY_FIELDS) {
+        if let Some(id) = scalar_to_string(reference) {
+            references.dependencies.push(id);
+            continue;
+        }
+
+        // Beads writes each relation as an object with a type.
+        let id = scalar_to_string(&reference["depends_on_id"]).ok_or_else(|| EntryError::InvalidReference {
+            title: title.to_owned(),
+            reference: reference.clone(),
+        })?;
+        match reference["type"].as_str() {
+            Some("parent-child") => references.parent = Some(id),
+            Some("blocks") | None => references.dependencies.push(id),
+            Some(_) => {}
+        }
+    }
+    Ok(references)
+}
+
+fn read_status(object: &Object) -> String {
+    let is_true = |field: &&str| object.get(*field) == Some(&Value::Bool(true));
+
+    match object.get("status").and_then(scalar_to_string) {
+        Some(status) => status.trim().to_lowercase().replace(['_', '-'], " "),
+        None if DONE_FIELDS.iter().any(is_true) => "done".to_owned(),
+        None => String::new(),
+    }
+}
+
+fn state_for_status(status: &str) -> ItemState {
+    if OPEN_STATUSES.contains(&status) {
+        ItemState::Open
+    } else if DONE_STATUSES.contains(&status) {
+        ItemState::Done
+    } else {
+        ItemState::Other
+    }
+}
+
+fn read_priority(object: &Object) -> Result<Option<u8>, PriorityError> {
+    match object.get("priority") {
+        None | Some(Value::Null) => Ok(None),
+        // Trackers count from P0, the most urgent.
+        Some(Value::Number(number)) => priority::parse(&format!("p{number}")).map(Some),
+        Some(Value::String(word)) => priority::parse(word).map(Some),
+        Some(_) => Err(PriorityError),
+    }
+}
+
+fn read_tags(object: &Object) -> Vec<String> {
+    array_elements(object, TAG_FIELDS)
+        .filter_map(|tag| tag.as_str().or_else(|| tag["name"].as_str()))
+        .map(ToOwned::to_owned)
+        .collect()
+}
+
+fn read_description(object: &Object) -> Option<String> {
+    let sections: Vec<String> = DESCRIPTION_FIELDS
+        .iter()
+        .filter_map(|(field, heading)| Some(format!("{heading}{}", render_section(object.get(*field)?)?)))
+        .collect();
+
+    (!sections.is_empty()).then(|| sections.join("\n\n"))
+}
+
+/// Renders a string as it is, and an array of strings as a bulleted list.
+fn render_section(value: &Value) -> Option<String> {
+    let text = match value {
+        Value::String(text) => text.trim().to_owned(),
+        Value::Array(elements) => {
+            let lines = elements.iter().filter_map(Value::as_str);
+            lines.map(|line| format!("- {line}")).collect::<Vec<_>>().join("\n")
+        }
+        _ => return None,
+    };
+
     (!text.is_empty()).then_some(text)
+}
+
+/// Iterates over the elements of those `fields` that are arrays.
+fn array_elements<'a>(object: &'a Object, fields: &'a [&str]) -> impl Iterator<Item = &'a Value> {
+    fields
+        .iter()
+        .filter_map(|field| object.get(*field)?.as_array())
+        .flatten()
+}
+
+/// Ids and statuses can be strings or numbers.
+fn scalar_to_string(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Number(number) => Some(number.to_string()),
+        _ => None,
+    }
 }

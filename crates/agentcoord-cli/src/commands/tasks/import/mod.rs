@@ -1,51 +1,20 @@
-//! `tasks import`: creates tasks from what people and their tools have written down, and keeps them up to date.
-//!
-//! [`content`] tells the format. Tasks as JSON [lines] are read twice and never held together. Issues of GitHub and plans
-//! become [changes], which are decided for all items before one is written.
+//! `tasks import`: creates tasks from plans, issues or JSON lines, and keeps them up to date.
 
-#[path = "../../../../../agentcoord-plan/src/invalid_entries.rs"]
-mod bad;
-#[path = "../../../../../agentcoord-plan/src/diff/changes.rs"]
-mod changes;
-#[path = "../../../../../agentcoord-plan/src/formats/detect.rs"]
-mod content;
-#[path = "../../../../../agentcoord-plan/src/stream/dependencies.rs"]
-mod dependencies;
-#[path = "../../../../../agentcoord-plan/src/formats/unsupported.rs"]
-mod foreign;
-#[path = "../../../../../agentcoord-plan/src/formats/issues.rs"]
-mod issues;
-#[path = "../../../../../agentcoord-plan/src/item.rs"]
-mod item;
-#[path = "../../../../../agentcoord-plan/src/matching/matcher.rs"]
-mod known;
-#[path = "../../../../../agentcoord-plan/src/formats/json_lines.rs"]
-mod line;
-#[path = "../../../../../agentcoord-plan/src/stream/writer.rs"]
-mod lines;
-#[path = "../../../../../agentcoord-plan/src/formats/markdown/mod.rs"]
-mod markdown;
-#[path = "../../../../../agentcoord-plan/src/diff/plan.rs"]
-mod plan;
-#[path = "../../../../../agentcoord-plan/src/source/mod.rs"]
-mod source;
-#[path = "../../../../../agentcoord-plan/src/formats/trackers/entry.rs"]
-mod tracked;
+mod reporter;
 mod view;
 
-use agentcoord::core::op::sha256;
+use agentcoord::core::boxed;
+use agentcoord::core::op::Actor;
+use agentcoord_caller::IfUnknown;
+use agentcoord_plan::{Import, JsonLines, PlanError, Source, TaskIds};
 
-use self::content::Content;
-use self::item::{Item, LeftOut, State, listed};
-use self::source::Source;
+use self::reporter::ImportReporter;
 use self::view::View;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::output::Format;
 
-/// Tasks that a text without check boxes may have. In a longer one, most lists are no plan.
-const GUESSED: usize = 100;
-
-/// Help about files and their fields.
+/// Explains the formats and their fields.
 const HELP: &str = "\
 The content tells the format, not the name of the file.
 
@@ -96,79 +65,62 @@ pub(crate) struct Args {
     dry_run: bool,
 }
 
-/// Imports the tasks.
-///
-/// # Errors
-/// `INVALID` with what is wrong; nothing was written then.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let mut source = Source::open(context, &args.file)?;
-    let name = source.name().to_owned();
-    let (items, text) = match content::of(&mut source)? {
-        Content::Lines => return lines::run(context, &mut source, args.dry_run).await,
-        Content::Issues(values) => {
-            return changes::run(context, issues::changes(context, &name, values).await?, args.dry_run).await;
-        }
-        Content::Tracked(lists) => {
-            let read = tracked::read(lists);
-            let (items, left) = read.map_err(|why| CliError::invalid(format!("{name}: {why}; nothing was written")))?;
-            tell(context, &left);
-            (items, source.whole()?)
-        }
-        Content::Text(text) => (of_text(context, &name, &text)?, text.into_bytes()),
-    };
-    let file = (args.file != "-").then(|| place(context, &args.file));
-    // From stdin, only ids or the text itself can tell a plan from others.
-    let has_ids = items.iter().all(|item| item.id.is_some());
-    let name = file
-        .clone()
-        .unwrap_or_else(|| if has_ids { name } else { sha256(&text) });
-    changes::run(
-        context,
-        plan::changes(context, &name, file.as_deref(), items).await?,
-        args.dry_run,
-    )
-    .await
-}
+    let reporter = ImportReporter(context);
 
-/// Reads the tasks of a text, and says what was taken for them if that is not clear.
-fn of_text(context: &Context, name: &str, text: &str) -> Result<Vec<Item>, CliError> {
-    let markdown::Plan { items, guess, left } = markdown::read(text);
-    let format = if foreign::is_org(text) {
-        Some("an Org file")
-    } else {
-        // A text with check boxes is a plan, whatever else it looks like.
-        guess.and_then(|_| foreign::text(text, !items.is_empty()))
+    let diff = match read_import(context, &args.file)? {
+        Import::Plan(plan) => plan.diff(&context.store().await?, &reporter).await?,
+        Import::Issues(issues) => issues.diff(&context.store().await?, &reporter).await?,
+        Import::JsonLines(lines) => return import_lines(context, lines, &args).await,
     };
-    // The name of the format helps more than a list of lines that are no items.
-    if let Some(format) = format {
-        return Err(foreign::refusal(name, format));
+    if args.dry_run {
+        return Ok(diff.preview().into());
     }
-    tell(context, &left);
-    match guess {
-        Some(_) if items.is_empty() => context.note(&format!("{name} has no line such as `- [ ] title`")),
-        Some(guess) if items.len() > GUESSED => {
-            let message = format!(
-                "{name} has no check box, and {guess} are {}; nothing was written",
-                items.len()
-            );
-            return Err(CliError::invalid(message).notes(vec!["write `- [ ]` before those that are tasks".to_owned()]));
-        }
-        Some(guess) => context.note(&format!("{name} has no check box, so its tasks are {guess}")),
-        None if items.iter().all(|item| item.state != State::Open) => context.note(&format!("{name} has no open item")),
-        None => true,
-    };
-    Ok(items)
+
+    let actor = identify_caller(context).await?;
+    let report = diff.apply(context.connection().await?, &actor).await?;
+    Ok(report.into())
 }
 
-/// Returns the path of a file from the root of the worktree, so that it is the same in all worktrees.
-fn place(context: &Context, file: &str) -> String {
-    context
+fn read_import(context: &Context, file: &str) -> Result<Import, PlanError> {
+    let reporter = ImportReporter(context);
+
+    if file == "-" {
+        let source = Source::from_reader("stdin", std::io::stdin().lock())?;
+        return Import::read(source, None, &reporter);
+    }
+
+    let source = Source::open(&context.settings().cwd, file)?;
+    // A path relative to the root is the same in every worktree. A file outside the root keeps the name it was given.
+    let path = context
         .lock_path(file)
-        .map_or_else(|_| file.to_owned(), |path| path.to_string())
+        .map_or_else(|_| file.to_owned(), |path| path.to_string());
+    Import::read(source, Some(&path), &reporter)
 }
 
-fn tell(context: &Context, left: &LeftOut) {
-    for (what, items) in left.iter().filter(|(_, items)| !items.is_empty()) {
-        context.note(&format!("left out {what}: {}", listed(items)));
+#[boxed(?Send)]
+async fn import_lines(context: &Context, lines: JsonLines, args: &Args) -> Result<View, CliError> {
+    let reporter = ImportReporter(context);
+
+    let open_store = async || context.store().await;
+    let lines = lines.validate(&context.settings().root, open_store, &reporter).await?;
+    if args.dry_run {
+        return Ok(lines.preview(&context.store().await?).await?.into());
     }
+
+    // A table only shows counts.
+    let task_ids = if context.options().format == Format::Table {
+        TaskIds::Discard
+    } else {
+        TaskIds::Collect
+    };
+
+    let actor = identify_caller(context).await?;
+    let connection = context.connection().await?;
+    Ok(lines.apply(connection, &actor, task_ids, &reporter).await?.into())
+}
+
+/// This may register an agent, so it has to wait until the import is known to be valid and isn't a dry run.
+async fn identify_caller(context: &Context) -> Result<Actor, CliError> {
+    Ok(context.invocation().principal(IfUnknown::Register).await?.actor)
 }

@@ -1,94 +1,125 @@
-//! What an import has done, or would do.
+//! Renders what an import did, or would do.
 
+use agentcoord_plan::{Action, PlannedChange, Preview, Report};
 use serde::Serialize;
 
 use crate::output::{Grid, Page, Render, Tone};
 
-/// Changes that a dry run shows. The numbers are exact.
-const SHOWN: usize = 1_000;
-
-/// The tasks of an import. Only those of issues and plans are updated and closed.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Serialize)]
 pub(crate) struct View {
-    pub(super) created: usize,
-    pub(super) duplicates: usize,
-    pub(super) updated: usize,
-    pub(super) closed: usize,
-    pub(super) items: Vec<String>,
-    /// What would be done, for a dry run.
+    created: usize,
+    duplicates: usize,
+    updated: usize,
+    closed: usize,
+    items: Vec<String>,
+    /// Only a dry run lists its changes.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) changes: Option<Vec<Shown>>,
+    changes: Option<Vec<ChangeRow>>,
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Shown {
-    pub(super) change: &'static str,
-    pub(super) id: Option<String>,
-    pub(super) title: String,
-    /// The former title, if that would change.
-    pub(super) was: Option<String>,
-    /// The titles of the tasks that come first.
-    pub(super) after: Vec<String>,
+struct ChangeRow {
+    change: &'static str,
+    id: Option<String>,
+    title: String,
+    /// The current title, if that would change.
+    was: Option<String>,
+    /// What the task would wait for.
+    after: Vec<String>,
+}
+
+impl From<Report> for View {
+    fn from(report: Report) -> Self {
+        Self {
+            created: report.created,
+            duplicates: report.duplicates,
+            updated: report.updated,
+            closed: report.closed,
+            items: report.task_ids,
+            changes: None,
+        }
+    }
+}
+
+impl From<Preview> for View {
+    fn from(preview: Preview) -> Self {
+        Self {
+            changes: Some(preview.changes.into_iter().map(ChangeRow::from).collect()),
+            ..preview.report.into()
+        }
+    }
+}
+
+impl From<PlannedChange> for ChangeRow {
+    fn from(change: PlannedChange) -> Self {
+        Self {
+            change: match change.action {
+                Action::Create => "create",
+                Action::Update => "update",
+                Action::Complete => "complete",
+                Action::Cancel => "cancel",
+            },
+            id: change.task_id,
+            title: change.title,
+            was: change.previous_title,
+            after: change.dependencies,
+        }
+    }
 }
 
 impl View {
-    pub(super) fn dry() -> Self {
-        Self {
-            changes: Some(Vec::new()),
-            ..Self::default()
+    fn render_changes(&self, changes: &[ChangeRow], page: &mut Page) {
+        let mut grid = Grid::new(["CHANGE", "ID", "TITLE", "WAS", "AFTER"]).prose(["TITLE", "WAS", "AFTER"]);
+        for row in changes {
+            let cells = [
+                row.change.to_owned(),
+                row.id.clone().unwrap_or_default(),
+                row.title.clone(),
+                row.was.clone().unwrap_or_default(),
+                row.after.join("; "),
+            ];
+            grid.row(Tone::Plain, cells);
         }
+
+        let unlisted = (self.created + self.updated + self.closed).saturating_sub(grid.len());
+        page.grid(grid, Preview::MAX_CHANGES, "");
+        if unlisted > 0 {
+            page.toned(Tone::Faint, format!("and {unlisted} more"));
+        }
+        page.gap();
     }
 
-    pub(super) fn show(&mut self, shown: Shown) {
-        if let Some(changes) = self.changes.as_mut().filter(|changes| changes.len() < SHOWN) {
-            changes.push(shown);
+    fn summary(&self) -> String {
+        let noun = if self.created == 1 { "task" } else { "tasks" };
+        let verb = if self.changes.is_some() {
+            "would be created"
+        } else {
+            "created"
+        };
+        let mut parts = vec![format!("{} {noun} {verb}", self.created)];
+
+        let other_counts = [
+            (self.updated, "updated"),
+            (self.closed, "closed"),
+            (self.duplicates, "existed already"),
+        ];
+        for (count, outcome) in other_counts {
+            if count > 0 {
+                parts.push(format!("{count} {outcome}"));
+            }
         }
+        parts.join(", ")
     }
 }
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let mut grid = Grid::new(["CHANGE", "ID", "TITLE", "WAS", "AFTER"]).prose(["TITLE", "WAS", "AFTER"]);
-        for shown in self.changes.iter().flatten() {
-            let id = shown.id.clone().unwrap_or_default();
-            let was = shown.was.clone().unwrap_or_default();
-            grid.row(
-                Tone::Plain,
-                [
-                    shown.change.to_owned(),
-                    id,
-                    shown.title.clone(),
-                    was,
-                    shown.after.join("; "),
-                ],
-            );
+        if let Some(changes) = &self.changes
+            && !changes.is_empty()
+        {
+            self.render_changes(changes, page);
         }
-        let hidden = (self.created + self.updated + self.closed).saturating_sub(grid.len());
-        if grid.len() > 0 {
-            page.grid(grid, SHOWN, "");
-            if hidden > 0 {
-                page.toned(Tone::Faint, format!("and {hidden} more"));
-            }
-            page.gap();
-        }
-        let more = [
-            (self.updated, "updated"),
-            (self.closed, "closed"),
-            (self.duplicates, "existed already"),
-        ];
-        let more = more
-            .into_iter()
-            .filter(|(number, _)| *number > 0)
-            .map(|(number, what)| format!(", {number} {what}"));
-        let (noun, would) = (
-            if self.created == 1 { "task" } else { "tasks" },
-            if self.changes.is_some() { "would be " } else { "" },
-        );
-        page.line(format!(
-            "{} {noun} {would}created{}",
-            self.created,
-            more.collect::<String>()
-        ));
+        page.line(self.summary());
     }
 
     fn ids(&self) -> Vec<String> {

@@ -1,0 +1,76 @@
+//! Why an import failed.
+
+use std::io;
+
+use tokio::task::JoinError;
+
+use crate::invalid_entries::InvalidEntries;
+use crate::warning::Guess;
+
+/// Why an import failed. In each variant, `file` is the name of the source.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages explain the variants")]
+pub enum PlanError {
+    #[error("{file} cannot be read: {cause}")]
+    Unreadable { file: String, cause: io::Error },
+
+    #[error("{file} is larger than {max_megabytes} MB; for more, write one JSON object per line")]
+    TooLarge { file: String, max_megabytes: u64 },
+
+    #[error("{file} is {format}; nothing was written")]
+    UnsupportedFormat { file: String, format: &'static str },
+
+    #[error("{file}: not valid JSON: {cause}; nothing was written")]
+    InvalidJson { file: String, cause: serde_json::Error },
+
+    #[error("{file} has no check box, and {guess} are {count}; nothing was written")]
+    TooManyGuessedItems { file: String, guess: Guess, count: usize },
+
+    #[error("{file}: {reason}; nothing was written")]
+    InvalidTrackerEntry { file: String, reason: String },
+
+    /// `json_path` leads to the issue or its field, as in `[3].title`.
+    #[error("{file}: {json_path}: {cause}; nothing was written")]
+    MalformedIssue {
+        file: String,
+        json_path: String,
+        cause: serde_json::Error,
+    },
+
+    #[error("{file}: `{}` wait for each other; nothing was written", titles.join("` and `"))]
+    DependencyCycle { file: String, titles: Vec<String> },
+
+    /// `reasons` only covers the first few of the `count` items.
+    #[error("{file}: {count} of its tasks cannot be created; nothing was written")]
+    InvalidItems {
+        file: String,
+        count: usize,
+        reasons: Vec<String>,
+    },
+
+    #[error("{file}: {entries}; nothing was written")]
+    InvalidEntries { file: String, entries: InvalidEntries },
+
+    /// A line that passed validation was invalid when it was read again for a preview.
+    #[error("{reason}")]
+    ChangedDuringPreview { reason: String },
+
+    /// A line that passed validation was invalid when it was read again to be written.
+    #[error("{file} was changed during the import: line {line}: {reason}")]
+    ChangedDuringImport { file: String, line: usize, reason: String },
+
+    /// The backend refused a batch of lines or never replied, after `created` tasks had been created.
+    #[error("lines {first_line} to {last_line} were not written")]
+    BatchFailed {
+        first_line: usize,
+        last_line: usize,
+        created: usize,
+        source: Box<agentcoord::Error>,
+    },
+
+    #[error("a chunk was not written: {0}")]
+    BatchAborted(JoinError),
+
+    #[error(transparent)]
+    Backend(#[from] agentcoord::Error),
+}

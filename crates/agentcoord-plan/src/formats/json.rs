@@ -1,0 +1,93 @@
+//! Finds the lists of tasks in a JSON document, and works out which tool wrote them.
+
+use std::mem;
+
+use jsonc_parser::ParseOptions;
+use serde_json::{Deserializer, Map, Value};
+
+use super::trackers::{TaskList, find_title};
+
+/// What a JSON object represents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ObjectKind {
+    /// A task in AgentCoord's own format.
+    Task,
+    /// A GitHub issue.
+    Issue,
+    /// A task of another tracker.
+    TrackerTask,
+}
+
+/// Parses a sequence of JSON values. A single value may have comments and trailing commas, as handwritten files do.
+pub(super) fn parse_values(json: &str) -> serde_json::Result<Vec<Value>> {
+    let strict: serde_json::Result<Vec<Value>> = Deserializer::from_str(json).into_iter().collect();
+
+    strict.or_else(|strict_error| {
+        // If both parsers fail, one error is enough.
+        jsonc_parser::parse_to_serde_value(json, &ParseOptions::default())
+            .map(|value| vec![value])
+            .map_err(|_| strict_error)
+    })
+}
+
+/// Turns a document's top-level values into lists of tasks.
+pub(super) fn group_into_lists(mut values: Vec<Value>) -> Vec<TaskList> {
+    match values.as_mut_slice() {
+        [Value::Array(entries)] => vec![TaskList::unnamed(mem::take(entries))],
+        // An object with a title is a task itself, whatever lists it contains.
+        [Value::Object(object)] if !object.contains_key("title") => find_task_lists(object),
+        _ => vec![TaskList::unnamed(values)],
+    }
+}
+
+/// Finds the list of tasks in `object`, or else one in each of its child objects.
+pub(super) fn find_task_lists(object: &Map<String, Value>) -> Vec<TaskList> {
+    if let Some(entries) = find_task_array(object) {
+        return vec![TaskList::unnamed(entries.clone())];
+    }
+
+    object
+        .iter()
+        .filter_map(|(name, child)| {
+            let entries = find_task_array(child.as_object()?)?;
+            Some(TaskList {
+                name: name.clone(),
+                entries: entries.clone(),
+            })
+        })
+        .collect()
+}
+
+fn find_task_array(object: &Map<String, Value>) -> Option<&Vec<Value>> {
+    let has_title = |entry: &Value| entry.as_object().and_then(find_title).is_some();
+
+    object
+        .values()
+        .filter_map(Value::as_array)
+        .find(|entries| entries.iter().any(has_title))
+}
+
+/// Classifies lists by their first entry that isn't in our own format. If that entry isn't an object at all, the lists
+/// are treated as our own.
+pub(super) fn classify_lists(lists: &[TaskList]) -> ObjectKind {
+    lists
+        .iter()
+        .flat_map(|list| &list.entries)
+        .map_while(Value::as_object)
+        .map(classify_object)
+        .find(|kind| *kind != ObjectKind::Task)
+        .unwrap_or(ObjectKind::Task)
+}
+
+/// Classifies an object by the fields that it has.
+pub(super) fn classify_object(object: &Map<String, Value>) -> ObjectKind {
+    let has_any = |fields: &[&str]| fields.iter().any(|field| object.contains_key(*field));
+
+    if has_any(&["number"]) || (has_any(&["body", "labels"]) && !has_any(&["id", "status"])) {
+        ObjectKind::Issue
+    } else if find_title(object).is_some() && has_any(&["id", "status", "content", "subject"]) {
+        ObjectKind::TrackerTask
+    } else {
+        ObjectKind::Task
+    }
+}

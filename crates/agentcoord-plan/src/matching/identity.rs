@@ -1,0 +1,158 @@
+//! The ids, keys and hashes by which later imports recognise a task.
+//!
+//! All of these are stored, and shared with other versions of AgentCoord, so they must never change.
+
+use agentcoord::core::ids::Id;
+use agentcoord::core::op::sha256;
+use agentcoord::core::record::TaskRecord;
+
+use crate::item::Item;
+
+/// The length of each half of a fingerprint, in hex digits.
+const HASH_DIGITS: usize = 16;
+/// The prefix of the name under which an import stores an updated description.
+const DESCRIPTION_NAME_PREFIX: &str = "plan-";
+
+/// Hashes of an item as an import saw it. They show whether the item has changed since, even if someone has edited
+/// its task in the meantime.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Fingerprint {
+    pub(super) context_hash: String,
+    pub(super) text_hash: String,
+}
+
+impl Fingerprint {
+    pub(super) fn from_item(item: &Item) -> Self {
+        Self {
+            context_hash: hash_context(item),
+            text_hash: hash_text(item),
+        }
+    }
+
+    /// Recovers the fingerprint from the last import that updated the task, or else from the one that created it. If
+    /// there is none, the result is empty and matches no item.
+    pub(super) fn from_task(task: &TaskRecord) -> Self {
+        let from_update = task
+            .text
+            .as_ref()
+            .and_then(|name| name.strip_prefix(DESCRIPTION_NAME_PREFIX));
+        let from_creation = task.key.as_ref().and_then(|key| key.rsplit('/').next());
+
+        let (context_hash, text_hash) = from_update
+            .or(from_creation)
+            .and_then(|hashes| hashes.split_at_checked(HASH_DIGITS))
+            .unwrap_or_default();
+        Self {
+            context_hash: context_hash.to_owned(),
+            text_hash: text_hash.to_owned(),
+        }
+    }
+
+    /// Stores the fingerprint in a new task's idempotency key.
+    fn to_key(&self, id: &Id) -> String {
+        format!("import/{id}/{}{}", self.context_hash, self.text_hash)
+    }
+
+    /// Stores the fingerprint in the name of an updated description.
+    pub(super) fn to_description_name(&self) -> String {
+        format!("{DESCRIPTION_NAME_PREFIX}{}{}", self.context_hash, self.text_hash)
+    }
+}
+
+/// Hashes the headings and items that enclose an item.
+pub(super) fn hash_context(item: &Item) -> String {
+    short_hash(&item.context)
+}
+
+/// Hashes an item's title and description.
+pub(super) fn hash_text(item: &Item) -> String {
+    let description = item.description.as_deref().unwrap_or_default();
+    short_hash(&format!("{}\n{description}", item.title))
+}
+
+fn short_hash(text: &str) -> String {
+    sha256(text.as_bytes())[..HASH_DIGITS].to_owned()
+}
+
+/// Derives the task id for an item that has its own id.
+pub(super) fn derive_task_id(plan_key: &str, item_id: &str) -> Id {
+    let hash = sha256(format!("import/{plan_key}/{item_id}").as_bytes());
+    // Any 32 hex digits are a valid id.
+    hash[..32].parse().unwrap_or_default()
+}
+
+/// Derives the task id for an item that only has a sequence number.
+pub(super) fn derive_numbered_task_id(plan_key: &str, number: usize) -> Id {
+    derive_task_id(plan_key, &format!("#{number}"))
+}
+
+/// What identifies a new task.
+#[derive(Debug)]
+pub(crate) struct TaskIdentity {
+    pub(crate) id: Id,
+    pub(crate) idempotency_key: String,
+}
+
+/// Hands out the ids of a plan's new tasks.
+#[derive(Debug)]
+pub(crate) struct IdAllocator {
+    plan_key: String,
+    /// The first sequence number that no earlier task has used.
+    next_number: usize,
+}
+
+impl IdAllocator {
+    pub(super) fn new(plan_key: &str, next_number: usize) -> Self {
+        Self {
+            plan_key: plan_key.to_owned(),
+            next_number,
+        }
+    }
+
+    pub(crate) fn allocate(&mut self, item: &Item) -> TaskIdentity {
+        let id = match &item.id {
+            Some(item_id) => derive_task_id(&self.plan_key, item_id),
+            None => {
+                let number = self.next_number;
+                self.next_number += 1;
+                derive_numbered_task_id(&self.plan_key, number)
+            }
+        };
+
+        let idempotency_key = Fingerprint::from_item(item).to_key(&id);
+        TaskIdentity { id, idempotency_key }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_and_keys_match_those_of_released_versions() {
+        let mut ids = IdAllocator::new("PLAN.md", 0);
+        let item = Item {
+            context: "Shop".to_owned(),
+            description: Some("Details".to_owned()),
+            ..Item::titled("Fix it")
+        };
+        let item_with_id = Item {
+            id: Some("bd-7".to_owned()),
+            ..item.clone()
+        };
+
+        assert_eq!(
+            ids.allocate(&item).idempotency_key,
+            "import/d9844fc5973eef340997d1b22446a9ad/d00aae6b7fbf77a4b6f3b08a922fbdf9"
+        );
+        assert_eq!(
+            ids.allocate(&item_with_id).id.as_str(),
+            "94e22c9cb679592784de4752669ebe56"
+        );
+        assert_eq!(ids.allocate(&item).id.as_str(), "413be53a3d71d889cc658aff742430f6");
+        assert_eq!(
+            Fingerprint::from_item(&item).to_description_name(),
+            "plan-d00aae6b7fbf77a4b6f3b08a922fbdf9"
+        );
+    }
+}

@@ -1,0 +1,89 @@
+//! Loads the tasks that earlier imports of a plan created.
+
+use agentcoord::Store;
+use agentcoord::core::boxed;
+use agentcoord::core::ids::Id;
+
+use super::identity::{IdAllocator, derive_numbered_task_id, derive_task_id};
+use super::imported_task::ImportedTask;
+use super::matcher::{Matches, match_by_text};
+use crate::item::Item;
+
+/// The number of tasks in one lookup.
+const LOOKUP_BATCH_TASKS: usize = 1_000;
+
+/// The tasks of items that have no ids of their own.
+#[derive(Debug, Default)]
+struct NumberedTasks {
+    /// In order of creation.
+    tasks: Vec<ImportedTask>,
+    /// The sequence number after the last one in use. Reusing a number would name an earlier task.
+    next_number: usize,
+}
+
+/// Finds the existing task for each item, and returns an allocator for the ids of new ones.
+#[boxed]
+pub(crate) async fn find_imported_tasks(
+    store: &Store,
+    plan_key: &str,
+    items: &[Item],
+) -> agentcoord::Result<(Matches, IdAllocator)> {
+    let matched_by_id = load_tasks_by_item_id(store, plan_key, items).await?;
+
+    // An empty plan is searched too, because its earlier items may have left tasks behind.
+    let numbered = if items.is_empty() || items.iter().any(|item| item.id.is_none()) {
+        load_numbered_tasks(store, plan_key, items.len()).await?
+    } else {
+        NumberedTasks::default()
+    };
+
+    let matches = match_by_text(items, matched_by_id, numbered.tasks);
+    Ok((matches, IdAllocator::new(plan_key, numbered.next_number)))
+}
+
+/// Returns one element per item, which is `None` if the item has no id or no task.
+async fn load_tasks_by_item_id(
+    store: &Store,
+    plan_key: &str,
+    items: &[Item],
+) -> agentcoord::Result<Vec<Option<ImportedTask>>> {
+    let task_ids: Vec<Id> = items
+        .iter()
+        .filter_map(|item| item.id.as_deref())
+        .map(|item_id| derive_task_id(plan_key, item_id))
+        .collect();
+
+    let mut records = Vec::with_capacity(task_ids.len());
+    for batch in task_ids.chunks(LOOKUP_BATCH_TASKS) {
+        records.extend(store.tasks_of(batch).await?);
+    }
+
+    let mut records = records.into_iter();
+    let tasks = items.iter().map(|item| match item.id {
+        Some(_) => records.next().flatten().map(ImportedTask::from),
+        None => None,
+    });
+    Ok(tasks.collect())
+}
+
+async fn load_numbered_tasks(store: &Store, plan_key: &str, item_count: usize) -> agentcoord::Result<NumberedTasks> {
+    let mut numbered = NumberedTasks::default();
+
+    for first in (0..).step_by(LOOKUP_BATCH_TASKS) {
+        let task_ids: Vec<Id> = (first..first + LOOKUP_BATCH_TASKS)
+            .map(|number| derive_numbered_task_id(plan_key, number))
+            .collect();
+        let records = store.tasks_of(&task_ids).await?;
+
+        match records.iter().rposition(Option::is_some) {
+            Some(last) => numbered.next_number = first + last + 1,
+            // Finished tasks are eventually deleted, so an empty batch within the plan's length may just be a gap.
+            None if first < item_count => {}
+            None => break,
+        }
+        numbered
+            .tasks
+            .extend(records.into_iter().flatten().map(ImportedTask::from));
+    }
+    Ok(numbered)
+}

@@ -1,0 +1,84 @@
+//! Undoes what editors and word processors do to text: other encodings, line endings and kinds of spaces.
+
+const BYTE_ORDER_MARK: char = '\u{feff}';
+const UTF16_LE_MARK: &[u8] = &[0xff, 0xfe];
+const UTF16_BE_MARK: &[u8] = &[0xfe, 0xff];
+
+/// Whether the bytes start with a UTF-16 byte order mark, as some Windows editors write it.
+pub(crate) fn is_utf16(bytes: &[u8]) -> bool {
+    bytes.starts_with(UTF16_LE_MARK) || bytes.starts_with(UTF16_BE_MARK)
+}
+
+/// Decodes UTF-16 that starts with a byte order mark.
+pub(crate) fn decode_utf16(bytes: &[u8]) -> String {
+    let decode_unit = if bytes.starts_with(UTF16_LE_MARK) {
+        u16::from_le_bytes
+    } else {
+        u16::from_be_bytes
+    };
+
+    let units = bytes
+        .chunks_exact(2)
+        .skip(1)
+        .map(|pair| decode_unit([pair[0], pair[1]]));
+    char::decode_utf16(units)
+        .map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER))
+        .collect()
+}
+
+/// Whether a character is whitespace or a byte order mark.
+pub(crate) fn is_blank(c: char) -> bool {
+    c.is_whitespace() || c == BYTE_ORDER_MARK
+}
+
+/// Converts line endings to LF and no-break spaces to plain ones, and removes zero-width characters.
+pub(crate) fn normalize_text(text: &str) -> String {
+    text.replace("\r\n", "\n")
+        .chars()
+        .filter_map(|c| match c {
+            '\r' | '\u{2028}' | '\u{2029}' => Some('\n'),
+            '\u{a0}' | '\u{2007}' | '\u{202f}' => Some(' '),
+            BYTE_ORDER_MARK | '\u{200b}' | '\u{2060}' | '\u{ad}' => None,
+            c => Some(c),
+        })
+        .collect()
+}
+
+/// Converts the blanks between JSON tokens to plain spaces, since word processors insert kinds that JSON doesn't
+/// allow. Strings and line feeds are left alone.
+pub(crate) fn normalize_json_whitespace(json: &str) -> String {
+    let mut normalized = String::with_capacity(json.len());
+    let mut in_string = false;
+    let mut is_escaped = false;
+
+    for c in json.chars() {
+        if !in_string && c != '\n' && is_blank(c) {
+            normalized.push(' ');
+            continue;
+        }
+
+        if c == '"' && !is_escaped {
+            in_string = !in_string;
+        }
+        is_escaped = c == '\\' && !is_escaped;
+        normalized.push(c);
+    }
+    normalized
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn utf16_is_decoded_in_either_byte_order() {
+        assert_eq!(decode_utf16(b"\xff\xfea\0\xe4\0"), "a\u{e4}");
+        assert_eq!(decode_utf16(b"\xfe\xff\0a\0\xe4"), "a\u{e4}");
+    }
+
+    #[test]
+    fn blanks_in_json_strings_are_kept() {
+        let json = "\u{feff}{\"a\":\u{a0}\"\\\"\u{a0}\"}";
+        assert_eq!(normalize_json_whitespace(json), " {\"a\": \"\\\"\u{a0}\"}");
+    }
+}

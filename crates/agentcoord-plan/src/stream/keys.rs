@@ -1,0 +1,132 @@
+//! Finds idempotency keys that are repeated within a file, or that already belong to a different task.
+//!
+//! A file can have millions of keys, so only a hash and a line number stay in memory for each.
+
+use std::mem;
+
+use agentcoord::Store;
+use agentcoord::core::boxed;
+use agentcoord::core::op::sha256;
+use agentcoord::core::task::NewTask;
+
+use crate::error::PlanError;
+use crate::formats::json_lines::GENERATED_KEY_PREFIX;
+use crate::invalid_entries::InvalidEntries;
+
+/// The number of keys in one lookup.
+pub(super) const LOOKUP_BATCH_KEYS: usize = 1_000;
+
+/// Half of a key's SHA-256. It's an array because a `u128` would pad each [`KeyUse`] from 20 bytes to 32.
+type KeyHash = [u8; 16];
+
+/// A line that has a key. These sort by key, and then by line.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct KeyUse {
+    hash: KeyHash,
+    line: u32,
+}
+
+/// A key that hasn't been looked up in the store yet.
+#[derive(Debug)]
+struct UncheckedKey {
+    key: String,
+    line: usize,
+    task_digest: String,
+}
+
+/// Collects the keys while the lines are read.
+#[derive(Debug, Default)]
+pub(super) struct KeyCollector {
+    uses: Vec<KeyUse>,
+    unchecked: Vec<UncheckedKey>,
+}
+
+impl KeyCollector {
+    pub(super) fn add(&mut self, line: usize, task: &NewTask) {
+        let Some(key) = &task.key else { return };
+
+        // A generated key contains its line number, so it can't be repeated.
+        if key.starts_with(GENERATED_KEY_PREFIX) {
+            return;
+        }
+
+        self.uses.push(KeyUse {
+            hash: hash_key(key),
+            line: u32::try_from(line).unwrap_or(u32::MAX),
+        });
+        self.unchecked.push(UncheckedKey {
+            key: key.clone(),
+            line,
+            task_digest: task.digest.clone(),
+        });
+    }
+
+    pub(super) fn has_full_batch(&self) -> bool {
+        self.unchecked.len() >= LOOKUP_BATCH_KEYS
+    }
+
+    pub(super) fn has_unchecked_keys(&self) -> bool {
+        !self.unchecked.is_empty()
+    }
+
+    /// Looks up the keys that were added since the last check, and reports those whose task has different content.
+    #[boxed]
+    pub(super) async fn check_against_store(
+        &mut self,
+        store: &Store,
+        invalid: &mut InvalidEntries,
+    ) -> Result<(), PlanError> {
+        let unchecked = mem::take(&mut self.unchecked);
+        let keys: Vec<&str> = unchecked.iter().map(|entry| entry.key.as_str()).collect();
+        let records = store.task_keys(&keys).await?;
+
+        for (entry, record) in unchecked.iter().zip(records) {
+            if record.is_some_and(|record| record.digest != entry.task_digest) {
+                invalid.add(entry.line, "key: a task with this key and other content exists");
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn into_index(mut self) -> KeyIndex {
+        self.uses.sort_unstable();
+        KeyIndex { sorted: self.uses }
+    }
+}
+
+/// The keys of a whole file.
+#[derive(Debug)]
+pub(super) struct KeyIndex {
+    sorted: Vec<KeyUse>,
+}
+
+impl KeyIndex {
+    /// Reports each line that has the same key as an earlier one.
+    pub(super) fn check_for_repeats(&self, invalid: &mut InvalidEntries) {
+        for uses in self.sorted.chunk_by(|a, b| a.hash == b.hash) {
+            let first_line = uses[0].line;
+            for repeat in &uses[1..] {
+                invalid.add(
+                    repeat.line as usize,
+                    format_args!("key: line {first_line} has the same key"),
+                );
+            }
+        }
+    }
+
+    /// Finds the first line that has this key.
+    pub(super) fn find_line(&self, key: &str) -> Option<usize> {
+        let hash = hash_key(key);
+        let position = self.sorted.partition_point(|key_use| key_use.hash < hash);
+
+        let found = self.sorted.get(position)?;
+        (found.hash == hash).then_some(found.line as usize)
+    }
+}
+
+fn hash_key(key: &str) -> KeyHash {
+    // Any 32 hex digits fit in a `u128`.
+    u128::from_str_radix(&sha256(key.as_bytes())[..32], 16)
+        .unwrap_or_default()
+        .to_be_bytes()
+}
