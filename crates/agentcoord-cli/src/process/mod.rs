@@ -1,5 +1,6 @@
 //! The command that `run`, `locks run` and `tasks work` start: its environment, its signals, its exit code.
 
+#[path = "stop.rs"]
 mod ending;
 pub(crate) mod search;
 

@@ -1,6 +1,7 @@
 //! `locks`: the holders of files, and the verbs that lock and release them.
 
 mod acquire;
+#[path = "../../locks/suggest.rs"]
 pub(crate) mod alike;
 pub(crate) mod list;
 mod release;

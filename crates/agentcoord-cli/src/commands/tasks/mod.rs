@@ -9,11 +9,15 @@ mod done;
 mod edit;
 mod extend;
 mod fail;
+#[path = "../../tasks/claimed.rs"]
 pub(crate) mod held;
+#[path = "../../tasks/id.rs"]
 mod id;
 mod import;
+#[path = "../../tasks/remaining.rs"]
 mod left;
 pub(crate) mod list;
+#[path = "../../tasks/next.rs"]
 pub(crate) mod next;
 mod progress;
 mod retry;
