@@ -6,13 +6,15 @@
 //!
 //! - [`Invocation::caller`] finds the calling agent, and registers it if needed;
 //! - [`Invocation::lock_owner`] finds the owner of the locks that it takes;
-//! - [`Invocation::principal`] finds the agent, or else the person at the terminal.
+//! - [`Invocation::principal`] finds the agent, or else the person at the terminal;
+//! - [`Invocation::prepare_child_session`] prepares a session that ends with the command.
 //!
 //! Whatever the caller should hear about along the way goes to a [`Reporter`] as a [`Notice`].
 
 mod agent;
 mod ancestry;
 mod backend_status;
+mod child_session;
 mod conversation;
 mod error;
 mod human_only;
@@ -30,6 +32,7 @@ pub mod variables;
 pub use self::agent::IfUnknown;
 pub use self::ancestry::{CodingAgent, find_command_parent, nearest_coding_agent, session_id_from_process};
 pub use self::backend_status::BackendStatus;
+pub use self::child_session::{ChildSession, lock_variables, session_variables, workspace_variables};
 pub use self::conversation::Conversation;
 pub use self::error::{CallerError, EndedSession};
 pub use self::human_only::require_person;

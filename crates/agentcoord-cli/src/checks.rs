@@ -14,10 +14,10 @@ use agentcoord_hooks::install::detect_check;
 use agentcoord_land::{Failure, Recipe};
 use anstream::adapter::strip_str;
 
-use crate::commands::locks::run;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::locks::guard::{LockRequest, with_locks};
 use crate::output;
 use crate::process::Signals;
 
@@ -76,7 +76,7 @@ pub(crate) async fn run_check(
     }
 
     // The slot comes before the lock, because an agent that's already in a slot may be waiting for the lock.
-    let mut signals = Signals::of_ending()?;
+    let mut signals = Signals::catch_termination()?;
     let queue = BuildQueue::new(settings);
     let slots = queue.open_build_slots(queue.enclosing_tokens()).await;
     let intent = format!(
@@ -108,9 +108,9 @@ async fn announce_wait_for_slot(context: &Context) -> Infallible {
 }
 
 async fn run_under_check_lock(context: &Context, check: &TreeCheck<'_>, slot: &Slot) -> Result<Checked, CliError> {
-    let request = run::Args::of(CHECK_LOCK, "check").because("runs the check".to_owned());
+    let request = LockRequest::exclusive(CHECK_LOCK, "check").with_intent("runs the check".to_owned());
 
-    run::holding(context, request, async |lock| {
+    with_locks(context, request, async |lock| {
         let options = RunOptions {
             output: if output::is_watched() {
                 OutputMode::Terminal

@@ -8,6 +8,7 @@
 //! - [`commands`]: what each command does
 //! - [`events`]: following and describing the events of the workspace
 //! - [`checks`], [`selection`]: what `commit`, `try` and `land` share
+//! - [`agents`], [`locks`], [`session`], [`tasks`]: what several commands share
 //! - [`context`]: what every command gets: settings, options, a connection and input
 //! - [`flags`]: the global options
 //! - [`process`]: child processes and signals
@@ -20,6 +21,7 @@
     allow(dead_code)
 )]
 
+mod agents;
 mod backend_name;
 mod checks;
 mod cli;
@@ -31,12 +33,15 @@ mod error;
 mod events;
 mod exit;
 mod flags;
+mod locks;
 mod output;
 mod process;
 #[cfg(test)]
 mod released;
 mod selection;
+mod session;
 mod synonyms;
+mod tasks;
 mod ui;
 
 use std::ffi::OsString;
@@ -90,7 +95,7 @@ fn answer(cli: Cli) -> Exit {
     for moment in clock::moment::taken() {
         context.note(&moment);
     }
-    let exit = process::runtime().and_then(|runtime| runtime.block_on(work(&context, cli)));
+    let exit = process::build_runtime().and_then(|runtime| runtime.block_on(work(&context, cli)));
     exit.unwrap_or_else(|error| output::fail(&error, format))
 }
 

@@ -45,11 +45,11 @@ const LIMITS: &str = "
 
 // Commands
 /// Time from the signal to the kill, for a command of `run` or `locks run`.
--cli/src/process/mod.rs PATIENCE; // ms
+-cli/src/process/child.rs KILL_GRACE_PERIOD; // ms
 /// Largest plan for `tasks import`; JSON lines have no limit.
 -plan/src/source/mod.rs MAX_TEXT_BYTES; // bytes
 /// Pages that one call of `tasks` reads.
--cli/src/commands/tasks/list.rs LOOKS;
+-cli/src/commands/tasks/listing.rs MAX_PAGES;
 /// Pages that one call of `board search` reads.
 -cli/src/commands/board/search.rs PAGES;
 /// Most entries that one `audit` command seals.

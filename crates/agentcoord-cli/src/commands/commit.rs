@@ -4,7 +4,7 @@
 
 use agentcoord::core::task::CompleteTask;
 use agentcoord::settings::keys::COMMIT_TRAILER;
-use agentcoord_caller::{CallerError, IfUnknown, LockOwner};
+use agentcoord_caller::{CallerError, IfUnknown, LockOwner, workspace_variables};
 use agentcoord_commit::{
     AgentLocks, Candidate, CommitRequest, GitExit, NewCommit, Notice, Outcome, Reporter, Selection, create_commit,
     guard, message,
@@ -14,17 +14,16 @@ use agentcoord_hooks::install::is_our_git_hook;
 use serde::Serialize;
 use serde_json::json;
 
-use super::locks::run::{Args as LockArgs, holding};
-use super::run::workspace;
-use super::tasks::held::Held as Claim;
-use super::tasks::next;
 use super::tasks::view::{MaybeTask, OneTask, went_on};
 use crate::checks::{Checked, run_check};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::locks::guard::{LockRequest, with_locks};
 use crate::output::{Page, Render, Taken};
 use crate::selection::select_files;
+use crate::tasks::claimed::ClaimedTask;
+use crate::tasks::next::claim_next_task;
 
 /// The lock on git's index. Each worktree has its own.
 const INDEX_LOCK: &str = "@git/index";
@@ -155,7 +154,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     // Find the task first, so that nothing is committed if there's none to complete.
     let task = if args.done {
-        Some(Claim::only(context).await?)
+        Some(ClaimedTask::find_only(context).await?)
     } else {
         None
     };
@@ -217,13 +216,13 @@ async fn commit_under_index_lock(
     message: &str,
     checked_tree: Option<&TreeId>,
 ) -> Result<Outcome, CliError> {
-    holding(context, LockArgs::of(INDEX_LOCK, "git"), async |lock| {
+    with_locks(context, LockRequest::exclusive(INDEX_LOCK, "git"), async |lock| {
         let request = CommitRequest {
             selection,
             message,
             checked_tree,
             settings: context.settings(),
-            hook_variables: workspace(context, lock.namespace()),
+            hook_variables: workspace_variables(context.settings(), lock.namespace()),
             is_own_hook: is_our_git_hook,
             reporter: context,
         };
@@ -280,14 +279,14 @@ async fn release_locks(
 }
 
 /// Completes the task, claims the next one if the arguments ask for it, and adds both to the view.
-async fn complete_task(context: &Context, task: Claim, args: &Args, view: &mut View) -> Result<(), CliError> {
+async fn complete_task(context: &Context, task: ClaimedTask, args: &Args, view: &mut View) -> Result<(), CliError> {
     let caller = task.caller.clone();
     let result = json!({"commit": view.commit}).to_string();
     let body = CompleteTask::new(task.key.clone(), task.id.clone(), task.token, Some(result));
-    view.done = Some(task.change(context, body).await?);
+    view.done = Some(OneTask::brief(task.change(context, body).await?));
 
     if args.next {
-        view.next = Some(next::after(context, &caller).await?);
+        view.next = Some(claim_next_task(context, &caller).await?.into());
     }
     Ok(())
 }

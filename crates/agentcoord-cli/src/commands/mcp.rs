@@ -66,7 +66,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
 
 /// Serves clients over HTTP, until a signal arrives.
 async fn serve_http(server: Server, address: &str) -> Result<(), CliError> {
-    let mut signals = Signals::of_ending()?;
+    let mut signals = Signals::catch_termination()?;
     let refused = |cause| CliError::invalid(format!("--http: {address} cannot be used: {cause}"));
     let listener = TcpListener::bind(address).await.map_err(refused)?;
     let at = listener.local_addr().map_err(refused)?;

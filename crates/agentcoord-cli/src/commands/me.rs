@@ -5,8 +5,10 @@ use agentcoord::core::store::Backend;
 use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 
+use super::approvals::listing::ApprovalList;
 use super::land::queue::{self, Landing};
-use super::{approvals, locks, tasks};
+use super::locks::listing::LockList;
+use super::tasks::listing::TaskList;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, Tone};
@@ -23,9 +25,9 @@ pub(crate) struct Args;
 pub(crate) struct View {
     id: String,
     name: String,
-    locks: locks::list::View,
-    tasks: tasks::list::View,
-    approvals: approvals::list::View,
+    locks: LockList,
+    tasks: TaskList,
+    approvals: ApprovalList,
     unread: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
     landing: Option<Landing>,
@@ -69,9 +71,9 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     let principal = format!("agent:{}", caller.name);
     let unread = context.store().await?.board().unread(&principal, MOST).await?;
     Ok(View {
-        locks: locks::list::of(context, Some(&caller.name), MOST).await?,
-        tasks: tasks::list::held_by(context, &caller.name).await?,
-        approvals: approvals::list::of(context, Some(ApprovalStatus::Pending), Some(&principal), MOST).await?,
+        locks: LockList::read(context, Some(&caller.name), MOST).await?,
+        tasks: TaskList::claimed_by(context, &caller.name).await?,
+        approvals: ApprovalList::read(context, Some(ApprovalStatus::Pending), Some(&principal), MOST).await?,
         unread,
         landing: queue::own(context, &caller.name),
         id: caller.agent,

@@ -6,8 +6,6 @@
 #[cfg(not(all(feature = "mcp", feature = "notify", feature = "serve", feature = "top")))]
 pub(crate) mod absent;
 pub(crate) mod agents;
-#[path = "../locks/any.rs"]
-mod any;
 pub(crate) mod approvals;
 pub(crate) mod approve;
 pub(crate) mod audit;

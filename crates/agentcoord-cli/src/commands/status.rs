@@ -23,7 +23,7 @@ use crate::exit::Exit;
 use crate::output::needs::{self, NeedView};
 use crate::output::text::count;
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, is_screen, rendered, write};
-use crate::process::{Ending, Signals};
+use crate::process::{Signals, StopConditions};
 
 /// The shortest time between two updates.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -153,19 +153,19 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
 /// # Errors
 /// Those of the engine, except while it is unavailable.
 async fn watch(context: &Context) -> Result<Exit, CliError> {
-    let mut ending = if is_screen() {
-        Ending::of_screen()?
+    let mut stop = if is_screen() {
+        StopConditions::for_screen()?
     } else {
-        Ending::of_output()?
+        StopConditions::for_output()?
     };
-    let mut resized = Signals::of(&[Signal::WINCH])?;
+    let mut resized = Signals::catch(&[Signal::WINCH])?;
     let mut stream = context.connection().await?.events(None);
     // The stream begins before the first reading, so that no change falls between the two.
     stream.begin().await?;
     loop {
         let answer = tokio::select! {
             answer = events::retry_while_unavailable(context, async || look(context).await) => answer?,
-            exit = ending.next() => return Ok(exit),
+            exit = stop.next() => return Ok(exit),
         };
         let text = rendered(&answer, &context.meta().await, context.form())
             .map_err(|cause| CliError::internal("the answer cannot be written as JSON", cause))?;
@@ -192,7 +192,7 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
         tokio::select! {
             changed = change => changed?,
             _ = resized.wait(), if is_screen() => {}
-            exit = ending.next() => return Ok(exit),
+            exit = stop.next() => return Ok(exit),
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
-use crate::process::in_thread;
+use crate::process::wait_in_thread;
 
 /// Which slots, and for what.
 #[derive(Debug, clap::Args)]
@@ -36,7 +36,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         intent: &args.intent,
         max_wait: Duration::from_millis(args.max_wait_ms),
     };
-    let caller_gone = in_thread("agentcoord-caller", reader_gone)?;
+    let caller_gone = wait_in_thread("agentcoord-caller", reader_gone)?;
 
     BuildQueue::new(context.settings())
         .run_keeper(request, BufReader::new(stdin()), output::stdout(), caller_gone)

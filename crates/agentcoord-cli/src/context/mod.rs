@@ -155,7 +155,7 @@ impl Context {
         wait: impl Future<Output = agentcoord::Result<T>>,
     ) -> Result<T, CliError> {
         logging::start(self.options.verbose);
-        let mut signals = Signals::of_ending()?;
+        let mut signals = Signals::catch_termination()?;
 
         let announce_wait = async {
             tokio::time::sleep(NOTICEABLE_WAIT).await;

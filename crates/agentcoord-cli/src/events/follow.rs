@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{complain, write};
-use crate::process::Ending;
+use crate::process::StopConditions;
 
 /// How long to wait between attempts while the backend is unavailable.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -22,7 +22,7 @@ pub(crate) async fn print_events(
     mut stream: EventStream,
     nouns: Vec<String>,
 ) -> Result<Exit, CliError> {
-    let mut ending = Ending::of_output()?;
+    let mut stop = StopConditions::for_output()?;
     let housekeeping = context.run_housekeeping();
     tokio::pin!(housekeeping);
 
@@ -32,7 +32,7 @@ pub(crate) async fn print_events(
     loop {
         let item = tokio::select! {
             item = next_event(context, &mut stream) => item?,
-            exit = ending.next() => return Ok(exit),
+            exit = stop.next() => return Ok(exit),
             never = &mut housekeeping => match never {},
         };
 

@@ -1,54 +1,99 @@
-//! Locks whichever of several files are free, or waits for the first one, for `locks acquire --any`.
+//! Locks whichever of several files are free, or waits for the first one, as `locks acquire --any` does.
 
-use agentcoord::core::lock::{Acquire, AcquireLock, Conflict};
+use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, ReleaseLock};
 use agentcoord::core::op::Actor;
 use agentcoord::{Connection, Result};
 use futures_util::future::select_all;
 
-/// Locks the files that are free, without waiting. Also returns what blocks the others.
-pub(crate) async fn free(
-    connection: &Connection,
-    actor: &Actor,
-    body: &AcquireLock,
-) -> Result<(Acquire, Vec<Conflict>)> {
-    let mut taken = Vec::new();
-    // With a wait, one taken file would keep the request for all of them in the queue.
-    let mut body = AcquireLock {
-        wait: Some(0),
-        ..body.clone()
-    };
-    while !body.paths.is_empty() {
-        match connection.acquire(actor, body.clone()).await? {
-            Acquire::Contended { conflicts } => {
-                // A lock is all or nothing, so the rest is asked for again. Another agent can take one of the rest
-                // meanwhile, hence the loop.
-                body.paths
-                    .retain(|path| !conflicts.iter().any(|conflict| conflict.path.overlaps(path)));
-                taken.extend(conflicts);
-            }
-            outcome => return Ok((outcome, taken)),
-        }
-    }
-    Ok((Acquire::Contended { conflicts: taken }, Vec::new()))
+/// The outcome of a request that may have locked only some of its files.
+pub(crate) struct PartialAcquire {
+    pub(crate) outcome: Acquire,
+    /// What blocks the files that were left out.
+    pub(crate) skipped: Vec<Conflict>,
 }
 
-/// Waits in the queue of each file, and returns the first answer. The caller settles the connection: that withdraws the other
-/// requests, and releases what they have locked meanwhile.
+impl From<Acquire> for PartialAcquire {
+    fn from(outcome: Acquire) -> Self {
+        let skipped = Vec::new();
+        Self { outcome, skipped }
+    }
+}
+
+/// Locks the files that are free right now.
+pub(crate) async fn acquire_free(
+    connection: &Connection,
+    actor: &Actor,
+    request: &AcquireLock,
+) -> Result<PartialAcquire> {
+    // With a wait, a single busy file would keep the request for all of them in the queue.
+    let mut request = AcquireLock {
+        wait: Some(0),
+        ..request.clone()
+    };
+    let mut skipped = Vec::new();
+
+    // A request is all or nothing, so we ask again without the busy files. Another agent may lock more in between.
+    while !request.paths.is_empty() {
+        match connection.acquire(actor, request.clone()).await? {
+            Acquire::Contended { conflicts } => {
+                request
+                    .paths
+                    .retain(|path| !conflicts.iter().any(|conflict| conflict.path.overlaps(path)));
+                skipped.extend(conflicts);
+            }
+            outcome => return Ok(PartialAcquire { outcome, skipped }),
+        }
+    }
+    Ok(Acquire::Contended { conflicts: skipped }.into())
+}
+
+/// Queues for each file separately, and returns the first outcome. Settle the connection afterwards, which withdraws
+/// the other requests and releases whatever they've locked in the meantime.
 ///
-/// A deadlock is an answer too, although another file may become free: its holder waits for the caller, which can help.
+/// A deadlock counts as an outcome even though another file might become free, because that file's holder is waiting
+/// for the caller, who can do something about it.
 ///
 /// # Panics
-/// For a request without a path.
-pub(crate) async fn first(connection: &Connection, actor: &Actor, body: &AcquireLock) -> Result<Acquire> {
-    let wait = |path| {
-        connection.acquire(
-            actor,
-            AcquireLock {
-                paths: vec![path],
-                ..body.clone()
-            },
-        )
+/// If the request has no paths.
+pub(crate) async fn acquire_first(connection: &Connection, actor: &Actor, request: &AcquireLock) -> Result<Acquire> {
+    let waits = request.paths.iter().map(|path| {
+        let single = AcquireLock {
+            paths: vec![path.clone()],
+            ..request.clone()
+        };
+        Box::pin(connection.acquire(actor, single))
+    });
+
+    let (outcome, ..) = select_all(waits).await;
+    outcome
+}
+
+/// Adds the other files that are free by now to a grant from [`acquire_first`]. Files often become free together, as
+/// when a commit releases them.
+pub(crate) async fn add_free_files(
+    connection: &Connection,
+    actor: &Actor,
+    request: &AcquireLock,
+    first: Grant,
+) -> Result<PartialAcquire> {
+    let PartialAcquire { outcome, skipped } = acquire_free(connection, actor, request).await?;
+    let Acquire::Granted(all) = outcome else {
+        let outcome = Acquire::Granted(first);
+        return Ok(PartialAcquire { outcome, skipped });
     };
-    let (answer, ..) = select_all(body.paths.iter().cloned().map(|path| Box::pin(wait(path)))).await;
-    answer
+
+    // The new lock includes the first file. The caller only learns its id, and so couldn't release the first lock.
+    if all.number != first.number {
+        let release = ReleaseLock {
+            number: first.number,
+            paths: Vec::new(),
+        };
+        connection.run(actor, release).await?;
+    }
+
+    let outcome = Acquire::Granted(Grant {
+        reacquired: false,
+        ..all
+    });
+    Ok(PartialAcquire { outcome, skipped })
 }

@@ -1,118 +1,165 @@
-//! Existing files that a path resembles: a path that was copied with a line number, written for another system or typed
-//! without quotes would lock a file that is not there.
+//! Suggests the file that a path argument probably meant.
+//!
+//! A path that was copied with its line number, written for another system or typed without quotes would otherwise
+//! lock a file that doesn't exist.
 
 use std::path::Path;
 
-use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
+use agentcoord_system::quote::shell_quote;
 
-use super::view::words;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Notes for each word that names no file the one that it probably means, and its holder.
-///
-/// # Errors
-/// When the store cannot be read.
-pub(crate) async fn tell(context: &Context, typed: &[String]) -> Result<(), CliError> {
-    let cwd = &context.settings().cwd;
-    let exists = |word: &str| !word.is_empty() && cwd.join(word).symlink_metadata().is_ok();
-    let mut rest = typed;
-    while let Some(word) = rest.first() {
-        // A path with blanks, without quotes, comes as several words. The longest path comes first, because `a b` can
-        // exist beside `a b c`.
-        let joined = (2..=rest.len()).rev().map(|number| (number, rest[..number].join(" ")));
-        let joined = joined.filter(|_| !exists(word)).find(|(_, path)| exists(path));
-        let (number, meant) = match joined {
-            Some((number, path)) => (number, vec![path]),
-            None if exists(word) || word.contains(['*', '?']) => (1, Vec::new()),
-            None => (1, meant(cwd, word)),
-        };
-        if !meant.is_empty() {
-            let mut said = Vec::new();
-            for path in &meant {
-                let lock = context.lock_path(path)?;
-                said.push(format!(
-                    "{}{}",
-                    words(std::slice::from_ref(path)),
-                    holder(context, &lock).await?
-                ));
-            }
-            let wrong = rest[..number].join(" ");
-            context.note(&format!(
-                "there is no file `{wrong}`; did you mean {}?",
-                said.join(" and ")
-            ));
+/// Characters that often surround a path that was copied from prose or Markdown.
+const SURROUNDING_PUNCTUATION: &str = "`'\"<>()[]“”‘’ ";
+
+/// An argument that names no file, and the files that it resembles.
+#[derive(Debug, PartialEq, Eq)]
+struct Typo {
+    typed: String,
+    suggestions: Vec<String>,
+}
+
+/// Prints a note for each argument that names no file but resembles one, and says who has locked that file.
+pub(crate) async fn warn_about_typos(context: &Context, arguments: &[String]) -> Result<(), CliError> {
+    for Typo { typed, suggestions } in find_typos(&context.settings().cwd, arguments) {
+        let mut described = Vec::new();
+        for path in &suggestions {
+            described.push(describe_suggestion(context, path).await?);
         }
-        rest = &rest[number..];
+
+        let described = described.join(" and ");
+        context.note(&format!("there is no file `{typed}`; did you mean {described}?"));
     }
     Ok(())
 }
 
-async fn holder(context: &Context, path: &LockPath) -> Result<String, CliError> {
-    let held = context.store().await?.locks().at(path).await?;
-    Ok(held
-        .holders
-        .first()
-        .map(|lock| format!(" (locked by {})", lock.record.name))
-        .unwrap_or_default())
+async fn describe_suggestion(context: &Context, path: &str) -> Result<String, CliError> {
+    let lock_path = context.lock_path(path)?;
+    let state = context.store().await?.locks().at(&lock_path).await?;
+
+    let quoted = shell_quote(path);
+    Ok(match state.holders.first() {
+        Some(lock) => format!("{quoted} (locked by {})", lock.record.name),
+        None => quoted,
+    })
 }
 
-/// Returns the existing files that a word means if it is written in another way.
-fn meant(cwd: &Path, word: &str) -> Vec<String> {
-    let found = |path: &str| {
-        Some(path)
-            .filter(|path| !path.is_empty())
-            .and_then(|path| in_any_case(cwd, path))
-    };
-    let plain = word.trim_matches(|c| "`'\"<>()[]“”‘’ ".contains(c)).replace('\\', "/");
-    let plain = plain.strip_prefix('@').unwrap_or(&plain);
-    // `a.rs:42:7`, `a.rs#L42` and `a.rs(42)` name a line.
-    let line = |path: &str| path.split([':', '#', '(']).next().map(ToOwned::to_owned);
-    // A diff has `a/` and `b/` before its paths.
-    let in_diff = plain
-        .split_once('/')
-        .filter(|(side, _)| ["a", "b"].contains(side) && !cwd.join(side).is_dir());
-    let one = found(plain)
-        .or_else(|| found(&line(plain)?))
-        .or_else(|| found(&line(in_diff?.1)?));
-    let several = || {
-        plain
-            .split([',', ';'])
-            .filter_map(|path| found(&line(path.trim())?))
-            .collect()
-    };
-    one.map_or_else(several, |path| vec![path])
-}
+fn find_typos(cwd: &Path, arguments: &[String]) -> Vec<Typo> {
+    let exists = |path: &str| !path.is_empty() && cwd.join(path).symlink_metadata().is_ok();
+    let mut typos = Vec::new();
+    let mut rest = arguments;
 
-/// Returns the existing path that differs from this one at most in the case of letters.
-fn in_any_case(cwd: &Path, path: &str) -> Option<String> {
-    let mut real = String::new();
-    for part in path.trim_end_matches('/').split('/') {
-        let below = cwd.join(&real);
-        let name = if below.join(part).symlink_metadata().is_ok() {
-            part.to_owned()
-        } else {
-            let names = below
-                .read_dir()
-                .ok()?
-                .filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-            names
-                .into_iter()
-                .find(|name| name.to_lowercase() == part.to_lowercase())?
-        };
-        real = if real.is_empty() {
-            name
-        } else {
-            format!("{real}/{name}")
-        };
+    while let [argument, following @ ..] = rest {
+        if exists(argument) {
+            rest = following;
+            continue;
+        }
+
+        // An unquoted path with spaces arrives as several arguments. Try the longest first, because `a b` may exist
+        // next to `a b c`.
+        if let Some(count) = (2..=rest.len()).rev().find(|&count| exists(&rest[..count].join(" "))) {
+            let typed = rest[..count].join(" ");
+            let suggestions = vec![typed.clone()];
+            typos.push(Typo { typed, suggestions });
+            rest = &rest[count..];
+            continue;
+        }
+
+        let is_pattern = argument.contains(['*', '?']);
+        if !is_pattern {
+            let typed = argument.clone();
+            let suggestions = similar_paths(cwd, argument);
+            typos.push(Typo { typed, suggestions });
+        }
+        rest = following;
     }
-    Some(real)
+
+    typos.retain(|typo| !typo.suggestions.is_empty());
+    typos
+}
+
+/// Returns the existing files that `argument` is another way of writing.
+fn similar_paths(cwd: &Path, argument: &str) -> Vec<String> {
+    let bare = argument
+        .trim_matches(|c| SURROUNDING_PUNCTUATION.contains(c))
+        .replace('\\', "/");
+    let bare = bare.strip_prefix('@').unwrap_or(&bare);
+
+    let find_without_line = |path: &str| find_ignoring_case(cwd, strip_line_number(path));
+    let single = find_ignoring_case(cwd, bare)
+        .or_else(|| find_without_line(bare))
+        .or_else(|| find_without_line(strip_diff_prefix(cwd, bare)?));
+
+    match single {
+        Some(path) => vec![path],
+        None => bare
+            .split([',', ';'])
+            .filter_map(|path| find_without_line(path.trim()))
+            .collect(),
+    }
+}
+
+/// Removes the line number from `a.rs:42:7`, `a.rs#L42` or `a.rs(42)`.
+fn strip_line_number(path: &str) -> &str {
+    path.split_once([':', '#', '(']).map_or(path, |(file, _)| file)
+}
+
+/// Removes the `a/` or `b/` that a diff puts before its paths, unless there really is such a directory.
+fn strip_diff_prefix<'a>(cwd: &Path, path: &'a str) -> Option<&'a str> {
+    let (prefix, rest) = path.split_once('/')?;
+    (matches!(prefix, "a" | "b") && !cwd.join(prefix).is_dir()).then_some(rest)
+}
+
+/// Returns the existing path that equals this one when case is ignored.
+fn find_ignoring_case(cwd: &Path, path: &str) -> Option<String> {
+    if path.is_empty() {
+        return None;
+    }
+
+    let mut found = String::new();
+    for component in path.trim_end_matches('/').split('/') {
+        let name = find_entry_ignoring_case(&cwd.join(&found), component)?;
+        if !found.is_empty() {
+            found.push('/');
+        }
+        found.push_str(&name);
+    }
+    Some(found)
+}
+
+fn find_entry_ignoring_case(dir: &Path, name: &str) -> Option<String> {
+    if dir.join(name).symlink_metadata().is_ok() {
+        return Some(name.to_owned());
+    }
+
+    // Whatever can't be read simply isn't suggested.
+    let lowercase = name.to_lowercase();
+    dir.read_dir()
+        .ok()?
+        .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
+        .find(|entry| entry.to_lowercase() == lowercase)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unquoted_path_with_spaces_is_one_typo() {
+        let dir = tempfile::tempdir().expect("a directory");
+        for name in ["my notes", "my notes v2", "main.rs"] {
+            std::fs::write(dir.path().join(name), "").expect("a file");
+        }
+        let arguments = ["main.rs", "my", "notes", "v2", "*.RS", "new.rs"].map(str::to_owned);
+
+        let expected = Typo {
+            typed: "my notes v2".to_owned(),
+            suggestions: vec!["my notes v2".to_owned()],
+        };
+        assert_eq!(find_typos(dir.path(), &arguments), [expected]);
+    }
 
     #[test]
     fn ways_to_write_a_path_lead_to_its_file() {
@@ -132,11 +179,11 @@ mod tests {
         ];
         let more = ["`src/x.rs`", "a/src/x.rs", "b/src/x.rs", "src/x.rs,", "“src/x.rs”"];
         for word in one.into_iter().chain(more) {
-            assert_eq!(meant(dir.path(), word), ["src/x.rs"], "{word}");
+            assert_eq!(similar_paths(dir.path(), word), ["src/x.rs"], "{word}");
         }
-        assert_eq!(meant(dir.path(), "src/x.rs,src/y.rs"), ["src/x.rs", "src/y.rs"]);
+        assert_eq!(similar_paths(dir.path(), "src/x.rs,src/y.rs"), ["src/x.rs", "src/y.rs"]);
         for word in ["src/new.rs", "@git/index", "lib/x.rs", "src/x.rs.bak", "x.rs"] {
-            assert!(meant(dir.path(), word).is_empty(), "{word}");
+            assert!(similar_paths(dir.path(), word).is_empty(), "{word}");
         }
     }
 }

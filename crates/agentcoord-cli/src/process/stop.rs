@@ -1,70 +1,69 @@
-//! What ends a command that shows something until it is stopped: a signal, the end of its reader, or the key `q`.
+//! What stops a command that would otherwise keep showing updates: a signal, a closed stdout, or the `q` key.
 
 use std::io::Read;
 use std::pin::Pin;
 
 use agentcoord_system::terminal::{Keys, reader_gone};
 
-use super::{Signals, in_thread};
+use super::signals::Signals;
+use super::threads::wait_in_thread;
 use crate::error::CliError;
 use crate::exit::Exit;
 
-/// The possible ends of a command.
-pub(crate) struct Ending {
+/// The events that stop a long-running command.
+pub(crate) struct StopConditions {
     signals: Signals,
-    /// Resolves when the reader of stdout is gone, or the key was pressed.
-    done: Pin<Box<dyn Future<Output = ()>>>,
+    /// Resolves when stdout is closed, or `q` is pressed.
+    finished: Pin<Box<dyn Future<Output = ()>>>,
+    /// Restores the terminal when it's dropped.
     _keyboard: Option<Keys>,
 }
 
-impl Ending {
-    /// Catches signals, and the end of the reader of stdout.
-    ///
-    /// # Errors
-    /// When the system refuses a signal handler or a thread.
-    pub(crate) fn of_output() -> Result<Self, CliError> {
-        let gone = in_thread("agentcoord-stdout", reader_gone)?;
+impl StopConditions {
+    /// Stops on a signal, or when nobody is reading stdout anymore.
+    pub(crate) fn for_output() -> Result<Self, CliError> {
+        let stdout_closed = wait_in_thread("agentcoord-stdout", reader_gone)?;
+
         Ok(Self {
-            signals: Signals::of_ending()?,
-            done: Box::pin(gone),
+            signals: Signals::catch_termination()?,
+            finished: Box::pin(stdout_closed),
             _keyboard: None,
         })
     }
 
-    /// As [`Ending::of_output`], and also ends with the key `q`.
-    ///
-    /// # Errors
-    /// As [`Ending::of_output`].
-    pub(crate) fn of_screen() -> Result<Self, CliError> {
-        let ending = Self::of_output()?;
+    /// Like [`StopConditions::for_output`], but also stops on `q` if there's a terminal.
+    pub(crate) fn for_screen() -> Result<Self, CliError> {
+        let output = Self::for_output()?;
         let Some(keyboard) = Keys::read_singly() else {
-            return Ok(ending);
+            return Ok(output);
         };
-        let quit = in_thread("agentcoord-keys", is_quit)?;
-        let done = async move {
+
+        let quit_pressed = wait_in_thread("agentcoord-keys", wait_for_quit_key)?;
+        let finished = async move {
             tokio::select! {
-                () = ending.done => {}
-                () = quit => {}
+                () = output.finished => {}
+                () = quit_pressed => {}
             }
         };
+
         Ok(Self {
-            signals: ending.signals,
-            done: Box::pin(done),
+            signals: output.signals,
+            finished: Box::pin(finished),
             _keyboard: Some(keyboard),
         })
     }
 
-    /// Waits for the end, and returns the exit code. Call it no more afterwards.
+    /// Waits for one of the conditions, and returns the exit code. Don't call it again after it has returned.
     pub(crate) async fn next(&mut self) -> Exit {
         tokio::select! {
             exit = self.signals.next() => exit,
-            () = &mut self.done => Exit::Done,
+            () = &mut self.finished => Exit::Done,
         }
     }
 }
 
-/// Waits for the key `q`. Returns false when there are no more keys.
-fn is_quit() -> bool {
+/// Returns false if stdin ends before `q` is pressed.
+fn wait_for_quit_key() -> bool {
     std::io::stdin()
         .lock()
         .bytes()

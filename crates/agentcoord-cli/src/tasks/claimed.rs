@@ -1,41 +1,81 @@
-//! The claim that a verb is about: the caller's current one, unless `--token` names another.
+//! Finds a task that the caller has claimed, and changes it under that claim.
 
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::op::Verb;
 use agentcoord::core::store::Backend;
-use agentcoord::core::task::{Task, TaskChanged, TaskRecord};
-use agentcoord_caller::{Caller, IfUnknown};
+use agentcoord::core::task::{Task, TaskChanged, TaskDetail};
+use agentcoord_caller::{Caller, CallerError, IfUnknown};
 use serde_json::json;
 
-use super::view::OneTask;
-use super::{id, show};
+use super::id::{explain_lookup_error, parse_task_id};
+use super::lookup::find_task;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 
 /// Which claim.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Which {
+pub(crate) struct ClaimSelector {
     /// The id, or a unique prefix
-    pub(super) id: String,
+    pub(crate) id: String,
     /// Token of the claim [default: that of your current claim]
     #[arg(long, value_name = "N")]
-    pub(super) token: Option<u64>,
+    pub(crate) token: Option<u64>,
 }
 
-impl Which {
-    /// Returns the current claim of a task.
-    pub(crate) fn of(id: String) -> Self {
+impl ClaimSelector {
+    /// Selects the caller's current claim on a task.
+    pub(crate) fn current(id: String) -> Self {
         Self { id, token: None }
     }
 }
 
+/// Why the caller's claim on a task wasn't found.
 #[derive(Debug)]
-pub(crate) struct Held {
+pub(crate) enum FindClaimError {
+    /// The workspace can't be opened, or the caller can't be identified.
+    Caller(CallerError),
+    /// The id is invalid, or doesn't match exactly one task.
+    Lookup(CliError),
+    /// The task exists, but the caller hasn't claimed it.
+    NotClaimed(Box<Task>),
+}
+
+impl FindClaimError {
+    /// Whether the only problem is that the caller has no claim: it's not an agent, its session is over, or it hasn't
+    /// claimed this task.
+    pub(crate) fn is_missing_claim(&self) -> bool {
+        matches!(
+            self,
+            Self::NotClaimed(_)
+                | Self::Caller(
+                    CallerError::NoAgent
+                        | CallerError::SessionEnded(_)
+                        | CallerError::OwnerSessionEnded(_)
+                        | CallerError::OwnerClaimEnded(_)
+                        | CallerError::Backend(agentcoord::Error::Stale { .. })
+                )
+        )
+    }
+}
+
+impl From<FindClaimError> for CliError {
+    fn from(error: FindClaimError) -> Self {
+        match error {
+            FindClaimError::Caller(error) => error.into(),
+            FindClaimError::Lookup(error) => error,
+            FindClaimError::NotClaimed(task) => not_claimed_error(&task),
+        }
+    }
+}
+
+/// A task, and the caller's claim on it.
+#[derive(Debug)]
+pub(crate) struct ClaimedTask {
     pub(crate) caller: Caller,
     /// The task's short id.
     pub(crate) key: String,
-    pub(super) title: String,
+    pub(crate) title: String,
     /// The task's full id.
     pub(crate) id: Id,
     pub(crate) token: Token,
@@ -43,91 +83,91 @@ pub(crate) struct Held {
     pub(crate) issue: Option<u32>,
 }
 
-impl Held {
-    fn new(caller: Caller, key: String, task: TaskRecord, token: Token) -> Self {
+impl ClaimedTask {
+    fn new(caller: Caller, task: Task, token: Token) -> Self {
         Self {
             caller,
-            key,
-            title: task.title,
-            id: task.id,
+            key: task.key,
+            title: task.record.title,
+            id: task.record.id,
             token,
-            issue: task.issue.map(|issue| issue.number),
+            issue: task.record.issue.map(|issue| issue.number),
         }
     }
 
-    /// Finds the claim.
-    ///
-    /// # Errors
-    /// `STALE` with the holder of the task when that is not the caller.
-    pub(crate) async fn find(context: &Context, which: Which) -> Result<Self, CliError> {
-        let id = id::parse("id", &which.id);
-        let store = context.store().await?;
-        let task = async {
-            let found = store.tasks().find(&id?).await;
-            found.map_err(|error| id::explain(error.into(), &which.id))
+    /// Finds the claim that `selector` names.
+    pub(crate) async fn find(context: &Context, selector: &ClaimSelector) -> Result<Self, FindClaimError> {
+        let invocation = context.invocation();
+        let store = invocation.store().await.map_err(FindClaimError::Caller)?;
+
+        let read_task = async {
+            let id = parse_task_id("id", &selector.id)?;
+            let found = store.tasks().find(&id).await;
+            found.map_err(|error| explain_lookup_error(error, &selector.id))
         };
-        let (caller, task) = tokio::join!(biased; context.invocation().caller(IfUnknown::Fail), task);
-        let (caller, task) = (caller?, task?);
-        // Only the token of the caller's own claim: with that of another agent, the command would end the work of that
-        // agent.
-        let own = task.token.filter(|_| task.session.as_ref() == Some(&caller.session));
-        let token = which.token.map(Token).or(own).ok_or_else(|| stale(&task))?;
-        Ok(Self::new(caller, task.key, task.record, token))
+        let (caller, task) = tokio::join!(biased; invocation.caller(IfUnknown::Fail), read_task);
+        let caller = caller.map_err(FindClaimError::Caller)?;
+        let task = task.map_err(FindClaimError::Lookup)?;
+
+        // Never default to the token of another agent's claim, or the command would end that agent's work.
+        let is_ours = task.session.as_ref() == Some(&caller.session);
+        let token = match (selector.token, task.token) {
+            (Some(given), _) => Token(given),
+            (None, Some(current)) if is_ours => current,
+            (None, _) => return Err(FindClaimError::NotClaimed(Box::new(task))),
+        };
+        Ok(Self::new(caller, task, token))
     }
 
-    /// Finds the only claim of the caller.
-    ///
-    /// # Errors
-    /// `NOT_FOUND` when the caller has claimed no task, `AMBIGUOUS` when it has claimed several.
-    pub(crate) async fn only(context: &Context) -> Result<Self, CliError> {
+    /// Finds the caller's only claim. It's an error if there are none or several.
+    pub(crate) async fn find_only(context: &Context) -> Result<Self, CliError> {
         let caller = context.invocation().caller(IfUnknown::Fail).await?;
         let mut tasks = context.store().await?.tasks().of_session(&caller.session).await?;
+
         if tasks.len() > 1 {
             let ids: Vec<&str> = tasks.iter().map(|task| task.key.as_str()).collect();
             let message = format!("you have claimed several tasks: {}", ids.join(", "));
             let error = CliError::new(Exit::Invalid, "AMBIGUOUS", message);
             return Err(error.next("end one by its id", "agentcoord tasks done ID"));
         }
-        let Some((token, task)) = tasks.pop().and_then(|task| Some((task.token?, task))) else {
-            let error = CliError::new(
-                Exit::NotFound,
-                "NOT_FOUND",
-                "you have claimed no task that could be done",
-            );
-            return Err(error.next("leave out", "--done"));
-        };
-        Ok(Self::new(caller, task.key, task.record, token))
+
+        if let Some(task) = tasks.pop()
+            && let Some(token) = task.token
+        {
+            return Ok(Self::new(caller, task, token));
+        }
+
+        let message = "you have claimed no task that could be done";
+        Err(CliError::new(Exit::NotFound, "NOT_FOUND", message).next("leave out", "--done"))
     }
 
-    /// Changes the claimed task, and returns its new state.
-    ///
-    /// # Errors
-    /// `STALE` when the claim has ended; nothing was written then.
-    pub(crate) async fn change<V>(self, context: &Context, body: V) -> Result<OneTask, CliError>
+    /// Sends a request under the claim, and returns the task's new state. If the claim has ended, it fails with
+    /// `STALE` and nothing is written.
+    pub(crate) async fn change<V>(self, context: &Context, request: V) -> Result<TaskDetail, CliError>
     where
         V: Verb<Reply = TaskChanged>,
     {
-        let explain = |error| CliError::from(error).next("show it", format!("agentcoord tasks show {}", self.key));
-        let changed = context
-            .connection()
-            .await?
-            .run(&self.caller.actor, body)
+        let connection = context.connection().await?;
+        let changed = connection
+            .run(&self.caller.actor, request)
             .await
-            .map_err(explain)?;
-        show::brief(context, &changed.key).await
+            .map_err(|error| CliError::from(error).next("show it", format!("agentcoord tasks show {}", self.key)))?;
+
+        find_task(context, &changed.key).await
     }
 }
 
-/// Returns the error for a task that the caller has not claimed. It names the holder, else the status.
-fn stale(task: &Task) -> CliError {
+/// Builds the error for a task that the caller hasn't claimed. It names the task's owner, or else its status.
+fn not_claimed_error(task: &Task) -> CliError {
     let key = &task.key;
-    let message = match (&task.name, task.session.is_some()) {
-        (Some(owner), true) => format!("stale: task `{key}` is claimed by {owner}, not by you"),
-        _ => format!(
-            "stale: task `{key}` is not claimed by you; it is {}",
-            task.status.word().replace('_', " ")
-        ),
+    let message = match &task.name {
+        Some(owner) if task.session.is_some() => format!("stale: task `{key}` is claimed by {owner}, not by you"),
+        _ => {
+            let status = task.status.word().replace('_', " ");
+            format!("stale: task `{key}` is not claimed by you; it is {status}")
+        }
     };
+
     let details = json!({
         "noun": "task",
         "id": key,

@@ -1,72 +1,90 @@
-//! The next task of an agent: for `tasks claim`, and for the commands with `--next`, which end one task and begin another.
+//! Claims a task for an agent, for `tasks claim` and for the commands whose `--next` moves on to another task.
 
 use std::time::Duration;
 
 use agentcoord::core::limits;
-use agentcoord::core::task::ClaimTask;
+use agentcoord::core::task::{ClaimTask, TaskDetail};
 use agentcoord::{Connection, duration};
 use agentcoord_caller::Caller;
 
-use super::left::Left;
-use super::view::MaybeTask;
+use super::remaining::RemainingTasks;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Claims the next task. `until_empty` ends the wait as soon as no task can come any more.
-///
-/// # Errors
-/// Those of the claim.
-pub(crate) async fn claim(
+/// How long to wait for a task. The default doesn't wait.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Wait {
+    pub(crate) limit: Option<Duration>,
+    /// Stop waiting as soon as no task can become available.
+    pub(crate) until_empty: bool,
+}
+
+/// The outcome of trying to claim a task.
+#[derive(Debug)]
+pub(crate) enum ClaimOutcome {
+    Claimed(Box<TaskDetail>),
+    NothingToClaim { waited: bool, remaining: RemainingTasks },
+}
+
+/// Claims the best task that matches `request`. The inner error is the backend's response to the claim itself.
+pub(crate) async fn claim_task(
     context: &Context,
     caller: &Caller,
-    mut body: ClaimTask,
-    wait: Option<Duration>,
-    until_empty: bool,
-) -> Result<MaybeTask, CliError> {
+    mut request: ClaimTask,
+    wait: Wait,
+) -> Result<agentcoord::Result<ClaimOutcome>, CliError> {
     let connection = context.connection().await?;
-    body.wait = Some(duration::millis(wait.unwrap_or_default()));
-    // Claims of commands always have a deadline.
-    body.fallback = Some(limits::SHELL_TASK_LEASE);
-    let waits = wait.is_some_and(|wait| !wait.is_zero());
-    let next = async {
-        tokio::select! {
-            // A claim that has succeeded must win over the news that the queue is empty.
+    let max_wait = wait.limit.unwrap_or_default();
+    let waited = !max_wait.is_zero();
+
+    request.wait = Some(duration::millis(max_wait));
+    // A claim that's made from the command line always has a deadline.
+    request.fallback = Some(limits::SHELL_TASK_LEASE);
+
+    let claim = async {
+        Ok(tokio::select! {
+            // A successful claim has to win over the news that the queue is empty.
             biased;
-            claimed = connection.claim_and_read(&caller.actor, body) => claimed,
-            ended = emptied(connection, caller), if until_empty && waits => ended.map(|()| None),
-        }
+            claimed = connection.claim_and_read(&caller.actor, request) => claimed,
+            emptied = wait_until_empty(connection, caller), if wait.until_empty && waited => emptied.map(|()| None),
+        })
     };
-    let found = context.interruptible("a task", wait, next).await?;
-    // A claim that was given up is withdrawn before the answer.
+    let claimed = match context.interruptible("a task", wait.limit, claim).await? {
+        Ok(claimed) => claimed,
+        Err(refusal) => return Ok(Err(refusal)),
+    };
+
+    // If we gave up on the claim, withdraw it before reporting that.
     connection.settle().await?;
-    match found {
-        Some(detail) => Ok(MaybeTask::claimed(detail)),
-        None => Ok(MaybeTask::nothing(
-            waits,
-            Left::read(&connection.store().await?, caller).await?,
-        )),
-    }
+
+    Ok(Ok(match claimed {
+        Some(task) => ClaimOutcome::Claimed(Box::new(task)),
+        None => {
+            let remaining = RemainingTasks::read(&connection.store().await?, caller).await?;
+            ClaimOutcome::NothingToClaim { waited, remaining }
+        }
+    }))
 }
 
-/// Claims the task after one that an agent has ended. It does not wait: the answer says what is left.
-///
-/// # Errors
-/// Those of the claim.
-pub(crate) async fn after(context: &Context, caller: &Caller) -> Result<MaybeTask, CliError> {
-    claim(context, caller, ClaimTask::new(Vec::<String>::new()), None, false).await
+/// Claims any task without waiting, for an agent that has just finished one.
+pub(crate) async fn claim_next_task(context: &Context, caller: &Caller) -> Result<ClaimOutcome, CliError> {
+    let any_task = ClaimTask::new(Vec::<String>::new());
+    Ok(claim_task(context, caller, any_task, Wait::default()).await??)
 }
 
-/// Resolves when no task can come any more.
-async fn emptied(connection: &Connection, caller: &Caller) -> agentcoord::Result<()> {
+/// Resolves once no task can become available anymore.
+async fn wait_until_empty(connection: &Connection, caller: &Caller) -> agentcoord::Result<()> {
+    // Subscribe before reading the queue, so that no change is missed in between.
     let mut events = connection.events(None);
-    // The stream begins before the queue is read, so that no change falls between the two.
     events.begin().await?;
+
     loop {
-        let left = Left::read(&connection.store().await?, caller).await;
-        // An engine that is away has nothing to say about the queue.
-        if left.is_ok_and(|left| !left.has_hope()) {
+        // An unavailable backend says nothing about the queue, so we keep waiting.
+        let remaining = RemainingTasks::read(&connection.store().await?, caller).await;
+        if remaining.is_ok_and(|remaining| !remaining.may_become_available()) {
             return Ok(());
         }
+
         events.next().await?;
         while events.ready().is_some() {}
     }

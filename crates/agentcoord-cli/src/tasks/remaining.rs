@@ -1,66 +1,61 @@
-//! What is left in the queue when an agent finds nothing to claim.
+//! What's left in the queue when an agent finds nothing to claim.
+
+use std::fmt;
 
 use agentcoord::Store;
 use agentcoord::core::store::Backend;
-use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
+use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord_caller::Caller;
 use serde::Serialize;
 
-use crate::error::CliError;
 use crate::output::text::count;
 
-/// Most claimed tasks that are named.
-const NAMED: usize = 5;
-/// Most claimed tasks that are read.
-const READ: usize = 100;
+const MAX_CLAIMS_NAMED: usize = 5;
+const MAX_CLAIMS_READ: usize = 100;
 
+/// The tasks in the queue, apart from the caller's own.
 #[derive(Debug, Serialize)]
-pub(crate) struct Left {
+pub(crate) struct RemainingTasks {
     /// Tasks that other agents have claimed.
-    claimed: Vec<Elsewhere>,
-    /// Tasks that need other tags or capabilities than the caller's.
+    claimed: Vec<OtherClaim>,
+    /// Tasks that need tags or capabilities that the caller doesn't have.
     pending: i64,
-    /// Tasks that begin later, or are tried again.
+    /// Tasks that start later, or are waiting for a retry.
     scheduled: i64,
-    /// Tasks that wait for others.
+    /// Tasks that are waiting for other tasks.
     blocked: i64,
     completed: i64,
 }
 
 #[derive(Debug, Serialize)]
-struct Elsewhere {
+struct OtherClaim {
     id: String,
     title: String,
     claimed_by: Option<String>,
 }
 
-impl Left {
-    /// Reads what is left beside the tasks of the caller.
-    ///
-    /// # Errors
-    /// When the store cannot be read.
-    pub(super) async fn read(store: &Store, caller: &Caller) -> Result<Self, CliError> {
-        let statuses = vec![TaskStatus::Claimed, TaskStatus::InProgress];
-        let claimed = store
-            .tasks()
-            .list(&TaskFilter {
-                statuses,
-                limit: READ,
-                ..TaskFilter::default()
-            })
-            .await?;
-        let others = claimed
+impl RemainingTasks {
+    pub(super) async fn read(store: &Store, caller: &Caller) -> agentcoord::Result<Self> {
+        let filter = TaskFilter {
+            statuses: vec![TaskStatus::Claimed, TaskStatus::InProgress],
+            limit: MAX_CLAIMS_READ,
+            ..TaskFilter::default()
+        };
+        let page = store.tasks().list(&filter).await?;
+        let claimed = page
             .items
             .into_iter()
-            .filter(|task| task.session.as_ref() != Some(&caller.session));
-        let elsewhere = |task: Task| Elsewhere {
-            id: task.key.clone(),
-            title: task.title.clone(),
-            claimed_by: task.name.clone(),
-        };
+            .filter(|task| task.session.as_ref() != Some(&caller.session))
+            .map(|task| OtherClaim {
+                id: task.key.clone(),
+                title: task.title.clone(),
+                claimed_by: task.name.clone(),
+            })
+            .collect();
+
         let counts = store.state().await?.counts;
         Ok(Self {
-            claimed: others.map(elsewhere).collect(),
+            claimed,
             pending: counts.pending,
             scheduled: counts.scheduled,
             blocked: counts.blocked,
@@ -68,44 +63,38 @@ impl Left {
         })
     }
 
-    /// Returns whether a task can become free before a new one is added.
-    pub(super) fn has_hope(&self) -> bool {
-        // Pending tasks give no hope, because the caller has just not got one of them. Blocked ones wait for others.
+    /// Whether one of these tasks may still become available to the caller.
+    pub(crate) fn may_become_available(&self) -> bool {
+        // Pending tasks don't count, because the caller has just failed to claim them. Blocked ones depend on the rest.
         !self.claimed.is_empty() || self.scheduled > 0
     }
 }
 
-impl std::fmt::Display for Left {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        if !self.has_hope() {
+impl fmt::Display for RemainingTasks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.may_become_available() {
             return match (self.pending, self.blocked, self.completed) {
                 (0, 0, 0) => write!(f, "the queue is empty"),
                 (0, 0, done) => write!(f, "{} done, none is left", count(done, "task")),
                 (pending @ 1.., ..) => write!(f, "{} pending, for other tags or capabilities", count(pending, "task")),
                 (_, blocked, _) => {
-                    write!(
-                        f,
-                        "{} can never start: see agentcoord tasks --status blocked",
-                        count(blocked, "task")
-                    )
+                    let blocked = count(blocked, "task");
+                    write!(f, "{blocked} can never start: see agentcoord tasks --status blocked")
                 }
             };
         }
-        let named = self.claimed.iter().take(NAMED);
-        let named = named.map(|task| {
-            format!(
-                "{} has {}",
-                task.claimed_by.as_deref().unwrap_or("another agent"),
-                task.id
-            )
-        });
-        let mut parts: Vec<String> = named.collect();
-        if self.claimed.len() > NAMED {
-            parts.push(format!("{} more are claimed", self.claimed.len() - NAMED));
+
+        let mut parts = Vec::new();
+        for task in self.claimed.iter().take(MAX_CLAIMS_NAMED) {
+            let owner = task.claimed_by.as_deref().unwrap_or("another agent");
+            parts.push(format!("{owner} has {}", task.id));
+        }
+        if self.claimed.len() > MAX_CLAIMS_NAMED {
+            parts.push(format!("{} more are claimed", self.claimed.len() - MAX_CLAIMS_NAMED));
         }
         if self.scheduled > 0 {
             parts.push(format!("{} begin later", count(self.scheduled, "task")));
         }
-        write!(f, "{}", parts.join("; "))
+        f.write_str(&parts.join("; "))
     }
 }

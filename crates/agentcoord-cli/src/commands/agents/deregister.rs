@@ -3,7 +3,7 @@
 use agentcoord::core::agent::Deregister;
 use agentcoord_caller::IfUnknown;
 
-use super::show::{self, View};
+use super::detail::AgentDetail;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -19,12 +19,12 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// `NOT_FOUND` for an unknown agent, `STALE` when its session has ended already.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     let caller = context.invocation().caller(IfUnknown::Fail).await?;
     context
         .connection()
         .await?
         .run(&caller.actor, Deregister { reason: args.reason })
         .await?;
-    show::of(context, &caller.agent).await
+    AgentDetail::find(context, &caller.agent).await
 }

@@ -6,8 +6,8 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
 use agentcoord_caller::{login_name, require_person};
 
+use super::detail::AgentDetail;
 use super::end;
-use super::show::{self, View};
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -31,14 +31,14 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND`, `AMBIGUOUS`, and `WRONG_STATE` when the agent has ended already.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     require_person(context.settings(), "agents evict")?;
     let agents = context.store().await?.agents().list(false).await?;
     let agent = context.store().await?.agents().find(&args.agent).await?;
     // Its session may have ended before its process.
     if args.kill && agent.state == AgentState::Gone && end::runs(&agent) {
         end::process(context, &agent, &agents, true).await?;
-        return show::of(context, &agent.key).await;
+        return AgentDetail::find(context, &agent.key).await;
     }
     let by = args.by.unwrap_or_else(|| login_name(context.environment()));
     let about = format!("agent {} ({})", agent.name, agent.key);
@@ -52,5 +52,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     };
     context.connection().await?.run(&Actor::Human(by), body).await?;
     end::process(context, &agent, &agents, args.kill).await?;
-    show::of(context, &agent.key).await
+    AgentDetail::find(context, &agent.key).await
 }

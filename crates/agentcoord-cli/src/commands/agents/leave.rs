@@ -8,7 +8,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::duration;
 use agentcoord_caller::{login_name, require_person};
 
-use super::show::{self, View};
+use super::detail::AgentDetail;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -27,7 +27,7 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND`, `AMBIGUOUS`, and `WRONG_STATE` when the agent has ended.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     require_person(context.settings(), "agents leave")?;
     let agent = context.store().await?.agents().find(&args.agent).await?.key;
     let body = LeaveAgent {
@@ -39,5 +39,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         .await?
         .run(&Actor::Human(login_name(context.environment())), body)
         .await?;
-    show::of(context, &agent).await
+    AgentDetail::find(context, &agent).await
 }

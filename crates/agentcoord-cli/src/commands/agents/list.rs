@@ -1,11 +1,10 @@
 //! `agents list`.
 
-use agentcoord::core::agent::Agent;
-use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
 use super::view::{AgentView, grid};
+use crate::agents::{AgentScope, list_agents};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, items};
@@ -40,7 +39,8 @@ impl Render for View {
 /// # Errors
 /// When the engine cannot be reached.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let agents = of(context, args.all).await?;
+    let scope = if args.all { AgentScope::All } else { AgentScope::Live };
+    let agents = list_agents(context, scope).await?;
     let items = agents
         .into_iter()
         .map(|agent| AgentView::of(agent, context.settings().duration(STUCK_AFTER)));
@@ -48,19 +48,4 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         items: items.collect(),
         cursor: None,
     })
-}
-
-/// Returns the live agents, or all. Ends the sessions of dead processes before.
-///
-/// # Errors
-/// When the engine cannot be reached.
-pub(crate) async fn of(context: &Context, all: bool) -> Result<Vec<Agent>, CliError> {
-    let (store, connection) = (context.store().await?, context.connection().await?);
-    loop {
-        let agents = store.agents().list(all).await?;
-        // The list still has the sessions that were just ended.
-        if !connection.evict_ended(&agents).await {
-            return Ok(agents);
-        }
-    }
 }

@@ -1,11 +1,12 @@
 //! `agents`: the registered agents, and what a shell agent reports about itself.
 
 mod deregister;
+mod detail;
 mod end;
 mod evict;
 mod heartbeat;
 mod leave;
-pub(crate) mod list;
+mod list;
 mod register;
 mod show;
 mod tell;

@@ -8,7 +8,7 @@ use agentcoord::process::{self, Liveness};
 use agentcoord_caller::{Conversation, IfUnknown};
 use serde_json::json;
 
-use super::show::{self, View};
+use super::detail::AgentDetail;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -36,7 +36,7 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// `INVALID` for invalid names; `REFUSED` when the agent is live with another role or other capabilities.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     let named = args
         .name
         .clone()
@@ -67,7 +67,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     body.working_on = args.working_on;
     body.process = args.watch_pid.map(watched).transpose()?;
     let caller = context.invocation().register(body).await?;
-    show::of(context, &caller.agent).await
+    AgentDetail::find(context, &caller.agent).await
 }
 
 impl Args {

@@ -6,7 +6,7 @@ use agentcoord::core::agent::UpdateAgent;
 use agentcoord::duration;
 use agentcoord_caller::IfUnknown;
 
-use super::show::{self, View};
+use super::detail::AgentDetail;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -28,7 +28,7 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// `NOT_FOUND` for an unknown agent, `STALE` when its session has ended.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     let caller = context.invocation().caller(IfUnknown::Fail).await?;
     let body = UpdateAgent {
         status: args.status,
@@ -37,5 +37,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         heard: None,
     };
     context.connection().await?.run(&caller.actor, body).await?;
-    show::of(context, &caller.agent).await
+    AgentDetail::find(context, &caller.agent).await
 }

@@ -3,7 +3,7 @@
 use agentcoord::core::approval::CancelApproval;
 use agentcoord_caller::IfUnknown;
 
-use super::show;
+use super::lookup::{find_approval, view_approval};
 use super::view::OneApproval;
 use crate::context::Context;
 use crate::error::CliError;
@@ -20,12 +20,12 @@ pub(crate) struct Args {
 /// # Errors
 /// `STALE` when another principal made the request, `WRONG_STATE` when it is decided.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
-    let key = show::of(context, &args.id).await?.approval.key;
+    let key = find_approval(context, &args.id).await?.approval.key;
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     context
         .connection()
         .await?
         .run(&actor, CancelApproval { approval: key.clone() })
         .await?;
-    show::look(context, &key).await
+    view_approval(context, &key).await
 }

@@ -1,7 +1,9 @@
 //! `approvals`: an agent requests an approval and waits, a person decides (`approve`, `reject`).
 
 mod cancel;
-pub(crate) mod list;
+mod list;
+pub(crate) mod listing;
+mod lookup;
 mod request;
 mod show;
 mod signing;

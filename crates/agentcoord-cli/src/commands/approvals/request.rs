@@ -6,8 +6,8 @@ use agentcoord::core::approval::RequestApproval;
 use agentcoord::duration;
 use agentcoord_caller::IfUnknown;
 
+use super::lookup::wait_for_verdict;
 use super::view::OneApproval;
-use super::wait;
 use crate::context::{Context, input};
 use crate::error::CliError;
 
@@ -71,5 +71,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
     context.allow_backend_wait(args.wait);
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let asked = context.connection().await?.request_approval(&actor, body).await?;
-    wait::verdict(context, &actor, &asked, Some(args.wait)).await
+    wait_for_verdict(context, &actor, &asked, Some(args.wait)).await
 }

@@ -3,7 +3,7 @@
 use agentcoord::approver::{self, SIGNATURE_NAMESPACE};
 use agentcoord::core::approval::Verdict;
 
-use super::show;
+use super::lookup::find_approval;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Fact;
@@ -35,7 +35,7 @@ fn verdict(word: &str) -> Result<Verdict, String> {
 /// # Errors
 /// `NOT_FOUND`, `AMBIGUOUS`.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    let approval = show::of(context, &args.id).await?.approval;
+    let approval = find_approval(context, &args.id).await?.approval;
     let statement = approver::statement(context.connection().await?.namespace(), &approval, args.verdict);
     let lines = statement.lines().map(str::to_owned).collect();
     Ok(Fact::of_lines(

@@ -9,7 +9,7 @@ use agentcoord::{Ballot, Error, Noun};
 use agentcoord_caller::{person_name, require_person};
 use serde::Serialize;
 
-use super::show;
+use super::lookup::find_approval;
 use super::signing::Key;
 use super::view::ApprovalView;
 use crate::context::{Context, input};
@@ -140,7 +140,7 @@ pub(crate) async fn cast(
         }
         items.push(ApprovalView::whole(
             connection,
-            show::of(context, &approval.key).await?,
+            find_approval(context, &approval.key).await?,
         )?);
     }
     Ok(View { items })
@@ -150,7 +150,7 @@ pub(crate) async fn cast(
 async fn look_up(context: &Context, voting: &Voting) -> Result<Vec<ApprovalDetail>, CliError> {
     let mut seen: Vec<ApprovalDetail> = Vec::new();
     for id in &voting.ids {
-        let detail = show::of(context, id).await?;
+        let detail = find_approval(context, id).await?;
         let approval = &detail.approval;
         if approval.status != ApprovalStatus::Pending {
             let (id, actual) = (approval.key.clone(), approval.status.word().to_owned());

@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use agentcoord::core::op::Actor;
 use agentcoord::{Asked, duration};
 use agentcoord_caller::IfUnknown;
-use tokio::time::Instant;
 
-use super::show;
+use super::lookup::{find_approval, wait_for_verdict};
 use super::view::OneApproval;
 use crate::context::Context;
 use crate::error::CliError;
@@ -32,7 +30,7 @@ pub(crate) struct Args {
 /// `NOT_FOUND`, `AMBIGUOUS`; `NOT_YOURS` when another principal made the request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     context.allow_backend_wait(args.wait.unwrap_or(Duration::MAX));
-    let approval = show::of(context, &args.id).await?.approval;
+    let approval = find_approval(context, &args.id).await?.approval;
     let speaker = context.invocation().principal(IfUnknown::Register).await?;
     // Waiting consumes an approval, so only the requester may wait.
     if speaker.name != approval.requested_by {
@@ -43,23 +41,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
         let error = CliError::new(Exit::Refused, "NOT_YOURS", message);
         return Err(error.next("to read it", format!("agentcoord approvals show {}", approval.key)));
     }
-    verdict(context, &speaker.actor, &Asked::known_as(approval.key), args.wait).await
-}
-
-/// Waits for the verdict, and consumes an approval.
-///
-/// # Errors
-/// Those of the engine; `VOTES_NOT_VERIFIED` when the signatures do not support the verdict.
-pub(super) async fn verdict(
-    context: &Context,
-    actor: &Actor,
-    asked: &Asked,
-    wait: Option<Duration>,
-) -> Result<OneApproval, CliError> {
-    let connection = context.connection().await?;
-    let deadline = wait.map(|wait| Instant::now() + wait);
-    let answer = context
-        .interruptible("a person's decision", wait, connection.verdict(actor, asked, deadline))
-        .await?;
-    OneApproval::verdict(connection, show::of(context, &answer.key).await?, answer.consumed)
+    wait_for_verdict(context, &speaker.actor, &Asked::known_as(approval.key), args.wait).await
 }

@@ -2,6 +2,7 @@
 
 mod addressee;
 mod list;
+mod lookup;
 mod post;
 pub(super) mod posted;
 mod read;

@@ -5,8 +5,9 @@ use agentcoord::core::op::Verb;
 use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 
+use super::addressee;
+use super::lookup::find_thread;
 use super::view::ThreadView;
-use super::{addressee, show};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, Tone};
@@ -32,7 +33,7 @@ pub(crate) async fn send(context: &Context, body: impl Verb<Reply = Posted>) -> 
         Ok(posted) => posted,
         Err(error) => return Err(addressee::explained(context, error).await),
     };
-    let thread = show::of(context, &posted.thread).await?.into();
+    let thread = find_thread(context, &posted.thread).await?.into();
     let Posted {
         messages: number,
         duplicate,

@@ -3,10 +3,9 @@
 use agentcoord::core::board::{PostMessage, ThreadStatus};
 
 use super::addressee;
+use super::lookup::find_thread;
 use super::posted::{self, PostedView};
-use super::show;
-use crate::context::Context;
-use crate::context::input;
+use crate::context::{Context, input};
 use crate::error::CliError;
 
 /// What to say, and where.
@@ -34,7 +33,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let text = input::text("message", args.message)?;
     // Short prefixes are resolved here; the engine accepts prefixes only from eight digits on.
-    let thread = show::of(context, &args.id).await?;
+    let thread = find_thread(context, &args.id).await?;
     addressee::tell_of_unknown(context, &text).await?;
     let status = args.resolve.then_some(ThreadStatus::Resolved);
     let body = PostMessage {

@@ -2,10 +2,9 @@
 
 use agentcoord::core::board::{PostMessage, ThreadStatus, UpdateThread};
 
+use super::lookup::find_thread;
 use super::posted::{self, PostedView};
-use super::show;
-use crate::context::Context;
-use crate::context::input;
+use crate::context::{Context, input};
 use crate::error::CliError;
 
 /// Which thread.
@@ -24,7 +23,7 @@ pub(crate) struct Args {
 /// `NOT_FOUND`, `AMBIGUOUS`.
 pub(super) async fn run(context: &Context, args: Args, status: ThreadStatus) -> Result<PostedView, CliError> {
     let text = args.message.map(|typed| input::text("message", typed)).transpose()?;
-    let thread = show::of(context, &args.id).await?;
+    let thread = find_thread(context, &args.id).await?;
     let Some(text) = text else {
         return posted::send(context, UpdateThread::to(thread.key, status)).await;
     };

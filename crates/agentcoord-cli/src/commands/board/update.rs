@@ -2,8 +2,9 @@
 
 use agentcoord::core::board::{ThreadPriority, ThreadStatus, UpdateThread};
 
+use super::lookup::find_thread;
 use super::posted::{self, PostedView};
-use super::{list, post, show};
+use super::{list, post};
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -30,7 +31,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND`, `AMBIGUOUS`.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
-    let thread = show::of(context, &args.id).await?;
+    let thread = find_thread(context, &args.id).await?;
     let tags = (!args.tags.is_empty()).then_some(args.tags);
     let body = UpdateThread {
         thread: thread.key,

@@ -63,7 +63,7 @@ pub(super) async fn of(context: &Context, agent: &Agent) -> Result<String, CliEr
             .join(", ");
         push(&mut text, &format!("You hold: {paths}"), MOST);
     }
-    let claimed = tasks::list::held_by(context, &agent.name).await?.ids();
+    let claimed = tasks::listing::TaskList::claimed_by(context, &agent.name).await?.ids();
     if !claimed.is_empty() {
         push(&mut text, &format!("Your tasks: {}", claimed.join(", ")), MOST);
     }

@@ -26,7 +26,7 @@ use super::scene::{Scene, place};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::flags::Options;
-use crate::process::runtime;
+use crate::process::build_runtime;
 
 /// The word with which a hook starts the trial of a pair, in the place of a program's name.
 pub(super) const TRIAL: &str = "--merge";
@@ -128,7 +128,7 @@ pub(super) fn attempt(note: &Path) -> Result<(), CliError> {
         agentcoord::checkout(&roots[1], &settings.state_dir)?,
     ];
     let context = Context::collecting(settings, Options::default());
-    let (held, agents) = runtime()?.block_on(async {
+    let (held, agents) = build_runtime()?.block_on(async {
         let store = context.store().await?;
         Ok::<_, CliError>((store.locks().list().await?, store.agents().list(false).await?))
     })?;

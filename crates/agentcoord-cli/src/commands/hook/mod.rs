@@ -48,7 +48,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
-use crate::process::runtime;
+use crate::process::build_runtime;
 
 /// How long the store may take.
 const PATIENCE: Duration = Duration::from_secs(4);
@@ -217,7 +217,7 @@ fn take_turn(event: &Event, conversation: &Conversation) -> Option<Reply> {
     let words = turn::wanted(&settings, event).filter(|_| settings.hook_mode() != HookMode::Off)?;
     let memory = Memory::new(&settings.state_dir, &conversation.key);
     let context = Context::for_hook(settings, conversation.clone());
-    runtime()
+    build_runtime()
         .ok()?
         .block_on(turn::wait(&context, event, &memory, words))
         .ok()
@@ -260,7 +260,7 @@ fn reply(event: &Event, area: Area, conversation: &Conversation, is_check: bool)
     };
     let shared = Arc::clone(&case);
     // On a thread of its own, because files can block it.
-    let outcome = within(patience, move || match runtime() {
+    let outcome = within(patience, move || match build_runtime() {
         Ok(runtime) => runtime.block_on(work(&shared, is_check)),
         Err(error) => (Err(error), None),
     });

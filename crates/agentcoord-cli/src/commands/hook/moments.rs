@@ -229,7 +229,9 @@ impl Scene<'_> {
             .filter(|lock| lock.checkout.is_none())
             .flat_map(|lock| &lock.paths);
         let mut held: Vec<String> = own.map(ToString::to_string).collect();
-        let claimed = tasks::list::held_by(self.context, &self.agent.name).await?.ids();
+        let claimed = tasks::listing::TaskList::claimed_by(self.context, &self.agent.name)
+            .await?
+            .ids();
         held.extend(claimed.iter().map(|task| format!("task {task}")));
         if held.is_empty() || !self.memory.change(|known| known.told.insert("reminder".to_owned())) {
             return Ok(None);

@@ -22,7 +22,7 @@ use super::event::{Event, Request};
 use super::memory::{Memory, Prompt};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::process::Ending;
+use crate::process::StopConditions;
 
 /// Most characters of a prompt in the status of an agent.
 const SHORT: usize = 100;
@@ -39,7 +39,7 @@ pub(super) async fn ask(context: &Context, event: &Event, memory: &Memory, agent
     };
     // Codex kills the process group of a hook. Outside of it, this process can still withdraw its request.
     leave_terminal();
-    let mut ending = Ending::of_output()?;
+    let mut stop = StopConditions::for_output()?;
     let (connection, actor) = (context.connection().await?, agent.actor());
     let mut body = describe(context, event, request);
     body.expires_in = duration::millis(wait);
@@ -54,7 +54,7 @@ pub(super) async fn ask(context: &Context, event: &Event, memory: &Memory, agent
     memory.change(|known| known.prompts.insert(id.clone(), prompt));
     let reply = tokio::select! {
         verdict = connection.verdict(&actor, &asked, Some(Instant::now() + wait)) => verdict.map(|verdict| answer(&verdict)),
-        _ = ending.next() => Ok(None),
+        _ = stop.next() => Ok(None),
         never = context.run_housekeeping() => match never {},
     };
     memory.change(|known| known.prompts.remove(&id));

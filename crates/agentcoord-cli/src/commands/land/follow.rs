@@ -14,7 +14,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
-use crate::process::{Signals, exit_of_signal};
+use crate::process::Signals;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A landing that takes less than this shows no progress.
@@ -32,7 +32,7 @@ pub(super) async fn follow(
     entry: &Entry,
     deadline: Option<Instant>,
 ) -> Result<Option<(Entry, Outcome)>, CliError> {
-    let mut signals = Signals::of_ending()?;
+    let mut signals = Signals::catch_termination()?;
     let log = queue.worker_log(&entry.branch);
     let mut shown_bytes = 0;
     let mut shown_position = None;
@@ -87,7 +87,7 @@ pub(super) async fn follow(
 
 /// Ctrl-C cancels the landing. Coding agents kill their commands with other signals, and then it continues.
 async fn interrupt(queue: &Queue, entry: &Entry, signal: Signal) -> Result<CliError, CliError> {
-    let error = |message| CliError::new(exit_of_signal(signal), "INTERRUPTED", message);
+    let error = |message| CliError::new(Exit::from(signal), "INTERRUPTED", message);
     if signal != Signal::INT {
         return Ok(error("the landing continues").next("to keep waiting", "agentcoord land"));
     }

@@ -24,10 +24,12 @@ use self::follow::follow;
 use self::older::finish_older_landing;
 use self::submit::{DefaultTask, Submitted, submit};
 pub(crate) use self::view::View;
-use super::tasks::{next, show};
+use super::tasks::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::tasks::lookup::find_task;
+use crate::tasks::next::claim_next_task;
 
 /// The default wait in a coding agent's shell.
 const AGENT_WAIT: Duration = Duration::from_secs(50);
@@ -97,7 +99,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let mut view = land(context, &checkout, &queue, options, deadline).await?;
     report_other_branches(context, &checkout, &queue, view.branch())?;
     if args.next && view.has_landed() {
-        view.set_next(next::after(context, &context.invocation().caller(IfUnknown::Register).await?).await?);
+        let caller = context.invocation().caller(IfUnknown::Register).await?;
+        view.set_next(claim_next_task(context, &caller).await?.into());
     }
     Ok(view)
 }
@@ -176,7 +179,7 @@ async fn describe(context: &Context, checkout: &Checkout, entry: Entry, outcome:
 
     let done = match &entry.completed_task {
         // The task may have been pruned since, which mustn't hide that the branch has landed.
-        Some(task) => show::brief(context, task).await.ok(),
+        Some(task) => find_task(context, task).await.ok().map(OneTask::brief),
         None => None,
     };
     View::finished(checkout, entry, outcome, done)

@@ -5,10 +5,10 @@ use agentcoord::settings::keys::{
     CHECK, LAND_TIMEOUT, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP,
 };
 use agentcoord::{CoordinationClient, FileLock};
+use agentcoord_caller::lock_variables;
 use agentcoord_git::{Checkout, TreeId};
 use agentcoord_land::{Project, Recipe, read_settings_in_tree};
 
-use crate::commands::locks::run::lock_variables;
 use crate::error::CliError;
 
 pub(super) struct ConfiguredProject<'a> {

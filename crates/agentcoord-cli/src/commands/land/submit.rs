@@ -7,7 +7,7 @@ use std::time::Duration;
 use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord_build_queue::BuildQueue;
-use agentcoord_caller::{Caller, IfUnknown};
+use agentcoord_caller::{Caller, IfUnknown, workspace_variables};
 use agentcoord_git::{Checkout, Interrupt};
 use agentcoord_land::{
     Entry, LandError, Options, Outcome, Prepared, Queue, Request, prepare, read_settings_in_tree,
@@ -19,7 +19,6 @@ use tokio::time::Instant;
 use super::project::batch_key;
 use super::view::View;
 use crate::checks::require_recipe;
-use crate::commands::run::workspace;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -225,7 +224,7 @@ pub(super) async fn start_worker(
     queue: &Queue,
     entry: &Entry,
 ) -> Result<(), CliError> {
-    let variables = workspace(context, context.connection().await?.namespace());
+    let variables = workspace_variables(context.settings(), context.connection().await?.namespace());
     // Its log is always kept, so that a later `land -v` can show it.
     let verbosity = format!("-{}", "v".repeat(context.options().verbose.max(1).into()));
 

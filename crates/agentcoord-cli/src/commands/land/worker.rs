@@ -16,13 +16,13 @@ use agentcoord_system::signals::leave_terminal;
 use serde_json::json;
 
 use super::project::ConfiguredProject;
-use crate::commands::run;
-use crate::commands::tasks::held::{Held as Claim, Which};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
 use crate::process::Signals;
+use crate::session::close_session;
+use crate::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Which branch to land. The queue has everything else.
 #[derive(Debug, clap::Args)]
@@ -44,7 +44,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     // Signals from the terminal no longer reach us, and a program that asks for a passphrase fails instead of hanging.
     leave_terminal();
-    let mut signals = Signals::of_ending()?;
+    let mut signals = Signals::catch_termination()?;
 
     let checkout = Checkout::discover(&context.settings().cwd)?;
     let queue = Queue::open(&checkout, context.settings().value(LAND_ONTO))?;
@@ -144,7 +144,7 @@ async fn land(
         }
     }
 
-    run::close(&client, "its locks are released when it expires").await;
+    close_session(&client, "its locks are released when it expires").await;
     if let Some(slots) = slots {
         slots.close().await;
     }
@@ -153,8 +153,8 @@ async fn land(
 
 async fn open_session(context: &Context) -> Result<CoordinationClient, CliError> {
     let connection = context.long_lived_connection().await?.clone();
-    let (session, _) = run::below(context, "command", &["land".to_owned()]).await?;
-    Ok(session.on(connection).await?)
+    let session = context.invocation().prepare_child_session("command", "land").await?;
+    Ok(session.builder.on(connection).await?)
 }
 
 /// Releases the agent's locks on the files that landed, except those it has changed again.
@@ -178,7 +178,7 @@ async fn release_locks(
 }
 
 async fn complete_task(context: &Context, task: &str, commit: &CommitId) -> Result<String, CliError> {
-    let claim = Claim::find(context, Which::of(task.to_owned())).await?;
+    let claim = ClaimedTask::find(context, &ClaimSelector::current(task.to_owned())).await?;
     let key = claim.key.clone();
 
     let result = json!({"commit": commit}).to_string();

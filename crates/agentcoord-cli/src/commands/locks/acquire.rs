@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, LockMode, LockPath, ReleaseLock};
+use agentcoord::core::lock::{Acquire, AcquireLock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
 use agentcoord::duration;
 use agentcoord_caller::{IfUnknown, LockOwner};
@@ -10,11 +10,12 @@ use agentcoord_commit::to_repo_paths;
 use agentcoord_git::{Git, RecentCommit};
 use serde::Serialize;
 
-use super::alike;
-use super::view::{ConflictView, GrantView, awaited, blocking, granted, words};
-use crate::commands::any;
+use super::view::GrantView;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::locks::any::{PartialAcquire, acquire_first, acquire_free, add_free_files};
+use crate::locks::conflicts::{ConflictView, Refusal, check_outcome, describe_blockers, quote_paths, view_conflicts};
+use crate::locks::suggest::warn_about_typos;
 use crate::output::{Page, Render, Stamp, Taken, Tone, ago};
 
 /// What to lock, and how long to wait for it.
@@ -84,7 +85,7 @@ impl Render for View {
             page.toned(Tone::Warn, format!("changed while you waited: {commit}"));
         }
         for conflict in &self.conflicts {
-            page.line(format!("taken {}", conflict.brief()));
+            page.line(format!("taken {}", conflict.summarize()));
         }
     }
 
@@ -117,7 +118,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let (ttl, wait) = (Some(duration::millis(args.ttl)), Some(duration::millis(args.wait)));
     let mut body = AcquireLock {
         mode,
-        intent: args.intent,
+        intent: args.intent.clone(),
         ttl,
         wait,
         ..AcquireLock::new(paths)
@@ -127,26 +128,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let owner = context.invocation().lock_owner(IfUnknown::Register).await?;
     body.lane = owner.owner.lane.clone();
     let (began, paths) = (Instant::now(), body.paths.clone());
-    let (outcome, conflicts) = ask(context, &owner, body, args.any).await?;
-    let granted = granted(context, &owner.owner.session, outcome, &args.paths)
-        .await
-        .map_err(|error| match error.code {
-            "LOCK_HELD" if args.any => {
-                let command = format!("agentcoord locks acquire --any {} --wait 10m", words(&args.paths));
-                CliError {
-                    next: Vec::new(),
-                    ..error
-                }
-                .next("wait and lock the first free one", command)
-            }
-            _ => error,
-        })?;
+    let PartialAcquire { outcome, skipped } = send_request(context, &owner, body, &args).await?;
+    let granted = check_outcome(context, &owner.owner.session, outcome)
+        .await?
+        .map_err(|refusal| explain_refusal(&refusal, &args))?;
     let grant = GrantView::new(context, granted);
     // A lock on a file that is not there may be a slip in the path.
     if grant.locks.iter().any(|lock| lock.is_new || lock.path.starts_with('@')) {
-        alike::tell(context, &args.paths).await?;
+        warn_about_typos(context, &args.paths).await?;
     }
-    let conflicts = blocking(context, conflicts).await;
+    let conflicts = view_conflicts(context, skipped).await;
     if !grant.reacquired {
         let commits = describe_commits_during_wait(context, &paths, began.elapsed());
         return Ok(View {
@@ -170,70 +161,66 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     })
 }
 
-/// Sends the request, and waits if it must. Also returns what blocks the files that `any` leaves out.
-async fn ask(
+/// Sends the request, and waits if it has to.
+async fn send_request(
     context: &Context,
     owner: &LockOwner,
     body: AcquireLock,
-    any: bool,
-) -> Result<(Acquire, Vec<Conflict>), CliError> {
-    let (connection, actor) = (context.connection().await?, owner.actor());
-    let most = body.wait.filter(|wait| *wait > 0).map(Duration::from_millis);
+    args: &Args,
+) -> Result<PartialAcquire, CliError> {
+    let connection = context.connection().await?;
+    let actor = owner.actor();
+    let max_wait = body.wait.filter(|wait| *wait > 0).map(Duration::from_millis);
     let explain = |error| owner.explain_error(error);
-    if any {
-        // First without a wait: free files must not wait for taken ones.
-        let (outcome, taken) = any::free(connection, &actor, &body).await.map_err(explain)?;
-        if most.is_none() || !matches!(outcome, Acquire::Contended { .. }) {
-            return Ok((outcome, taken));
+
+    if args.any {
+        // Try without waiting first, so that free files don't wait for busy ones.
+        let free = acquire_free(connection, &actor, &body).await.map_err(explain)?;
+        if max_wait.is_none() || !matches!(free.outcome, Acquire::Contended { .. }) {
+            return Ok(free);
         }
     }
-    if most.is_none() {
-        return Ok((connection.acquire(&actor, body).await.map_err(explain)?, Vec::new()));
+    if max_wait.is_none() {
+        return Ok(connection.acquire(&actor, body).await.map_err(explain)?.into());
     }
+
+    // The backend can't see a deadlock with the command that started this one, because that waits outside of it.
     let store = connection.store().await?;
-    // The store finds no deadlock between this command and the one that has started it, because that one waits outside
-    // of the store.
     owner.check_for_deadlock(&store, &body.paths).await?;
-    let awaited = awaited(&store, &body.paths, &owner.owner.session).await?;
-    let asked_for = body.clone();
-    let asked = async {
-        Ok(if any {
-            any::first(connection, &actor, &body).await
+
+    let blockers = describe_blockers(&store, &body.paths, &owner.owner.session).await?;
+    let wait = async {
+        Ok(if args.any {
+            acquire_first(connection, &actor, &body).await
         } else {
-            connection.acquire(&actor, body).await
+            connection.acquire(&actor, body.clone()).await
         })
     };
-    let outcome = context.interruptible(&awaited, most, asked).await?;
-    // With `any`, the first answer ends the wait, and the requests for the other files still stand in their queues.
+    let outcome = context.interruptible(&blockers, max_wait, wait).await?;
+
+    // With `--any`, the first outcome ends the wait, and the requests for the other files are still queued.
     if let Err(error) = connection.settle().await {
         tracing::warn!(%error, "requests for other files could not be withdrawn; they expire by themselves");
     }
+
     match outcome.map_err(explain)? {
-        Acquire::Granted(first) if any => {
-            // Files become free together, as the locks of a commit do.
-            let (all, taken) = any::free(connection, &actor, &asked_for).await.map_err(explain)?;
-            let Acquire::Granted(all) = all else {
-                return Ok((Acquire::Granted(first), taken));
-            };
-            // The second lock has the first file too. The caller learns only of that one, and could not release the
-            // other by its id.
-            if all.number != first.number {
-                let body = ReleaseLock {
-                    number: first.number,
-                    paths: Vec::new(),
-                };
-                connection.run(&actor, body).await.map_err(explain)?;
-            }
-            Ok((
-                Acquire::Granted(Grant {
-                    reacquired: false,
-                    ..all
-                }),
-                taken,
-            ))
-        }
-        outcome => Ok((outcome, Vec::new())),
+        Acquire::Granted(first) if args.any => Ok(add_free_files(connection, &actor, &body, first)
+            .await
+            .map_err(explain)?),
+        outcome => Ok(outcome.into()),
     }
+}
+
+fn explain_refusal(refusal: &Refusal, args: &Args) -> CliError {
+    let mut error = refusal.to_error(&args.paths);
+    if !args.any || matches!(refusal, Refusal::Deadlock(_)) {
+        return error;
+    }
+
+    // The usual next steps would wait for all of the files.
+    error.next.clear();
+    let command = format!("agentcoord locks acquire --any {} --wait 10m", quote_paths(&args.paths));
+    error.next("wait and lock the first free one", command)
 }
 
 /// Describes the commits that changed `paths` while the caller was waiting for them.

@@ -1,14 +1,14 @@
 //! `locks`: the holders of files, and the verbs that lock and release them.
 
 mod acquire;
-#[path = "../../locks/suggest.rs"]
-pub(crate) mod alike;
-pub(crate) mod list;
+mod list;
+pub(crate) mod listing;
 mod release;
 mod renew;
 mod revoke;
-pub(crate) mod run;
+mod run;
 mod run_in_slot;
+mod selection;
 mod show;
 mod verify;
 mod view;

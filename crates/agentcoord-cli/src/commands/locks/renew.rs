@@ -6,7 +6,7 @@ use agentcoord::core::lock::RenewLock;
 use agentcoord::duration;
 use serde::Serialize;
 
-use super::release::{Meant, Which};
+use super::selection::{LockSelector, SelectedLock};
 use super::view::GrantView;
 use crate::context::Context;
 use crate::error::CliError;
@@ -16,7 +16,7 @@ use crate::output::{Page, Render, items};
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
-    which: Which,
+    which: LockSelector,
     /// New lease, from now
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
     #[arg(allow_hyphen_values = true)]
@@ -47,12 +47,12 @@ impl Render for View {
 /// `STALE` for paths that the caller does not hold.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let connection = context.connection().await?;
-    let renew = async |meant: &Meant| {
+    let renew = async |selected: &SelectedLock| {
         let body = RenewLock {
-            number: meant.number,
+            number: selected.number,
             ttl: Some(duration::millis(args.ttl)),
         };
-        connection.run(&meant.actor, body).await
+        connection.run(&selected.actor, body).await
     };
     let grants = args.which.each(context, "renewed", renew).await?;
     Ok(View {

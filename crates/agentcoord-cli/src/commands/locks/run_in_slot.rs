@@ -47,10 +47,10 @@ enum Admission {
 /// Waits for a slot, and runs the command in it. Fails with `LOCK_HELD` if none becomes free in time.
 pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) -> Result<Exit, CliError> {
     let queue = BuildQueue::new(context.settings());
-    let mut signals = Signals::of_forwarding()?;
+    let mut signals = Signals::catch_forwarded()?;
     let admission = wait_for_admission(context, &queued, &mut signals).await?;
 
-    let mut command = process::command(queued.words);
+    let mut command = process::build_command(queued.words);
     command.current_dir(&context.settings().cwd);
     match &admission {
         Admission::WithoutSlot => {}
@@ -69,7 +69,7 @@ pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) ->
             drop(slot.hold_for(&WatchedCommand::Process(process)));
         }
     };
-    Ok(process::supervise_telling(command, &mut signals, pending(), tell_keeper).await)
+    Ok(process::supervise_with_pid(command, &mut signals, pending(), tell_keeper).await)
 }
 
 async fn wait_for_admission(

@@ -6,10 +6,11 @@ use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
 use serde::Serialize;
 
-use super::view::{LockView, Who, roles};
-use crate::commands::agents;
+use super::view::LockView;
+use crate::agents::{AgentScope, list_agents};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::locks::conflicts::{LockAgent, collect_roles};
 use crate::output::{Page, Render, ago, json};
 
 /// Which paths.
@@ -53,7 +54,7 @@ impl Render for View {
             ]);
             for waiter in &lock.waiters {
                 let why = waiter.intent.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-                let Who { name, id, .. } = &waiter.agent;
+                let LockAgent { name, id, .. } = &waiter.agent;
                 page.line(format!("waits   {name} ({id}), since {}{why}", ago(waiter.since)));
             }
         }
@@ -77,7 +78,7 @@ impl Render for View {
 /// `INVALID` for a word that is no path.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let paths = context.lock_paths(&args.paths)?;
-    let roles = roles(agents::list::of(context, false).await?);
+    let roles = collect_roles(list_agents(context, AgentScope::Live).await?);
     let store = context.store().await?;
     // By path, because the lock of a directory is around each of the files in it.
     let mut around = BTreeMap::new();

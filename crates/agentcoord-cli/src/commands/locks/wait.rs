@@ -9,11 +9,11 @@ use agentcoord::core::store::Backend;
 use agentcoord::{CoordinationClient, duration};
 use agentcoord_caller::IfUnknown;
 
-use super::view::{awaited, granted};
-use crate::commands::run::close;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::locks::conflicts::{check_outcome, describe_blockers};
 use crate::output::Fact;
+use crate::session::close_session;
 
 /// What to wait for, and how long.
 #[derive(Debug, clap::Args)]
@@ -79,7 +79,7 @@ async fn alone(context: &Context, body: WaitLock, words: &[String]) -> Result<()
         .dir(&context.settings().cwd);
     let client = session.on(connection.clone()).await?;
     let outcome = wait(context, client.session_id(), body, words).await;
-    close(&client, "it expires by itself").await;
+    close_session(&client, "it expires by itself").await;
     outcome
 }
 
@@ -87,10 +87,13 @@ async fn wait(context: &Context, session: &Id, body: WaitLock, words: &[String])
     let connection = context.connection().await?;
     let most = body.wait.map(Duration::from_millis);
     let actor = Actor::Session(session.clone());
-    let awaited = awaited(&connection.store().await?, &body.paths, session).await?;
+    let blockers = describe_blockers(&connection.store().await?, &body.paths, session).await?;
     let free = connection.wait_free(&actor, body);
-    match context.interruptible(&awaited, most, free).await? {
+    match context.interruptible(&blockers, most, free).await? {
         Acquire::Free => Ok(()),
-        outcome => granted(context, session, outcome, words).await.map(drop),
+        outcome => {
+            let granted = check_outcome(context, session, outcome).await?;
+            granted.map(drop).map_err(|refusal| refusal.to_error(words))
+        }
     }
 }

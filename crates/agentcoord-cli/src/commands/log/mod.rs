@@ -8,9 +8,9 @@ use serde::Serialize;
 
 use self::entry::Entry;
 use crate::clock::moment;
-use crate::commands::locks::alike;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::locks::suggest::warn_about_typos;
 use crate::output::{Grid, Page, Render, Stamp, Tone, json};
 
 /// Which files, and since when.
@@ -85,7 +85,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         items.truncate(args.limit);
     }
     if items.is_empty() {
-        alike::tell(context, &args.paths).await?;
+        warn_about_typos(context, &args.paths).await?;
     }
     Ok(View { items })
 }

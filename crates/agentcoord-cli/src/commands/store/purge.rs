@@ -1,5 +1,6 @@
 //! `store purge`: deletes a namespace with everything in it.
 
+use agentcoord::Error;
 use agentcoord::core::record::Counts;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::purge::{Extent, Purge, Purged};
@@ -50,14 +51,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         keys,
         redis,
         directory,
-    } = purge.run().await.map_err(|error| {
-        let error = CliError::from(error);
-        let who = format!("agentcoord status {NAMED_BY} {}", shell_quote(&name));
-        if error.code == "REFUSED" {
-            error.next("list the agents", who)
-        } else {
-            error
+    } = purge.run().await.map_err(|error| match error {
+        Error::Refused { .. } => {
+            let command = format!("agentcoord status {NAMED_BY} {}", shell_quote(&name));
+            CliError::from(error).next("list the agents", command)
         }
+        _ => error.into(),
     })?;
     let directory = directory.display().to_string();
     let line = match &redis {

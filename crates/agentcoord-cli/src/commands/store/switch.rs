@@ -1,7 +1,7 @@
 //! `store use`: moves the workspace, with all its data, to the other engine.
 
 use agentcoord::core::engine::EngineKind;
-use agentcoord::{BackendChoice, Connection, Style};
+use agentcoord::{BackendChoice, Connection, Error, Style};
 use agentcoord_caller::shell_principal;
 
 use crate::backend_name::{display_name, is_sqlite};
@@ -46,13 +46,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     context.invocation().report_if_copied(&connection);
     let by = shell_principal(context.environment());
     let moved = Progress::during(context, "moving the workspace", connection.switch(args.to, &by));
-    let done = moved.await.map_err(|error| {
-        let error = CliError::from(error);
-        if error.code == "REFUSED" {
-            error.next("list the agents", "agentcoord status")
-        } else {
-            error
-        }
+    let done = moved.await.map_err(|error| match error {
+        Error::Refused { .. } => CliError::from(error).next("list the agents", "agentcoord status"),
+        _ => error.into(),
     })?;
     let (from, engine, epoch, switched) = (done.from.word(), done.to.word(), done.epoch.0, done.from != done.to);
     let line = if switched {

@@ -8,11 +8,12 @@ use agentcoord::{duration, priority};
 use agentcoord_caller::IfUnknown;
 
 use super::view::OneTask;
-use super::{id, show};
 use crate::clock::moment;
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::output::Stamp;
+use crate::tasks::id::parse_task_id;
+use crate::tasks::lookup::find_task;
 
 /// The task.
 #[derive(Debug, clap::Args)]
@@ -88,7 +89,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     let ids: Result<Vec<_>, _> = args
         .depends_on
         .iter()
-        .map(|typed| id::parse("depends-on", typed))
+        .map(|typed| parse_task_id("depends-on", typed))
         .collect();
     task.depends_on = context.store().await?.tasks().keys(&ids?).await?;
     task.key = args.key;
@@ -104,5 +105,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         .next()
         .map(|task| task.key)
         .unwrap_or_default();
-    show::brief(context, &key).await
+    find_task(context, &key).await.map(OneTask::brief)
 }

@@ -1,19 +1,15 @@
-//! `tasks assign`: a person gives a task to an agent. `tasks release` gives it back to the queue, see [`give`].
+//! `tasks assign`: a person gives a task to an agent.
 
 use agentcoord::core::agent::{AgentState, SessionKind};
-use agentcoord::core::ids::Id;
-use agentcoord::core::limits;
-use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
-use agentcoord::core::task::AssignTask;
-use agentcoord_caller::{login_name, require_person};
+use agentcoord_caller::require_person;
 
-use super::show;
 use super::view::OneTask;
 use crate::commands::agents::view::idle_hint;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::tasks::lookup::assign_task;
 
 /// Which task, and to which agent.
 #[derive(Debug, clap::Args)]
@@ -50,18 +46,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     if let Some(hint) = idle_hint(&agent) {
         context.note(&hint);
     }
-    give(context, &args.id, Some(agent.session)).await
-}
-
-/// Gives a task to a session, or else back to the queue, for a person.
-///
-/// # Errors
-/// `NOT_FOUND`; `WRONG_STATE` when the session cannot claim it, or no agent has claimed what is to be given back.
-pub(super) async fn give(context: &Context, id: &str, to: Option<Id>) -> Result<OneTask, CliError> {
-    let body = |key| AssignTask {
-        key,
-        to,
-        fallback: Some(limits::SHELL_TASK_LEASE),
-    };
-    show::changed(context, &Actor::Human(login_name(context.environment())), id, body).await
+    assign_task(context, &args.id, Some(agent.session))
+        .await
+        .map(OneTask::brief)
 }

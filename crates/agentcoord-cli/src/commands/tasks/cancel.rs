@@ -3,10 +3,10 @@
 use agentcoord::core::task::CancelTask;
 use agentcoord_caller::IfUnknown;
 
-use super::show;
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::tasks::lookup::change_task;
 
 /// Which task, and why.
 #[derive(Debug, clap::Args)]
@@ -25,9 +25,10 @@ pub(crate) struct Args {
 /// `NOT_FOUND`; `WRONG_STATE` when it has ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    show::changed(context, &actor, &args.id, |key| CancelTask {
+    let task = change_task(context, &actor, &args.id, |key| CancelTask {
         key,
         reason: args.reason,
     })
-    .await
+    .await?;
+    Ok(OneTask::brief(task))
 }

@@ -2,22 +2,22 @@
 
 use agentcoord::core::task::{ReleaseTask, StartTask};
 
-use super::assign;
-use super::held::{Held, Which};
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::tasks::claimed::{ClaimSelector, ClaimedTask};
+use crate::tasks::lookup::assign_task;
 
 /// Which claim.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
-    which: Which,
+    claim: ClaimSelector,
 }
 
 /// What happens to the task.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Change {
     /// Work has begun.
     Start,
@@ -30,21 +30,22 @@ pub(super) enum Change {
 /// # Errors
 /// `STALE` when the caller has not claimed the task.
 pub(super) async fn run(context: &Context, args: Args, change: Change) -> Result<OneTask, CliError> {
-    let (id, is_current) = (args.which.id.clone(), args.which.token.is_none());
-    let held = match Held::find(context, args.which).await {
-        // A person has claimed nothing, and decides about the claims of agents.
-        Err(error)
-            if matches!((change, error.code), (Change::Release, "NO_AGENT" | "STALE"))
-                && is_current
-                && !context.settings().is_agent() =>
-        {
-            return assign::give(context, &id, None).await;
+    // People have no claims of their own, but may release any agent's.
+    let may_release_any = change == Change::Release && args.claim.token.is_none() && !context.settings().is_agent();
+
+    let task = match ClaimedTask::find(context, &args.claim).await {
+        Ok(task) => task,
+        Err(error) if may_release_any && error.is_missing_claim() => {
+            return assign_task(context, &args.claim.id, None).await.map(OneTask::brief);
         }
-        held => held?,
+        Err(error) => return Err(error.into()),
     };
-    let (key, token) = (held.key.clone(), held.token);
-    match change {
-        Change::Start => held.change(context, StartTask { key, token }).await,
-        Change::Release => held.change(context, ReleaseTask { key, token }).await,
-    }
+
+    let key = task.key.clone();
+    let token = task.token;
+    let changed = match change {
+        Change::Start => task.change(context, StartTask { key, token }).await?,
+        Change::Release => task.change(context, ReleaseTask { key, token }).await?,
+    };
+    Ok(OneTask::brief(changed))
 }

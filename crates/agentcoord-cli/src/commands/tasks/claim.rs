@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::ClaimTask;
-use agentcoord::duration;
+use agentcoord::{Error, duration};
 use agentcoord_caller::IfUnknown;
 use agentcoord_system::quote::shell_quote;
 
 use super::view::MaybeTask;
-use super::{next, show};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Render;
+use crate::tasks::lookup::find_task;
+use crate::tasks::next::{Wait, claim_task};
 
 /// Which task, and how long to wait for it.
 #[derive(Debug, clap::Args)]
@@ -46,6 +47,16 @@ fn or_by_tag(error: CliError, word: &str) -> CliError {
     )
 }
 
+/// Adds next steps if the task that was asked for by its id can't be claimed.
+fn explain_refusal(error: Error, typed_id: Option<&str>) -> CliError {
+    match (&error, typed_id) {
+        (Error::Held { .. } | Error::WrongState { .. }, Some(id)) => CliError::from(error)
+            .next("show it", format!("agentcoord tasks show {}", shell_quote(id)))
+            .next("claim another", "agentcoord tasks claim"),
+        _ => error.into(),
+    }
+}
+
 /// Claims a task.
 ///
 /// # Errors
@@ -57,7 +68,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
     let mut body = ClaimTask::new(args.tags);
     body.id = match &args.id {
         Some(id) => Some(
-            show::of(context, id)
+            find_task(context, id)
                 .await
                 .map_err(|error| or_by_tag(error, id))?
                 .task
@@ -67,15 +78,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
     };
     body.lease = args.lease.map(duration::millis);
     let store = context.store().await?;
-    let claim = next::claim(context, &caller, body, args.wait, args.until_empty);
+    let wait = Wait {
+        limit: args.wait,
+        until_empty: args.until_empty,
+    };
+    let claim = claim_task(context, &caller, body, wait);
     // An agent that claims a second task may have forgotten the first one.
     let (claimed, held) = tokio::join!(biased; claim, store.tasks().of_session(&caller.session));
-    let claimed = claimed.map_err(|error| match (error.code, args.id) {
-        ("HELD" | "WRONG_STATE", Some(id)) => error
-            .next("show it", format!("agentcoord tasks show {}", shell_quote(&id)))
-            .next("claim another", "agentcoord tasks claim"),
-        _ => error,
-    })?;
+    let claimed = MaybeTask::from(claimed?.map_err(|error| explain_refusal(error, args.id.as_deref()))?);
     let ids = claimed.ids();
     let others = held?
         .into_iter()

@@ -1,22 +1,23 @@
 //! `tasks done`.
 
 use agentcoord::core::task::{CompleteTask, SettleTask};
-use agentcoord_caller::IfUnknown;
+use agentcoord_caller::{CallerError, IfUnknown};
 use serde::Serialize;
 
-use super::held::{Held, Which};
 use super::view::{MaybeTask, OneTask, went_on};
-use super::{next, show};
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::output::{Page, Render, Taken};
+use crate::tasks::claimed::{ClaimSelector, ClaimedTask, FindClaimError};
+use crate::tasks::lookup::change_task;
+use crate::tasks::next::claim_next_task;
 
 /// Which claim, and the result.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
-    which: Which,
+    claim: ClaimSelector,
     /// Result: text or JSON; @FILE reads a file, - reads stdin
     #[arg(long, value_name = "TEXT|JSON", allow_hyphen_values = true)]
     result: Option<String>,
@@ -57,21 +58,27 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         .result
         .map(|typed| input::json(context, "result", typed))
         .transpose()?;
-    let typed = args.which.id.clone();
-    let held = match Held::find(context, args.which).await {
-        // A person has claimed nothing, and may have done what no agent has begun.
-        Err(error) if error.code == "NO_AGENT" && result.is_none() && !args.next => {
+
+    let task = match ClaimedTask::find(context, &args.claim).await {
+        Ok(task) => task,
+        // People have no claims, but may have done a task that no agent has started.
+        Err(FindClaimError::Caller(CallerError::NoAgent)) if result.is_none() && !args.next => {
             let actor = context.invocation().principal(IfUnknown::Fail).await?.actor;
-            let done = show::changed(context, &actor, &typed, |key| SettleTask { key, note: None }).await?;
-            return Ok(View { done, next: None });
+            let settled = change_task(context, &actor, &args.claim.id, |key| SettleTask { key, note: None }).await?;
+            return Ok(View {
+                done: OneTask::brief(settled),
+                next: None,
+            });
         }
-        held => held?,
+        Err(error) => return Err(error.into()),
     };
-    let body = CompleteTask::new(held.key.clone(), held.id.clone(), held.token, result);
-    let caller = held.caller.clone();
-    let done = held.change(context, body).await?;
+
+    let body = CompleteTask::new(task.key.clone(), task.id.clone(), task.token, result);
+    let caller = task.caller.clone();
+    let done = OneTask::brief(task.change(context, body).await?);
+
     let next = if args.next {
-        Some(next::after(context, &caller).await?)
+        Some(claim_next_task(context, &caller).await?.into())
     } else {
         None
     };

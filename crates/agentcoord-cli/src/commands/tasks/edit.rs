@@ -3,10 +3,10 @@
 use agentcoord::core::task::{NewTask, UpdateTask};
 use agentcoord_caller::IfUnknown;
 
-use super::show;
 use super::view::OneTask;
 use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::tasks::lookup::find_task;
 
 /// Which task, and what is different.
 #[derive(Debug, clap::Args)]
@@ -29,7 +29,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND`; `INVALID` for bad input.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
-    let known = show::of(context, &args.id).await?;
+    let known = find_task(context, &args.id).await?;
     let (key, old) = (known.task.key, known.task.record);
     let mut task = NewTask::titled(args.title.unwrap_or(old.title));
     // The request replaces all these fields, so those that stay are sent again.
@@ -46,5 +46,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         .await?
         .run(&actor, UpdateTask::new(key.clone(), task))
         .await?;
-    show::brief(context, &key).await
+    find_task(context, &key).await.map(OneTask::brief)
 }

@@ -5,17 +5,17 @@ use std::time::Duration;
 use agentcoord::core::task::ExtendTask;
 use agentcoord::duration;
 
-use super::held::{Held, Which};
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Which claim, and until when.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
-    which: Which,
+    claim: ClaimSelector,
     /// New lease, from now
     #[arg(value_name = "DURATION", value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Duration,
@@ -26,11 +26,11 @@ pub(crate) struct Args {
 /// # Errors
 /// `STALE` when the caller has not claimed the task.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
-    let held = Held::find(context, args.which).await?;
+    let task = ClaimedTask::find(context, &args.claim).await?;
     let body = ExtendTask {
-        key: held.key.clone(),
-        token: held.token,
+        key: task.key.clone(),
+        token: task.token,
         lease: duration::millis(args.lease),
     };
-    held.change(context, body).await
+    task.change(context, body).await.map(OneTask::brief)
 }

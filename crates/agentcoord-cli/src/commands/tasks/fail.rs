@@ -3,17 +3,17 @@
 use agentcoord::audit::Entry;
 use agentcoord::core::task::FailTask;
 
-use super::held::{Held, Which};
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Which claim, and why.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
-    which: Which,
+    claim: ClaimSelector,
     /// Reason
     #[arg(short = 'm', long = "reason", value_name = "REASON")]
     reason: String,
@@ -27,9 +27,9 @@ pub(crate) struct Args {
 /// # Errors
 /// `STALE` when the caller has not claimed the task.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
-    let held = Held::find(context, args.which).await?;
+    let task = ClaimedTask::find(context, &args.claim).await?;
     // The rule writes this entry only if the failure ends the task.
-    let audit = Entry::dead_letter(&held.caller.name, &held.key, &held.title, &args.reason).encode()?;
-    let body = FailTask::new(held.key.clone(), held.token, args.reason, !args.no_retry, audit);
-    held.change(context, body).await
+    let audit = Entry::dead_letter(&task.caller.name, &task.key, &task.title, &args.reason).encode()?;
+    let body = FailTask::new(task.key.clone(), task.token, args.reason, !args.no_retry, audit);
+    task.change(context, body).await.map(OneTask::brief)
 }

@@ -9,19 +9,12 @@ mod done;
 mod edit;
 mod extend;
 mod fail;
-#[path = "../../tasks/claimed.rs"]
-pub(crate) mod held;
-#[path = "../../tasks/id.rs"]
-mod id;
 mod import;
-#[path = "../../tasks/remaining.rs"]
-mod left;
-pub(crate) mod list;
-#[path = "../../tasks/next.rs"]
-pub(crate) mod next;
+mod list;
+pub(crate) mod listing;
 mod progress;
 mod retry;
-pub(crate) mod show;
+mod show;
 pub(crate) mod view;
 mod work;
 

@@ -2,17 +2,17 @@
 
 use agentcoord::core::task::ProgressTask;
 
-use super::held::{Held, Which};
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Which claim, and how far it is.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
-    which: Which,
+    claim: ClaimSelector,
     /// A remark, one line
     #[arg(short = 'm', long = "note", value_name = "NOTE")]
     note: Option<String>,
@@ -27,12 +27,12 @@ pub(crate) struct Args {
 /// # Errors
 /// `STALE` when the caller has not claimed the task.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
-    let held = Held::find(context, args.which).await?;
+    let task = ClaimedTask::find(context, &args.claim).await?;
     let body = ProgressTask {
-        key: held.key.clone(),
-        token: held.token,
+        key: task.key.clone(),
+        token: task.token,
         note: args.note,
         percent: args.percent,
     };
-    held.change(context, body).await
+    task.change(context, body).await.map(OneTask::brief)
 }

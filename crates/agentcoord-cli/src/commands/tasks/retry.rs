@@ -3,10 +3,10 @@
 use agentcoord::core::task::RedriveTask;
 use agentcoord_caller::IfUnknown;
 
-use super::show;
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::tasks::lookup::change_task;
 
 /// Which task.
 #[derive(Debug, clap::Args)]
@@ -22,5 +22,6 @@ pub(crate) struct Args {
 /// `NOT_FOUND`; `WRONG_STATE` when it has not ended or is completed.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    show::changed(context, &actor, &args.id, |key| RedriveTask { key }).await
+    let task = change_task(context, &actor, &args.id, |key| RedriveTask { key }).await?;
+    Ok(OneTask::brief(task))
 }

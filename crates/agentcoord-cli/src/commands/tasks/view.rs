@@ -5,10 +5,11 @@ use agentcoord::core::task::{Dependency, FailedAttemptRecord, Task, TaskDetail, 
 use serde::Serialize;
 use serde_json::Value;
 
-use super::left::Left;
 use crate::context::input;
 use crate::exit::Exit;
 use crate::output::{Grid, Page, Render, Stamp, Taken, Tone, ago};
+use crate::tasks::next::ClaimOutcome;
+use crate::tasks::remaining::RemainingTasks;
 
 /// Dependencies and failed attempts that a table lists.
 const LISTED: usize = 20;
@@ -375,25 +376,24 @@ pub(crate) struct MaybeTask {
     task: Option<TaskView>,
     /// What is left in the queue; none with a task.
     #[serde(skip_serializing_if = "Option::is_none")]
-    left: Option<Left>,
+    left: Option<RemainingTasks>,
     #[serde(skip)]
     waited: bool,
 }
 
-impl MaybeTask {
-    pub(crate) fn claimed(detail: TaskDetail) -> Self {
-        Self {
-            task: Some(detail.into()),
-            left: None,
-            waited: false,
-        }
-    }
-
-    pub(crate) fn nothing(waited: bool, left: Left) -> Self {
-        Self {
-            task: None,
-            left: Some(left),
-            waited,
+impl From<ClaimOutcome> for MaybeTask {
+    fn from(outcome: ClaimOutcome) -> Self {
+        match outcome {
+            ClaimOutcome::Claimed(task) => Self {
+                task: Some((*task).into()),
+                left: None,
+                waited: false,
+            },
+            ClaimOutcome::NothingToClaim { waited, remaining } => Self {
+                task: None,
+                left: Some(remaining),
+                waited,
+            },
         }
     }
 }
@@ -402,7 +402,9 @@ impl Render for MaybeTask {
     fn table(&self, page: &mut Page) {
         match &self.task {
             Some(task) => fields(task, true, page),
-            None if !self.left.as_ref().is_some_and(Left::has_hope) => page.line("no task to claim"),
+            None if !self.left.as_ref().is_some_and(RemainingTasks::may_become_available) => {
+                page.line("no task to claim");
+            }
             None if self.waited => page.line("no task to claim within the wait time"),
             None => {
                 page.line("no task to claim   (to wait for one: agentcoord tasks claim --until-empty --wait 10m)");

@@ -56,7 +56,7 @@ pub(crate) struct Args {
 
 /// Serves the dashboard until a signal arrives.
 pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Result<Exit, CliError> {
-    let mut signals = Signals::of_ending()?;
+    let mut signals = Signals::catch_termination()?;
 
     let requested = args.address.as_deref();
     let address_error = |cause| {

@@ -64,7 +64,7 @@ pub(crate) struct Args {
 /// Sends notifications until a signal arrives.
 pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Result<Exit, CliError> {
     require_person(context.settings(), "notify")?;
-    let mut signals = Signals::of_ending()?;
+    let mut signals = Signals::catch_termination()?;
 
     let other_contexts = args
         .repositories

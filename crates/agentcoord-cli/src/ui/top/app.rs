@@ -13,7 +13,7 @@ use super::snapshot::Snapshot;
 use super::state::{Outcome, State};
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::process::Ending;
+use crate::process::StopConditions;
 use crate::ui::feed::EventLog;
 use crate::ui::panes::actions::{Access, ActionKind};
 use crate::ui::runner::{CommandLine, CommandRunner};
@@ -56,7 +56,7 @@ impl<'a> App<'a> {
 
     /// Runs until the user quits or a signal arrives.
     pub(super) async fn run(&mut self) -> Result<Exit, CliError> {
-        let mut ending = Ending::of_output()?;
+        let mut stop = StopConditions::for_output()?;
         let mut query = self.state.query();
 
         loop {
@@ -74,7 +74,7 @@ impl<'a> App<'a> {
 
             let effect = tokio::select! {
                 effect = self.wait_for_update() => effect?,
-                exit = ending.next() => return Ok(exit),
+                exit = stop.next() => return Ok(exit),
             };
             match effect {
                 Effect::None => {}

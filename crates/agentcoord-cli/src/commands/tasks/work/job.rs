@@ -1,6 +1,5 @@
 //! The command of one task: its input, its signals, and what its exit means for the task.
 
-use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::process::{Output, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,7 +20,7 @@ use crate::commands::tasks::view::TaskView;
 use crate::context::input;
 use crate::exit::Exit;
 use crate::output;
-use crate::process::{self, Signals, exit_of};
+use crate::process::{self, Signals};
 
 /// The largest task that is passed whole in the environment; the system allows at most 128 KiB for a variable.
 const VARIABLE_BYTES: usize = 100 * 1024;
@@ -123,7 +122,7 @@ impl Crew {
     pub(super) async fn perform(self: Arc<Self>, task: Arc<Task>) -> Result<Option<Value>, Failure> {
         let whole = serde_json::to_string(&TaskView::from(task.detail().clone()))?;
         let mut command = self.command(&task, &whole)?;
-        let child = process::spawn_apart(&mut command).map_err(|error| self.cannot_start(&error))?;
+        let child = process::spawn_in_own_group(&mut command).map_err(|error| self.cannot_start(&error))?;
         let Output { status, stdout, stderr } = self.accompany(child, whole).await?;
         let said = String::from_utf8_lossy(&stderr);
         let last_words = said
@@ -138,7 +137,7 @@ impl Crew {
                 format!("{what}: {last_words}")
             }
         };
-        match exit_of(status) {
+        match Exit::from(status) {
             Exit::Code(0) => result_of(stdout),
             // The command has ended because of the worker, so the attempt does not count.
             _ if *self.orders.borrow() >= Order::End => Err(Failure::put_back("the worker was stopped")),
@@ -150,7 +149,7 @@ impl Crew {
     }
 
     fn command(&self, task: &Task, whole: &str) -> Result<Command, Failure> {
-        let mut command = process::command(&self.words);
+        let mut command = process::build_command(&self.words);
         command
             .current_dir(&self.directory)
             .envs(self.environment.iter().map(|(name, value)| (name, value)));
@@ -183,7 +182,7 @@ impl Crew {
     /// Returns the failure for a command that cannot be started. The task is put back, and the worker ends.
     fn cannot_start(&self, error: &std::io::Error) -> Failure {
         let program = escape_line(self.words.first().map_or("", String::as_str));
-        let exit = Exit::Code(if error.kind() == ErrorKind::NotFound { 127 } else { 126 });
+        let exit = process::start_failure_exit(error);
         // Several tasks can fail here together, and all for the same reason.
         if self.running().exit.replace(exit).is_none() {
             output::complain(&format!("error: {program} cannot be started: {error}\n"));

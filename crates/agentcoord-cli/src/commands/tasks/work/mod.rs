@@ -10,15 +10,16 @@ use std::time::Duration;
 
 use agentcoord::escape::escape_line;
 use agentcoord::{Task, Worked, duration};
+use agentcoord_caller::session_variables;
 use serde::Serialize;
 
 use self::job::{Crew, Order};
-use crate::commands::run;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{self, Page, Render};
-use crate::process::Signals;
+use crate::process::{self, Signals};
+use crate::session::close_session;
 
 /// Which tasks, and what to run.
 #[derive(Debug, clap::Args)]
@@ -153,9 +154,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     // Caught before the session begins: a signal in between would end this process, and nothing would close the
     // session.
-    let signals = Signals::of_ending()?;
+    let signals = Signals::catch_termination()?;
     let connection = context.long_lived_connection().await?;
-    let (mut session, _) = run::below(context, "worker", &args.command).await?;
+    let name = process::program_name(&args.command);
+    let mut session = context
+        .invocation()
+        .prepare_child_session("worker", &name)
+        .await?
+        .builder;
     for capability in args.capabilities {
         session = session.capability(capability);
     }
@@ -164,7 +170,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let crew = Crew::new(
         args.command,
         directory,
-        run::surroundings(context, &client),
+        session_variables(context.settings(), &client),
         args.result,
         args.fatal,
     );
@@ -189,7 +195,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         .await;
     listening.abort();
     // Closed before a failure is returned, so that the tasks go back to the queue at once.
-    run::close(&client, "claimed tasks return to the queue when it expires").await;
+    close_session(&client, "claimed tasks return to the queue when it expires").await;
     let worked = outcome?;
     if !args.result && !context.options().quiet {
         output::complain(&format!("{}\n", summary(&worked)));

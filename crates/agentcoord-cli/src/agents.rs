@@ -1,0 +1,30 @@
+//! Lists agents for the commands that show them, without the ones whose process has died.
+
+use agentcoord::core::agent::Agent;
+use agentcoord::core::store::Backend;
+
+use crate::context::Context;
+use crate::error::CliError;
+
+/// Which agents to list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AgentScope {
+    Live,
+    /// Including the agents that have no live session.
+    All,
+}
+
+/// Ends the sessions of dead processes, and then lists agents.
+pub(crate) async fn list_agents(context: &Context, scope: AgentScope) -> Result<Vec<Agent>, CliError> {
+    let store = context.store().await?;
+    let connection = context.connection().await?;
+
+    loop {
+        let agents = store.agents().list(scope == AgentScope::All).await?;
+
+        // If any sessions were ended just now, the list is already out of date.
+        if !connection.evict_ended(&agents).await {
+            return Ok(agents);
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! One agent in full, as `agents show` and the verbs that change an agent print it.
+
+use agentcoord::core::store::Backend;
+use agentcoord::settings::keys::STUCK_AFTER;
+use serde::Serialize;
+
+use super::view::{AgentView, fields};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::output::{Page, Render};
+
+#[derive(Debug, Serialize)]
+pub(crate) struct AgentDetail {
+    agent: AgentView,
+}
+
+impl Render for AgentDetail {
+    fn table(&self, page: &mut Page) {
+        fields(&self.agent, page);
+    }
+
+    fn ids(&self) -> Vec<String> {
+        vec![self.agent.id.clone()]
+    }
+}
+
+impl AgentDetail {
+    /// Looks up an agent by its name, its id, or a unique prefix of its id.
+    pub(super) async fn find(context: &Context, name_or_id: &str) -> Result<Self, CliError> {
+        let agent = context.store().await?.agents().find(name_or_id).await?;
+        let stuck_after = context.settings().duration(STUCK_AFTER);
+        Ok(Self {
+            agent: AgentView::of(agent, stuck_after),
+        })
+    }
+}

@@ -1,0 +1,65 @@
+//! A list of approvals, as `approvals list` and `me` show it.
+
+use agentcoord::core::approval::ApprovalStatus;
+use agentcoord::core::store::Backend;
+use serde::Serialize;
+
+use super::view::{ApprovalView, grid};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::output::{Page, Render, Total, items};
+
+/// Approvals: the pending ones, oldest first, then the others, newest first.
+#[derive(Debug, Serialize)]
+pub(crate) struct ApprovalList {
+    items: Vec<ApprovalView>,
+    #[serde(flatten)]
+    total: Total,
+    #[serde(skip)]
+    waiting: bool,
+}
+
+impl Render for ApprovalList {
+    fn table(&self, page: &mut Page) {
+        let none = if self.waiting {
+            "no pending approvals"
+        } else {
+            "no approvals"
+        };
+        page.list(
+            grid(&self.items).or_line(none),
+            self.total,
+            "agentcoord approvals",
+            None,
+        );
+    }
+
+    items!(|approval| approval.id.clone());
+}
+
+impl ApprovalList {
+    /// Reads approvals, optionally only those in one state or from one requester.
+    pub(crate) async fn read(
+        context: &Context,
+        status: Option<ApprovalStatus>,
+        requester: Option<&str>,
+        limit: usize,
+    ) -> Result<Self, CliError> {
+        let mut approvals = context.store().await?.approvals().list(status).await?;
+        approvals.retain(|approval| requester.is_none_or(|name| approval.requested_by == name));
+        approvals.sort_by_key(|approval| match approval.status {
+            ApprovalStatus::Pending => (0, approval.requested_at),
+            _ => (1, u64::MAX - approval.requested_at),
+        });
+        let (connection, total) = (context.connection().await?, Total::exactly(approvals.len()));
+        let items = approvals
+            .into_iter()
+            .take(limit)
+            .map(|approval| ApprovalView::of(connection, approval));
+        Ok(Self {
+            items: items.collect::<Result<_, _>>()?,
+            total,
+            waiting: status == Some(ApprovalStatus::Pending),
+        })
+    }
+}

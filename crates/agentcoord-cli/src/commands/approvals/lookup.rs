@@ -1,0 +1,49 @@
+//! Finds an approval by the id that a user typed, or waits for its verdict.
+
+use std::time::Duration;
+
+use agentcoord::Asked;
+use agentcoord::core::approval::ApprovalDetail;
+use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::op::Actor;
+use agentcoord::core::store::Backend;
+use tokio::time::Instant;
+
+use super::view::OneApproval;
+use crate::context::Context;
+use crate::error::CliError;
+
+/// Reads an approval, including the exact action that it's for.
+pub(super) async fn find_approval(context: &Context, typed_id: &str) -> Result<ApprovalDetail, CliError> {
+    let store = context.store().await?;
+    let prefix = IdPrefix::parse("id", typed_id)?;
+    Ok(store.approvals().show(&prefix).await?)
+}
+
+/// Reads an approval for display, without consuming it.
+pub(super) async fn view_approval(context: &Context, typed_id: &str) -> Result<OneApproval, CliError> {
+    let detail = find_approval(context, typed_id).await?;
+    OneApproval::look(context.connection().await?, detail)
+}
+
+/// Waits for the verdict, and consumes the approval if it's granted. Fails with `VOTES_NOT_VERIFIED` if the signatures
+/// don't support the verdict.
+pub(super) async fn wait_for_verdict(
+    context: &Context,
+    actor: &Actor,
+    asked: &Asked,
+    max_wait: Option<Duration>,
+) -> Result<OneApproval, CliError> {
+    let connection = context.connection().await?;
+    let deadline = max_wait.map(|wait| Instant::now() + wait);
+    let verdict = context
+        .interruptible(
+            "a person's decision",
+            max_wait,
+            connection.verdict(actor, asked, deadline),
+        )
+        .await?;
+
+    let detail = find_approval(context, &verdict.key).await?;
+    OneApproval::verdict(connection, detail, verdict.consumed)
+}

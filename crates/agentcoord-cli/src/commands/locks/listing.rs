@@ -1,0 +1,76 @@
+//! A list of locks, as `locks list` and `me` show it.
+
+use agentcoord::core::store::Backend;
+use serde::Serialize;
+
+use super::view::LockView;
+use crate::context::Context;
+use crate::error::CliError;
+use crate::locks::conflicts::collect_roles;
+use crate::output::text::brief;
+use crate::output::{Grid, Page, Render, Tone, Total, ago, items};
+
+/// Locks, by path.
+#[derive(Debug, Serialize)]
+pub(crate) struct LockList {
+    items: Vec<LockView>,
+    #[serde(flatten)]
+    total: Total,
+}
+
+impl Render for LockList {
+    fn table(&self, page: &mut Page) {
+        page.list(
+            grid(&self.items).or_line("nothing is locked"),
+            self.total,
+            "agentcoord locks",
+            None,
+        );
+    }
+
+    items!(|lock| lock.path.clone());
+}
+
+fn grid(items: &[LockView]) -> Grid {
+    let mut grid = Grid::new(["PATH", "HOLDER", "SINCE", "ENDS", "WAITING", "INTENT"])
+        .prose(["INTENT"])
+        .path("PATH");
+    for lock in items {
+        let names: Vec<&str> = lock.waiters.iter().map(|w| w.agent.name.as_str()).collect();
+        let cells = [
+            lock.path.clone(),
+            lock.holder.as_ref().map_or("-", |who| &who.name).to_owned(),
+            lock.since.map(ago).unwrap_or_default(),
+            lock.deadline.map(|at| at.ahead()).unwrap_or_default(),
+            brief(&names),
+            lock.intent.clone().unwrap_or_default(),
+        ];
+        let tone = if names.is_empty() { Tone::Plain } else { Tone::Warn };
+        grid.row(tone, cells).about("locks show", &lock.path, lock.standing());
+    }
+    grid
+}
+
+impl LockList {
+    /// Reads the locks that an agent holds or waits for, or all locks.
+    pub(crate) async fn read(context: &Context, agent: Option<&str>, limit: usize) -> Result<Self, CliError> {
+        let store = context.store().await?;
+        let connection = context.connection().await?;
+        let (paths, agents) = loop {
+            let read = tokio::try_join!(biased; store.locks().list(), store.agents().list(false))?;
+            // Otherwise the list would name holders that have crashed.
+            if !connection.evict_ended(&read.1).await {
+                break read;
+            }
+        };
+        let roles = collect_roles(agents);
+        let mut items: Vec<_> = paths
+            .into_iter()
+            .flat_map(|(path, state)| LockView::of(&path, state, &roles))
+            .collect();
+        items.retain(|lock| agent.is_none_or(|name| lock.concerns(name)));
+        let total = Total::exactly(items.len());
+        items.truncate(limit);
+        Ok(Self { items, total })
+    }
+}

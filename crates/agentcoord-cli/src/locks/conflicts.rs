@@ -1,0 +1,259 @@
+//! Explains who is in the way of a lock request, both while it waits and when it's refused.
+
+use std::collections::BTreeMap;
+
+use agentcoord::core::agent::Agent;
+use agentcoord::core::boxed;
+use agentcoord::core::error::Waits;
+use agentcoord::core::ids::Id;
+use agentcoord::core::lock::{Acquire, Conflict, Grant, LockPath};
+use agentcoord::core::store::Backend;
+use agentcoord::escape::excerpt;
+use agentcoord::{Error, Store};
+use agentcoord_system::quote::shell_quote;
+use indexmap::IndexMap;
+use serde::Serialize;
+use serde_json::json;
+
+use crate::context::Context;
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::output::{Stamp, ago};
+
+/// The roles of agents, by agent id.
+pub(crate) type Roles = BTreeMap<String, String>;
+
+pub(crate) fn collect_roles(agents: Vec<Agent>) -> Roles {
+    agents.into_iter().map(|agent| (agent.key, agent.role)).collect()
+}
+
+/// An agent that holds a lock or waits for one.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct LockAgent {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    pub(crate) role: Option<String>,
+}
+
+impl LockAgent {
+    pub(crate) fn new(id: String, name: String, roles: &Roles) -> Self {
+        let role = roles.get(&id).cloned();
+        Self { id, name, role }
+    }
+}
+
+/// A lock or an earlier waiter that blocks a request.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct ConflictView {
+    path: String,
+    holder: LockAgent,
+    waiting: bool,
+    intent: Option<String>,
+    since: Stamp,
+    deadline: Option<Stamp>,
+}
+
+impl ConflictView {
+    fn new(conflict: &Conflict, roles: &Roles) -> Self {
+        Self {
+            path: conflict.path.to_string(),
+            holder: LockAgent::new(conflict.agent.clone(), conflict.name.clone(), roles),
+            waiting: conflict.waiting,
+            intent: conflict.intent.clone(),
+            since: Stamp(conflict.since),
+            deadline: conflict.deadline_at.map(Stamp),
+        }
+    }
+
+    /// Returns the path, its holder and their reason, on one line.
+    pub(crate) fn summarize(&self) -> String {
+        let reason = format_reason(self.intent.as_deref());
+        format!("{} ({}{reason})", self.path, self.holder.name)
+    }
+}
+
+fn format_reason(intent: Option<&str>) -> String {
+    intent
+        .map(|intent| format!(": {}", excerpt(intent)))
+        .unwrap_or_default()
+}
+
+/// Returns one view for each blocked path.
+pub(crate) async fn view_conflicts(context: &Context, mut conflicts: Vec<Conflict>) -> Vec<ConflictView> {
+    conflicts.dedup_by(|next, first| next.path == first.path);
+
+    // The caller holds a lock by now, and reporting that matters more than showing other agents' roles.
+    let agents = match context.store().await {
+        Ok(store) if !conflicts.is_empty() => store.agents().list(false).await.unwrap_or_default(),
+        _ => Vec::new(),
+    };
+
+    let roles = collect_roles(agents);
+    conflicts
+        .iter()
+        .map(|conflict| ConflictView::new(conflict, &roles))
+        .collect()
+}
+
+/// Describes what a request for `paths` is waiting for: the paths that others hold, each with its holder, their reason,
+/// and our place in the queue.
+#[boxed]
+pub(crate) async fn describe_blockers(store: &Store, paths: &[LockPath], session: &Id) -> Result<String, CliError> {
+    let mut paths_by_blocker: IndexMap<String, Vec<String>> = IndexMap::new();
+
+    for path in paths {
+        for (held_path, state) in store.locks().around(path).await? {
+            let ahead = state
+                .waiters
+                .iter()
+                .filter(|waiter| waiter.takes() && waiter.session != *session)
+                .count();
+            let position = if ahead > 0 {
+                format!(", {ahead} ahead of you")
+            } else {
+                String::new()
+            };
+
+            // The caller's own locks are never in its way.
+            for lock in state.holders.iter().filter(|lock| lock.session != *session) {
+                let blocker = format!("{}{}{position}", lock.name, format_reason(lock.intent.as_deref()));
+                paths_by_blocker.entry(blocker).or_default().push(held_path.to_string());
+            }
+        }
+    }
+
+    // A request may also be waiting behind others for files that nobody holds right now.
+    if paths_by_blocker.is_empty() {
+        return Ok(paths.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "));
+    }
+
+    let groups = paths_by_blocker.into_iter().map(|(blocker, mut paths)| {
+        paths.dedup();
+        format!("{} ({blocker})", paths.join(", "))
+    });
+    Ok(groups.collect::<Vec<_>>().join("; "))
+}
+
+/// Why a lock request wasn't granted.
+#[derive(Debug)]
+pub(crate) enum Refusal {
+    Contended {
+        conflicts: Vec<Conflict>,
+        /// The id of the agent that made the request.
+        requester: String,
+        roles: Roles,
+    },
+    /// The wait would never end, so the caller has to decide what to release first.
+    Deadlock(Vec<Waits>),
+    TimedOut,
+}
+
+/// Returns the grant in `outcome`, or else reads what's needed to explain why there is none.
+#[boxed]
+pub(crate) async fn check_outcome(
+    context: &Context,
+    session: &Id,
+    outcome: Acquire,
+) -> Result<Result<Grant, Refusal>, CliError> {
+    let refusal = match outcome {
+        Acquire::Granted(grant) => return Ok(Ok(grant)),
+        Acquire::Contended { conflicts } => {
+            let store = context.store().await?;
+            let requester = store.session(session).await?.map(|session| session.agent);
+            Refusal::Contended {
+                conflicts,
+                requester: requester.unwrap_or_default(),
+                roles: collect_roles(store.agents().list(false).await?),
+            }
+        }
+        Acquire::Deadlock { cycle } => Refusal::Deadlock(cycle),
+        Acquire::Queued { .. } | Acquire::Lapsed { .. } | Acquire::Free => Refusal::TimedOut,
+    };
+    Ok(Err(refusal))
+}
+
+impl Refusal {
+    /// Builds the error. `arguments` are the paths as the user typed them, so that the suggested commands work in the
+    /// same directory.
+    pub(crate) fn to_error(&self, arguments: &[String]) -> CliError {
+        let quoted = quote_paths(arguments);
+        let acquire_command = format!("agentcoord locks acquire {quoted} --wait 10m");
+        let show_command = format!(
+            "agentcoord locks show {}",
+            quote_paths(arguments.get(..1).unwrap_or_default())
+        );
+
+        match self {
+            Self::Contended {
+                conflicts,
+                requester,
+                roles,
+            } => {
+                let sentences: Vec<_> = conflicts
+                    .iter()
+                    .map(|conflict| describe_conflict(conflict, requester))
+                    .collect();
+                let views: Vec<_> = conflicts
+                    .iter()
+                    .map(|conflict| ConflictView::new(conflict, roles))
+                    .collect();
+
+                CliError::new(Exit::Held, "LOCK_HELD", sentences.join("; "))
+                    .retryable()
+                    .details(json!({"conflicts": views}))
+                    .next(
+                        "wait until it is free",
+                        format!("agentcoord locks wait {quoted} --wait 10m"),
+                    )
+                    .next("wait and lock it", acquire_command)
+            }
+            Self::Deadlock(cycle) => {
+                let message = Error::Deadlock { cycle: cycle.clone() }.to_string();
+                CliError::new(Exit::Held, "DEADLOCK", message)
+                    .details(json!({"cycle": cycle}))
+                    .next("first commit what you hold", "agentcoord commit -m MESSAGE")
+                    .next("show the holder", show_command)
+            }
+            Self::TimedOut => {
+                let message = format!("timed out waiting for {}", arguments.join(", "));
+                CliError::new(Exit::Held, "LOCK_HELD", message)
+                    .retryable()
+                    .details(json!({"conflicts": [], "paths": arguments}))
+                    .next("show the holder", show_command)
+                    .next("wait longer", acquire_command)
+            }
+        }
+    }
+}
+
+fn describe_conflict(conflict: &Conflict, requester: &str) -> String {
+    let Conflict { path, name, agent, .. } = conflict;
+
+    // An agent's own name wouldn't tell it why it has to wait.
+    let name = if agent == requester {
+        format!("another command of {name}")
+    } else {
+        name.clone()
+    };
+    let intent = conflict
+        .intent
+        .as_ref()
+        .map(|intent| format!(", \"{intent}\""))
+        .unwrap_or_default();
+    let since = ago(Stamp(conflict.since));
+
+    if conflict.waiting {
+        return format!("{name} ({agent}{intent}) is ahead in the queue for {path}, queued {since}");
+    }
+
+    let expiry = conflict
+        .deadline_at
+        .map(|deadline| format!(", expires {}", Stamp(deadline).ahead()))
+        .unwrap_or_default();
+    format!("{path} is locked by {name} ({agent}{intent}), taken {since}{expiry}")
+}
+
+/// Joins paths into the arguments of a shell command.
+pub(crate) fn quote_paths(paths: &[String]) -> String {
+    paths.iter().map(|path| shell_quote(path)).collect::<Vec<_>>().join(" ")
+}

@@ -1,0 +1,258 @@
+//! Holds locks while a command runs, as `locks run` and `commit` do.
+//!
+//! The locks belong to a session of this process, so they're released however the process exits.
+
+use std::time::Duration;
+
+use agentcoord::core::lock::{AcquireLock, Grant, LockMode, ReleaseLock};
+use agentcoord::core::op::{Actor, Verb};
+use agentcoord::{Connection, CoordinationClient, Error, Standing, duration};
+use agentcoord_build_queue::BuildQueue;
+use agentcoord_caller::lock_variables;
+use tokio::process::Command;
+
+use super::conflicts::{Refusal, check_outcome, describe_blockers};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::output;
+use crate::process::{self, Signals};
+use crate::session::close_session;
+
+/// What to lock, and on what terms.
+#[derive(Debug)]
+pub(crate) struct LockRequest {
+    /// Paths, patterns or @names, as the user typed them.
+    pub(crate) paths: Vec<String>,
+    /// The holder's name if there's no calling agent.
+    pub(crate) anonymous_name: String,
+    pub(crate) mode: LockMode,
+    pub(crate) intent: Option<String>,
+    /// `None` waits without a limit.
+    pub(crate) max_wait: Option<Duration>,
+    /// The exit code if the locks aren't granted in time.
+    pub(crate) conflict_exit: Exit,
+    pub(crate) on_loss: OnLoss,
+}
+
+impl LockRequest {
+    /// Creates a request for one exclusive lock, which waits without a limit.
+    pub(crate) fn exclusive(path: &str, anonymous_name: &str) -> Self {
+        Self {
+            paths: vec![path.to_owned()],
+            anonymous_name: anonymous_name.to_owned(),
+            mode: LockMode::Exclusive,
+            intent: None,
+            max_wait: None,
+            conflict_exit: Exit::Held,
+            on_loss: OnLoss::default(),
+        }
+    }
+
+    pub(crate) fn with_intent(self, intent: String) -> Self {
+        Self {
+            intent: Some(intent),
+            ..self
+        }
+    }
+}
+
+/// What happens to a command that has lost its lock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum OnLoss {
+    /// Print a warning.
+    #[default]
+    Warn,
+    /// Also end the command: with SIGTERM, and after 10 s with SIGKILL.
+    Kill,
+}
+
+/// Takes the locks, calls `work`, and releases them. If they aren't granted in time, it fails with `LOCK_HELD` without
+/// calling `work`.
+pub(crate) async fn with_locks<T>(
+    context: &Context,
+    request: LockRequest,
+    work: impl AsyncFnOnce(&mut LockGuard<'_>) -> Result<T, CliError>,
+) -> Result<T, CliError> {
+    let body = AcquireLock {
+        mode: request.mode,
+        intent: request.intent.clone(),
+        wait: request.max_wait.map(duration::millis),
+        ..AcquireLock::new(context.lock_paths(&request.paths)?)
+    };
+    body.validate()?;
+
+    let client = open_session(context, &request, &body).await?;
+    let result = async {
+        let mut guard = LockGuard::acquire(context, &client, &request, body).await?;
+        let result = work(&mut guard).await;
+        guard.release().await;
+        result
+    }
+    .await;
+
+    close_session(&client, "its locks end when it expires").await;
+    result
+}
+
+async fn open_session(
+    context: &Context,
+    request: &LockRequest,
+    body: &AcquireLock,
+) -> Result<CoordinationClient, CliError> {
+    context.allow_backend_wait(request.max_wait.unwrap_or(Duration::MAX));
+    let connection = context.long_lived_connection().await?;
+    let session = context
+        .invocation()
+        .prepare_child_session("command", &request.anonymous_name)
+        .await?;
+
+    // A request that doesn't wait can't deadlock, and its error names the holder.
+    if let Some(parent) = &session.parent
+        && request.max_wait != Some(Duration::ZERO)
+    {
+        parent
+            .check_for_deadlock(&connection.store().await?, &body.paths)
+            .await?;
+    }
+    Ok(session.builder.on(connection.clone()).await?)
+}
+
+/// The locks that this process holds during [`with_locks`].
+pub(crate) struct LockGuard<'a> {
+    lock: MonitoredLock<'a>,
+    signals: Signals,
+}
+
+impl<'a> LockGuard<'a> {
+    async fn acquire(
+        context: &'a Context,
+        client: &'a CoordinationClient,
+        request: &LockRequest,
+        body: AcquireLock,
+    ) -> Result<Self, CliError> {
+        let connection = context.connection().await?;
+        let session = client.session_id();
+        let actor = Actor::Session(session.clone());
+
+        // Catch signals now, so that one that arrives between the grant and the command's start still reaches it.
+        let signals = Signals::catch_forwarded()?;
+        let blockers = describe_blockers(&connection.store().await?, &body.paths, session).await?;
+
+        let build_queue = BuildQueue::new(context.settings());
+        let loan = build_queue.lend_slots(build_queue.enclosing_tokens(), &body.paths);
+        let outcome = context
+            .interruptible(&blockers, request.max_wait, connection.acquire(&actor, body))
+            .await?;
+        drop(loan);
+
+        let grant = check_outcome(context, session, outcome).await?.map_err(|refusal| {
+            let error = refusal.to_error(&request.paths);
+            match refusal {
+                Refusal::Deadlock(_) => error,
+                Refusal::Contended { .. } | Refusal::TimedOut => CliError {
+                    exit: request.conflict_exit,
+                    ..error
+                },
+            }
+        })?;
+
+        let lock = MonitoredLock {
+            client,
+            connection,
+            actor,
+            grant,
+            on_loss: request.on_loss,
+            last_reported: Standing::Live,
+        };
+        Ok(Self { lock, signals })
+    }
+
+    pub(crate) fn namespace(&self) -> &str {
+        self.lock.client.connection().namespace()
+    }
+
+    /// Returns the variables that tell a command which lock it runs under.
+    pub(crate) fn variables(&self) -> Vec<(String, String)> {
+        lock_variables(self.lock.client, self.lock.grant.number, self.lock.grant.token)
+    }
+
+    /// Runs a command under the lock, and returns its exit code.
+    pub(crate) async fn supervise(&mut self, mut command: Command) -> Exit {
+        command.envs(self.variables());
+        process::supervise(command, &mut self.signals, self.lock.monitor()).await
+    }
+
+    /// Waits for a signal that asks us to stop, and returns its exit code. It warns if the lock is lost in the meantime.
+    pub(crate) async fn interrupted(&mut self) -> Exit {
+        tokio::select! {
+            exit = self.signals.next() => exit,
+            () = self.lock.monitor() => Exit::Stale,
+        }
+    }
+
+    async fn release(self) {
+        self.lock.release().await;
+    }
+}
+
+/// A lock, and what the user has been told about it.
+struct MonitoredLock<'a> {
+    client: &'a CoordinationClient,
+    connection: &'a Connection,
+    actor: Actor,
+    grant: Grant,
+    on_loss: OnLoss,
+    last_reported: Standing,
+}
+
+impl MonitoredLock<'_> {
+    /// Reports every change in the lock's standing. It only resolves if the command should be stopped.
+    async fn monitor(&mut self) {
+        while self.last_reported != Standing::Ended {
+            self.last_reported = self.client.standing_of(&self.grant, self.last_reported).await;
+            self.report(self.last_reported);
+
+            if self.on_loss == OnLoss::Kill && self.last_reported != Standing::Live {
+                return;
+            }
+        }
+
+        // The command continues without its lock.
+        std::future::pending::<()>().await;
+    }
+
+    /// Closing the session would release the lock too, but only this request reveals whether it was held to the end.
+    async fn release(self) {
+        let body = ReleaseLock {
+            number: self.grant.number,
+            paths: Vec::new(),
+        };
+
+        match self.connection.run(&self.actor, body).await {
+            Ok(_) => {}
+            Err(Error::Stale { .. }) if self.last_reported == Standing::Ended => {}
+            Err(Error::Stale { .. }) => self.report(Standing::Ended),
+            Err(error) => output::complain(&format!(
+                "warning: the lock was not released ({error}); it ends with its session\n"
+            )),
+        }
+    }
+
+    fn report(&self, standing: Standing) {
+        let paths: Vec<&str> = self.grant.paths.iter().map(|path| path.as_str()).collect();
+        let paths = paths.join(", ");
+
+        output::complain(&match standing {
+            Standing::Live => format!("the store answers again: the lock on {paths} was held all the time\n"),
+            Standing::InDoubt => format!(
+                "warning: the lock on {paths} may be lost, because the store does not answer; other agents may change \
+                 the files\n"
+            ),
+            Standing::Ended => format!(
+                "warning: the lock on {paths} is lost, because it was revoked, or its session has ended; other agents \
+                 may change the files\n"
+            ),
+        });
+    }
+}

@@ -1,0 +1,6 @@
+//! The work with locks that several commands share.
+
+pub(crate) mod any;
+pub(crate) mod conflicts;
+pub(crate) mod guard;
+pub(crate) mod suggest;

@@ -1,0 +1,139 @@
+//! Runs a user's command the way a shell would: it forwards signals, and exits with the command's code.
+
+use std::convert::Infallible;
+use std::io::{self, ErrorKind};
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use agentcoord::escape::escape_line;
+use agentcoord_system::signals::{self, Signal};
+use agentcoord_system::{programs, terminal};
+use tokio::process::{Child, Command};
+
+use super::search::find_program;
+use super::signals::Signals;
+use crate::exit::Exit;
+use crate::output;
+
+/// How long a command has to exit after SIGTERM, before it's killed.
+const KILL_GRACE_PERIOD: Duration = Duration::from_secs(10);
+const MAX_PROGRAM_NAME_CHARS: usize = 64;
+
+/// Builds a command from a program and its arguments. Clap has already made sure that there is a program.
+pub(crate) fn build_command(words: &[String]) -> Command {
+    let program = words.first().map_or("", String::as_str);
+
+    let mut command = Command::new(find_program(program));
+    command.args(words.iter().skip(1));
+    command
+}
+
+/// Returns the file name of a command's program, in a form that can name an agent.
+pub(crate) fn program_name(words: &[String]) -> String {
+    let program = words.first().map_or("", String::as_str);
+    let printable: String = programs::name(program)
+        .chars()
+        .filter(|c| !c.is_control())
+        .take(MAX_PROGRAM_NAME_CHARS)
+        .collect();
+
+    match printable.trim() {
+        "" => "command".to_owned(),
+        name => name.to_owned(),
+    }
+}
+
+/// Starts a command, forwards signals to it, and returns its exit code. If `stop` resolves first, the command is asked
+/// to exit, and is killed after [`KILL_GRACE_PERIOD`].
+///
+/// Start catching `signals` before you acquire anything that has to be released, so that no signal is lost in between.
+pub(crate) async fn supervise(command: Command, signals: &mut Signals, stop: impl Future<Output = ()>) -> Exit {
+    supervise_with_pid(command, signals, stop, |_| {}).await
+}
+
+/// Like [`supervise`], but passes the command's process id to `on_start`.
+pub(crate) async fn supervise_with_pid(
+    mut command: Command,
+    signals: &mut Signals,
+    stop: impl Future<Output = ()>,
+    on_start: impl FnOnce(u32),
+) -> Exit {
+    match spawn(&mut command) {
+        Ok(child) => {
+            on_start(child.id().unwrap_or_default());
+            wait_for_exit(child, signals, stop).await
+        }
+        Err(error) => {
+            let program = command.as_std().get_program().to_string_lossy();
+            output::complain(&format!(
+                "error: {} cannot be started: {error}\n",
+                escape_line(&program)
+            ));
+            start_failure_exit(&error)
+        }
+    }
+}
+
+/// Starts a command in a process group of its own.
+pub(crate) fn spawn_in_own_group(command: &mut Command) -> io::Result<Child> {
+    signals::apart(command.as_std_mut());
+    spawn(command)
+}
+
+fn spawn(command: &mut Command) -> io::Result<Child> {
+    let child = command.spawn()?;
+    if let Some(pid) = child.id() {
+        signals::hold_group(pid);
+    }
+    Ok(child)
+}
+
+/// Returns the exit code that a shell uses for a command that it couldn't start.
+pub(crate) fn start_failure_exit(error: &io::Error) -> Exit {
+    Exit::Code(if error.kind() == ErrorKind::NotFound { 127 } else { 126 })
+}
+
+async fn wait_for_exit(mut child: Child, caught: &mut Signals, stop: impl Future<Output = ()>) -> Exit {
+    let pid = child.id().unwrap_or_default();
+
+    let terminate_on_stop = async {
+        stop.await;
+        signals::send(pid, Signal::TERM);
+
+        tokio::time::sleep(KILL_GRACE_PERIOD).await;
+        signals::send(pid, Signal::KILL);
+
+        // Even after a kill, the result is the command's exit status.
+        std::future::pending::<Infallible>().await
+    };
+    tokio::pin!(terminate_on_stop);
+
+    loop {
+        tokio::select! {
+            status = child.wait() => return status.map_or(Exit::Failed, Exit::from),
+            signal = caught.wait() => {
+                if !is_sent_by_terminal(signal) {
+                    signals::send(pid, signal);
+                }
+            }
+            never = &mut terminate_on_stop => match never {},
+        }
+    }
+}
+
+/// Whether the terminal has already sent this signal to the command, which is in our process group.
+fn is_sent_by_terminal(signal: Signal) -> bool {
+    matches!(signal, Signal::INT | Signal::QUIT) && terminal::has_keys() == Some(true)
+}
+
+impl From<ExitStatus> for Exit {
+    fn from(status: ExitStatus) -> Self {
+        let to_byte = |number: i32| u8::try_from(number).unwrap_or(1);
+
+        match (status.code(), signals::that_ended(status)) {
+            (_, Some(signal)) => Self::Signal(to_byte(signal)),
+            (Some(code), None) => Self::Code(to_byte(code)),
+            (None, None) => Self::Failed,
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! Catches signals, so that a command can clean up or pass them on before it exits.
+
+use agentcoord_system::signals::{self, Caught, Signal};
+
+use crate::error::CliError;
+use crate::exit::Exit;
+
+/// A set of signals that this process is catching.
+#[derive(Debug)]
+pub(crate) struct Signals(Caught);
+
+impl Signals {
+    pub(crate) fn catch(signals: &[Signal]) -> Result<Self, CliError> {
+        Caught::of(signals)
+            .map(Self)
+            .map_err(|cause| CliError::internal("a signal cannot be caught", cause))
+    }
+
+    /// Catches the signals that ask a process to exit.
+    pub(crate) fn catch_termination() -> Result<Self, CliError> {
+        Self::catch(signals::ENDING)
+    }
+
+    /// Catches the signals that are forwarded to a child process.
+    pub(crate) fn catch_forwarded() -> Result<Self, CliError> {
+        Self::catch(signals::FORWARDED)
+    }
+
+    /// Waits for the next signal, and returns the exit code that stands for it.
+    pub(crate) async fn next(&mut self) -> Exit {
+        self.wait().await.into()
+    }
+
+    /// Waits for the next signal.
+    pub(crate) async fn wait(&mut self) -> Signal {
+        self.0.next().await
+    }
+}
+
+impl From<Signal> for Exit {
+    fn from(signal: Signal) -> Self {
+        Self::Signal(u8::try_from(signal.as_raw()).unwrap_or(0))
+    }
+}

@@ -1,0 +1,14 @@
+//! Closes the sessions that commands open for themselves.
+
+use agentcoord::CoordinationClient;
+
+use crate::output;
+
+/// Closes a session. If that fails, it prints a warning that ends with `consequence`.
+pub(crate) async fn close_session(client: &CoordinationClient, consequence: &str) {
+    if let Err(error) = client.close().await {
+        output::complain(&format!(
+            "warning: the session was not closed ({error}); {consequence}\n"
+        ));
+    }
+}

@@ -1,0 +1,47 @@
+//! Finds a task by the id that a user typed, and changes tasks that the caller doesn't have to have claimed.
+
+use agentcoord::core::ids::Id;
+use agentcoord::core::limits;
+use agentcoord::core::op::{Actor, Verb};
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::{AssignTask, TaskDetail};
+use agentcoord_caller::login_name;
+
+use super::id::{explain_lookup_error, parse_task_id};
+use crate::context::Context;
+use crate::error::CliError;
+
+/// Reads a task, including its long texts.
+pub(crate) async fn find_task(context: &Context, typed_id: &str) -> Result<TaskDetail, CliError> {
+    let store = context.store().await?;
+    let id = parse_task_id("id", typed_id)?;
+
+    let found = store.tasks().show(&id).await;
+    found.map_err(|error| explain_lookup_error(error, typed_id))
+}
+
+/// Sends the request that `build_request` makes from the task's short id, and returns the task's new state.
+pub(crate) async fn change_task<V: Verb>(
+    context: &Context,
+    actor: &Actor,
+    typed_id: &str,
+    build_request: impl FnOnce(String) -> V,
+) -> Result<TaskDetail, CliError> {
+    let key = find_task(context, typed_id).await?.task.key;
+
+    let connection = context.connection().await?;
+    connection.run(actor, build_request(key.clone())).await?;
+
+    find_task(context, &key).await
+}
+
+/// Gives a task to a session on behalf of the person at the terminal. Without a session, it returns to the queue.
+pub(crate) async fn assign_task(context: &Context, typed_id: &str, to: Option<Id>) -> Result<TaskDetail, CliError> {
+    let person = Actor::Human(login_name(context.environment()));
+    let build_request = |key| AssignTask {
+        key,
+        to,
+        fallback: Some(limits::SHELL_TASK_LEASE),
+    };
+    change_task(context, &person, typed_id, build_request).await
+}

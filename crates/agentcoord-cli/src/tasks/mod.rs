@@ -1,0 +1,7 @@
+//! The work with tasks that several commands share.
+
+pub(crate) mod claimed;
+pub(crate) mod id;
+pub(crate) mod lookup;
+pub(crate) mod next;
+pub(crate) mod remaining;
