@@ -3,23 +3,41 @@
 //! Programs treat a failed hook as they like: some refuse the edit. So this command never fails. It prints one JSON value or
 //! nothing, and exits with 0, whatever happens.
 
+#[path = "../../../agentcoord-hooks/src/guard/command_changes.rs"]
 mod after;
+#[path = "../../../agentcoord-hooks/src/handler/agent.rs"]
 mod agents;
+#[path = "../../../agentcoord-hooks/src/guard/locking.rs"]
 mod before;
+#[path = "../../../agentcoord-hooks/src/briefing/brief.rs"]
 mod brief;
+#[path = "../../../agentcoord-hooks/src/state/call_log.rs"]
 pub(crate) mod calls;
+#[path = "../../../agentcoord-hooks/src/event/change.rs"]
 mod change;
+#[path = "../../../agentcoord-hooks/src/event/parse.rs"]
 mod event;
+#[path = "../../../agentcoord-hooks/src/state/file_times.rs"]
 mod files;
+#[path = "../../../agentcoord-hooks/src/guard/git_ownership.rs"]
 mod git_state;
+#[path = "../../../agentcoord-hooks/src/state/conversation.rs"]
 mod memory;
+#[path = "../../../agentcoord-hooks/src/guard/trial_merge.rs"]
 mod merges;
+#[path = "../../../agentcoord-hooks/src/dispatch/mod.rs"]
 mod moments;
+#[path = "../../../agentcoord-hooks/src/pipeline/outage.rs"]
 mod offline;
+#[path = "../../../agentcoord-hooks/src/briefing/hotspots.rs"]
 mod often;
+#[path = "../../../agentcoord-hooks/src/permission/prompt.rs"]
 mod permission;
+#[path = "../../../agentcoord-hooks/src/event/targets.rs"]
 mod places;
+#[path = "../../../agentcoord-hooks/src/handler/event_handler.rs"]
 mod scene;
+#[path = "../../../agentcoord-hooks/src/build_slot.rs"]
 mod turn;
 
 use std::io::{BufRead, BufReader, Read};
