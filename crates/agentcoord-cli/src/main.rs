@@ -64,8 +64,8 @@ use crate::output::Format;
 
 fn main() -> ExitCode {
     // A hook never fails, also not because of wrong arguments.
-    if let Some(call) = commands::hook::called() {
-        return ExitCode::from(commands::hook::answer(&call).code());
+    if let Some(args) = commands::hook::Args::from_command_line() {
+        return ExitCode::from(commands::hook::run_hook(&args).code());
     }
     let words = Cli::words();
     let exit = match Cli::read(&words) {

@@ -1,138 +1,123 @@
-//! Before a heavy command: waits until it is its turn on this machine. The command itself stays as the agent has typed it, so
-//! permission rules and prompts see nothing else.
+//! Makes a heavy command wait for one of the machine's build slots.
+//!
+//! The command itself isn't rewritten, so permission rules and prompts see exactly what the agent typed. Instead, a
+//! keeper process holds the slot for as long as the command runs.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::UpdateAgent;
-use agentcoord::core::lock::RenewLock;
+use agentcoord::duration::millis;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::HOOKS_HEAVY;
 use agentcoord_build_queue::{
-    BUILD, BuildQueue, BuildQueueError, Busy, KeeperReply, MAX_HOOK_WAIT, SlotRequest, WatchedCommand,
+    BUILD, BuildQueue, Busy, Keeper, KeeperReply, KeptSlot, MAX_HOOK_WAIT, SlotRequest, WatchedCommand,
     describe_busy_slots,
 };
 use agentcoord_caller::find_command_parent;
-use agentcoord_hooks::integrations::Reply;
-use agentcoord_shell::find_heavy_command;
 
-use super::agents::Agent;
-use super::before::TTL;
-use super::change::{Change, Shell};
-use super::event::Event;
-use super::memory::Memory;
-use crate::context::Context;
-use crate::error::CliError;
+use crate::event::Event;
+use crate::handler::EventHandler;
+use crate::handler::agent::Agent;
+use crate::handler::error::Result;
+use crate::integrations::Reply;
 
-// A lock of a hook ends after 10 minutes without a renewal.
-const RENEWAL: Duration = Duration::from_secs(180);
+/// A shorter wait doesn't show up in the agent's status.
+const NOTICEABLE_WAIT: Duration = Duration::from_secs(1);
 
-/// Returns the heavy command that an event is about to start, if commands take turns here.
-pub(super) fn wanted(settings: &Settings, event: &Event) -> Option<String> {
-    let Change::Shell(Shell { command, language, .. }) = &event.change else {
-        return None;
-    };
-    find_heavy_command(command, *language, settings.list(HOOKS_HEAVY))
-        .filter(|_| BuildQueue::new(settings).slot_count(BUILD) > 0)
+/// How often a waiting agent's locks are renewed. They'd expire after ten minutes.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(180);
+
+/// Returns the part of the event's command that needs a build slot, unless the build queue is turned off.
+pub(crate) fn find_heavy_command(event: &Event, settings: &Settings) -> Option<String> {
+    let shell = event.change.as_shell()?;
+    let command = agentcoord_shell::find_heavy_command(&shell.command, shell.dialect, settings.list(HOOKS_HEAVY))?;
+
+    (BuildQueue::new(settings).slot_count(BUILD) > 0).then_some(command)
 }
 
-/// Waits for the turn of a command, and leaves its slot to a keeper. Returns what the model should know.
-///
-/// # Errors
-/// When no turn can be taken. The command then runs without one.
-pub(super) async fn wait(context: &Context, event: &Event, memory: &Memory, words: String) -> Result<Reply, CliError> {
-    let agent = Agent::of(context, event, memory).await?;
-    let settings = context.settings();
-    let intent = format!("{} runs {words}", agent.name);
-    let executable = std::env::current_exe().map_err(BuildQueueError::StartKeeper)?;
-    let request = SlotRequest {
-        name: BUILD,
-        intent: &intent,
-        max_wait: MAX_HOOK_WAIT,
-    };
-    // The wait is in the keeper, so this process can renew the agent's locks meanwhile.
-    let answered = BuildQueue::new(settings)
-        .start_keeper(&executable, request)?
-        .wait_for_slot();
-    tokio::pin!(answered);
-    let mut has_told = false;
-    let answer = loop {
-        tokio::select! {
-            answer = &mut answered => break answer?,
-            () = tokio::time::sleep(if has_told { RENEWAL } else { NOTICEABLE }) => {
-                has_told = true;
-                // The wait goes on without the store of the repository.
-                drop(stay(context, &agent, &words).await);
+impl EventHandler {
+    /// Waits for a slot for `command`, or refuses the command if the machine stays busy for too long.
+    pub(crate) async fn wait_for_build_slot(&self, command: String) -> Result<Reply> {
+        let Some(executable) = &self.options.executable else {
+            return Ok(Reply::Silence);
+        };
+        let agent = self.identify_agent().await?;
+
+        let request = SlotRequest {
+            name: BUILD,
+            intent: &format!("{} runs {command}", agent.name),
+            max_wait: MAX_HOOK_WAIT,
+        };
+        let keeper = BuildQueue::new(self.settings()).start_keeper(executable, request)?;
+
+        match self.wait_for_keeper(keeper, &agent, &command).await? {
+            KeeperReply::Granted(slot) => {
+                let reply = describe_wait(&slot).map_or(Reply::Silence, Reply::AddContext);
+                slot.hold_for(&upcoming_command(command))?;
+                Ok(reply)
             }
+            KeeperReply::Busy(Busy { running, waiting }) => Ok(Reply::BlockTool(format!(
+                "This machine is busy: {}, and {waiting} more commands wait. Do something else, and run the same \
+                 command again later.",
+                describe_busy_slots(&running)
+            ))),
         }
-    };
-    match answer {
-        KeeperReply::Granted(slot) => {
-            let seconds = slot.waited.as_secs();
-            let behind = slot.waited_behind.clone();
-            // The command is no child of this hook: the program starts it after the answer.
-            slot.hold_for(&WatchedCommand::Upcoming {
-                ancestor: find_command_parent().unwrap_or_default(),
-                words,
-            })?;
-            Ok(behind.map_or(Reply::Silence, |behind| {
-                Reply::AddContext(format!(
-                    "This command waited {seconds} s for its turn on this machine, because {behind}."
-                ))
-            }))
+    }
+
+    /// Frees the slot of the event's command, which may have finished before its keeper ever saw it running.
+    pub(crate) fn release_build_slot(&self) {
+        if let Some(command) = find_heavy_command(&self.event, self.settings()) {
+            BuildQueue::new(self.settings()).report_finished(&upcoming_command(command));
         }
-        KeeperReply::Busy(Busy { running, waiting }) => Ok(Reply::BlockTool(format!(
-            "This machine is busy: {}, and {waiting} more commands wait. Do something else, and run the same command \
-                 again later.",
-            describe_busy_slots(&running)
-        ))),
+    }
+
+    /// Waits for the keeper's reply, and keeps the agent's status and locks fresh in the meantime.
+    async fn wait_for_keeper(&self, keeper: Keeper, agent: &Agent, command: &str) -> Result<KeeperReply> {
+        let mut reply = pin!(keeper.wait_for_slot());
+        let mut delay = NOTICEABLE_WAIT;
+
+        loop {
+            if let Ok(reply) = tokio::time::timeout(delay, &mut reply).await {
+                return Ok(reply?);
+            }
+
+            // The build queue doesn't depend on the repository's backend, so keep waiting regardless.
+            if let Err(error) = self.report_waiting(agent, command).await {
+                tracing::debug!(%error, "could not renew a waiting agent's status and locks");
+            }
+            delay = RENEWAL_INTERVAL;
+        }
+    }
+
+    async fn report_waiting(&self, agent: &Agent, command: &str) -> Result<()> {
+        let update = UpdateAgent {
+            status: Some(Activity::WaitingForSlot(command).to_status()),
+            // Two intervals, so that one late renewal doesn't make the agent look stuck.
+            busy_for: Some(2 * millis(RENEWAL_INTERVAL)),
+            ..UpdateAgent::default()
+        };
+        self.update_agent(agent, update).await?;
+
+        self.renew_locks_while_waiting(agent).await
     }
 }
 
-/// Gives the slot of a command back that has ended before its keeper has seen it.
-pub(super) fn end(settings: &Settings, event: &Event) {
-    if let Some(words) = wanted(settings, event) {
-        BuildQueue::new(settings).report_finished(&WatchedCommand::Upcoming {
-            ancestor: find_command_parent().unwrap_or_default(),
-            words,
-        });
+/// The command isn't a child of this hook. The coding agent starts it after reading the response.
+fn upcoming_command(words: String) -> WatchedCommand {
+    WatchedCommand::Upcoming {
+        ancestor: find_command_parent().unwrap_or_default(),
+        words,
     }
 }
 
-/// A shorter wait changes nothing that others see.
-const NOTICEABLE: Duration = Duration::from_secs(1);
+/// Explains a wait that was long enough to notice.
+fn describe_wait(slot: &KeptSlot) -> Option<String> {
+    let reason = slot.waited_behind.as_ref()?;
+    let seconds = slot.waited.as_secs();
 
-/// Says that the agent waits, and keeps its files.
-async fn stay(context: &Context, agent: &Agent, words: &str) -> Result<(), CliError> {
-    let connection = context.connection().await?;
-    let status = Some(Activity::WaitingForSlot(words).to_status());
-    // Until the renewal after the next one, so that a late one does not make the agent look stuck.
-    let busy_for = Some(2 * u64::try_from(RENEWAL.as_millis()).unwrap_or_default());
-    connection
-        .run(
-            &agent.actor(),
-            UpdateAgent {
-                status,
-                busy_for,
-                ..UpdateAgent::default()
-            },
-        )
-        .await?;
-    for lock in agent
-        .locks(&connection.store().await?)
-        .await?
-        .into_iter()
-        .filter(|lock| lock.checkout.is_some())
-    {
-        connection
-            .run(
-                &agent.actor(),
-                RenewLock {
-                    number: lock.number,
-                    ttl: Some(TTL),
-                },
-            )
-            .await?;
-    }
-    Ok(())
+    Some(format!(
+        "This command waited {seconds} s for its turn on this machine, because {reason}."
+    ))
 }

@@ -4,6 +4,35 @@
 //!
 //! - [`integrations`] describes each supported coding agent: its events, its tools and its configuration files.
 //! - [`install`] adds the hooks to a repository, removes them, and finds gaps in the protection.
+//! - [`Event::read`] parses what a coding agent sends to its hook, and [`handle_event`] returns the response.
+//!
+//! An event passes through these modules:
+//!
+//! 1. `event` parses it, and works out which files it changes in which repositories.
+//! 2. `pipeline` creates a `handler` for each repository, runs it under a time limit, and deals with failures.
+//! 3. `dispatch` lists the steps for each kind of event.
+//! 4. `guard` locks files and refuses changes, `briefing` informs the model, `permission` turns prompts into approvals,
+//!    and `build_slot` queues heavy commands.
+//!
+//! Each event usually gets a new process, so whatever has to outlast it is kept in `state`.
 
+mod briefing;
+mod build_slot;
+mod dispatch;
+mod event;
+mod guard;
+mod handler;
 pub mod install;
 pub mod integrations;
+mod permission;
+mod pipeline;
+mod state;
+
+pub use self::event::Event;
+pub use self::event::parse::EventError;
+pub use self::guard::trial_merge::{TRIAL_MERGE_FLAG, run_trial_merge};
+pub use self::handler::error::HookError;
+pub use self::handler::options::{Cancellation, HookOptions};
+pub use self::pipeline::handle::handle_event;
+pub use self::pipeline::watchdog::Watchdog;
+pub use self::state::call_log::{CallLog, CallProblem, CallSource};

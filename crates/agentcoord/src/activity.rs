@@ -6,6 +6,7 @@
 use agentcoord_core::agent::{Agent, AgentState, SessionKind};
 use agentcoord_fs::process::{self, Liveness};
 
+const WORKING: &str = "working";
 const IDLE: &str = "idle";
 const RUNNING: &str = "runs ";
 const WAITING_FOR_SLOT: &str = "waits for its turn: ";
@@ -17,6 +18,8 @@ pub const PERMISSION_ACTION: &str = "permission";
 /// What a coding agent is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Activity<'a> {
+    /// It's in the middle of a turn.
+    Working,
     /// It has finished its turn.
     Idle,
     /// It's running this command.
@@ -31,8 +34,10 @@ impl<'a> Activity<'a> {
     /// Parses a stored status. Any other text is one that the agent set itself.
     #[must_use]
     pub fn from_status(status: &'a str) -> Option<Self> {
-        if status == IDLE {
-            return Some(Self::Idle);
+        match status {
+            WORKING => return Some(Self::Working),
+            IDLE => return Some(Self::Idle),
+            _ => {}
         }
 
         let running = || status.strip_prefix(RUNNING).map(Self::Running);
@@ -54,6 +59,7 @@ impl<'a> Activity<'a> {
     #[must_use]
     pub fn to_status(self) -> String {
         match self {
+            Self::Working => WORKING.to_owned(),
             Self::Idle => IDLE.to_owned(),
             Self::Running(command) => format!("{RUNNING}{command}"),
             Self::WaitingForSlot(command) => format!("{WAITING_FOR_SLOT}{command}"),
@@ -115,6 +121,7 @@ mod tests {
     #[test]
     fn statuses_keep_the_format_of_released_versions() {
         for (status, activity) in [
+            ("working", Activity::Working),
             ("idle", Activity::Idle),
             ("runs make", Activity::Running("make")),
             ("waits for its turn: make", Activity::WaitingForSlot("make")),

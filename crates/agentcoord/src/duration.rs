@@ -80,6 +80,17 @@ pub fn format_ago(unix_millis: u64) -> String {
     }
 }
 
+/// Formats a future time, given in milliseconds since the Unix epoch, as `in 42m` or `now`. It rounds up, so that an
+/// hour from now is `in 1h`.
+#[must_use]
+pub fn format_ahead(unix_millis: u64) -> String {
+    match unix_millis.saturating_sub(now_millis()) {
+        0 => "now".to_owned(),
+        left if left <= 60_000 => format!("in {}", format_short(left.next_multiple_of(1_000))),
+        left => format!("in {}", format_short(left.next_multiple_of(60_000))),
+    }
+}
+
 /// The current time, in milliseconds since the Unix epoch.
 #[must_use]
 pub fn now_millis() -> u64 {

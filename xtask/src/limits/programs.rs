@@ -11,13 +11,13 @@ use crate::command;
 const LIMITS: &str = "
 // Hooks and tools of coding agents
 /// Time for which a lock of a hook lasts after the agent's last action.
--cli/src/commands/hook/before.rs TTL; // ms
+-hooks/src/guard/renewal.rs LOCK_TTL_MS; // ms
 /// Time for which a running command counts as work.
--cli/src/commands/hook/before.rs COMMAND; // ms
+-hooks/src/guard/running_commands.rs MAX_COMMAND_TIME_MS; // ms
 /// Time for which a hook waits for the store.
--cli/src/commands/hook/mod.rs PATIENCE; // ms
+-hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
 /// Shortest time between two trial merges of two worktrees.
--cli/src/commands/hook/merges.rs PAUSE; // ms
+-hooks/src/guard/trial_merge.rs MERGE_INTERVAL_MS; // ms
 /// Most files of a pattern in a shell command; for more, their directory is locked.
 -shell/src/expansion/globs.rs MAX_GLOB_MATCHES;
 /// Longest wait of an MCP tool, in seconds.

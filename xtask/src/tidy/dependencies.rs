@@ -42,7 +42,15 @@ const EDGES: &[(&str, &[&str])] = &[
     ("agentcoord-plan", &["agentcoord"]),
     (
         "agentcoord-hooks",
-        &["agentcoord", "agentcoord-git", "agentcoord-land", "agentcoord-system"],
+        &[
+            "agentcoord",
+            "agentcoord-build-queue",
+            "agentcoord-caller",
+            "agentcoord-git",
+            "agentcoord-land",
+            "agentcoord-shell",
+            "agentcoord-system",
+        ],
     ),
     (
         "agentcoord-commit",
@@ -66,7 +74,6 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-land",
             "agentcoord-mcp",
             "agentcoord-plan",
-            "agentcoord-shell",
             "agentcoord-system",
         ],
     ),

@@ -38,11 +38,7 @@ impl Stamp {
 
     /// Formats a later time as `in 42m`, or `now`. It is rounded up, so that an hour from now is `in 1h`.
     pub(crate) fn ahead(self) -> String {
-        match self.0.saturating_sub(Self::now().0) {
-            0 => "now".to_owned(),
-            ms if ms <= 60_000 => format!("in {}", duration::format_short(ms.next_multiple_of(1_000))),
-            ms => format!("in {}", duration::format_short(ms.next_multiple_of(60_000))),
-        }
+        duration::format_ahead(self.0)
     }
 }
 

@@ -14,7 +14,7 @@ use agentcoord::core::boxed;
 use agentcoord::environment::Environment;
 use agentcoord::settings::Settings;
 use agentcoord::{Connection, Store, duration};
-use agentcoord_caller::{Conversation, Invocation, describe_fallback};
+use agentcoord_caller::{Invocation, describe_fallback};
 
 use self::notes::{Mode, Notes};
 use crate::error::CliError;
@@ -63,15 +63,6 @@ impl Context {
         }
     }
 
-    /// Creates the context for a hook that's handling an event from `conversation`.
-    pub(crate) fn for_hook(settings: Settings, conversation: Conversation) -> Self {
-        let context = Self::collecting(settings, Options::default());
-        Self {
-            invocation: context.invocation.for_hook(conversation),
-            ..context
-        }
-    }
-
     pub(crate) fn invocation(&self) -> &Invocation {
         &self.invocation
     }
@@ -100,10 +91,6 @@ impl Context {
     /// Prints a note on stderr, once per command. Returns false if it's suppressed by `--quiet`.
     pub(crate) fn note(&self, text: &str) -> bool {
         self.notes.add(text)
-    }
-
-    pub(crate) fn notes(&self) -> Vec<String> {
-        self.notes.texts()
     }
 
     /// Warns about settings that this version ignores. With JSON output they're in [`Context::meta`] instead, because

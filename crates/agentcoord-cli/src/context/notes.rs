@@ -40,10 +40,6 @@ impl Notes {
         }
         true
     }
-
-    pub(super) fn texts(&self) -> Vec<String> {
-        self.seen.texts()
-    }
 }
 
 impl Reporter for Notes {

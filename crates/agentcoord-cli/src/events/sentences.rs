@@ -89,7 +89,7 @@ fn describe_agent_update(session: &Keyed<SessionRecord>, who: &str, names: &Name
     let status = session
         .status
         .as_deref()
-        .filter(|status| !matches!(*status, "" | "working"));
+        .filter(|status| !status.is_empty() && Activity::from_status(status) != Some(Activity::Working));
 
     // A status that a hook wrote reads as a sentence about the agent.
     if session.kind == SessionKind::Shell

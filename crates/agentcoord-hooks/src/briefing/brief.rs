@@ -1,136 +1,187 @@
-//! The text with which a session starts: the agent's name, the other agents, and what waits for it.
+//! Writes the text that a session starts with: the agent's name, who else is here, and what's waiting for it.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use agentcoord::Store;
-use agentcoord::core::agent::Agent as Other;
+use agentcoord::core::agent::Agent as AgentRecord;
 use agentcoord::core::store::Backend;
 use agentcoord::escape::escape_line;
-use agentcoord_hooks::install::{Gap, find_gaps};
 
-use super::agents::Agent;
-use super::often;
-use crate::commands::tasks;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::Render;
+use super::hotspots::frequently_changed_files;
+use crate::handler::EventHandler;
+use crate::handler::agent::Agent;
+use crate::handler::error::Result;
+use crate::install::{Gap, find_gaps};
 
-/// Maximum size in bytes: about 400 tokens.
-const MOST: usize = 1_600;
-/// Bytes that are left for the last lines.
-const REST: usize = 400;
-/// Maximum length of a line, in characters.
-const LINE: usize = 120;
-/// Most messages and tasks that are counted.
-const COUNTED: usize = 20;
+/// About 400 tokens.
+const MAX_BRIEF_BYTES: usize = 1_600;
 
-/// Writes the brief of an agent. Lines that do not fit are left out.
-///
-/// # Errors
-/// When the engine cannot be reached.
-pub(super) async fn of(context: &Context, agent: &Agent) -> Result<String, CliError> {
-    let store = context.store().await?;
-    let mut text = format!(
-        "You are {} in AgentCoord, which locks every file that you edit until your session ends, or 10 minutes after \
-         your last action. An edit of a file that another agent holds is refused, with the holder's name: go on with \
-         other work then. Shell: `agentcoord status`, `agentcoord tasks claim`, `agentcoord board post TITLE TEXT --to \
-         @NAME`; more in `agentcoord help agents`.\n",
-        agent.name
-    );
-    for Gap { part, reason, fix } in find_gaps(context.settings()) {
-        let name = part.scope();
-        // Git's hook is told about and not written again: it can belong to a hook manager, and a person may have removed it.
-        let next = fix.map(|next| format!("; run `{next}`")).unwrap_or_default();
-        let gap = format!("AgentCoord is off for {name}: {reason}{next}. Tell the user.");
-        text.push_str(&(escape_line(&gap) + "\n"));
+/// The list of other agents leaves this much room for the lines that follow it.
+const RESERVED_BYTES: usize = 400;
+
+const MAX_LINE_CHARS: usize = 120;
+
+const MAX_COUNTED_MESSAGES: usize = 20;
+
+impl EventHandler {
+    /// Writes the brief, leaving out lines that don't fit.
+    pub(crate) async fn write_brief(&self, agent: &Agent) -> Result<String> {
+        let store = self.store().await?;
+        let mut brief = Brief::default();
+
+        brief.push_required(&format!(
+            "You are {} in AgentCoord, which locks every file that you edit until your session ends, or 10 minutes \
+             after your last action. An edit of a file that another agent holds is refused, with the holder's name: go \
+             on with other work then. Shell: `agentcoord status`, `agentcoord tasks claim`, `agentcoord board post \
+             TITLE TEXT --to @NAME`; more in `agentcoord help agents`.",
+            agent.name
+        ));
+
+        // Gaps are reported rather than repaired. The git hook may belong to a hook manager, or a person may have removed
+        // it on purpose.
+        for gap in find_gaps(self.settings()) {
+            brief.push_required(&escape_line(&describe_gap(&gap)));
+        }
+
+        let hotspots = frequently_changed_files(&self.settings().root);
+        brief.push_list("All agents change these files, so edit them last", &hotspots);
+
+        brief.push_other_agents(&describe_other_agents(&store, agent).await?);
+
+        let locks = agent.held_locks(&store).await?;
+        let paths = locks.iter().flat_map(|lock| &lock.paths);
+        brief.push_list("You hold", &paths.map(ToString::to_string).collect::<Vec<_>>());
+        brief.push_list("Your tasks", &agent.claimed_task_ids(&store).await?);
+
+        let address = agent.board_address();
+        let unread = store.board().unread(&address, MAX_COUNTED_MESSAGES).await?;
+        if unread > 0 {
+            brief.push(&format!(
+                "Unread messages: {unread}. `agentcoord board read` shows them."
+            ));
+        }
+
+        let claimable = store.state().await?.counts.pending;
+        if claimable > 0 {
+            brief.push(&format!("Tasks that any agent can claim: {claimable}"));
+        }
+        Ok(brief.finish())
     }
-    let often = often::changed(&context.settings().root);
-    if !often.is_empty() {
-        push(
-            &mut text,
-            &format!("All agents change these files, so edit them last: {}", often.join(", ")),
-            MOST,
-        );
-    }
-    others(&store, agent, &mut text).await?;
-    let held = agent.locks(&store).await?;
-    if !held.is_empty() {
-        let paths = held
-            .iter()
-            .flat_map(|lock| &lock.paths)
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-            .join(", ");
-        push(&mut text, &format!("You hold: {paths}"), MOST);
-    }
-    let claimed = tasks::listing::TaskList::claimed_by(context, &agent.name).await?.ids();
-    if !claimed.is_empty() {
-        push(&mut text, &format!("Your tasks: {}", claimed.join(", ")), MOST);
-    }
-    let unread = store.board().unread(&agent.address(), COUNTED).await?;
-    if unread > 0 {
-        push(
-            &mut text,
-            &format!("Unread messages: {unread}. `agentcoord board read` shows them."),
-            MOST,
-        );
-    }
-    let ready = store.state().await?.counts.pending;
-    if ready > 0 {
-        push(&mut text, &format!("Tasks that any agent can claim: {ready}"), MOST);
-    }
-    Ok(text.trim_end().to_owned())
 }
 
-/// Adds a line for each other agent, those that hold files first.
-async fn others(store: &Store, agent: &Agent, text: &mut String) -> Result<(), CliError> {
-    let mut files: BTreeMap<String, Vec<String>> = BTreeMap::new();
+fn describe_gap(gap: &Gap) -> String {
+    let fix = gap.fix.map(|command| format!("; run `{command}`"));
+    format!(
+        "AgentCoord is off for {}: {}{}. Tell the user.",
+        gap.part.scope(),
+        gap.reason,
+        fix.unwrap_or_default()
+    )
+}
+
+/// Describes each of the other agents in a line, starting with those that hold files.
+async fn describe_other_agents(store: &Store, agent: &Agent) -> Result<Vec<String>> {
+    let mut files_by_agent: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (path, state) in store.locks().list().await? {
         for lock in state.holders {
-            files.entry(lock.record.agent).or_default().push(path.to_string());
+            let files = files_by_agent.entry(lock.record.agent).or_default();
+            files.push(path.to_string());
         }
     }
+
     let mut others = store.agents().list(false).await?;
     others.retain(|other| other.session != agent.owner.session);
-    others.sort_by_key(|other| std::cmp::Reverse((files.contains_key(&other.key), other.working_on.is_some())));
-    if others.is_empty() {
-        push(text, "No other agent is here.", MOST);
-        return Ok(());
+    others.sort_by_key(|other| Reverse((files_by_agent.contains_key(&other.key), other.working_on.is_some())));
+
+    let describe = |other: &AgentRecord| {
+        let work = other.working_on.as_ref().map(|work| format!(": {work}"));
+        let files = files_by_agent.get(&other.key);
+        let holds = files.map(|files| format!("; holds {}", files.join(", ")));
+        format!(
+            "- {}{}{}",
+            other.name,
+            work.unwrap_or_default(),
+            holds.unwrap_or_default()
+        )
+    };
+    Ok(others.iter().map(describe).collect())
+}
+
+/// Text with a size limit, built up line by line.
+#[derive(Debug, Default)]
+struct Brief {
+    text: String,
+}
+
+impl Brief {
+    /// Adds a line in full, whether or not it fits.
+    fn push_required(&mut self, line: &str) {
+        self.text.push_str(line);
+        self.text.push('\n');
     }
-    push(text, "Other agents:", MOST);
-    for (at, other) in others.iter().enumerate() {
-        if !push(text, &line(other, files.get(&other.key)), MOST - REST) {
-            push(text, &format!("- and {} more", others.len() - at), MOST);
-            break;
+
+    /// Adds a line if it fits.
+    fn push(&mut self, line: &str) {
+        self.push_within(line, MAX_BRIEF_BYTES);
+    }
+
+    /// Adds a labelled list, unless it's empty.
+    fn push_list(&mut self, label: &str, items: &[String]) {
+        if !items.is_empty() {
+            self.push(&format!("{label}: {}", items.join(", ")));
         }
     }
-    Ok(())
-}
 
-fn line(other: &Other, files: Option<&Vec<String>>) -> String {
-    let work = other
-        .working_on
-        .as_ref()
-        .map(|work| format!(": {work}"))
-        .unwrap_or_default();
-    let files = files
-        .map(|files| format!("; holds {}", files.join(", ")))
-        .unwrap_or_default();
-    format!("- {}{work}{files}", other.name)
-}
+    /// Adds as many agents as fit, and counts the rest.
+    fn push_other_agents(&mut self, lines: &[String]) {
+        if lines.is_empty() {
+            self.push("No other agent is here.");
+            return;
+        }
 
-/// Adds a line, cut to its maximum length. Returns false when the text would become longer than `most`.
-fn push(text: &mut String, line: &str, most: usize) -> bool {
-    let line = escape_line(line);
-    let cut: String = if line.chars().count() > LINE {
-        line.chars().take(LINE - 1).chain(['…']).collect()
-    } else {
-        line
-    };
-    let fits = text.len() + cut.len() < most;
-    if fits {
-        text.push_str(&cut);
-        text.push('\n');
+        self.push("Other agents:");
+        for (listed, line) in lines.iter().enumerate() {
+            if !self.push_within(line, MAX_BRIEF_BYTES - RESERVED_BYTES) {
+                self.push(&format!("- and {} more", lines.len() - listed));
+                break;
+            }
+        }
     }
-    fits
+
+    /// Escapes and shortens a line, and adds it. Returns false if the text would then exceed `max_bytes`.
+    fn push_within(&mut self, line: &str, max_bytes: usize) -> bool {
+        let mut line = escape_line(line);
+        if line.chars().count() > MAX_LINE_CHARS {
+            line = line.chars().take(MAX_LINE_CHARS - 1).chain(['…']).collect();
+        }
+
+        let fits = self.text.len() + line.len() < max_bytes;
+        if fits {
+            self.push_required(&line);
+        }
+        fits
+    }
+
+    fn finish(self) -> String {
+        self.text.trim_end().to_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn crowd_of_agents_leaves_room_for_the_last_lines() {
+        let mut brief = Brief::default();
+
+        brief.push_other_agents(&vec!["x".repeat(500); 50]);
+        brief.push_list("Your tasks", &["t1".to_owned(), "t2".to_owned()]);
+
+        let text = brief.finish();
+        assert!(text.len() <= MAX_BRIEF_BYTES);
+        assert!(text.lines().all(|line| line.chars().count() <= MAX_LINE_CHARS));
+        assert!(text.ends_with("x…\n- and 41 more\nYour tasks: t1, t2"), "{text}");
+    }
 }

@@ -1,52 +1,73 @@
-//! The files that many commits change, such as a changelog. Agents that edit them last rarely wait for each other.
+//! Finds the files that many commits change, such as a changelog. Agents that edit these last rarely have to wait for
+//! each other.
 
-use std::collections::HashMap;
+use std::cmp::Reverse;
 use std::path::Path;
 
-use agentcoord_git::Git;
+use agentcoord_git::{ChangeCounts, Git};
 
-/// Commits that are looked at.
-const COMMITS: &str = "--max-count=200";
-/// A file counts when more than one of so many commits changes it.
-const ONE_IN: usize = 20;
-/// Fewer commits say nothing.
-const LEAST: usize = 3;
-/// Most characters of all names.
-const NAMES: usize = 60;
+const EXAMINED_COMMITS: usize = 200;
 
-/// Returns these files, the most frequent first; none where git does not work.
-pub(super) fn changed(root: &Path) -> Vec<String> {
-    // Git quotes names with letters such as `ä` otherwise.
-    let words = ["log", COMMITS, "--no-merges", "--name-only", "--format=%x00"];
-    let log = Git::at(root)
-        .with_config(&["core.quotePath=false"])
-        .command(words)
-        .run()
-        .unwrap_or_default();
-    let log = String::from_utf8_lossy(&log);
-    let commits = log.matches('\0').count();
-    let mut changes: HashMap<&str, usize> = HashMap::new();
-    for file in log.lines().filter(|line| !line.is_empty() && !line.starts_with('\0')) {
-        *changes.entry(file).or_default() += 1;
+/// A file is a hotspot if more than this share of the commits changed it.
+const HOTSPOT_PERCENT: usize = 5;
+
+/// Fewer changes than this could be chance.
+const MIN_CHANGES: usize = 3;
+
+/// The combined length of the names that are returned.
+const MAX_NAME_BYTES: usize = 60;
+
+/// Lists the most frequently changed text files, starting with the most frequent.
+pub(super) fn frequently_changed_files(root: &Path) -> Vec<String> {
+    // This is only a hint, so it's fine to have none where git doesn't work.
+    let counts = Git::at(root).count_recent_changes(EXAMINED_COMMITS).unwrap_or_default();
+
+    let mut files = Vec::new();
+    let mut name_bytes = 0;
+    for file in rank_hotspots(&counts) {
+        if !is_existing_text_file(&root.join(file)) {
+            continue;
+        }
+
+        name_bytes += file.len();
+        if name_bytes > MAX_NAME_BYTES {
+            break;
+        }
+        files.push(file.to_owned());
     }
-    let mut often: Vec<(&str, usize)> = changes
-        .into_iter()
-        .filter(|(_, count)| *count >= LEAST && count * ONE_IN > commits)
+    files
+}
+
+fn rank_hotspots(counts: &ChangeCounts) -> Vec<&str> {
+    let mut hotspots: Vec<_> = counts
+        .by_file
+        .iter()
+        .filter(|&(_, &changes)| changes >= MIN_CHANGES && changes * 100 > counts.commits * HOTSPOT_PERCENT)
         .collect();
-    often.sort_by_key(|(file, count)| (std::cmp::Reverse(*count), *file));
-    // This leaves out files that are gone, too.
-    let is_text = |file: &&str| std::fs::read(root.join(file)).is_ok_and(|bytes| !bytes.contains(&0));
-    let mut left = NAMES;
-    let fits = |file: &&str| {
-        let fits = file.len() <= left;
-        left = left.saturating_sub(file.len());
-        fits
-    };
-    often
-        .into_iter()
-        .map(|(file, _)| file)
-        .filter(is_text)
-        .take_while(fits)
-        .map(str::to_owned)
-        .collect()
+
+    hotspots.sort_by_key(|&(file, changes)| (Reverse(changes), file));
+    hotspots.into_iter().map(|(file, _)| file.as_str()).collect()
+}
+
+fn is_existing_text_file(path: &Path) -> bool {
+    std::fs::read(path).is_ok_and(|bytes| !bytes.contains(&0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hotspots_need_enough_changes_and_a_large_enough_share() {
+        let by_file = [("rare", 2), ("some", 5), ("b", 6), ("a", 6), ("most", 40)];
+
+        for (commits, expected) in [(40, &["most", "a", "b", "some"][..]), (100, &["most", "a", "b"])] {
+            let counts = ChangeCounts {
+                commits,
+                by_file: by_file.map(|(file, changes)| (file.to_owned(), changes)).into(),
+            };
+
+            assert_eq!(rank_hotspots(&counts), expected);
+        }
+    }
 }

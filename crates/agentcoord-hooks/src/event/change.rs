@@ -1,16 +1,17 @@
-//! What a tool is about to change, read from its arguments.
+//! Works out what a tool is about to change from its arguments.
 //!
-//! Programs change the names of their tools' arguments from version to version. So a tool is known by its name, and its
-//! arguments by what they are: a file, a list of them, a patch, a command.
+//! Coding agents rename their tools' arguments from one version to the next. So a tool is recognised by its name, but
+//! its arguments are recognised by their shape: a file, a list of files, a patch or a command.
 
-use agentcoord_hooks::integrations::ToolKind;
 use agentcoord_shell::{Dialect, patched_files};
 use agentcoord_system::programs::USES_POWERSHELL;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// Arguments with the name of a file, or a list of names.
-const FILES: [&str; 10] = [
+use crate::integrations::ToolKind;
+
+/// Arguments that hold a file name, or a list of them.
+const FILE_ARGUMENTS: [&str; 10] = [
     "file_path",
     "filePath",
     "path",
@@ -22,12 +23,15 @@ const FILES: [&str; 10] = [
     "target_file",
     "TargetFile",
 ];
-/// Arguments that can have a patch.
-const PATCHES: [&str; 5] = ["input", "patch", "patchText", "command", "diff"];
-/// Arguments with a shell command, or a list of commands.
-const COMMANDS: [&str; 6] = ["command", "commands", "command_line", "CommandLine", "cmd", "script"];
-/// Arguments with the directory in which a shell command runs.
-const DIRECTORIES: [&str; 7] = [
+
+/// Arguments that may hold a patch.
+const PATCH_ARGUMENTS: [&str; 5] = ["input", "patch", "patchText", "command", "diff"];
+
+/// Arguments that hold a shell command, or a list of them.
+const COMMAND_ARGUMENTS: [&str; 6] = ["command", "commands", "command_line", "CommandLine", "cmd", "script"];
+
+/// Arguments that hold the directory a shell command runs in.
+const DIRECTORY_ARGUMENTS: [&str; 7] = [
     "workdir",
     "dir_path",
     "directory",
@@ -37,132 +41,154 @@ const DIRECTORIES: [&str; 7] = [
     "workingDirectory",
 ];
 
-/// What a tool changes.
+/// Arguments that say whether a shell command runs in the background.
+const BACKGROUND_ARGUMENTS: [&str; 2] = ["run_in_background", "isBackground"];
+
+/// What a tool changes. It's stored in state files, so its serialized names are fixed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Change {
-    /// Nothing that is known.
+pub(crate) enum Change {
+    /// Nothing that we know of.
     Nothing,
     /// These files.
     Files(Vec<String>),
-    /// What this shell command writes.
-    Shell(Shell),
-    /// Files, and the arguments name none in a known form.
-    Unreadable,
+    /// Whatever this command writes.
+    Shell(ShellCommand),
+    /// Some files, but the arguments don't name them in any way that we recognise.
+    #[serde(rename = "Unreadable")]
+    UnknownFiles,
 }
 
-/// A shell command.
+/// A command that a shell tool runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Shell {
-    pub(super) command: String,
-    #[serde(default)]
-    pub(super) language: Dialect,
-    /// Its directory, if it is not that of the conversation.
-    pub(super) directory: Option<String>,
-    /// Whether the tool answers before the command has ended.
-    pub(super) stays: bool,
+pub(crate) struct ShellCommand {
+    pub(crate) command: String,
+    #[serde(default, rename = "language")]
+    pub(crate) dialect: Dialect,
+    /// Where it runs, if not in the conversation's directory.
+    pub(crate) directory: Option<String>,
+    /// Whether the tool returns before the command has exited.
+    #[serde(rename = "stays")]
+    pub(crate) runs_in_background: bool,
 }
 
 impl Change {
-    pub(super) fn of(tool: ToolKind, input: &Value) -> Self {
+    pub(crate) fn from_tool_input(tool: ToolKind, input: &Value) -> Self {
         match tool {
             ToolKind::Question => Self::Nothing,
-            ToolKind::Edit => {
-                // A patch names all of its files. A `path` beside it can be the directory in which it applies.
-                let mut files = patches(input);
-                if files.is_empty() {
-                    named(input, &mut files);
-                }
-                files.sort();
-                files.dedup();
-                if files.is_empty() {
-                    Self::Unreadable
-                } else {
-                    Self::Files(files)
-                }
-            }
-            ToolKind::SystemShell | ToolKind::PosixShell | ToolKind::PowerShell => {
-                let is_powershell = tool == ToolKind::PowerShell || tool == ToolKind::SystemShell && USES_POWERSHELL;
-                let language = if is_powershell {
-                    Dialect::PowerShell
-                } else {
-                    Dialect::Sh
-                };
-                // Some programs send the command alone, without an object around it.
-                let command = COMMANDS
-                    .iter()
-                    .find_map(|field| command(input.get(field)?))
-                    .or_else(|| command(input));
-                let directory = DIRECTORIES
-                    .iter()
-                    .find_map(|field| input.get(field)?.as_str())
-                    .map(str::to_owned);
-                let stays = input.get("run_in_background").or_else(|| input.get("isBackground")) == Some(&true.into());
-                command.map_or(Self::Nothing, |command| {
-                    Self::Shell(Shell {
-                        command,
-                        language,
-                        directory,
-                        stays,
-                    })
-                })
-            }
+            ToolKind::Edit => Self::from_edit_input(input),
+            ToolKind::PowerShell => Self::from_shell_input(Dialect::PowerShell, input),
+            ToolKind::SystemShell if USES_POWERSHELL => Self::from_shell_input(Dialect::PowerShell, input),
+            ToolKind::SystemShell | ToolKind::PosixShell => Self::from_shell_input(Dialect::Sh, input),
         }
     }
 
-    pub(super) fn is_edit(&self) -> bool {
-        matches!(self, Self::Files(_) | Self::Unreadable)
+    fn from_edit_input(input: &Value) -> Self {
+        // A patch names all of its files. A `path` next to it may just be the directory that it applies to.
+        let mut files = find_patched_files(input);
+        if files.is_empty() {
+            collect_named_files(input, &mut files);
+        }
+        if files.is_empty() {
+            return Self::UnknownFiles;
+        }
+
+        files.sort();
+        files.dedup();
+        Self::Files(files)
+    }
+
+    fn from_shell_input(dialect: Dialect, input: &Value) -> Self {
+        // Some coding agents send the bare command, without an object around it.
+        let arguments = COMMAND_ARGUMENTS.iter().filter_map(|name| input.get(name));
+        let Some(command) = arguments.chain([input]).find_map(to_command_line) else {
+            return Self::Nothing;
+        };
+
+        let directory = DIRECTORY_ARGUMENTS.iter().find_map(|name| input.get(name)?.as_str());
+        let background = BACKGROUND_ARGUMENTS.iter().find_map(|name| input.get(name));
+
+        Self::Shell(ShellCommand {
+            command,
+            dialect,
+            directory: directory.map(str::to_owned),
+            runs_in_background: background == Some(&Value::Bool(true)),
+        })
+    }
+
+    /// Whether the tool edits files directly, rather than through a shell.
+    pub(crate) fn is_edit(&self) -> bool {
+        matches!(self, Self::Files(_) | Self::UnknownFiles)
+    }
+
+    pub(crate) fn as_shell(&self) -> Option<&ShellCommand> {
+        match self {
+            Self::Shell(shell) => Some(shell),
+            _ => None,
+        }
     }
 }
 
-/// Returns the files of a patch, which is an argument or all of them.
-fn patches(input: &Value) -> Vec<String> {
-    let texts = PATCHES
+impl ShellCommand {
+    /// Identifies the command when its tool call has no id. Released versions store the same text in state files.
+    pub(crate) fn fingerprint(&self) -> String {
+        format!(
+            "Shell(Shell {{ command: {:?}, language: {:?}, directory: {:?}, stays: {} }})",
+            self.command, self.dialect, self.directory, self.runs_in_background
+        )
+    }
+}
+
+/// Lists the files of a patch, which may be one of the arguments or the whole input.
+fn find_patched_files(input: &Value) -> Vec<String> {
+    PATCH_ARGUMENTS
         .iter()
-        .filter_map(|field| input.get(field)?.as_str())
-        .chain(input.as_str());
-    texts.flat_map(patched_files).collect()
+        .filter_map(|name| input.get(name)?.as_str())
+        .chain(input.as_str())
+        .flat_map(patched_files)
+        .collect()
 }
 
-/// Adds the files that arguments name, also in lists of changes.
-fn named(input: &Value, found: &mut Vec<String>) {
+/// Collects the files that the arguments name, including those in lists of edits.
+fn collect_named_files(input: &Value, files: &mut Vec<String>) {
     match input {
-        Value::Object(fields) => {
-            for (name, value) in fields {
-                if FILES.contains(&name.as_str()) {
+        Value::Object(arguments) => {
+            for (name, value) in arguments {
+                if FILE_ARGUMENTS.contains(&name.as_str()) {
                     let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-                    let texts = values.iter().filter_map(Value::as_str).filter(|text| !text.is_empty());
-                    found.extend(texts.map(str::to_owned));
+                    let names = values.iter().filter_map(Value::as_str).filter(|name| !name.is_empty());
+                    files.extend(names.map(str::to_owned));
                 }
-                // Lists of changes have a file in each element. Other fields are content, in which a file name means
-                // nothing.
+
+                // Each edit in a list names a file. Anything else is content, where a file name means nothing.
                 if value.is_array() {
-                    named(value, found);
+                    collect_named_files(value, files);
                 }
             }
         }
-        Value::Array(parts) => parts
-            .iter()
-            .filter(|part| part.is_object())
-            .for_each(|part| named(part, found)),
+        Value::Array(edits) => {
+            for edit in edits.iter().filter(|edit| edit.is_object()) {
+                collect_named_files(edit, files);
+            }
+        }
         _ => {}
     }
 }
 
-/// Returns a command: a text, the words of one command, or several commands.
-fn command(value: &Value) -> Option<String> {
-    let text = match value {
-        Value::String(text) => text.clone(),
-        Value::Array(parts) => {
-            let parts: Vec<&str> = parts.iter().filter_map(Value::as_str).collect();
-            match parts.as_slice() {
-                // `["bash", "-lc", "make"]`
+/// Accepts a string, a call of a shell such as `["bash", "-lc", "make"]`, or a list of commands.
+fn to_command_line(value: &Value) -> Option<String> {
+    let line = match value {
+        Value::String(line) => line.clone(),
+        Value::Array(items) => {
+            let items: Vec<&str> = items.iter().filter_map(Value::as_str).collect();
+            match items.as_slice() {
                 [shell, option, script] if option.starts_with('-') && shell.ends_with("sh") => (*script).to_owned(),
                 commands => commands.join("\n"),
             }
         }
         _ => return None,
     };
-    Some(text).filter(|text| !text.is_empty())
+
+    (!line.is_empty()).then_some(line)
 }
 
 #[cfg(test)]
@@ -173,7 +199,6 @@ mod tests {
 
     const PATCH: &str = "*** Begin Patch\n*** Update File: src/a.rs\n@@\n-a\n+b\n*** Add File: b.rs\n+x\n*** End Patch";
 
-    /// Arguments as programs send them, or could, and the files that they name.
     #[test]
     fn files_of_an_edit_are_found_in_every_form() {
         for (input, files) in [
@@ -202,11 +227,12 @@ mod tests {
             (json!({"diff": "--- a/c.rs\n+++ b/c.rs\n@@ -1 +1 @@\n"}), &["c.rs"]),
         ] {
             assert_eq!(
-                Change::of(ToolKind::Edit, &input),
+                Change::from_tool_input(ToolKind::Edit, &input),
                 Change::Files(files.iter().map(ToString::to_string).collect()),
                 "{input}"
             );
         }
+
         for input in [
             json!({}),
             json!(null),
@@ -215,7 +241,11 @@ mod tests {
             json!({"file_path": ""}),
             json!([[]]),
         ] {
-            assert_eq!(Change::of(ToolKind::Edit, &input), Change::Unreadable, "{input}");
+            assert_eq!(
+                Change::from_tool_input(ToolKind::Edit, &input),
+                Change::UnknownFiles,
+                "{input}"
+            );
         }
     }
 
@@ -230,7 +260,7 @@ mod tests {
             (json!({"command_line": "make", "cwd": "src"}), "make", Some("src")),
             (json!("make"), "make", None),
         ] {
-            let Change::Shell(shell) = Change::of(ToolKind::SystemShell, &input) else {
+            let Change::Shell(shell) = Change::from_tool_input(ToolKind::SystemShell, &input) else {
                 panic!("{input}")
             };
             assert_eq!(
@@ -239,6 +269,25 @@ mod tests {
                 "{input}"
             );
         }
-        assert_eq!(Change::of(ToolKind::SystemShell, &json!({"pid": 7})), Change::Nothing);
+
+        assert_eq!(
+            Change::from_tool_input(ToolKind::SystemShell, &json!({"pid": 7})),
+            Change::Nothing
+        );
+    }
+
+    #[test]
+    fn stored_forms_match_those_of_released_versions() {
+        let change = Change::from_tool_input(ToolKind::PosixShell, &json!({"command": "make", "cwd": "src"}));
+
+        assert_eq!(
+            json!(change),
+            json!({"Shell": {"command": "make", "language": "Sh", "directory": "src", "stays": false}})
+        );
+        assert_eq!(json!(Change::UnknownFiles), json!("Unreadable"));
+        assert_eq!(
+            change.as_shell().expect("a command").fingerprint(),
+            r#"Shell(Shell { command: "make", language: Sh, directory: Some("src"), stays: false })"#
+        );
     }
 }

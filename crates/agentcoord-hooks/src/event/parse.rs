@@ -1,58 +1,22 @@
-//! An event of a coding agent, in the same form for all programs.
+//! Parses the JSON that a coding agent sends to its hook.
 
+use std::io::{BufRead, BufReader, Read};
 use std::path::PathBuf;
 
 use agentcoord_caller::session_id_from_process;
-use agentcoord_hooks::integrations::{EventFields, EventKind, INTEGRATIONS, Integration};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::Value;
 
-use super::change::{Change, Shell};
+use super::change::Change;
+use super::{Event, Subagent, ToolCall};
+use crate::integrations::{EventKind, INTEGRATIONS, Integration};
 
-/// What has happened, or is about to happen, in a conversation.
-#[derive(Clone, Debug)]
-pub(super) struct Event {
-    /// The program in whose form it came.
-    pub(super) program: &'static Integration,
-    /// The event's name, which the answer repeats.
-    pub(super) name: String,
-    pub(super) moment: EventKind,
-    /// The word of the program that has sent it.
-    pub(super) sender: &'static str,
-    /// The program's id of the agent's session.
-    pub(super) session: String,
-    /// The session under which the event came: that of the agent, or one that its subagent has.
-    pub(super) own_session: String,
-    pub(super) subagent: Option<Subagent>,
-    pub(super) cwd: PathBuf,
-    /// What the user has typed.
-    pub(super) prompt: Option<String>,
-    pub(super) change: Change,
-    /// The program's id of the tool's run; empty when it gives none.
-    pub(super) call: String,
-    /// What a permission prompt is about; none for a question that only the user at the terminal can answer.
-    pub(super) request: Option<Request>,
-    /// True when the turn goes on only because of an earlier answer.
-    pub(super) again: bool,
-}
+/// Events can be large, because they contain the new text of a file.
+const MAX_EVENT_BYTES: u64 = 256 << 20;
 
-/// A subagent. Its events have the session of its agent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Subagent {
-    pub(super) id: String,
-    pub(super) kind: String,
-}
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// A run of a tool that needs permission.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Request {
-    pub(super) tool: String,
-    /// The tool's arguments.
-    pub(super) input: Value,
-}
-
-/// Ids of a tool's run.
-const CALLS: [&str; 6] = [
+const TOOL_CALL_ID_POINTERS: [&str; 6] = [
     "/tool_use_id",
     "/tool_call_id",
     "/toolCallId",
@@ -60,112 +24,206 @@ const CALLS: [&str; 6] = [
     "/tool_result/id",
     "/execution_id",
 ];
-/// Ids of the agent that has started a subagent. The events of the subagent have a session of their own.
-const PARENTS: [&str; 2] = ["/parent_agent_id", "/parent_conversation_id"];
-/// Ids of a subagent.
-const SUBAGENTS: [&str; 2] = ["/agent_id", "/subagent_id"];
-/// Kinds of subagents.
-const KINDS: [&str; 2] = ["/agent_type", "/subagent_type"];
+const PARENT_SESSION_POINTERS: [&str; 2] = ["/parent_agent_id", "/parent_conversation_id"];
+const SUBAGENT_ID_POINTERS: [&str; 2] = ["/agent_id", "/subagent_id"];
+const SUBAGENT_KIND_POINTERS: [&str; 2] = ["/agent_type", "/subagent_type"];
+
+/// Why an event can't be understood.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages explain the variants")]
+pub enum EventError {
+    #[error("an event was not valid JSON")]
+    InvalidJson,
+
+    #[error("an event had an unknown form")]
+    UnknownFormat,
+
+    #[error("an event named no session")]
+    NoSession,
+}
 
 impl Event {
-    /// Reads an event. Returns none for one that no hook needs to know, such as that of another known program which runs the
-    /// same hooks.
+    /// Reads one event, or returns `None` if it's one that hooks ignore.
     ///
-    /// # Errors
-    /// Why the event means nothing.
-    pub(super) fn of(program: &'static Integration, event: &Value) -> Result<Option<Self>, &'static str> {
-        let word = |pointers: &[&str]| {
-            let texts = pointers.iter().filter_map(|pointer| event.pointer(pointer)?.as_str());
-            texts.into_iter().find(|text| !text.is_empty()).map(str::to_owned)
+    /// This stops at the closing brace, because some coding agents keep the pipe open.
+    pub fn read(integration: &'static Integration, source: impl Read) -> Result<Option<Self>, EventError> {
+        let mut source = BufReader::new(source.take(MAX_EVENT_BYTES));
+
+        // Coding agents on Windows may start with one.
+        if source.fill_buf().is_ok_and(|start| start.starts_with(BYTE_ORDER_MARK)) {
+            source.consume(BYTE_ORDER_MARK.len());
+        }
+
+        let mut deserializer = serde_json::Deserializer::from_reader(source);
+        let json = Value::deserialize(&mut deserializer).map_err(|_| EventError::InvalidJson)?;
+        Self::from_json(integration, &json)
+    }
+
+    pub(crate) fn from_json(integration: &'static Integration, json: &Value) -> Result<Option<Self>, EventError> {
+        let fields = &integration.fields;
+
+        let Some(name) = find_text(json, fields.event) else {
+            // Copilot CLI and Cursor run Claude Code's hooks, and send them some events in their own format.
+            if is_in_any_known_format(json) {
+                return Ok(None);
+            }
+            return Err(EventError::UnknownFormat);
         };
-        let EventFields {
-            event: name,
-            session,
-            cwd,
-            tool,
-            input,
-        } = &program.fields;
-        let Some(name) = word(name) else {
-            // Copilot CLI and Cursor run Claude Code's hooks, and send some events to them in their own form.
-            let is_known = INTEGRATIONS.iter().any(|program| word(program.fields.event).is_some());
-            return if is_known {
-                Ok(None)
-            } else {
-                Err("an event had an unknown form")
-            };
-        };
-        let Some((moment, sender)) = program.event_kind(&name).zip(program.identify_sender(event)) else {
+        let Some((kind, sender)) = integration.event_kind(&name).zip(integration.identify_sender(json)) else {
             return Ok(None);
         };
-        // An empty id is a mistake of the program. Without the field, all events of a process are one conversation.
-        let is_named = session.iter().any(|pointer| event.pointer(pointer).is_some());
-        let own = if is_named {
-            word(session)
-        } else {
-            session_id_from_process()
-        };
-        let own = own.ok_or("an event named no session")?;
-        // Copilot CLI gives a subagent a session of its own and names the parent. Cursor names the conversation itself
-        // there.
-        let (parent, id) = (word(&PARENTS).filter(|parent| *parent != own), word(&SUBAGENTS));
-        // Cline gives its main agent an id too, with null as its parent.
-        let is_main = event.get("parent_agent_id").is_some_and(Value::is_null);
-        let id = parent
-            .as_ref()
-            .map(|_| id.clone().unwrap_or_else(|| own.clone()))
-            .or(id.filter(|_| !is_main));
-        let call = word(tool).zip(input.iter().find_map(|pointer| event.pointer(pointer)));
-        let is_request = |(tool, _): &(String, &Value)| {
-            // How other programs read the answer is not known.
-            moment == EventKind::PermissionRequest && sender == program.short_name && !program.is_question_tool(tool)
-        };
-        let change = call
-            .as_ref()
-            .and_then(|(tool, input)| Some(Change::of(program.tool_kind(sender, tool)?, input)));
+
+        let reported_session_id = find_session_id(json, fields.session).ok_or(EventError::NoSession)?;
+        // Copilot CLI gives a subagent its own session and names the parent. Cursor names the conversation itself.
+        let parent_session_id = find_text(json, &PARENT_SESSION_POINTERS).filter(|id| *id != reported_session_id);
+        let subagent_session_id = parent_session_id.is_some().then_some(reported_session_id.as_str());
+        let subagent = find_subagent(json, subagent_session_id);
+
+        let tool = find_text(json, fields.tool);
+        let input = fields.input.iter().find_map(|pointer| json.pointer(pointer));
+        let mut change = Change::Nothing;
+        let mut permission_request = None;
+
+        if let Some((tool, input)) = tool.zip(input) {
+            if let Some(tool_kind) = integration.tool_kind(sender, &tool) {
+                change = Change::from_tool_input(tool_kind, input);
+            }
+
+            // We don't know how a coding agent that borrows another one's hooks would read a verdict.
+            if kind == EventKind::PermissionRequest
+                && sender == integration.short_name
+                && !integration.is_question_tool(&tool)
+            {
+                let input = input.clone();
+                permission_request = Some(ToolCall { tool, input });
+            }
+        }
+
         Ok(Some(Self {
-            program,
-            name,
-            moment,
+            integration,
             sender,
-            session: parent.unwrap_or_else(|| own.clone()),
-            own_session: own,
-            subagent: id.map(|id| Subagent {
-                id,
-                kind: word(&KINDS).unwrap_or_else(|| "agent".into()),
-            }),
-            cwd: word(cwd).map_or_else(|| PathBuf::from("."), PathBuf::from),
-            prompt: word(&["/prompt"]),
-            change: change.unwrap_or(Change::Nothing),
-            call: word(&CALLS).unwrap_or_default(),
-            request: call.filter(is_request).map(|(tool, input)| Request {
-                tool,
-                input: input.clone(),
-            }),
-            again: event["stop_hook_active"] == true,
+            name,
+            kind,
+            session_id: parent_session_id.unwrap_or_else(|| reported_session_id.clone()),
+            reported_session_id,
+            subagent,
+            cwd: find_text(json, fields.cwd).map_or_else(|| PathBuf::from("."), PathBuf::from),
+            prompt: find_text(json, &["/prompt"]),
+            change,
+            tool_call_id: find_text(json, &TOOL_CALL_ID_POINTERS),
+            permission_request,
+            is_stop_hook_active: json["stop_hook_active"] == true,
         }))
     }
+}
 
-    /// Returns whether the model reads what a hook says to this event.
-    pub(super) fn is_heard(&self) -> bool {
-        self.program.accepts_context(self.moment)
+/// Returns the first non-empty string that one of the JSON pointers leads to.
+fn find_text(json: &Value, pointers: &[&str]) -> Option<String> {
+    pointers
+        .iter()
+        .filter_map(|pointer| json.pointer(pointer)?.as_str())
+        .find(|text| !text.is_empty())
+        .map(str::to_owned)
+}
+
+fn is_in_any_known_format(json: &Value) -> bool {
+    INTEGRATIONS
+        .iter()
+        .any(|integration| find_text(json, integration.fields.event).is_some())
+}
+
+/// An empty id is a bug in the coding agent. If there's no such field at all, each process is one conversation.
+fn find_session_id(json: &Value, pointers: &[&str]) -> Option<String> {
+    if pointers.iter().any(|pointer| json.pointer(pointer).is_some()) {
+        find_text(json, pointers)
+    } else {
+        session_id_from_process()
+    }
+}
+
+/// Finds the subagent that an event comes from. If it has a session of its own, that can stand in for its id.
+fn find_subagent(json: &Value, subagent_session_id: Option<&str>) -> Option<Subagent> {
+    // Cline gives its main agent an id too, with a null parent.
+    let is_main_agent = json.get("parent_agent_id").is_some_and(Value::is_null);
+
+    let id = match subagent_session_id {
+        Some(session_id) => find_text(json, &SUBAGENT_ID_POINTERS).unwrap_or_else(|| session_id.to_owned()),
+        None if is_main_agent => return None,
+        None => find_text(json, &SUBAGENT_ID_POINTERS)?,
+    };
+    let kind = find_text(json, &SUBAGENT_KIND_POINTERS).unwrap_or_else(|| "agent".to_owned());
+    Some(Subagent { id, kind })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn read_claude_event(text: &str) -> Result<Option<Event>, EventError> {
+        let claude = Integration::find("claude-code").expect("a known coding agent");
+        Event::read(claude, text.as_bytes())
     }
 
-    /// Returns the key of the tool's run, which the events before and after it share.
-    pub(super) fn call_key(&self) -> String {
-        if self.call.is_empty() {
-            format!("{:?}", self.change)
-        } else {
-            self.call.clone()
+    #[test]
+    fn malformed_events_are_errors() {
+        let deeply_nested = "[".repeat(100_000);
+
+        for text in [
+            "",
+            "{",
+            "null",
+            "[]",
+            "{}",
+            "\0",
+            "\u{feff}{}",
+            r#"{"hook_event_name":7}"#,
+            &deeply_nested,
+        ] {
+            for integration in &INTEGRATIONS {
+                assert!(Event::read(integration, text.as_bytes()).is_err(), "{text:.20}");
+            }
         }
     }
 
-    pub(super) fn directory(&self) -> PathBuf {
-        match &self.change {
-            Change::Shell(Shell {
-                directory: Some(directory),
-                ..
-            }) => self.cwd.join(directory),
-            _ => self.cwd.clone(),
+    #[test]
+    fn text_around_an_event_is_ignored() {
+        let text = "\u{feff}{\"hook_event_name\":\"Stop\",\"session_id\":\"s\"} and more";
+
+        let event = read_claude_event(text).expect("valid").expect("handled");
+
+        assert_eq!(event.kind, EventKind::Stop);
+    }
+
+    #[test]
+    fn empty_session_id_is_an_error() {
+        let result = read_claude_event(r#"{"hook_event_name":"Stop","session_id":""}"#);
+
+        assert_eq!(result.err(), Some(EventError::NoSession));
+    }
+
+    #[test]
+    fn subagents_are_recognised_in_every_format() {
+        for (mut json, session_id, subagent_id) in [
+            (json!({}), "own", None),
+            (json!({"agent_id": "a"}), "own", Some("a")),
+            (json!({"agent_id": "a", "parent_agent_id": null}), "own", None),
+            (json!({"parent_agent_id": "parent"}), "parent", Some("own")),
+            (
+                json!({"parent_agent_id": "parent", "agent_id": "a"}),
+                "parent",
+                Some("a"),
+            ),
+            (json!({"parent_conversation_id": "own"}), "own", None),
+        ] {
+            json["hook_event_name"] = json!("Stop");
+            json["session_id"] = json!("own");
+
+            let event = read_claude_event(&json.to_string()).expect("valid").expect("handled");
+
+            assert_eq!(event.session_id, session_id, "{json}");
+            assert_eq!(event.subagent_id(), subagent_id, "{json}");
         }
     }
 }

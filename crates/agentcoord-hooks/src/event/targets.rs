@@ -1,7 +1,7 @@
-//! Where an event changes files: the one way from what it names to repositories, checkouts and lock paths.
+//! Resolves the files that an event names to repositories, checkouts and lock paths.
 //!
-//! A file belongs to the checkout that it lies in, wherever the agent stands: another worktree, one inside of this one, a
-//! submodule, or another repository.
+//! A file belongs to the checkout that contains it, wherever the agent is working. That may be another worktree, one
+//! nested in the agent's own, a submodule, or a different repository altogether.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
@@ -10,180 +10,185 @@ use agentcoord::Workspace;
 use agentcoord::core::lock::LockPath;
 use agentcoord::environment::Environment;
 use agentcoord::escape::excerpt;
-use agentcoord_hooks::integrations::EventKind;
-use agentcoord_shell::{Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse, effects};
+use agentcoord_shell::{Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse};
 use agentcoord_system::files::real;
+use indexmap::IndexMap;
 
-use super::change::{Change, Shell};
-use super::event::Event;
+use super::Event;
+use super::change::{Change, ShellCommand};
+use crate::integrations::EventKind;
 
-/// The changes in one repository, or in a directory without one.
+/// What an event changes in one repository, or in a directory that isn't in one.
 #[derive(Debug, Default)]
-pub(super) struct Area {
-    /// A directory of it. Its settings count.
-    pub(super) directory: PathBuf,
-    /// The changes, by the root of their checkout.
-    pub(super) checkouts: BTreeMap<PathBuf, Changes>,
-    /// Commands that apply or drop stash entries.
-    pub(super) unstashes: Vec<StashUse>,
-    /// Commands that go on with what is under way in a checkout.
-    pub(super) commits: Vec<RepoCommand>,
-    /// Commands that drop or replace commits, with the commit that stays.
-    pub(super) rewrites: Vec<HistoryRewrite>,
-    /// Whether a command may go on when its tool has answered.
-    pub(super) stays: bool,
+pub(crate) struct RepoChanges {
+    /// The directory whose settings apply.
+    pub(crate) directory: PathBuf,
+    /// The changes to files, by the root of their checkout.
+    pub(crate) checkouts: BTreeMap<PathBuf, CheckoutChanges>,
+    pub(crate) stash_uses: Vec<StashUse>,
+    pub(crate) commits: Vec<RepoCommand>,
+    pub(crate) rewrites: Vec<HistoryRewrite>,
+    /// Whether a command may still be running when its tool returns.
+    pub(crate) runs_in_background: bool,
 }
 
-/// The changes in one checkout.
+/// What an event changes in one checkout.
 #[derive(Debug, Default)]
-pub(super) struct Changes {
-    pub(super) paths: BTreeSet<LockPath>,
-    /// Commands that change files all over the checkout, or its branch.
-    pub(super) sweeps: Vec<String>,
+pub(crate) struct CheckoutChanges {
+    pub(crate) paths: BTreeSet<LockPath>,
+    /// Commands that change files all over the checkout, or switch its branch.
+    pub(crate) tree_wide_commands: Vec<String>,
 }
 
-/// Returns the areas that an event concerns, at least one. `home` is the workspace of the conversation.
-///
-/// A permission prompt concerns the directory of the conversation, so that a tool cannot choose other approvers by the files
-/// that it names.
-pub(super) fn of(event: &Event, home: Option<Workspace>) -> Vec<Area> {
-    // Most edits are in this directory, and each search looks at a dozen files. State on another disk than the repository
-    // counts only for the conversation.
-    let is_beside = |home: &Workspace| home.git_dir.as_ref().is_some_and(|git| home.state_dir.starts_with(git));
-    let known = home
-        .clone()
-        .filter(is_beside)
-        .map(|home| (event.cwd.clone(), Some(home)));
-    let mut places = Places {
-        home,
-        known: known.into_iter().collect(),
-        ..Places::default()
-    };
-    let is_prompt = event.moment == EventKind::PermissionRequest;
+/// Splits an event's changes by repository. There's always at least one entry. `home` is the conversation's workspace.
+pub(crate) fn group_by_repo(event: &Event, home: Option<Workspace>, environment: &Environment) -> Vec<RepoChanges> {
+    let mut grouper = Grouper::new(&event.cwd, home);
+
     match &event.change {
-        Change::Files(files) if !is_prompt => {
-            files
-                .iter()
-                .for_each(|file| places.add(&event.cwd.join(file), "this edit"));
+        // A prompt belongs to the conversation's repository, so that a tool can't pick its approvers by naming a file.
+        _ if event.kind == EventKind::PermissionRequest => {}
+        Change::Files(files) => {
+            for file in files {
+                grouper.add_path(&event.cwd.join(file), "this edit");
+            }
         }
-        Change::Shell(Shell {
-            command,
-            language,
-            stays: is_background,
-            ..
-        }) if !is_prompt => {
+        Change::Shell(shell) => {
             // A coding agent gives its hooks and its shells the same environment.
-            let lookup_variable = |name: &str| Environment::process().variable(name);
-            let Effects {
-                files,
-                tree_wide,
-                stash_uses,
-                commits,
-                rewrites,
-                runs_in_background,
-            } = effects(command, *language, &ShellEnv::new(&event.directory(), &lookup_variable));
-            // What the agent itself does concerns the directory of the conversation first.
-            places.area(&event.cwd).stays = runs_in_background || *is_background;
-            let shown = excerpt(command);
-            files.iter().for_each(|file| places.add(file, &shown));
-            for RepoCommand { dir, command } in tree_wide {
-                if let Some(workspace) = places.workspace(&dir) {
-                    places.changes(&workspace).sweeps.push(command);
-                }
-            }
-            for unstash in stash_uses {
-                places.area(&unstash.dir).unstashes.push(unstash);
-            }
-            for rewrite in rewrites {
-                places.area(&rewrite.dir).rewrites.push(rewrite);
-            }
-            for commit in commits {
-                places.area(&commit.dir).commits.push(commit);
+            let lookup_variable = |name: &str| environment.variable(name);
+            let directory = event.tool_dir();
+            let shell_env = ShellEnv::new(&directory, &lookup_variable);
+
+            let effects = agentcoord_shell::effects(&shell.command, shell.dialect, &shell_env);
+            grouper.add_command(shell, effects, &event.cwd);
+        }
+        Change::Nothing | Change::UnknownFiles => {}
+    }
+
+    if grouper.repos.is_empty() {
+        grouper.repo_changes(&event.cwd);
+    }
+    grouper.repos.into_values().collect()
+}
+
+/// Collects changes by repository.
+struct Grouper {
+    /// The conversation's workspace.
+    home: Option<Workspace>,
+    /// The workspace of each directory that's been looked up.
+    workspace_cache: HashMap<PathBuf, Option<Workspace>>,
+    /// Keyed by state directory, which all worktrees of a repository share. `None` is anywhere outside a workspace.
+    repos: IndexMap<Option<PathBuf>, RepoChanges>,
+}
+
+impl Grouper {
+    fn new(cwd: &Path, home: Option<Workspace>) -> Self {
+        let mut workspace_cache = HashMap::new();
+
+        // Most edits are in this directory, and each discovery reads a dozen files. A state directory outside the
+        // repository only applies to the conversation itself, though.
+        if let Some(home) = &home
+            && let Some(git_dir) = &home.git_dir
+            && home.state_dir.starts_with(git_dir)
+        {
+            workspace_cache.insert(cwd.to_owned(), Some(home.clone()));
+        }
+
+        Self {
+            home,
+            workspace_cache,
+            repos: IndexMap::new(),
+        }
+    }
+
+    fn add_command(&mut self, shell: &ShellCommand, effects: Effects, cwd: &Path) {
+        // The conversation's own repository comes first, and tracks the command even if it changes nothing there.
+        self.repo_changes(cwd).runs_in_background = effects.runs_in_background || shell.runs_in_background;
+
+        let command = excerpt(&shell.command);
+        for file in &effects.files {
+            self.add_path(file, &command);
+        }
+
+        for tree_wide in effects.tree_wide {
+            if let Some(workspace) = self.find_workspace(&tree_wide.dir) {
+                let changes = self.checkout_changes(&workspace);
+                changes.tree_wide_commands.push(tree_wide.command);
             }
         }
-        _ => {}
-    }
-    if places.areas.is_empty() {
-        places.area(&event.cwd);
-    }
-    places.areas
-}
 
-#[derive(Default)]
-struct Places {
-    /// The workspace of the conversation.
-    home: Option<Workspace>,
-    /// The workspaces of directories that were asked for.
-    known: HashMap<PathBuf, Option<Workspace>>,
-    areas: Vec<Area>,
-    /// The state directories of the areas.
-    states: Vec<PathBuf>,
-}
-
-impl Places {
-    /// Returns the workspace that a directory belongs to; none outside of all repositories and of the conversation.
-    fn workspace(&mut self, directory: &Path) -> Option<Workspace> {
-        let home = &self.home;
-        let found = self.known.entry(directory.to_owned()).or_insert_with(|| {
-            let is_home = |home: &&Workspace| {
-                home.git_dir.is_none() && real(directory).is_ok_and(|found| found.starts_with(&home.root))
-            };
-            Workspace::discover(directory, None)
-                .ok()
-                .or_else(|| home.as_ref().filter(is_home).cloned())
-        });
-        found.clone()
+        for stash_use in effects.stash_uses {
+            self.repo_changes(&stash_use.dir).stash_uses.push(stash_use);
+        }
+        for rewrite in effects.rewrites {
+            self.repo_changes(&rewrite.dir).rewrites.push(rewrite);
+        }
+        for commit in effects.commits {
+            self.repo_changes(&commit.dir).commits.push(commit);
+        }
     }
 
-    fn area(&mut self, directory: &Path) -> &mut Area {
-        // Worktrees of a repository share its state, and are one area.
-        let state = self
-            .workspace(directory)
-            .map(|workspace| workspace.state_dir)
-            .unwrap_or_default();
-        let at = self.states.iter().position(|known| *known == state).unwrap_or_else(|| {
-            self.areas.push(Area {
-                directory: directory.to_owned(),
-                ..Area::default()
-            });
-            self.states.push(state);
-            self.areas.len() - 1
-        });
-        &mut self.areas[at]
-    }
-
-    fn changes(&mut self, workspace: &Workspace) -> &mut Changes {
-        self.area(&workspace.root)
-            .checkouts
-            .entry(workspace.root.clone())
-            .or_default()
-    }
-
-    /// Adds a file or directory that changes. `command` is the text of what changes it.
-    fn add(&mut self, path: &Path, command: &str) {
-        // A command that names a link to a directory changes the link, and nothing in the directory.
+    /// Adds a file or directory that changes. `cause` names the command or edit, in case it's a whole checkout.
+    fn add_path(&mut self, path: &Path, cause: &str) {
+        // Naming a link to a directory changes the link, not what's in the directory.
         if path.is_symlink() && path.is_dir() {
             return;
         }
-        // A link to a file is changed where it leads to, unless that is outside of all checkouts.
-        let found = real(path).ok();
-        for path in found.iter().map(PathBuf::as_path).chain([path]) {
-            let mut directories = path.ancestors().filter(|directory| directory.is_dir());
-            let Some(workspace) = directories.next().and_then(|directory| self.workspace(directory)) else {
+
+        // Writing to a link changes its target. If that's outside every checkout, lock the link instead.
+        let target = real(path).ok();
+        for candidate in target.as_deref().into_iter().chain([path]) {
+            let closest_dir = candidate.ancestors().find(|ancestor| ancestor.is_dir());
+            let Some(workspace) = closest_dir.and_then(|dir| self.find_workspace(dir)) else {
                 continue;
             };
-            if real(path).is_ok_and(|found| found == workspace.root) {
-                self.changes(&workspace).sweeps.push(command.to_owned());
+
+            if real(candidate).is_ok_and(|resolved| resolved == workspace.root) {
+                let changes = self.checkout_changes(&workspace);
+                changes.tree_wide_commands.push(cause.to_owned());
                 return;
             }
-            let root = &workspace.root;
-            if let Some(path) = path
-                .to_str()
-                .and_then(|path| agentcoord::lock_path(root, root, path).ok())
-            {
-                self.changes(&workspace).paths.insert(path);
+            if let Some(lock_path) = to_lock_path(&workspace.root, candidate) {
+                self.checkout_changes(&workspace).paths.insert(lock_path);
                 return;
             }
         }
     }
+
+    fn checkout_changes(&mut self, workspace: &Workspace) -> &mut CheckoutChanges {
+        let checkouts = &mut self.repo_changes(&workspace.root).checkouts;
+        checkouts.entry(workspace.root.clone()).or_default()
+    }
+
+    /// Returns the entry for the repository that contains `directory`, creating it if needed.
+    fn repo_changes(&mut self, directory: &Path) -> &mut RepoChanges {
+        let state_dir = self.find_workspace(directory).map(|workspace| workspace.state_dir);
+
+        self.repos.entry(state_dir).or_insert_with(|| RepoChanges {
+            directory: directory.to_owned(),
+            ..RepoChanges::default()
+        })
+    }
+
+    fn find_workspace(&mut self, directory: &Path) -> Option<Workspace> {
+        self.workspace_cache
+            .entry(directory.to_owned())
+            .or_insert_with(|| discover_workspace(directory, self.home.as_ref()))
+            .clone()
+    }
+}
+
+/// Outside a repository, a directory only has a workspace if it's inside the conversation's.
+fn discover_workspace(directory: &Path, home: Option<&Workspace>) -> Option<Workspace> {
+    if let Ok(workspace) = Workspace::discover(directory, None) {
+        return Some(workspace);
+    }
+
+    let home = home?;
+    let is_inside_home = home.git_dir.is_none() && real(directory).is_ok_and(|dir| dir.starts_with(&home.root));
+    is_inside_home.then(|| home.clone())
+}
+
+/// Returns `None` for a path that can't be locked, such as one that isn't Unicode.
+fn to_lock_path(root: &Path, path: &Path) -> Option<LockPath> {
+    agentcoord::lock_path(root, root, path.to_str()?).ok()
 }

@@ -1,184 +1,256 @@
-//! What agents share in one repository beside the files: git's stash, and operations such as a rebase that are under way. Git
-//! does not record their agent, so hooks note it.
+//! Protects what agents share in a repository apart from files: the stash, recent commits, and operations in progress
+//! such as a rebase.
+//!
+//! Git doesn't know which agent made them, so hooks record that after each git command.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use agentcoord::cache_file;
-use agentcoord_git::{Checkout, Git, Operation};
+use agentcoord_git::{Checkout, CommitId, DatedCommit, Git, Operation};
 use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};
 use serde::{Deserialize, Serialize};
 
-use super::scene::Scene;
+use crate::handler::EventHandler;
+use crate::handler::agent::Agent;
 
-/// Commits that are looked at.
-const MOST: &str = "--max-count=20";
-/// Commits that are kept with their agents.
-const KEPT: usize = 100;
+/// How far back from `HEAD` we look for new or dropped commits.
+const MAX_EXAMINED_COMMITS: usize = 20;
 
-/// The content of the note.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+const MAX_RECORDED_COMMITS: usize = 100;
+
+const SHORT_ID_DIGITS: usize = 10;
+
+/// Who made what, as stored in the state directory.
+#[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-struct Known {
-    /// The makers of the entries in the stash, by commit.
-    stashes: BTreeMap<String, Maker>,
-    /// Those of the operations under way, by the directory of the checkout.
-    operations: BTreeMap<PathBuf, Maker>,
-    /// Those of the newest commits, by the time at which they were noted.
-    commits: Vec<(String, Maker)>,
+struct Ownership {
+    stashes: BTreeMap<CommitId, Author>,
+    /// By the root of the checkout that they're in progress in.
+    operations: BTreeMap<PathBuf, Author>,
+    /// In the order in which they were recorded.
+    commits: Vec<(CommitId, Author)>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Maker {
-    /// The agent's name.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Author {
     name: String,
-    /// The key of its conversation.
+    /// The key of the agent's conversation. An agent and its subagents work together, so this is what's compared.
     conversation: String,
 }
 
-impl Scene<'_> {
-    /// Says why a command may not use what another agent has begun: its entry in the stash, or its rebase.
-    pub(super) fn belongs_to_others(&self) -> Option<String> {
-        let (area, own) = (self.area, self.maker());
-        if area.unstashes.is_empty() && area.commits.is_empty() && area.rewrites.is_empty() {
+impl EventHandler {
+    /// Returns an objection if the event's command would take over another agent's commit, stash entry or operation.
+    pub(crate) fn check_git_ownership(&self) -> Option<String> {
+        let changes = &self.changes;
+        if changes.rewrites.is_empty() && changes.stash_uses.is_empty() && changes.commits.is_empty() {
             return None;
         }
-        let known = self.git_state(|known| known.clone());
-        let rewritten = area.rewrites.iter().find_map(|HistoryRewrite { dir, command, base }| {
-            // These commits are dropped, or written again with other ids.
-            let dropped = Git::at(dir).command(["rev-list", MOST, &format!("{base}..HEAD")]).text().ok()?;
-            let is_dropped = |commit: &str| dropped.lines().any(|line| line == commit);
-            let (commit, maker) = known.commits.iter().find(|(commit, maker)| is_dropped(commit) && !maker.is(&own))?;
-            let short = &commit[..10];
-            Some(format!(
-                "`{command}` replaces the commit {short}, which {} has made. It was not run. To undo it by a new commit: git \
-                 revert {short}",
-                maker.name
-            ))
-        });
-        let unstashed = area.unstashes.iter().find_map(|StashUse { dir, command, entries: used }| {
-            let entries = stash(dir);
-            let mut taken = entries
-                .iter()
-                .enumerate()
-                .filter(|(at, _)| used.contains(*at));
-            let maker = taken.find_map(|(_, (commit, _))| known.stashes.get(commit).filter(|maker| !maker.is(&own)))?;
-            // Entries move down when others stash, so the agent may not know the number of its own.
-            let mine = entries
-                .iter()
-                .position(|(commit, _)| known.stashes.get(commit).is_some_and(|maker| maker.is(&own)));
-            let mine = mine.map(|at| format!(" Yours is stash@{{{at}}}.")).unwrap_or_default();
-            Some(format!(
-                "`{command}` takes changes that {} has stashed: all worktrees share one stash.{mine} It was not run.",
-                maker.name
-            ))
-        });
-        rewritten.or(unstashed).or_else(|| {
-            area.commits.iter().find_map(|RepoCommand { dir, command }| {
-                let (root, operation) = operation(dir)?;
-                let maker = known.operations.get(&root).filter(|maker| !maker.is(&own))?;
-                Some(format!(
-                    "`{command}` would become a part of the {operation} that {} has under way in this checkout. It was not \
-                     run. Wait until that is done, or use a worktree of your own: git worktree add",
-                    maker.name
-                ))
-            })
-        })
+
+        let ownership: Ownership = cache_file::read(&self.ownership_file());
+        let conversation = &self.conversation.key;
+        let check_rewrite = |rewrite| ownership.check_rewrite(rewrite, conversation);
+        let check_stash_use = |stash_use| ownership.check_stash_use(stash_use, conversation);
+        let check_commit = |commit| ownership.check_commit(commit, conversation);
+
+        changes
+            .rewrites
+            .iter()
+            .find_map(check_rewrite)
+            .or_else(|| changes.stash_uses.iter().find_map(check_stash_use))
+            .or_else(|| changes.commits.iter().find_map(check_commit))
     }
 
-    /// Notes what a command that began at `since` has left in the stash or under way.
-    pub(super) fn note_git_state(&self, command: &str, directory: &Path, since: u64) {
-        // Each look calls git several times. `agentcoord commit` makes commits too.
-        if !["git", "commit"].iter().any(|word| command.contains(word)) {
+    /// Records the commits, stash entries and operations that a command has left behind since `started_at`.
+    pub(crate) fn record_git_ownership(&self, agent: &Agent, command: &str, started_at: u64) {
+        // Each question costs a call to git, so only ask the likely ones. `agentcoord commit` makes commits too.
+        let may_have_committed = command.contains("commit");
+        if !may_have_committed && !command.contains("git") {
             return;
         }
-        let (own, operation) = (self.maker(), operation(directory));
-        let entries = if command.contains("stash") {
-            stash(directory)
-        } else {
-            Vec::new()
+
+        let directory = self.event.tool_dir();
+        let operation = find_operation(&directory);
+
+        let mut stash = Vec::new();
+        if command.contains("stash") {
+            stash = list_stash(&directory);
+        }
+
+        let mut commits = Vec::new();
+        if may_have_committed {
+            // If git fails, as it does before the first commit, there's nothing to record.
+            let latest = Git::at(&directory).latest_commits(MAX_EXAMINED_COMMITS);
+            commits = latest.unwrap_or_default();
+        }
+
+        let author = Author {
+            name: agent.name.clone(),
+            conversation: self.conversation.key.clone(),
         };
-        let words = ["log", MOST, "--format=%H %ct", "HEAD", "--"];
-        let made = if command.contains("commit") {
-            commits(directory, &words)
-        } else {
-            Vec::new()
-        };
-        self.git_state(|known| {
-            // Git counts in seconds.
-            for (commit, _) in made.into_iter().filter(|(_, made)| *made >= since / 1_000) {
-                if !known.commits.iter().any(|(known, _)| *known == commit) {
-                    known.commits.push((commit, own.clone()));
-                }
-            }
-            let old = known.commits.len().saturating_sub(KEPT);
-            known.commits.drain(..old);
-            // An empty list can also mean that the stash was not read.
-            if !entries.is_empty() {
-                known
-                    .stashes
-                    .retain(|commit, _| entries.iter().any(|(entry, _)| entry == commit));
-            }
-            for (commit, _) in entries.into_iter().filter(|(_, made)| *made >= since / 1_000) {
-                // The command of another agent can run at the same time. The first one that has seen the entry keeps
-                // it.
-                known.stashes.entry(commit).or_insert_with(|| own.clone());
-            }
-            known.operations.retain(|root, _| self::operation(root).is_some());
-            if let Some((root, _)) = operation {
-                known.operations.entry(root).or_insert(own);
-            }
+        cache_file::update(&self.ownership_file(), |ownership: &mut Ownership| {
+            ownership.record_commits(&commits, started_at, &author);
+            ownership.record_stash(&stash, started_at, &author);
+            ownership.record_operation(operation, author);
         });
     }
 
-    fn maker(&self) -> Maker {
-        let conversation = self
-            .context
-            .invocation()
-            .conversation()
-            .map(|conversation| conversation.key)
+    fn ownership_file(&self) -> PathBuf {
+        self.settings().state_dir.join("git-state")
+    }
+}
+
+impl Ownership {
+    fn check_rewrite(&self, rewrite: &HistoryRewrite, conversation: &str) -> Option<String> {
+        // If git can't resolve the revision, the command will fail anyway.
+        let git = Git::at(&rewrite.dir);
+        let replaced = git.commits_after(&rewrite.base, MAX_EXAMINED_COMMITS).ok()?;
+
+        let (commit, author) = self
+            .commits
+            .iter()
+            .find(|(commit, author)| replaced.contains(commit) && author.conversation != conversation)?;
+
+        let short_id = &commit.as_str()[..SHORT_ID_DIGITS];
+        Some(format!(
+            "`{}` replaces the commit {short_id}, which {} has made. It was not run. To undo it by a new commit: git \
+             revert {short_id}",
+            rewrite.command, author.name
+        ))
+    }
+
+    fn check_stash_use(&self, stash_use: &StashUse, conversation: &str) -> Option<String> {
+        let authors: Vec<Option<&Author>> = list_stash(&stash_use.dir)
+            .iter()
+            .map(|entry| self.stashes.get(&entry.id))
+            .collect();
+
+        let other = authors
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| stash_use.entries.contains(*index))
+            .find_map(|(_, author)| author.filter(|author| author.conversation != conversation))?;
+
+        // Entries move down as others stash, so the agent may not know where its own is now.
+        let hint = authors
+            .iter()
+            .position(|author| author.is_some_and(|author| author.conversation == conversation))
+            .map(|index| format!(" Yours is stash@{{{index}}}."))
             .unwrap_or_default();
-        Maker {
-            name: self.agent.name.clone(),
-            conversation,
+
+        Some(format!(
+            "`{}` takes changes that {} has stashed: all worktrees share one stash.{hint} It was not run.",
+            stash_use.command, other.name
+        ))
+    }
+
+    fn check_commit(&self, commit: &RepoCommand, conversation: &str) -> Option<String> {
+        let RunningOperation { root, operation } = find_operation(&commit.dir)?;
+        let author = self.operations.get(&root)?;
+        if author.conversation == conversation {
+            return None;
+        }
+
+        Some(format!(
+            "`{}` would become a part of the {operation} that {} has under way in this checkout. It was not run. Wait \
+             until that is done, or use a worktree of your own: git worktree add",
+            commit.command, author.name
+        ))
+    }
+
+    fn record_commits(&mut self, commits: &[DatedCommit], started_at: u64, author: &Author) {
+        for id in made_since(commits, started_at) {
+            if !self.commits.iter().any(|(recorded, _)| recorded == id) {
+                self.commits.push((id.clone(), author.clone()));
+            }
+        }
+
+        let excess = self.commits.len().saturating_sub(MAX_RECORDED_COMMITS);
+        self.commits.drain(..excess);
+    }
+
+    fn record_stash(&mut self, stash: &[DatedCommit], started_at: u64, author: &Author) {
+        // An empty list may just mean that the stash wasn't read.
+        if stash.is_empty() {
+            return;
+        }
+        self.stashes.retain(|id, _| stash.iter().any(|entry| entry.id == *id));
+
+        // Another agent's command may have been running at the same time. The first to see an entry keeps it.
+        for id in made_since(stash, started_at) {
+            self.stashes.entry(id.clone()).or_insert_with(|| author.clone());
         }
     }
 
-    /// Reads and changes the note.
-    fn git_state<T>(&self, change: impl FnOnce(&mut Known) -> T) -> T {
-        cache_file::update(&self.context.settings().state_dir.join("git-state"), change)
+    fn record_operation(&mut self, running: Option<RunningOperation>, author: Author) {
+        self.operations.retain(|root, _| find_operation(root).is_some());
+
+        if let Some(running) = running {
+            self.operations.entry(running.root).or_insert(author);
+        }
     }
 }
 
-impl Maker {
-    /// Returns whether both are agents of one conversation: an agent and its subagents work together.
-    fn is(&self, other: &Self) -> bool {
-        self.conversation == other.conversation
-    }
+/// An operation such as a rebase, and the checkout that it's in progress in.
+struct RunningOperation {
+    root: PathBuf,
+    operation: Operation,
 }
 
-/// Returns the entries of the stash, the newest first, with the seconds at which they were made.
-fn stash(directory: &Path) -> Vec<(String, u64)> {
-    commits(directory, &["stash", "list", "--format=%H %ct"])
-}
-
-/// Returns the commits that a command of git lists, with the seconds at which they were made.
-fn commits(directory: &Path, words: &[&str]) -> Vec<(String, u64)> {
-    let list = Git::at(directory)
-        .command(words.iter().copied())
-        .run()
-        .unwrap_or_default();
-    let entry = |line: &str| {
-        line.split_once(' ')
-            .and_then(|(commit, at)| Some((commit.to_owned(), at.parse().ok()?)))
-    };
-    String::from_utf8_lossy(&list).lines().filter_map(entry).collect()
-}
-
-/// Returns the root of a checkout and the operation that is under way in it; none when there is none.
-fn operation(directory: &Path) -> Option<(PathBuf, Operation)> {
+fn find_operation(directory: &Path) -> Option<RunningOperation> {
+    // Nothing can be in progress outside a checkout.
     let checkout = Checkout::discover(directory).ok()?;
-    checkout
-        .operation_in_progress()
-        .map(|operation| (checkout.root, operation))
+
+    Some(RunningOperation {
+        operation: checkout.operation_in_progress()?,
+        root: checkout.root,
+    })
+}
+
+/// Where git doesn't work, there's no stash to protect.
+fn list_stash(directory: &Path) -> Vec<DatedCommit> {
+    Git::at(directory).stash_entries().unwrap_or_default()
+}
+
+fn made_since(commits: &[DatedCommit], unix_millis: u64) -> impl Iterator<Item = &CommitId> {
+    // Git only keeps whole seconds.
+    let is_new = move |commit: &&DatedCommit| commit.unix_seconds >= unix_millis / 1_000;
+    commits.iter().filter(is_new).map(|commit| &commit.id)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn commit(digit: &str, unix_seconds: u64) -> DatedCommit {
+        let id = CommitId::parse(digit.repeat(40)).expect("a valid id");
+        DatedCommit { id, unix_seconds }
+    }
+
+    fn author(name: &str) -> Author {
+        Author {
+            name: name.to_owned(),
+            conversation: format!("{name}'s"),
+        }
+    }
+
+    #[test]
+    fn first_agent_to_see_a_new_commit_owns_it() {
+        let commits = [commit("b", 7), commit("a", 6)];
+        let mut ownership = Ownership::default();
+
+        for name in ["ada", "bob"] {
+            ownership.record_commits(&commits, 7_900, &author(name));
+            ownership.record_stash(&commits, 7_900, &author(name));
+        }
+
+        let id = "b".repeat(40);
+        let ada = json!({"name": "ada", "conversation": "ada's"});
+        assert_eq!(
+            json!(ownership),
+            json!({"stashes": {&id: ada}, "operations": {}, "commits": [[id, ada]]})
+        );
+    }
 }

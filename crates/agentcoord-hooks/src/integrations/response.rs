@@ -19,6 +19,17 @@ pub enum Reply {
     Deny(String),
 }
 
+impl Reply {
+    /// Shows these lines to the model, or stays silent if there are none.
+    pub(crate) fn from_lines(lines: &[String]) -> Self {
+        if lines.is_empty() {
+            Self::Silence
+        } else {
+            Self::AddContext(lines.join("\n"))
+        }
+    }
+}
+
 /// A [`Reply`] that's been encoded for one coding agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {

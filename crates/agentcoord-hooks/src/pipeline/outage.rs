@@ -1,91 +1,209 @@
-//! What a hook answers before an edit when the store cannot record it: what is known to be held stays held.
+//! Decides what to reply when a hook can't do its job.
+//!
+//! By default, edits go ahead and the model is warned once. A file that's known to be locked stays locked, though, and
+//! with `hooks.on_error = "closed"` all edits are refused.
 
+use std::fmt;
+use std::path::Path;
+
+use agentcoord::Workspace;
+use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
-use agentcoord::settings::HookMode;
+use agentcoord::escape::excerpt;
+use agentcoord_caller::Conversation;
 
-use super::agents::Agent;
-use super::before::TTL;
-use super::memory::now;
-use super::scene::{Case, is_elsewhere, place};
-use crate::error::CliError;
+use crate::event::Event;
+use crate::guard::LOCK_TTL_MS;
+use crate::handler::error::{HookError, Result};
+use crate::handler::{EventHandler, is_in_other_checkout};
+use crate::integrations::{EventKind, HookCall, Reply};
+use crate::state::call_log::{CallLog, CallSource};
+use crate::state::conversation::{FileKey, FileRecord, StateFile, Topic};
+use crate::state::file_times::file_clock_now;
 
-/// Returns the holder of a file of an edit, from a store that can be read and not written, such as one on a full disk.
-pub(super) async fn held_in_store(
-    Case {
-        context,
-        event,
-        area,
-        memory,
-    }: &Case,
-) -> Option<String> {
-    let store = context.store().await.ok()?;
-    let own = match Agent::of(context, event, memory).await {
-        Ok(agent) => agent.path(&store).await.ok()?,
-        // An agent that is new cannot be registered, and holds nothing.
-        Err(_) => String::new(),
-    };
-    for (root, changes) in &area.checkouts {
-        let here = agentcoord::checkout(root, &context.settings().state_dir).ok();
-        let is_other = |lock: &Lock| {
-            let is_here = here.as_ref().is_none_or(|here| !is_elsewhere(lock, here));
-            lock.mode == LockMode::Exclusive && !own.starts_with(&lock.owner) && is_here
-        };
-        for path in &changes.paths {
-            let around = store.locks().around(path).await.ok()?;
-            if let Some(lock) = around.into_iter().flat_map(|(_, state)| state.holders).find(is_other) {
-                return Some(format!(
-                    "{path} is locked by {}, and AgentCoord's store can record nothing",
-                    lock.name
-                ));
+/// An event that couldn't be handled.
+#[derive(Debug)]
+pub(super) struct Failure {
+    pub(super) error: Box<HookError>,
+    /// Another agent's lock on one of the event's files, if the backend could still be read.
+    known_lock: Option<KnownLock>,
+}
+
+impl From<HookError> for Failure {
+    fn from(error: HookError) -> Self {
+        Self {
+            error: Box::new(error),
+            known_lock: None,
+        }
+    }
+}
+
+/// Another agent's lock that we know about despite the outage.
+#[derive(Debug)]
+enum KnownLock {
+    InBackend { path: LockPath, holder: String },
+    InStateFile { path: LockPath, holder: String },
+}
+
+impl fmt::Display for KnownLock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::InBackend { path, holder } => {
+                write!(
+                    f,
+                    "{path} is locked by {holder}, and AgentCoord's store can record nothing"
+                )
+            }
+            Self::InStateFile { path, holder } => {
+                write!(
+                    f,
+                    "{path} was locked by {holder} when AgentCoord's store was last available"
+                )
             }
         }
     }
-    None
 }
 
-/// Refuses an edit while the store is unavailable, if another agent of this host holds the file as far as is known, or
-/// if the settings ask for it.
-pub(super) fn refusal(case: &Case, held: Option<String>, error: &CliError) -> Option<String> {
-    let settings = case.context.settings();
-    let warns = settings.hook_mode() == HookMode::Warn;
-    // Settings without approval and unknown arguments are no outage: these edits pass, and the agent is told.
-    if !case.event.change.is_edit() || warns || matches!(error.code, "NOT_TRUSTED" | "UNREADABLE") {
+impl EventHandler {
+    /// Checks whether another agent holds a file that was about to change. On a full disk nothing can be locked, but
+    /// existing locks can still be read.
+    pub(super) async fn investigate_failure(&self, error: HookError) -> Failure {
+        if self.event.kind != EventKind::PreToolUse {
+            return error.into();
+        }
+
+        // If reading fails too, the first error is the one to report.
+        let known_lock = self.find_lock_in_backend().await.unwrap_or_default();
+        Failure {
+            error: Box::new(error),
+            known_lock,
+        }
+    }
+
+    pub(super) fn reply_to_failure(&self, failure: Failure) -> Option<Reply> {
+        let Failure { error, known_lock } = failure;
+        tracing::debug!(code = error.stored_code(), "could not handle the event");
+
+        let is_before_edit = self.event.kind == EventKind::PreToolUse && self.event.change.is_edit();
+        if is_before_edit && error.is_outage() && !self.is_warn_mode() {
+            let cause = error.full_message();
+
+            if let Some(lock) = known_lock.or_else(|| self.find_lock_in_state_files()) {
+                return Some(Reply::BlockTool(format!(
+                    "{lock} ({cause}). Nothing was changed. Work on something else for now."
+                )));
+            }
+            if self.settings().hooks_fail_closed() {
+                return Some(Reply::BlockTool(format!(
+                    "AgentCoord's store is unavailable ({cause}), and hooks.on_error is `closed`. Nothing was changed."
+                )));
+            }
+        }
+
+        warn_once(&self.event, &self.state, &error)
+    }
+
+    async fn find_lock_in_backend(&self) -> Result<Option<KnownLock>> {
+        let store = self.store().await?;
+        let own_path = match self.identify_agent().await {
+            Ok(agent) => agent.owner_path(&store).await?,
+            // A new agent can't be registered now, but it doesn't hold anything either.
+            Err(_) => String::new(),
+        };
+
+        for (root, changes) in &self.changes.checkouts {
+            // If the checkout's id can't be written, any lock on the path counts.
+            let checkout = self.checkout_id(root).ok();
+            let blocks_edit = |lock: &Lock| {
+                let is_elsewhere = checkout.as_ref().is_some_and(|id| is_in_other_checkout(lock, id));
+                lock.mode == LockMode::Exclusive && !own_path.starts_with(&lock.owner) && !is_elsewhere
+            };
+
+            for path in &changes.paths {
+                let overlapping = store.locks().around(path).await?;
+                let mut locks = overlapping.into_iter().flat_map(|(_, state)| state.holders);
+
+                if let Some(lock) = locks.find(blocks_edit) {
+                    return Ok(Some(KnownLock::InBackend {
+                        path: path.clone(),
+                        holder: lock.name.clone(),
+                    }));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn find_lock_in_state_files(&self) -> Option<KnownLock> {
+        self.changes.checkouts.iter().find_map(|(root, changes)| {
+            // Nothing can have been recorded about a checkout that has no id.
+            let checkout = self.checkout_id(root).ok()?;
+
+            changes.paths.iter().find_map(|path| {
+                let holder = self.find_recent_holder(&checkout, path)?;
+                let path = path.clone();
+                Some(KnownLock::InStateFile { path, holder })
+            })
+        })
+    }
+
+    /// Finds another agent on this host that held the file so recently that its lock can't have expired.
+    fn find_recent_holder(&self, checkout: &Id, path: &LockPath) -> Option<String> {
+        let file = FileKey::new(checkout, path);
+        let own_name = self.state.read().files.swap_remove(&file).map(|own| own.agent_name);
+        let expired_before = file_clock_now().saturating_sub(LOCK_TTL_MS);
+
+        FileRecord::find_all(&self.settings().state_dir, &file)
+            .into_iter()
+            .filter(|record| record.held_at > expired_before)
+            .map(|record| record.agent_name)
+            .find(|name| Some(name) != own_name.as_ref())
+    }
+}
+
+/// Replies to an event in a directory whose settings or repository can't be used.
+pub(super) fn reply_without_settings(
+    event: &Event,
+    directory: &Path,
+    conversation: &Conversation,
+    call: HookCall,
+    error: &HookError,
+) -> Option<Reply> {
+    tracing::debug!(code = error.stored_code(), "could not resolve the settings");
+
+    let workspace = Workspace::discover(directory, None).ok();
+    if let Some(workspace) = &workspace {
+        let source = CallSource::from_call(call, event.integration);
+        CallLog::record(&workspace.state_dir, source, Some(error.full_message()));
+    }
+
+    // `doctor` reads the call log, and expects no response.
+    if call == HookCall::SelfTest {
         return None;
     }
-    if let Some(held) = held.or_else(|| held_in_notes(case)) {
-        return Some(format!(
-            "{held} ({}). Nothing was changed. Work on something else for now.",
-            error.message
-        ));
+
+    match workspace {
+        Some(workspace) => warn_once(event, &StateFile::new(&workspace.state_dir, &conversation.key), error),
+        // There's nowhere to record the warning, as in another user's repository, so only give it at the start.
+        None if event.kind == EventKind::SessionStart && event.response_reaches_model() => {
+            Some(unprotected_warning(error))
+        }
+        None => None,
     }
-    settings.hooks_fail_closed().then(|| {
-        format!(
-            "AgentCoord's store is unavailable ({}), and hooks.on_error is `closed`. Nothing was changed.",
-            error.message
-        )
-    })
 }
 
-/// Returns which agent of this host has changed a file lately, by the notes of its hooks.
-fn held_in_notes(
-    Case {
-        context, area, memory, ..
-    }: &Case,
-) -> Option<String> {
-    let recent = now().saturating_sub(TTL);
-    let held = |checkout: &_, path: &LockPath| {
-        let file = place(checkout, path);
-        let own = memory.change(|known| known.files.get(&file).cloned());
-        let mut touches = memory.touches(&file).into_iter();
-        let other = touches.find(|touch| touch.at > recent && own.as_ref().is_none_or(|own| own.by != touch.by))?;
-        Some(format!(
-            "{path} was locked by {} when AgentCoord's store was last available",
-            other.by
-        ))
-    };
-    area.checkouts.iter().find_map(|(root, changes)| {
-        let checkout = agentcoord::checkout(root, &context.settings().state_dir).ok()?;
-        changes.paths.iter().find_map(|path| held(&checkout, path))
-    })
+/// Warns that edits aren't protected, once for each kind of error. Otherwise every edit would repeat it.
+fn warn_once(event: &Event, state: &StateFile, error: &HookError) -> Option<Reply> {
+    let error_code = error.stored_code();
+    let is_news = event.response_reaches_model() && state.mark_told(Topic::Unprotected { error_code });
+
+    is_news.then(|| unprotected_warning(error))
+}
+
+fn unprotected_warning(error: &HookError) -> Reply {
+    let cause = excerpt(error.full_message().trim_end_matches('.'));
+    Reply::AddContext(format!(
+        "AgentCoord does not protect your edits at the moment: {cause}. Tell the user."
+    ))
 }

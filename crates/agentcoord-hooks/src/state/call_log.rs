@@ -1,54 +1,87 @@
-//! What `doctor` tells about the hooks of a program: when they were called last, and what went wrong. They cannot tell it
-//! themselves, because a hook never fails.
+//! Records when hooks were last called and what went wrong, for `doctor`. A hook never fails, so it has no other way to
+//! report a problem.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use agentcoord::cache_file;
 use serde::{Deserialize, Serialize};
 
-use super::memory::now;
+use super::file_times::file_clock_now;
+use crate::integrations::{HookCall, Integration};
 
-/// The note about calls that name no known program.
-pub(crate) const UNKNOWN: &str = "unknown";
-/// The note about the calls of `doctor`, which must not count as those of a program.
-pub(crate) const CHECKED: &str = "checked";
+/// Who called a hook. Each source has its own log.
+#[derive(Clone, Copy, Debug)]
+pub enum CallSource {
+    /// A coding agent.
+    CodingAgent(&'static Integration),
+    /// `doctor`, whose calls mustn't count as a coding agent's.
+    Doctor,
+    /// A configuration that names a coding agent we don't know.
+    Unknown,
+}
 
-/// The calls of a program's hooks: a note in the state directory. One that cannot be read or written is as good as an empty
-/// one.
+impl CallSource {
+    /// Works out who is behind a call of an integration's hook.
+    #[must_use]
+    pub fn from_call(call: HookCall, integration: &'static Integration) -> Self {
+        match call {
+            HookCall::Standard | HookCall::BeforeShell => Self::CodingAgent(integration),
+            HookCall::SelfTest => Self::Doctor,
+        }
+    }
+}
+
+/// The latest call from one source, and the latest problem.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Calls {
-    /// The time of the last call, in milliseconds; 0: none.
-    pub(crate) last: u64,
-    pub(crate) problem: Option<Problem>,
+pub struct CallLog {
+    /// The time of the last call in milliseconds since the Unix epoch, or 0 if there hasn't been one.
+    #[serde(rename = "last")]
+    pub last_call_at: u64,
+    /// The last problem. It's kept even if later calls succeed, because `doctor` shows it for a day.
+    pub problem: Option<CallProblem>,
 }
 
-/// A call that could not do its work.
+/// Why a hook couldn't do its job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Problem {
-    /// The time, in milliseconds.
-    pub(crate) at: u64,
+pub struct CallProblem {
+    /// When it happened, in milliseconds since the Unix epoch.
+    pub at: u64,
     /// What went wrong.
-    pub(crate) what: String,
+    #[serde(rename = "what")]
+    pub message: String,
 }
 
-impl Calls {
-    pub(crate) fn of(state_dir: &Path, program: &str) -> Self {
-        Self::change(state_dir, program, |calls| calls.clone())
+impl CallLog {
+    /// Reads the log of one source.
+    #[must_use]
+    pub fn read(state_dir: &Path, source: CallSource) -> Self {
+        cache_file::read(&log_path(state_dir, source))
     }
 
-    pub(crate) fn change<T>(state_dir: &Path, program: &str, change: impl FnOnce(&mut Self) -> T) -> T {
-        cache_file::update(&state_dir.join("hook-calls").join(program), change)
-    }
+    /// Records a call, and the problem that it ran into, if any.
+    pub fn record(state_dir: &Path, source: CallSource, problem: Option<String>) {
+        cache_file::update(&log_path(state_dir, source), |log: &mut Self| {
+            let at = file_clock_now();
+            log.last_call_at = at;
 
-    /// Adds a call, and the reason why it could not do its work.
-    pub(super) fn add(state_dir: &Path, program: &str, problem: Option<String>) {
-        Self::change(state_dir, program, |calls| {
-            calls.last = now();
-            // `doctor` shows a problem for a day, also when the calls after it have worked.
-            calls.problem = problem
-                .map(|what| Problem { at: calls.last, what })
-                .or(calls.problem.take());
+            if let Some(message) = problem {
+                log.problem = Some(CallProblem { at, message });
+            }
         });
     }
+
+    /// Forgets all calls from one source.
+    pub fn clear(state_dir: &Path, source: CallSource) {
+        cache_file::update(&log_path(state_dir, source), |log: &mut Self| *log = Self::default());
+    }
+}
+
+fn log_path(state_dir: &Path, source: CallSource) -> PathBuf {
+    let name = match source {
+        CallSource::CodingAgent(integration) => integration.name,
+        CallSource::Doctor => "checked",
+        CallSource::Unknown => "unknown",
+    };
+    state_dir.join("hook-calls").join(name)
 }

@@ -1,182 +1,263 @@
-//! What the hooks of one conversation remember between their calls: a note in the state directory.
+//! The state file of one conversation.
 //!
-//! The store decides about locks. The notes say what is known on this host while the store is unavailable, and what was
-//! told before. A note that cannot be read or written is as good as an empty one.
+//! Released versions read and write the same files, so field names and keys are fixed. Times are in milliseconds on the
+//! file system's clock.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use agentcoord::cache_file;
 use agentcoord::core::ids::Id;
+use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::sha256;
-use agentcoord::core::time::millis;
 use agentcoord::notes::{self, Note};
-use agentcoord_hooks::integrations::EventKind;
-use agentcoord_system::machine::file_clock;
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
-use super::change::Change;
-use super::event::{Event, Subagent};
+use crate::event::Subagent;
+use crate::event::change::Change;
 
-/// The directory of the notes in the state directory.
-const NOTES: &str = "hooks";
+const DIRECTORY_NAME: &str = "hooks";
 
-/// The notes of one conversation.
+/// The file that holds a [`ConversationState`].
 #[derive(Clone, Debug)]
-pub(super) struct Memory {
-    dir: PathBuf,
+pub(crate) struct StateFile {
     path: PathBuf,
 }
 
-/// The content of a note.
-#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Known {
-    /// Files that the conversation has changed, by checkout and path. A sorted map would compare their long common
-    /// beginnings at each read.
-    pub(super) files: IndexMap<String, Touch>,
-    /// Files that were refused and are not free yet, by checkout and path.
-    pub(super) wanted: BTreeSet<String>,
-    /// Texts for the next moment at which the model reads any.
-    pub(super) pending: Vec<String>,
-    /// What was told and is not repeated.
-    pub(super) told: BTreeSet<String>,
-    /// The sessions of subagents that have not ended.
-    pub(super) subagents: BTreeSet<Id>,
-    /// Permission prompts that wait for an answer, by the id of their approval.
-    pub(super) prompts: BTreeMap<String, Prompt>,
-    /// Whether the program asks its user something, as the agent's status says.
-    pub(super) asks: bool,
-    /// When each shell command began that has not ended.
-    pub(super) calls: BTreeMap<String, u64>,
-    /// Up to when the changes of commands were looked at that go on in the background; 0: there are none.
-    pub(super) background: u64,
-    /// The agent and the subagent to which events of this session belong.
-    pub(super) above: Option<(String, Subagent)>,
-}
-
-/// The last change of a file, which is forgotten some time after its lock has ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Touch {
-    /// The agent's name.
-    pub(super) by: String,
-    /// The last time at which the agent changed or held it, in milliseconds.
-    pub(super) at: u64,
-    /// When a tool that edits files has changed it last, in milliseconds; 0: only commands have.
-    #[serde(default)]
-    pub(super) edited: u64,
-    /// The last change of the file that the agent's own edits and commands can have caused; 0: it was not there.
-    #[serde(default)]
-    pub(super) seen: u64,
-}
-
-/// A prompt that waits for an answer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Prompt {
-    /// The session that has requested the approval.
-    pub(super) session: Id,
-    /// The program's id of the subagent; none: the agent of the conversation.
-    pub(super) subagent: Option<String>,
-    /// What the tool changes.
-    pub(super) change: Change,
-}
-
-impl Prompt {
-    pub(super) fn is_over(&self, event: &Event) -> bool {
-        let is_same = self.subagent == event.subagent.as_ref().map(|subagent| subagent.id.clone());
-        match event.moment {
-            EventKind::SessionEnd => true,
-            EventKind::UserPromptSubmit | EventKind::Stop | EventKind::SubagentStop => is_same,
-            // Other tools may run while this one waits.
-            EventKind::PostToolUse => is_same && self.change == event.change,
-            EventKind::SessionStart
-            | EventKind::SubagentStart
-            | EventKind::PreToolUse
-            | EventKind::PermissionRequest => false,
-        }
-    }
-}
-
-impl Memory {
-    pub(super) fn new(state_dir: &Path, conversation: &str) -> Self {
-        let dir = state_dir.join(NOTES);
-        let path = dir.join(&sha256(conversation.as_bytes())[..32]);
-        Self { dir, path }
+impl StateFile {
+    pub(crate) fn new(state_dir: &Path, conversation_key: &str) -> Self {
+        let name = &sha256(conversation_key.as_bytes())[..32];
+        let path = state_dir.join(DIRECTORY_NAME).join(name);
+        Self { path }
     }
 
-    /// Changes what is known. Other calls wait meanwhile, so `change` must be short.
-    pub(super) fn change<T>(&self, change: impl FnOnce(&mut Known) -> T) -> T {
+    /// Lists the state files of all conversations on this host.
+    pub(crate) fn list_all(state_dir: &Path) -> impl Iterator<Item = Self> + use<> {
+        let paths = notes::all(&state_dir.join(DIRECTORY_NAME));
+        paths.into_iter().map(|path| Self { path })
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        self.path.exists()
+    }
+
+    /// Reads the state. This creates the file if it's missing.
+    pub(crate) fn read(&self) -> ConversationState {
+        cache_file::read(&self.path)
+    }
+
+    /// Changes the state. Other hooks wait in the meantime, so `change` has to be quick.
+    pub(crate) fn update<T>(&self, change: impl FnOnce(&mut ConversationState) -> T) -> T {
         cache_file::update(&self.path, change)
     }
 
-    /// Returns whether texts wait for the model. Every event asks that, so it skips the many files of a long conversation.
-    pub(super) fn has_pending(&self) -> bool {
+    /// Records that the model is being told about `topic`. Returns false if it already has been.
+    pub(crate) fn mark_told(&self, topic: Topic<'_>) -> bool {
+        self.update(|state| state.told.insert(topic))
+    }
+
+    /// Whether any text is waiting for the model. Every event asks this, so it skips the rest of the state, which lists
+    /// many files in a long conversation.
+    pub(crate) fn has_pending_context(&self) -> bool {
         #[derive(Default, Deserialize)]
-        struct Part {
+        struct OnlyPending {
             pending: Vec<String>,
         }
-        !cache_file::read::<Part>(&self.path).pending.is_empty()
+
+        !cache_file::read::<OnlyPending>(&self.path).pending.is_empty()
     }
 
-    /// Returns the last changes of a file by all conversations of this host.
-    pub(super) fn touches(&self, file: &str) -> Vec<Touch> {
-        notes::all(&self.dir)
-            .iter()
-            .filter_map(|path| cache_file::read::<Known>(path).files.swap_remove(file))
+    pub(crate) fn remove(&self) {
+        // A file that can't be opened already counts as empty.
+        if let Ok(file) = Note::open(&self.path) {
+            file.remove();
+        }
+    }
+}
+
+/// What the hooks of one conversation remember.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ConversationState {
+    /// The files that it has changed. A sorted map would compare the keys' long common prefixes on every read.
+    pub(crate) files: IndexMap<FileKey, FileRecord>,
+    /// The files that it was refused, until they're free again.
+    #[serde(rename = "wanted")]
+    pub(crate) refused_files: BTreeSet<FileKey>,
+    /// Text that's waiting for the next response that reaches the model.
+    #[serde(rename = "pending")]
+    pub(crate) pending_context: Vec<String>,
+    pub(crate) told: ToldTopics,
+    /// The sessions of its subagents that are still running.
+    pub(crate) subagents: BTreeSet<Id>,
+    /// Its unanswered permission prompts, by the id of their approval.
+    #[serde(rename = "prompts")]
+    pub(crate) open_prompts: BTreeMap<String, OpenPrompt>,
+    /// Whether the agent's status says that it's asking its user something.
+    #[serde(rename = "asks")]
+    pub(crate) is_asking_user: bool,
+    /// When each running shell command started, by [`Event::command_key`](crate::Event::command_key).
+    #[serde(rename = "calls")]
+    pub(crate) running_commands: BTreeMap<String, u64>,
+    /// When we last looked for changes made by background commands, or 0 if it has never started one.
+    #[serde(rename = "background")]
+    pub(crate) background_checked_at: u64,
+    /// For a subagent's own session: the main agent's session id, and the subagent.
+    #[serde(rename = "above")]
+    pub(crate) subagent_link: Option<(String, Subagent)>,
+}
+
+/// Identifies a file in one checkout.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct FileKey(String);
+
+impl FileKey {
+    pub(crate) fn new(checkout: &Id, path: &LockPath) -> Self {
+        Self(format!("{checkout}/{path}"))
+    }
+
+    /// Splits the key into the checkout's id and the path, or returns `None` if the state file was damaged.
+    pub(crate) fn split(&self) -> Option<(&str, &str)> {
+        self.0.split_once('/')
+    }
+}
+
+/// An agent's last change to a file. It's forgotten some time after the lock has expired.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FileRecord {
+    #[serde(rename = "by")]
+    pub(crate) agent_name: String,
+    /// When the agent last changed or held the file.
+    #[serde(rename = "at")]
+    pub(crate) held_at: u64,
+    /// When an editing tool last changed it, or 0 if it was a shell command.
+    #[serde(default, rename = "edited")]
+    pub(crate) edited_at: u64,
+    /// The file's latest change time that the agent already knows about, or 0 if the file didn't exist.
+    #[serde(default, rename = "seen")]
+    pub(crate) seen_change_at: u64,
+}
+
+impl FileRecord {
+    /// Whether a change at this time is too late to have come from the agent's own edits and commands.
+    pub(crate) fn is_foreign_change(&self, changed_at: u64) -> bool {
+        changed_at > self.edited_at.max(self.seen_change_at)
+    }
+
+    /// Collects what each conversation on this host has recorded about a file.
+    pub(crate) fn find_all(state_dir: &Path, file: &FileKey) -> Vec<Self> {
+        StateFile::list_all(state_dir)
+            .filter_map(|state_file| state_file.read().files.swap_remove(file))
             .collect()
     }
+}
 
-    /// Forgets the conversation.
-    pub(super) fn forget(&self) {
-        if let Ok(note) = Note::open(&self.path) {
-            note.remove();
+/// A permission prompt that's waiting for an answer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct OpenPrompt {
+    /// The session that requested the approval.
+    pub(crate) session: Id,
+    /// The coding agent's id for the subagent that's asking, or `None` for the main agent.
+    #[serde(rename = "subagent")]
+    pub(crate) subagent_id: Option<String>,
+    /// What the tool would change.
+    pub(crate) change: Change,
+}
+
+/// Something that the model should only be told once.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Topic<'a> {
+    /// Edits aren't protected, because of an error with this code.
+    Unprotected { error_code: &'a str },
+    /// The board message with this sequence number.
+    Message(u64),
+    /// Another agent's file was removed.
+    RemovedFile(&'a FileKey),
+    /// A file conflicts with another agent's version of it.
+    MergeConflict { path: &'a LockPath, other_agent: &'a str },
+    /// The agent is ending its turn while it still holds locks or tasks.
+    UnfinishedWork,
+}
+
+impl Topic<'_> {
+    const MESSAGE_PREFIX: &'static str = "message ";
+}
+
+impl fmt::Display for Topic<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unprotected { error_code } => f.write_str(error_code),
+            Self::Message(sequence) => write!(f, "{}{sequence}", Self::MESSAGE_PREFIX),
+            Self::RemovedFile(FileKey(file)) => write!(f, "removed {file}"),
+            Self::MergeConflict { path, other_agent } => write!(f, "conflict {path} {other_agent}"),
+            Self::UnfinishedWork => f.write_str("reminder"),
         }
     }
 }
 
-/// Leaves a text, once for each `key`, for the conversations of this host in which an agent has changed a file.
-pub(super) fn leave(state_dir: &Path, name: &str, file: &str, key: &str, text: &str) {
-    for note in notes::all(&state_dir.join(NOTES)) {
-        cache_file::update(&note, |known: &mut Known| {
-            let is_by = known.files.get(file).is_some_and(|touch| touch.by == name);
-            if is_by && known.told.insert(key.to_owned()) {
-                known.pending.push(text.to_owned());
-            }
+/// The topics that the model has already been told about.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct ToldTopics(BTreeSet<String>);
+
+impl ToldTopics {
+    /// Returns false if the topic was already there.
+    pub(crate) fn insert(&mut self, topic: Topic<'_>) -> bool {
+        self.0.insert(topic.to_string())
+    }
+
+    pub(crate) fn forget_messages(&mut self) {
+        self.0.retain(|key| !key.starts_with(Topic::MESSAGE_PREFIX));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn state_of_a_released_version_survives_a_round_trip() {
+        let session = Id::random();
+        let stored = json!({
+            "files": {"checkout/a.rs": {"by": "ada", "at": 3, "edited": 2, "seen": 1}},
+            "wanted": ["checkout/b.rs"],
+            "pending": ["some text"],
+            "told": ["UNAVAILABLE"],
+            "subagents": [session],
+            "prompts": {"approval": {"session": session, "subagent": "s", "change": {"Files": ["a.rs"]}}},
+            "asks": true,
+            "calls": {"call": 4},
+            "background": 5,
+            "above": ["parent", {"id": "s", "kind": "explore"}],
         });
-    }
-}
 
-/// Returns an event as one of the agent to which its session belongs. Cursor names that agent only when a subagent begins.
-pub(super) fn with_agent(event: Event, state_dir: &Path) -> Event {
-    let notes = |session: &str| Memory::new(state_dir, &format!("below {session}"));
-    match &event.subagent {
-        Some(subagent) if event.moment == EventKind::SubagentStart => {
-            // The event can come under the session of the agent, which stays the agent.
-            for session in [&event.own_session, &subagent.id]
-                .into_iter()
-                .filter(|id| **id != event.session)
-            {
-                notes(session).change(|known| known.above = Some((event.session.clone(), subagent.clone())));
-            }
-            event
-        }
-        // To read a note creates it, and most sessions have none.
-        None if notes(&event.own_session).path.exists() => {
-            match notes(&event.own_session).change(|known| known.above.clone()) {
-                Some((session, subagent)) => Event {
-                    session,
-                    subagent: Some(subagent),
-                    ..event
-                },
-                None => event,
-            }
-        }
-        _ => event,
-    }
-}
+        let state: ConversationState = serde_json::from_value(stored.clone()).expect("a valid state");
 
-/// Returns the time as files are dated, in milliseconds.
-pub(super) fn now() -> u64 {
-    millis(file_clock())
+        assert_eq!(json!(state), stored);
+    }
+
+    #[test]
+    fn topics_keep_the_keys_of_released_versions() {
+        let path = LockPath::parse("a.rs").expect("a valid path");
+        let file = FileKey("checkout/a.rs".to_owned());
+        let conflict = Topic::MergeConflict {
+            path: &path,
+            other_agent: "bob",
+        };
+
+        for (topic, key) in [
+            (Topic::Unprotected { error_code: "STALE" }, "STALE"),
+            (Topic::Message(7), "message 7"),
+            (Topic::RemovedFile(&file), "removed checkout/a.rs"),
+            (conflict, "conflict a.rs bob"),
+            (Topic::UnfinishedWork, "reminder"),
+        ] {
+            assert_eq!(topic.to_string(), key);
+        }
+    }
 }

@@ -1,23 +1,29 @@
-//! When files were changed.
+//! Reads when files changed, in milliseconds since the Unix epoch.
 
 use std::path::Path;
 
 use agentcoord::core::lock::LockPath;
-use agentcoord_system::files::changed;
+use agentcoord::duration::millis;
+use agentcoord_system::{files, machine};
 
-/// Returns when a file was changed last, in milliseconds; none when it is not there.
-///
-/// It is the time of the file's inode, which also counts when an older file or a link was put in its place, or its time was set.
-pub(super) fn changed_at(root: &Path, path: &LockPath) -> Option<u64> {
-    root.join(path.as_str()).symlink_metadata().ok().as_ref().map(changed)
+/// The current time on the clock that the file system uses, so that it can be compared with the times of files.
+pub(crate) fn file_clock_now() -> u64 {
+    millis(machine::file_clock())
 }
 
-/// Returns when something was last removed from the nearest directory of a file that is not there.
-pub(super) fn removed_at(root: &Path, path: &LockPath) -> Option<u64> {
+/// Returns when a file last changed, or `None` if it doesn't exist.
+///
+/// This is the inode's change time, so it also catches a file that was replaced by an older one or by a link, and one
+/// whose modification time was set back.
+pub(crate) fn changed_at(root: &Path, path: &LockPath) -> Option<u64> {
+    let metadata = root.join(path.as_str()).symlink_metadata().ok()?;
+    Some(files::changed(&metadata))
+}
+
+/// Returns the latest time at which a missing file can have been removed, which is when its closest remaining
+/// directory last changed.
+pub(crate) fn removed_at(root: &Path, path: &LockPath) -> Option<u64> {
     let path = root.join(path.as_str());
-    let mut directories = path.ancestors().skip(1);
-    directories
-        .find_map(|directory| directory.metadata().ok())
-        .as_ref()
-        .map(changed)
+    let metadata = path.ancestors().skip(1).find_map(|dir| dir.metadata().ok())?;
+    Some(files::changed(&metadata))
 }

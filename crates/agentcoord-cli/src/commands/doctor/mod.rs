@@ -10,10 +10,10 @@ use agentcoord::settings::Settings;
 use agentcoord_caller::BackendStatus;
 use agentcoord_hooks::install::{self, Consumer, Gap, Protection, Report, probe};
 use agentcoord_hooks::integrations::{HookCall, Integration};
+use agentcoord_hooks::{CallLog, CallSource};
 use agentcoord_system::quote::shell_quote;
 
 use self::view::{Check, View};
-use super::hook::calls::{CHECKED, Calls, UNKNOWN};
 use crate::clock::{Stamp, ago};
 use crate::context::Context;
 use crate::error::CliError;
@@ -45,7 +45,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let gaps = install::find_gaps(settings).into_iter();
     checks.extend(gaps.filter(|gap| gap.part != Protection::Command).map(Check::from));
 
-    checks.extend(check_recent_failure("hooks", Calls::of(&settings.state_dir, UNKNOWN)));
+    checks.extend(check_recent_failure(
+        "hooks",
+        CallLog::read(&settings.state_dir, CallSource::Unknown),
+    ));
     Ok(View { checks })
 }
 
@@ -144,17 +147,20 @@ fn check_configuration(report: &Report, integration: &'static Integration) -> Op
 }
 
 /// Tests a coding agent's hooks, and reports on its real calls to them.
-fn check_hooks(settings: &Settings, integration: &Integration) -> Vec<Check> {
+fn check_hooks(settings: &Settings, integration: &'static Integration) -> Vec<Check> {
     let subject = integration.title;
     let result = time_test_call(settings, integration);
-    let calls = Calls::of(&settings.state_dir, integration.name);
+    let calls = CallLog::read(&settings.state_dir, CallSource::CodingAgent(integration));
 
     let check = match result {
         Err(reason) => Check::problem(subject, format!("the hooks do not work: {reason}")),
         Ok(elapsed) => {
             let works = format!("the hooks work ({} ms)", elapsed.as_millis());
-            if calls.last > 0 {
-                Check::good(subject, format!("{works}; last call {}", ago(Stamp(calls.last))))
+            if calls.last_call_at > 0 {
+                Check::good(
+                    subject,
+                    format!("{works}; last call {}", ago(Stamp(calls.last_call_at))),
+                )
             } else if let Some(advice) = integration.advice {
                 Check::warning(subject, format!("{works}; not called yet")).with_next_step(advice.to_owned())
             } else {
@@ -171,16 +177,16 @@ fn check_hooks(settings: &Settings, integration: &Integration) -> Vec<Check> {
 /// Calls a hook with an event that changes nothing. Returns how long that took, or what went wrong.
 fn time_test_call(settings: &Settings, integration: &Integration) -> Result<Duration, String> {
     // A hook exits with 0 whatever happens, so that proves nothing. Instead, it records the call and any failure here.
-    Calls::change(&settings.state_dir, CHECKED, |calls| *calls = Calls::default());
+    CallLog::clear(&settings.state_dir, CallSource::Doctor);
 
     let start = Instant::now();
     let was_accepted = probe::hook_accepts_sample_event(integration, &settings.cwd, settings.environment());
     let elapsed = start.elapsed();
 
-    let recorded = Calls::of(&settings.state_dir, CHECKED);
+    let recorded = CallLog::read(&settings.state_dir, CallSource::Doctor);
     match recorded.problem {
-        Some(problem) => Err(problem.what),
-        None if was_accepted && recorded.last > 0 => Ok(elapsed),
+        Some(problem) => Err(problem.message),
+        None if was_accepted && recorded.last_call_at > 0 => Ok(elapsed),
         None => Err(format!(
             "`{}` gives no answer",
             integration.bare_command(HookCall::Standard)
@@ -189,7 +195,7 @@ fn time_test_call(settings: &Settings, integration: &Integration) -> Result<Dura
 }
 
 /// Warns if a hook has recently failed to do its job.
-fn check_recent_failure(subject: &'static str, calls: Calls) -> Option<Check> {
+fn check_recent_failure(subject: &'static str, calls: CallLog) -> Option<Check> {
     let problem = calls.problem?;
     let age = Duration::from_millis(Stamp::now().0.saturating_sub(problem.at));
     if age >= MAX_FAILURE_AGE {
@@ -199,7 +205,7 @@ fn check_recent_failure(subject: &'static str, calls: Calls) -> Option<Check> {
     let message = format!(
         "a hook could not do its work {}: {}",
         ago(Stamp(problem.at)),
-        problem.what
+        problem.message
     );
     Some(Check::warning(subject, message))
 }

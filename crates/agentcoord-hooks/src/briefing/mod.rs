@@ -1,0 +1,6 @@
+//! What the model is told about the rest of the workspace: the [`brief`] at the start of a session, and [`messages`]
+//! from other agents and from people.
+
+mod brief;
+mod hotspots;
+mod messages;

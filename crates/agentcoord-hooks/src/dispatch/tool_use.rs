@@ -1,0 +1,99 @@
+//! Handles the events before and after a tool runs, and the permission prompt in between.
+
+use agentcoord::activity::Activity;
+
+use crate::event::change::Change;
+use crate::guard::{LockOutcome, Renewal};
+use crate::handler::EventHandler;
+use crate::handler::error::{HookError, Result};
+use crate::integrations::Reply;
+
+impl EventHandler {
+    /// Locks the files that the tool is about to change, or refuses to let it run.
+    pub(super) async fn on_pre_tool_use(&self) -> Result<Reply> {
+        let agent = self.identify_agent().await?;
+        let is_command = self.event.change.as_shell().is_some();
+
+        if self.event.change == Change::UnknownFiles {
+            return Err(HookError::UnknownFiles);
+        }
+        if is_command {
+            self.record_command_start();
+        }
+
+        // These come before any lock is taken, so that a command that they refuse holds nothing.
+        let mut warnings = Vec::new();
+        let objections = [self.check_tree_wide(&agent).await?, self.check_git_ownership()];
+        for objection in objections.into_iter().flatten() {
+            if !self.is_warn_mode() {
+                return Ok(Reply::BlockTool(objection));
+            }
+            warnings.push(objection);
+        }
+
+        let outcome = self.lock_changed_files(&agent, &mut warnings).await?;
+        match outcome {
+            LockOutcome::Refused(reason) => return Ok(Reply::BlockTool(reason)),
+            _ if is_command => self.mark_agent_busy(&agent).await?,
+            LockOutcome::NothingLocked => self.send_heartbeat(&agent).await?,
+            // Taking a lock already counts as progress.
+            LockOutcome::Locked => {}
+        }
+        Ok(Reply::from_lines(&warnings))
+    }
+
+    pub(super) async fn on_permission_request(&self) -> Result<Reply> {
+        let agent = self.identify_agent().await?;
+
+        if let Some((request, wait)) = self.event.permission_request.as_ref().zip(self.approval_wait()) {
+            return self.request_permission(&agent, request, wait).await;
+        }
+
+        // The user may be looking at another terminal, so show the question in the agent's status.
+        self.state.update(|state| state.is_asking_user = true);
+        let subject = self.summarize_tool_call();
+        self.set_activity(&agent, Activity::Asking(&subject)).await?;
+        Ok(Reply::Silence)
+    }
+
+    /// Renews the agent's locks, records what the tool did, and tells the model what has happened in the meantime.
+    pub(super) async fn on_post_tool_use(&self) -> Result<Reply> {
+        let agent = self.identify_agent().await?;
+        let command = self.event.change.as_shell();
+
+        // No event reports the user's answer, but the tool has run, so there was one.
+        if self.state.update(|state| std::mem::take(&mut state.is_asking_user)) {
+            self.set_activity(&agent, Activity::Working).await?;
+        }
+
+        let store = self.store().await?;
+        let locks = agent.held_locks(&store).await?;
+        let renewal = self.renew_locks(&agent, &locks).await?;
+        if command.is_some() {
+            self.mark_command_finished(&agent).await?;
+        } else if renewal == Renewal::NotDue {
+            self.send_heartbeat(&agent).await?;
+        }
+
+        for (root, changes) in &self.changes.checkouts {
+            self.record_finished_changes(&agent, root, &changes.paths)?;
+            self.start_trial_merges(root, &changes.paths);
+        }
+
+        let unchecked_since = self.take_unchecked_command_time();
+        if let Some((shell, since)) = command.zip(unchecked_since) {
+            self.record_git_ownership(&agent, &shell.command, since);
+        }
+        self.release_build_slot();
+
+        let mut lines = Vec::new();
+        if let Some(since) = unchecked_since {
+            lines.extend(self.report_changes_by_commands(&agent, &store, since).await?);
+        }
+        // By now the agent's own commands are accounted for, so any other change came from someone else.
+        lines.extend(self.report_foreign_changes(&locks)?);
+        lines.extend(self.announce_freed_files(&agent).await?);
+        lines.extend(self.peek_urgent_messages(&agent).await?);
+        Ok(Reply::from_lines(&lines))
+    }
+}

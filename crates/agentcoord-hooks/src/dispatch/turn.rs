@@ -1,0 +1,61 @@
+//! Handles the start and the end of a model's turn.
+
+use agentcoord::activity::Activity;
+
+use crate::handler::EventHandler;
+use crate::handler::agent::Agent;
+use crate::handler::error::Result;
+use crate::integrations::Reply;
+use crate::state::conversation::Topic;
+
+impl EventHandler {
+    pub(super) async fn on_user_prompt(&self) -> Result<Reply> {
+        let agent = self.identify_agent().await?;
+        self.set_activity(&agent, Activity::Working).await?;
+
+        let mut lines = self.read_all_messages(&agent).await?;
+        lines.extend(self.announce_freed_files(&agent).await?);
+        Ok(Reply::from_lines(&lines))
+    }
+
+    /// Marks the agent as idle, unless there's something that it should deal with first.
+    pub(super) async fn on_stop(&self) -> Result<Reply> {
+        let agent = self.identify_agent().await?;
+
+        // A turn that we've already extended must be allowed to end.
+        if !self.event.is_stop_hook_active {
+            let messages = self.peek_urgent_messages(&agent).await?;
+            if !messages.is_empty() {
+                return Ok(Reply::ContinueTurn(messages.join("\n")));
+            }
+
+            if let Some(reminder) = self.remind_of_unfinished_work(&agent).await? {
+                return Ok(Reply::ContinueTurn(reminder));
+            }
+        }
+
+        self.set_activity(&agent, Activity::Idle).await?;
+        Ok(Reply::Silence)
+    }
+
+    /// Reminds the agent of its explicit locks and its tasks, once per conversation.
+    async fn remind_of_unfinished_work(&self, agent: &Agent) -> Result<Option<String>> {
+        let store = self.store().await?;
+        let locks = agent.held_locks(&store).await?;
+        let task_ids = agent.claimed_task_ids(&store).await?;
+
+        let explicit_locks = locks.iter().filter(|lock| lock.checkout.is_none());
+        let paths = explicit_locks.flat_map(|lock| &lock.paths).map(ToString::to_string);
+        let tasks = task_ids.iter().map(|id| format!("task {id}"));
+        let held: Vec<String> = paths.chain(tasks).collect();
+
+        if held.is_empty() || !self.state.mark_told(Topic::UnfinishedWork) {
+            return Ok(None);
+        }
+        Ok(Some(format!(
+            "You still hold {}. If you are done with it: agentcoord locks release --all, agentcoord tasks done ID. If \
+             not, end your turn; this is the only reminder.",
+            held.join(", ")
+        )))
+    }
+}

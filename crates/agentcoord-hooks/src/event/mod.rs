@@ -1,0 +1,87 @@
+//! What a coding agent sent to its hook, in a form that's the same for all of them.
+//!
+//! [`parse`] turns JSON into an [`Event`], [`change`] reads a tool's arguments, and [`targets`] works out which
+//! repositories and lock paths they refer to.
+
+pub(crate) mod change;
+pub(crate) mod parse;
+pub(crate) mod targets;
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use self::change::{Change, ShellCommand};
+use crate::integrations::{EventKind, Integration};
+
+/// Something that has happened, or is about to happen, in a coding agent's conversation.
+#[derive(Clone, Debug)]
+pub struct Event {
+    /// The integration whose format the event came in.
+    pub(crate) integration: &'static Integration,
+    /// The coding agent that sent it. Some run the hooks that were configured for another one.
+    pub(crate) sender: &'static str,
+    /// The coding agent's own name for the event, which the response repeats.
+    pub(crate) name: String,
+    pub(crate) kind: EventKind,
+    /// The coding agent's id for the main agent's session.
+    pub(crate) session_id: String,
+    /// The session id that the event came with. It differs from `session_id` if a subagent has a session of its own.
+    pub(crate) reported_session_id: String,
+    pub(crate) subagent: Option<Subagent>,
+    pub(crate) cwd: PathBuf,
+    /// What the user typed.
+    pub(crate) prompt: Option<String>,
+    pub(crate) change: Change,
+    pub(crate) tool_call_id: Option<String>,
+    /// The tool call that a permission prompt is about, unless only the user at the terminal can answer it.
+    pub(crate) permission_request: Option<ToolCall>,
+    /// Whether the turn is only continuing because of an earlier response to a `Stop` event.
+    pub(crate) is_stop_hook_active: bool,
+}
+
+/// A subagent, as its coding agent identifies it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Subagent {
+    pub(crate) id: String,
+    pub(crate) kind: String,
+}
+
+/// A tool and its arguments.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ToolCall {
+    pub(crate) tool: String,
+    pub(crate) input: Value,
+}
+
+impl Event {
+    /// The point in the conversation that the event reports.
+    #[must_use]
+    pub fn kind(&self) -> EventKind {
+        self.kind
+    }
+
+    /// Whether the coding agent shows the response to this event to its model.
+    pub(crate) fn response_reaches_model(&self) -> bool {
+        self.integration.accepts_context(self.kind)
+    }
+
+    pub(crate) fn subagent_id(&self) -> Option<&str> {
+        self.subagent.as_ref().map(|subagent| subagent.id.as_str())
+    }
+
+    /// A key that's the same in the events before and after a shell command.
+    pub(crate) fn command_key(&self) -> Option<String> {
+        let fingerprint = || self.change.as_shell().map(ShellCommand::fingerprint);
+        self.tool_call_id.clone().or_else(fingerprint)
+    }
+
+    /// The directory that the tool runs in.
+    pub(crate) fn tool_dir(&self) -> PathBuf {
+        match self.change.as_shell().and_then(|shell| shell.directory.as_ref()) {
+            Some(directory) => self.cwd.join(directory),
+            None => self.cwd.clone(),
+        }
+    }
+}

@@ -1,0 +1,32 @@
+//! The edit guard, which keeps agents from overwriting each other's work.
+//!
+//! Before a tool runs:
+//!
+//! - [`tree_wide`] refuses commands such as `git reset --hard` while others are editing the checkout;
+//! - [`git_ownership`] refuses commands that would take over another agent's stash entry, commit or rebase;
+//! - [`locking`] locks the files that the tool will change, or refuses it if another agent holds one;
+//! - [`overlaps`] notices when a file is also being changed in another checkout.
+//!
+//! After it has run:
+//!
+//! - [`renewal`] keeps the agent's locks alive;
+//! - [`command_changes`] catches what a shell command changed that we couldn't predict;
+//! - [`foreign_changes`] warns the agent when something else has changed a file that it holds;
+//! - [`trial_merge`] finds out whether overlapping changes really conflict;
+//! - [`refused_files`] announces that a file it was refused is now free.
+//!
+//! [`running_commands`] tracks shell commands from one event to the other.
+
+mod command_changes;
+mod foreign_changes;
+mod git_ownership;
+mod locking;
+mod overlaps;
+mod refused_files;
+mod renewal;
+mod running_commands;
+mod tree_wide;
+pub(crate) mod trial_merge;
+
+pub(crate) use self::locking::LockOutcome;
+pub(crate) use self::renewal::{LOCK_TTL_MS, Renewal};

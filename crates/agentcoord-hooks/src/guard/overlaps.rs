@@ -1,0 +1,67 @@
+//! Notices when agents are changing the same file in different checkouts.
+//!
+//! That's allowed, and usually harmless. Where a trial merge is possible, they only hear about it if their changes
+//! conflict. Otherwise both get a warning straight away.
+
+use std::cell::LazyCell;
+use std::path::{Path, PathBuf};
+
+use agentcoord::core::board::ThreadPriority;
+use agentcoord::core::ids::Id;
+use agentcoord::core::lock::{Lock, LockPath};
+use agentcoord::core::store::Backend;
+use agentcoord_caller::is_in_owner_chain;
+use agentcoord_git::trial_merge;
+
+use crate::handler::agent::Agent;
+use crate::handler::error::Result;
+use crate::handler::{EventHandler, is_in_other_checkout};
+
+impl EventHandler {
+    /// Looks for other checkouts in which these files are locked. Returns the warnings for this agent.
+    pub(super) async fn warn_of_overlaps(
+        &self,
+        agent: &Agent,
+        root: &Path,
+        checkout: &Id,
+        paths: &[LockPath],
+    ) -> Result<Vec<String>> {
+        let store = self.store().await?;
+        let own_path = agent.owner_path(&store).await?;
+        let is_overlap = |lock: &Lock| is_in_other_checkout(lock, checkout) && !is_in_owner_chain(lock, &own_path);
+
+        // This runs git, so only find out if there's an overlap.
+        let can_merge = LazyCell::new(|| trial_merge::is_possible(root));
+        let mut warnings = Vec::new();
+
+        for path in paths {
+            let overlapping = store.locks().around(path).await?;
+            let locks = overlapping.into_iter().flat_map(|(_, state)| state.holders);
+
+            for lock in locks.filter(is_overlap) {
+                if *can_merge && let Some(other_root) = self.find_checkout_root(&lock)? {
+                    self.queue_trial_merge(root, &other_root, path);
+                    continue;
+                }
+
+                warnings.push(describe_overlap(path, &lock.name));
+
+                let message = describe_overlap(path, &agent.name);
+                let key = format!("merge {} {} {path}", agent.owner.session, lock.session);
+                self.send_message_once(agent, &lock.name, message, &key, ThreadPriority::Normal)
+                    .await?;
+            }
+        }
+        Ok(warnings)
+    }
+
+    /// Finds the checkout that a lock applies to, or returns `None` if it's on another host.
+    fn find_checkout_root(&self, lock: &Lock) -> Result<Option<PathBuf>> {
+        let mut roots = self.checkout_roots_by_id()?;
+        Ok(lock.checkout.as_ref().and_then(|checkout| roots.remove(checkout)))
+    }
+}
+
+fn describe_overlap(path: &LockPath, other_agent: &str) -> String {
+    format!("{path} is also being changed by {other_agent} in another checkout; both changes meet in a merge.")
+}

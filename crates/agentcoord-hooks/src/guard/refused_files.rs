@@ -1,0 +1,62 @@
+//! Remembers the files that an agent was refused, and tells it when they're free.
+
+use std::collections::BTreeSet;
+
+use agentcoord::Store;
+use agentcoord::core::boxed;
+use agentcoord::core::ids::Id;
+use agentcoord::core::lock::LockPath;
+use agentcoord::core::store::Backend;
+
+use crate::handler::agent::Agent;
+use crate::handler::error::Result;
+use crate::handler::{EventHandler, is_in_other_checkout};
+use crate::state::conversation::FileKey;
+
+impl EventHandler {
+    pub(super) fn remember_refused_files(&self, checkout: &Id, paths: &[LockPath]) {
+        let files = paths.iter().map(|path| FileKey::new(checkout, path));
+        self.state.update(|state| state.refused_files.extend(files));
+    }
+
+    /// Names the refused files that have become free, and forgets them.
+    #[boxed]
+    pub(crate) async fn announce_freed_files(&self, agent: &Agent) -> Result<Option<String>> {
+        let refused_files = self.state.read().refused_files;
+        if refused_files.is_empty() {
+            return Ok(None);
+        }
+
+        let store = self.store().await?;
+        let own_path = agent.owner_path(&store).await?;
+        let mut freed_files = Vec::new();
+        // A set, because the same path may have become free in several checkouts.
+        let mut freed_paths = BTreeSet::new();
+
+        for file in &refused_files {
+            if let Some((checkout, path)) = file.split()
+                && is_free(&store, &own_path, &checkout.parse()?, &LockPath::parse(path)?).await?
+            {
+                freed_files.push(file);
+                freed_paths.insert(path);
+            }
+        }
+        if freed_files.is_empty() {
+            return Ok(None);
+        }
+
+        self.state
+            .update(|state| state.refused_files.retain(|file| !freed_files.contains(&file)));
+
+        let paths = Vec::from_iter(freed_paths).join(", ");
+        Ok(Some(format!("Free now, after your edit was refused: {paths}")))
+    }
+}
+
+/// Whether nobody but the owner at `own_path` and its ancestors holds the file in this checkout.
+async fn is_free(store: &Store, own_path: &str, checkout: &Id, path: &LockPath) -> Result<bool> {
+    let overlapping = store.locks().around(path).await?;
+    let mut locks = overlapping.into_iter().flat_map(|(_, state)| state.holders);
+
+    Ok(locks.all(|lock| own_path.starts_with(&lock.owner) || is_in_other_checkout(&lock, checkout)))
+}

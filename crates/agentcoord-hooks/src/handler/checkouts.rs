@@ -1,0 +1,57 @@
+//! Identifies a repository's checkouts.
+//!
+//! A lock that a hook takes applies to one checkout. A lock that an agent takes explicitly has no checkout, and applies
+//! to all of them.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use agentcoord::Workspace;
+use agentcoord::core::ids::Id;
+use agentcoord::core::lock::{Lock, LockPath};
+use agentcoord_git::checkout_roots;
+
+use super::error::Result;
+use super::event_handler::EventHandler;
+
+impl EventHandler {
+    pub(crate) fn checkout_id(&self, root: &Path) -> Result<Id> {
+        Ok(agentcoord::checkout(root, &self.settings().state_dir)?)
+    }
+
+    /// Maps the id of each of the repository's checkouts on this host to its root.
+    pub(crate) fn checkout_roots_by_id(&self) -> Result<BTreeMap<Id, PathBuf>> {
+        let own_root = &self.settings().root;
+
+        // Outside a git repository, there are only the directories that we already know about.
+        let workspace = Workspace::discover(own_root, None).ok();
+        let git_dir = workspace.and_then(|workspace| workspace.git_dir);
+        let mut roots = git_dir.map(|git_dir| checkout_roots(&git_dir)).unwrap_or_default();
+        roots.push(own_root.clone());
+        roots.extend(self.changes.checkouts.keys().cloned());
+
+        roots
+            .into_iter()
+            .map(|root| Ok((self.checkout_id(&root)?, root)))
+            .collect()
+    }
+
+    /// Formats a path for the model: relative in the agent's own checkout, and absolute in any other.
+    pub(crate) fn display_path(&self, root: &Path, path: &LockPath) -> String {
+        if root == self.settings().root {
+            path.to_string()
+        } else {
+            root.join(path.as_str()).display().to_string()
+        }
+    }
+}
+
+/// Whether `lock` only applies to a checkout other than this one.
+pub(crate) fn is_in_other_checkout(lock: &Lock, checkout: &Id) -> bool {
+    lock.checkout.as_ref().is_some_and(|other| other != checkout)
+}
+
+/// Whether a lock path stands for something in a checkout, unlike a name such as `@git/index`.
+pub(crate) fn is_file_path(path: &LockPath) -> bool {
+    !path.as_str().starts_with('@')
+}

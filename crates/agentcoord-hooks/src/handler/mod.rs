@@ -1,0 +1,15 @@
+//! [`EventHandler`], which holds everything that's needed to handle one event in one repository.
+//!
+//! Its methods are grouped by subject, in [`dispatch`](crate::dispatch) and the modules that it calls.
+
+pub(crate) mod agent;
+mod checkouts;
+pub(crate) mod error;
+mod event_handler;
+pub(crate) mod options;
+mod runtime;
+mod status;
+
+pub(crate) use self::checkouts::{is_file_path, is_in_other_checkout};
+pub(crate) use self::event_handler::EventHandler;
+pub(crate) use self::runtime::new_runtime;

@@ -1,0 +1,147 @@
+//! The entry point for an event.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentcoord::Workspace;
+use agentcoord::core::boxed;
+use agentcoord::settings::{HookMode, Overrides, Settings};
+use agentcoord_caller::Conversation;
+
+use super::delivery::combine_replies;
+use super::outage::{Failure, reply_without_settings};
+use super::watchdog::Watchdog;
+use crate::build_slot::find_heavy_command;
+use crate::event::Event;
+use crate::event::targets::{RepoChanges, group_by_repo};
+use crate::handler::error::{HookError, Result};
+use crate::handler::options::HookOptions;
+use crate::handler::{EventHandler, new_runtime};
+use crate::integrations::{EventKind, HookCall, Reply, Response};
+use crate::state::call_log::{CallLog, CallSource};
+use crate::state::subagent_links::link_subagent;
+
+/// How long a hook waits for the backend.
+const STORE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// At the end of a session, Claude Code kills the hook after 1.5 seconds.
+const SESSION_END_TIMEOUT: Duration = Duration::from_millis(1_200);
+
+/// Handles an event, and returns the response in the coding agent's format. With `None`, the coding agent just
+/// continues.
+///
+/// This blocks, so don't call it from async code. It doesn't fail: problems are recorded in the [`CallLog`], and the
+/// model is warned once that its edits aren't protected.
+#[must_use]
+pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response> {
+    let environment = &options.environment;
+    tracing::debug!(kind = ?event.kind, sender = event.sender, "handling an event");
+
+    // The event's files may be in a usable workspace even if its directory isn't.
+    let home_workspace = Workspace::discover(&event.cwd, environment.state_home().as_deref()).ok();
+    if let Some(workspace) = &home_workspace {
+        link_subagent(&mut event, &workspace.state_dir);
+    }
+    let conversation = Conversation::from_hook_event(event.sender, &event.session_id, environment);
+
+    // Each repository locks its own files. If one refuses, the locks in the others stay until they expire.
+    let mut reply = group_by_repo(&event, home_workspace, environment)
+        .into_iter()
+        .filter_map(|changes| handle_in_repo(&event, changes, &conversation, options))
+        .reduce(combine_replies)?;
+
+    // This comes last, because a refused command mustn't take a slot.
+    let is_about_to_run = event.kind == EventKind::PreToolUse && !matches!(reply, Reply::BlockTool(_));
+    if is_about_to_run
+        && options.call == HookCall::BeforeShell
+        && let Some(slot_reply) = queue_for_build_slot(&event, &conversation, options)
+    {
+        reply = combine_replies(reply, slot_reply);
+    }
+
+    event.integration.encode_reply(&event.name, reply)
+}
+
+/// Handles the part of an event that concerns one repository. Returns `None` if hooks are off there, or if they failed
+/// and have nothing to say about it.
+fn handle_in_repo(
+    event: &Event,
+    changes: RepoChanges,
+    conversation: &Conversation,
+    options: &HookOptions,
+) -> Option<Reply> {
+    let settings = match resolve_settings(&changes.directory, options) {
+        Ok(settings) => settings,
+        Err(error) => return reply_without_settings(event, &changes.directory, conversation, options.call, &error),
+    };
+    if settings.hook_mode() == HookMode::Off {
+        tracing::debug!(root = %settings.root.display(), "hooks are turned off");
+        return None;
+    }
+
+    let handler = Arc::new(EventHandler::new(event, changes, conversation, settings, options));
+    let outcome = dispatch_with_time_limit(Arc::clone(&handler));
+
+    let problem = outcome.as_ref().err().map(|failure| failure.error.full_message());
+    let source = CallSource::from_call(options.call, event.integration);
+    CallLog::record(&handler.settings().state_dir, source, problem);
+
+    // `doctor` reads the call log, and expects no response.
+    if options.call == HookCall::SelfTest {
+        return None;
+    }
+
+    match outcome {
+        Ok(reply) => handler.deliver(reply),
+        Err(failure) => handler.reply_to_failure(failure),
+    }
+}
+
+/// Uses a thread rather than an async timeout, because file operations can block.
+fn dispatch_with_time_limit(handler: Arc<EventHandler>) -> Result<Reply, Failure> {
+    let limit = match handler.event.kind {
+        EventKind::SessionEnd => SESSION_END_TIMEOUT,
+        EventKind::PermissionRequest => STORE_TIMEOUT + handler.approval_wait().unwrap_or_default(),
+        _ => STORE_TIMEOUT,
+    };
+
+    let watchdog = Watchdog::spawn(move || new_runtime()?.block_on(try_dispatch(&handler)));
+    watchdog
+        .wait(limit)
+        .unwrap_or_else(|| Err(HookError::TimedOut(limit).into()))
+}
+
+#[boxed(?Send)]
+async fn try_dispatch(handler: &EventHandler) -> Result<Reply, Failure> {
+    if handler.options.call == HookCall::SelfTest {
+        handler.store().await?;
+        return Ok(Reply::Silence);
+    }
+
+    match handler.dispatch().await {
+        Ok(reply) => Ok(reply),
+        Err(error) => Err(handler.investigate_failure(error).await),
+    }
+}
+
+/// Makes a heavy command wait for a build slot. If that fails, the command runs straight away.
+fn queue_for_build_slot(event: &Event, conversation: &Conversation, options: &HookOptions) -> Option<Reply> {
+    // `handle_in_repo` has already reported unusable settings.
+    let settings = resolve_settings(&event.cwd, options).ok()?;
+    if settings.hook_mode() == HookMode::Off {
+        return None;
+    }
+
+    let command = find_heavy_command(event, &settings)?;
+    let handler = EventHandler::new(event, RepoChanges::default(), conversation, settings, options);
+
+    new_runtime()
+        .and_then(|runtime| runtime.block_on(handler.wait_for_build_slot(command)))
+        .inspect_err(|error| tracing::debug!(%error, "running the command without a build slot"))
+        .ok()
+}
+
+fn resolve_settings(directory: &Path, options: &HookOptions) -> Result<Settings> {
+    Ok(Settings::resolve(&Overrides::in_dir(directory), &options.environment)?)
+}
