@@ -7,21 +7,26 @@ mod boundaries;
 mod circles;
 mod dependencies;
 mod files;
+mod imports;
 mod links;
 mod sources;
+mod thin_cli;
 pub(crate) mod tree;
 
 use anyhow::{Result, bail};
+use tree::Tree;
 
 use crate::report;
-use tree::Tree;
 
 /// The name of a rule, and the function that returns its problems.
 type Rule = (&'static str, fn(&Tree) -> Result<Vec<String>>);
 
-const RULES: [Rule; 17] = [
+const RULES: [Rule; 20] = [
     ("dependency edges", dependencies::edges),
     ("circles of modules", circles::circles),
+    ("independent commands", thin_cli::independent_commands),
+    ("no git plumbing in the CLI", thin_cli::no_git_plumbing),
+    ("typed errors", thin_cli::no_error_codes_as_protocol),
     ("module documentation", sources::documented),
     ("file length", sources::short),
     ("no ignored tests", sources::no_ignored_tests),

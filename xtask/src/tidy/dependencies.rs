@@ -98,6 +98,12 @@ const NOT_IN_CORE: [&str; 9] = [
     "tracing-subscriber",
 ];
 
+/// Crates for arguments and terminal output, which no library may depend on.
+const ONLY_IN_CLI: [&str; 5] = ["clap", "clap_complete", "crossterm", "ratatui", "tabled"];
+
+/// Parsers of file formats. The CLI parses only its arguments.
+const NOT_IN_CLI: [&str; 4] = ["jsonc-parser", "pulldown-cmark", "toml", "toml_edit"];
+
 /// Finds dependencies that the table above does not allow.
 pub(super) fn edges(_: &Tree) -> Result<Vec<String>> {
     let metadata = command::output(&mut command::cargo(&["metadata", "--no-deps", "--format-version", "1"]))?;
@@ -121,8 +127,13 @@ fn against(metadata: &Value) -> Result<Vec<String>> {
             let to = dependency["name"].as_str().context("a dependency without a name")?;
             let of_tests = dependency["kind"] == "dev";
             let ours = names.contains(&to) && !allowed.contains(&to) && !(of_tests && to == TESTKIT);
-            let foreign = name == "agentcoord-core" && !of_tests && NOT_IN_CORE.contains(&to);
-            if ours || foreign {
+            let is_forbidden = match name {
+                "agentcoord-cli" => NOT_IN_CLI.contains(&to),
+                "agentcoord-core" => NOT_IN_CORE.contains(&to) || ONLY_IN_CLI.contains(&to),
+                "xtask" => false,
+                _ => ONLY_IN_CLI.contains(&to),
+            };
+            if ours || (is_forbidden && !of_tests) {
                 problems.push(format!("{name} must not depend on {to}"));
             }
         }
@@ -154,6 +165,9 @@ mod tests {
         assert_eq!(found(package("agentcoord-redis", TESTKIT, json!("dev"))), 0);
         assert_eq!(found(package("agentcoord-core", "tokio", Value::Null)), 1);
         assert_eq!(found(package("agentcoord-core", "tokio", json!("dev"))), 0);
+        assert_eq!(found(package("agentcoord-caller", "clap", Value::Null)), 1);
+        assert_eq!(found(package("agentcoord-cli", "clap", Value::Null)), 0);
+        assert_eq!(found(package("agentcoord-cli", "pulldown-cmark", Value::Null)), 1);
         assert_eq!(found(package("somebody-new", "serde", Value::Null)), 1);
     }
 }
