@@ -19,11 +19,11 @@ pub(super) fn wrap_line((tone, text): &Line, width: usize) -> Vec<Line> {
         let grapheme_width = usize::from(grapheme.symbol.cell_width());
 
         if current_width + grapheme_width > width {
-            let last_word = split_off_last_word(&mut current);
+            // At a space, the last word is complete and stays on its line.
             let next = if grapheme.symbol == " " {
                 String::new()
             } else {
-                last_word
+                split_off_last_word(&mut current)
             };
             current_width = usize::from(next.cell_width());
             lines.push((*tone, mem::replace(&mut current, next)));
@@ -52,6 +52,17 @@ fn split_off_last_word(line: &mut String) -> String {
 mod tests {
     use super::*;
     use crate::output::Tone;
+
+    #[test]
+    fn no_text_is_lost_at_any_width() {
+        let text = "rm -rf build  && git push --force 日本語 x";
+
+        for width in 2..=text.len() {
+            let lines = wrap_line(&(Tone::Plain, text.to_owned()), width);
+            let joined: String = lines.iter().map(|(_, line)| line.as_str()).collect();
+            assert_eq!(joined, text, "at width {width}");
+        }
+    }
 
     #[test]
     fn long_lines_are_broken_and_never_cut() {
