@@ -185,6 +185,9 @@ impl Git {
     /// Sets the index entries of `paths` to those of a tree or commit, and leaves the files alone. If there are no paths,
     /// it resets the whole index.
     pub fn reset_index(&self, source: impl AsRef<OsStr>, paths: &[RepoPath]) -> Result<()> {
+        if paths.is_empty() {
+            return Ok(());
+        }
         self.command(["reset", "--quiet"])
             .arg(source)
             .paths(paths)

@@ -163,3 +163,21 @@ async fn only_the_latest_commit_can_be_undone() -> Result<()> {
     assert_eq!(repository.status(), [" M b"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn undoing_an_empty_commit_leaves_other_files_staged() -> Result<()> {
+    let repository = Repository::new();
+    repository.write("a", "new");
+    let mut latest = commit(&repository, &["a"]).await?;
+
+    // A hook that reverts every change leaves a commit like this one.
+    repository.git(&["commit", "--allow-empty", "--message", "Empty"]);
+    latest.id = repository.checkout.git.resolve_head()?;
+    repository.write("b", "new");
+    repository.git(&["add", "b"]);
+
+    latest.undo(&repository.checkout)?;
+
+    assert_eq!(repository.status(), ["M  b"]);
+    Ok(())
+}
