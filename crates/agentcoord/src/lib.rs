@@ -34,6 +34,7 @@ mod failover;
 mod host;
 mod leader;
 mod lock;
+mod lock_paths;
 mod mode;
 mod real_path;
 mod semaphore;
@@ -86,12 +87,13 @@ pub use engine::{Condition, Opened, RedisNow, Serving, Style, Switched};
 pub use events::{EventStream, Live};
 pub use host::machine_name;
 pub use lock::{FileLock, LockBuilder};
+pub use lock_paths::{lock_path, lock_paths};
 pub use semaphore::{Permit, PermitBuilder, Semaphore};
 pub use session::{CoordinationClient, SessionBuilder, Standing};
 pub use task::{ClaimBuilder, CompleteAndClaimBuilder, Failure, Tags, Task};
 pub use updates::Updates;
 pub use worker::{Worked, Worker};
-pub use workspace::{Workspace, lock_path, lock_paths};
+pub use workspace::Workspace;
 
 /// Deletes a namespace with all its data.
 pub mod purge {

@@ -16,8 +16,8 @@ use agentcoord_core::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use crate::connection::{Cancellation, News, SAFETY, TakenHere};
+use crate::lock_paths::lock_paths;
 use crate::session::{CoordinationClient, Pending, Standing, waits};
-use crate::workspace;
 
 impl CoordinationClient {
     /// Describes a lock on one file. Awaiting it acquires the lock; see [`LockBuilder::wait`] for waiting in the queue.
@@ -173,7 +173,7 @@ impl LockBuilder {
     fn request(&self) -> Result<AcquireLock> {
         static GUARDS: AtomicU64 = AtomicU64::new(1);
         let root = &self.client.connection().config().root;
-        let mut body = AcquireLock::new(workspace::lock_paths(root, self.client.cwd(), &self.paths)?);
+        let mut body = AcquireLock::new(lock_paths(root, self.client.cwd(), &self.paths)?);
         let named = self.lane.as_deref().map(Lane::named).transpose()?;
         // Each guard is an owner of its own: an owner that asks again would get the lock that it has, and two guards
         // would share it.

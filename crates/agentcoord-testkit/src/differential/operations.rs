@@ -1,25 +1,22 @@
 //! The generator of random operations, mostly sensible ones.
 
+mod agents;
+mod approvals;
 mod audit;
+mod board;
+mod locks;
 
 use std::fmt::Debug;
 
-use agentcoord_core::agent::{
-    Deregister, EvictAgent, Heartbeat, LeaveAgent, ProcessIdentity, Register, SessionKind, Tick, UpdateAgent,
-};
-use agentcoord_core::approval::{CancelApproval, CastVote, ConsumeApproval, RequestApproval, Verdict};
-use agentcoord_core::board::{OpenThread, PostMessage, ReadInbox, ThreadPriority, ThreadStatus, UpdateThread};
-use agentcoord_core::ids::{Epoch, Id, RequestNo, Ticket, Token};
+use agentcoord_core::agent::{Deregister, Heartbeat, LeaveAgent, Tick, UpdateAgent};
+use agentcoord_core::ids::{Epoch, Id, RequestNo, Token};
 use agentcoord_core::limits::REPLAY_WINDOW;
-use agentcoord_core::lock::{
-    AcquireLock, ConfirmLock, LockMode, LockPath, ReleaseLock, RenewLock, RevokeLock, WaitLock, WithdrawLock,
-};
 use agentcoord_core::op::{Actor, Answer, Call, Op, Verb, decode};
-use agentcoord_core::owner::{Lane, Owner};
+use agentcoord_core::owner::Lane;
 use agentcoord_core::request::VoidRequest;
 use agentcoord_core::task::ClaimedTask;
 
-use super::known::{Asking, Claimed, Client, Known, Teach, learn};
+use super::known::{Asking, Client, Known, Teach, learn};
 use crate::random::Random;
 
 pub(super) const PATHS: [&str; 11] = [
@@ -37,19 +34,6 @@ pub(super) const PATHS: [&str; 11] = [
 ];
 pub(super) const TAGS: [&str; 5] = ["backend", "back", "frontend", "docs", "ünïcode tag"];
 pub(super) const CAPABILITIES: [&str; 4] = ["rust", "python", "gpu", "c++"];
-/// Checkouts that automatic locks protect.
-const CHECKOUTS: [&str; 2] = ["c0000000000040008000000000000001", "c0000000000040008000000000000002"];
-const NAMES: [&str; 4] = ["ada", "bob", "grace hopper", "ada-2"];
-const ADDRESSES: [&str; 8] = [
-    "ada",
-    "agent:bob",
-    "grace hopper",
-    "Engineer",
-    "role:Reviewer",
-    "human:eve",
-    "nobody",
-    "agent:Engineer",
-];
 const PEOPLE: [&str; 4] = ["eve", "mallory", "trent", "ada"];
 
 /// An encoded operation that knows how to read its answer.
@@ -290,14 +274,6 @@ impl Generator {
         self.random.one_in(times).then_some(value)
     }
 
-    fn paths(&mut self, least: usize) -> Vec<LockPath> {
-        let mut list = self.some(&PATHS, 3);
-        while list.len() < least {
-            list.push(self.one(&PATHS));
-        }
-        list.iter().map(|p| LockPath::parse(p).expect("a path")).collect()
-    }
-
     fn token(&mut self) -> (Token, Option<Id>) {
         let made_up = (Token(self.random.number() % 50), None);
         if self.random.one_in(20) {
@@ -393,78 +369,6 @@ impl Generator {
         self.ask(actor, body)
     }
 
-    fn evict(&mut self) -> Asked {
-        let actor = match self.random.below(4) {
-            0 => self.actor(),
-            1 => Actor::System,
-            _ => self.human(),
-        };
-        let known = self.known.sessions.pick(&mut self.random);
-        let agent = self.known.agents.pick(&mut self.random);
-        let session = known.filter(|_| self.random.one_in(2));
-        let agent = session.is_none().then(|| self.typed(agent));
-        let audit = "{\"decision_type\":\"eviction\"}".to_owned();
-        self.ask(
-            actor,
-            EvictAgent {
-                session,
-                agent,
-                reason: "it hangs".to_owned(),
-                audit,
-            },
-        )
-    }
-
-    fn register(&mut self) -> Asked {
-        let shell = self.random.one_in(3);
-        let known = self.known.sessions.pick(&mut self.random);
-        let fresh = self.random.id();
-        let process = ProcessIdentity {
-            pid: 42,
-            started: 7,
-            boot_id: "boot-1".to_owned(),
-            pid_namespace: 1 << 40,
-        };
-        let above = Owner {
-            session: known.clone().unwrap_or_else(|| fresh.clone()),
-            lane: self.lane(),
-        };
-        let body = Register {
-            agent: self.random.id(),
-            session: if self.random.one_in(12) {
-                known.clone().unwrap_or(fresh)
-            } else {
-                fresh
-            },
-            name: self.one(&NAMES),
-            key: if shell {
-                self.one(&["", "tty-1", "tty-2"])
-            } else {
-                String::new()
-            },
-            role: self.one(&["Engineer", "Reviewer"]),
-            working_on: self.maybe(2, "locks".to_owned()),
-            capabilities: self.some(&CAPABILITIES, 3),
-            host: "host".to_owned(),
-            process: self.maybe(2, process),
-            kind: if shell {
-                SessionKind::Shell
-            } else {
-                SessionKind::Process
-            },
-            ttl: if self.random.one_in(4) {
-                1 + self.random.number() % 5_000
-            } else {
-                600_000
-            },
-            parent: self.maybe(3, above),
-            resume: shell && !self.random.one_in(4),
-            metadata: self.maybe(4, "{}".to_owned()),
-        };
-        let actor = self.actor();
-        self.ask(actor, body)
-    }
-
     /// Returns mostly the lane of the session itself, else a named lane or a guard.
     fn lane(&mut self) -> Lane {
         let named = Lane::named("second").expect("a good name");
@@ -474,95 +378,6 @@ impl Generator {
             2 => Lane::default().guard(1 + self.random.number() % 2),
             3 => Lane::default().guard(1).guard(3),
             _ => Lane::default(),
-        }
-    }
-
-    fn locks(&mut self) -> Asked {
-        match self.random.below(30) {
-            29 => {
-                let actor = if self.random.one_in(4) {
-                    self.actor()
-                } else {
-                    self.human()
-                };
-                let path = LockPath::parse(&self.one(&PATHS)).expect("a path that can be locked");
-                self.ask(
-                    actor,
-                    RevokeLock {
-                        path,
-                        reason: "urgent".to_owned(),
-                        audit: "{}".to_owned(),
-                    },
-                )
-            }
-            0..13 => {
-                let (mut actor, mut body) = (self.actor(), AcquireLock::new(self.paths(1)));
-                body.lane = self.lane();
-                if self.random.one_in(4)
-                    && let Some(Claimed { key, token, session }) = self.known.claims.pick(&mut self.random)
-                {
-                    actor = self.owner(session);
-                    body.lane = Lane::of_claim(&key, token);
-                }
-                body.mode = if self.random.one_in(3) {
-                    LockMode::Shared
-                } else {
-                    LockMode::Exclusive
-                };
-                body.intent = self.maybe(3, "refactoring".to_owned());
-                let (ttl, wait) = (1 + self.random.number() % 5_000, self.random.number() % 8_000);
-                body.ttl = self.maybe(3, ttl);
-                body.wait = if self.random.one_in(4) {
-                    Some(0)
-                } else {
-                    self.maybe(3, wait)
-                };
-                if self.random.one_in(5) {
-                    return self.ask(actor, WaitLock::from(body));
-                }
-                if body.wait == Some(0) && self.random.one_in(2) {
-                    body.checkout = Some(self.one(&CHECKOUTS).parse().expect("an id"));
-                }
-                self.ask(actor, body)
-            }
-            13..19 => match self.known.lock_requests.pick(&mut self.random) {
-                Some(Asking {
-                    ticket: Some(ticket),
-                    session,
-                    ..
-                }) => {
-                    let actor = self.owner(session);
-                    self.ask(actor, ConfirmLock { ticket })
-                }
-                _ => {
-                    let (actor, ticket) = (self.actor(), Ticket::of(&self.random.id(), RequestNo(1)));
-                    self.ask(actor, ConfirmLock { ticket })
-                }
-            },
-            19..21 => {
-                let (number, session) = self.token();
-                let actor = self.owner(session);
-                let ttl = 1 + self.random.number() % 5_000;
-                let ttl = self.maybe(2, ttl);
-                self.ask(actor, RenewLock { number, ttl })
-            }
-            21..26 => {
-                let (number, session) = self.token();
-                let actor = self.owner(session);
-                let paths = if self.random.one_in(3) {
-                    self.paths(0)
-                } else {
-                    Vec::new()
-                };
-                self.ask(actor, ReleaseLock { number, paths })
-            }
-            _ => {
-                let asking = self.known.lock_requests.pick(&mut self.random);
-                let (client, request, confirm) = self.withdrawn(asking);
-                let (_, number) = self.number_of(&client);
-                let actor = self.actor();
-                self.ask_as(client, number, actor, WithdrawLock { request, confirm })
-            }
         }
     }
 
@@ -592,141 +407,7 @@ impl Generator {
         }
     }
 
-    fn board(&mut self) -> Asked {
-        let actor = self.actor();
-        let known = self.known.threads.pick(&mut self.random);
-        let thread = self.typed(known);
-        match self.random.below(10) {
-            0..3 => {
-                let text = self.maybe(2, "hello\nthere".to_owned());
-                let mut body = OpenThread::new("a question", text);
-                body.id = self.random.id();
-                body.message = body.message.is_some().then(|| self.random.id());
-                body.priority = *self.random.pick(ThreadPriority::ALL).expect("not empty");
-                body.tags = self.some(&TAGS, 2);
-                body.link = self.maybe(3, "src/main.rs".to_owned());
-                if body.message.is_some() {
-                    body.to = self.addressees();
-                    body.mentions = self.some(&ADDRESSES, 2);
-                }
-                let key = format!("key {}", self.random.below(6));
-                body.key = self.maybe(5, key);
-                self.ask(actor, body.seal())
-            }
-            3..7 => {
-                let mut body = PostMessage::new(thread, self.one(&["an answer", "another"]));
-                body.message = self.random.id();
-                body.to = self.addressees();
-                body.mentions = self.some(&ADDRESSES, 2);
-                let status = self.one_of(ThreadStatus::ALL);
-                body.status = self.maybe(5, status);
-                let key = format!("key {}", self.random.below(6));
-                body.key = self.maybe(5, key);
-                self.ask(actor, body.seal())
-            }
-            7..9 => {
-                let (status, priority) = (self.one_of(ThreadStatus::ALL), self.one_of(ThreadPriority::ALL));
-                let tags = self.some(&TAGS, 2);
-                let body = UpdateThread {
-                    thread,
-                    status: self.maybe(2, status),
-                    priority: self.maybe(4, priority),
-                    tags: self.maybe(4, tags),
-                };
-                self.ask(actor, body)
-            }
-            _ => {
-                let up_to = self.random.number() % 3_000;
-                self.ask(actor, ReadInbox { up_to })
-            }
-        }
-    }
-
-    /// Returns mostly no addressees, because an unknown one makes the engine refuse the whole message.
-    fn addressees(&mut self) -> Vec<String> {
-        if self.random.one_in(3) {
-            self.some(&ADDRESSES, 2)
-        } else {
-            Vec::new()
-        }
-    }
-
     fn one_of<T: Copy>(&mut self, of: &[T]) -> T {
         of[self.random.below(of.len())]
-    }
-
-    fn approvals(&mut self) -> Asked {
-        let (known, requester) = self.known.approvals.pick(&mut self.random).unzip();
-        let approval = self.typed(known);
-        match self.random.below(13) {
-            0..4 => {
-                let action = self.one(&["deploy", "drop a table"]);
-                let mut body = RequestApproval::new("deployment", action);
-                body.id = self.random.id();
-                body.eligible = if self.random.one_in(4) {
-                    PEOPLE[..3].iter().map(|p| (*p).to_owned()).collect()
-                } else {
-                    Vec::new()
-                };
-                body.quorum = 1 + u32::try_from(self.random.below(3)).unwrap_or(0);
-                body.rejections = 1 + u32::try_from(self.random.below(2)).unwrap_or(0);
-                body.expires_in = 1 + self.random.number() % 40_000;
-                let key = format!("key {}", self.random.below(6));
-                body.key = self.maybe(4, key);
-                body.signed = self.random.one_in(4);
-                body.payload = self.maybe(3, "{}".to_owned());
-                body.diff = self.maybe(3, "+ a line".to_owned());
-                let body = body.seal();
-                self.known.digests.push(body.digest.clone());
-                let actor = self.actor();
-                self.ask(actor, body)
-            }
-            4..9 => {
-                let actor = if self.random.one_in(8) {
-                    self.actor()
-                } else {
-                    self.human()
-                };
-                let verdict = if self.random.one_in(3) {
-                    Verdict::Reject
-                } else {
-                    Verdict::Approve
-                };
-                let digest = self
-                    .known
-                    .digests
-                    .pick(&mut self.random)
-                    .filter(|_| self.random.one_in(3));
-                let signature = digest
-                    .as_ref()
-                    .filter(|_| self.random.one_in(2))
-                    .map(|_| "signed".to_owned());
-                let body = CastVote {
-                    approval,
-                    verdict,
-                    digest,
-                    note: (verdict == Verdict::Reject || self.random.one_in(2)).then(|| "because".to_owned()),
-                    signature,
-                    audit: "{\"decision_type\":\"approval_vote\"}".to_owned(),
-                };
-                self.ask(actor, body)
-            }
-            9..10 => {
-                let actor = match requester {
-                    Some(requester) if !self.random.one_in(4) => requester,
-                    _ => self.actor(),
-                };
-                self.ask(actor, CancelApproval { approval })
-            }
-            _ => {
-                let actor = match requester {
-                    Some(requester) if !self.random.one_in(4) => requester,
-                    _ => self.actor(),
-                };
-                let key = format!("key {}", self.random.below(6));
-                let key = self.maybe(3, key);
-                self.ask(actor, ConsumeApproval { approval, key })
-            }
-        }
     }
 }

@@ -23,8 +23,8 @@ use serde::de::DeserializeOwned;
 use crate::audit_entry::Entry;
 use crate::connection::{Claimed, News, SAFETY};
 use crate::lock::{FileLock, LockBuilder};
+use crate::lock_paths::lock_paths;
 use crate::session::{CoordinationClient, Pending, waits};
-use crate::workspace;
 
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub use failure::Failure;
@@ -54,7 +54,7 @@ impl CoordinationClient {
     pub async fn create_tasks(&self, mut tasks: Vec<NewTask>) -> Result<Vec<CreatedTask>> {
         for task in &mut tasks {
             let root = &self.connection().config().root;
-            let paths = workspace::lock_paths(root, self.cwd(), &task.touches)?;
+            let paths = lock_paths(root, self.cwd(), &task.touches)?;
             task.touches = paths.iter().map(ToString::to_string).collect();
         }
         let mut created = Vec::with_capacity(tasks.len());

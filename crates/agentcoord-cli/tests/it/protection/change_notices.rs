@@ -1,0 +1,156 @@
+//! Agents are notified when a held file changes despite its lock.
+
+use serde_json::{Value, json};
+
+use super::fixture::Scene;
+use crate::conversation::told;
+use crate::hooks::{PLACE, change};
+
+/// What happens to a held file while another agent's command runs.
+#[test]
+fn every_change_of_a_held_file_is_told() {
+    let scene = Scene::new();
+    let (holder, other) = (
+        scene.agent("claude-code", "holder", "."),
+        scene.agent("claude-code", "other", "."),
+    );
+    let bash = |event: &str, id: &str, command: &str| {
+        other.answer(
+            json!({"hook_event_name": event, "cwd": PLACE, "tool_name": "Bash", "tool_use_id": id,
+            "tool_input": {"command": command}}),
+        )
+    };
+    let file = scene.path("src/a.rs");
+    let tell = |what: &str, answer: &Value| {
+        assert!(told(answer).contains("src/a.rs, which claude-"), "{what}: {answer}");
+        let heard = holder.shell("PostToolUse", "true");
+        assert!(
+            told(&heard).contains("src/a.rs, which you hold, has"),
+            "{what}: {heard}"
+        );
+    };
+    let hold = || {
+        holder.edit("src/a.rs");
+        std::fs::write(&file, "held\n").unwrap();
+        holder.edited("src/a.rs");
+    };
+    hold();
+    bash("PreToolUse", "1", "python3 gen.py");
+    change(&file);
+    tell(
+        "a command that fails",
+        &bash("PostToolUseFailure", "1", "python3 gen.py"),
+    );
+
+    hold();
+    bash("PreToolUse", "1", "python3 gen.py");
+    bash("PreToolUse", "2", "python3 gen.py");
+    change(&file);
+    tell(
+        "two at the same time, the second ends first",
+        &bash("PostToolUse", "2", "python3 gen.py"),
+    );
+    assert_eq!(bash("PostToolUse", "3", "never began"), Value::Null);
+
+    hold();
+    bash("PreToolUse", "1", "python3 gen.py");
+    let older = scene.path("older");
+    std::fs::write(&older, "older\n").unwrap();
+    std::fs::File::options()
+        .write(true)
+        .open(&older)
+        .unwrap()
+        .set_modified(std::time::UNIX_EPOCH)
+        .unwrap();
+    change(&file);
+    std::fs::rename(older, &file).unwrap();
+    tell(
+        "an older file in its place",
+        &bash("PostToolUse", "1", "python3 gen.py"),
+    );
+
+    hold();
+    bash("PreToolUse", "1", "python3 gen.py");
+    change(&file);
+    std::fs::remove_file(&file).unwrap();
+    change(&scene.path("src/another"));
+    tell("its end", &bash("PostToolUse", "1", "python3 gen.py"));
+
+    std::fs::write(&file, "").unwrap();
+    hold();
+    bash("PreToolUse", "1", "python3 gen.py &");
+    assert_eq!(bash("PostToolUse", "1", "python3 gen.py &"), Value::Null);
+    change(&file);
+    tell("a command in the background", &other.edited("src/b.rs"));
+}
+
+/// A command changes a file in another checkout than its own, by a name that its text does not show.
+#[test]
+fn changes_in_other_checkouts_are_told_too() {
+    let scene = Scene::new();
+    let (holder, other) = (
+        scene.agent("claude-code", "holder", "../linked"),
+        scene.agent("claude-code", "other", "."),
+    );
+    holder.edit("src/a.rs");
+    holder.edited("src/a.rs");
+    assert_eq!(other.shell("PreToolUse", "python3 gen.py"), Value::Null);
+    change(&scene.path("../linked/src/a.rs"));
+    let answer = other.shell("PostToolUse", "python3 gen.py");
+    let linked = scene.path("../linked").canonicalize().unwrap().join("src/a.rs");
+    assert!(
+        told(&answer).starts_with(&format!("{}, which claude-", linked.display())),
+        "{answer}"
+    );
+    assert!(told(&holder.shell("PostToolUse", "true")).contains("src/a.rs, which you hold, has changed"));
+    assert_eq!(holder.shell("PostToolUse", "true"), Value::Null, "once");
+}
+
+#[test]
+fn holder_is_told_before_it_edits_a_file_that_something_has_changed() {
+    let scene = Scene::new();
+    let holder = scene.agent("claude-code", "holder", ".");
+    holder.edit("src/a.rs");
+    holder.edited("src/a.rs");
+    assert_eq!(holder.edit("src/a.rs"), Value::Null);
+    holder.edited("src/a.rs");
+    change(&scene.path("src/a.rs"));
+    let answer = holder.edit("src/a.rs");
+    assert!(
+        told(&answer).contains("src/a.rs, which you hold, has changed since your last edit"),
+        "{answer}"
+    );
+    holder.edited("src/a.rs");
+    holder.shell("PreToolUse", "make format");
+    change(&scene.path("src/a.rs"));
+    holder.shell("PostToolUse", "make format");
+    assert_eq!(holder.edit("src/a.rs"), Value::Null, "its own command did it");
+}
+
+#[test]
+fn holder_is_told_of_a_change_however_long_ago_its_own_edit_was() {
+    let scene = Scene::new();
+    let holder = scene.agent("claude-code", "holder", ".");
+    holder.edit("src/a.rs");
+    holder.edited("src/a.rs");
+    // As if the edit was hours ago, and other work has renewed the lock since.
+    for note in std::fs::read_dir(scene.path(".git/agentcoord/hooks")).unwrap() {
+        let path = note.unwrap().path();
+        let mut known: Value = serde_json::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
+        known["files"]
+            .as_object_mut()
+            .unwrap()
+            .values_mut()
+            .for_each(|touch| touch["at"] = json!(1));
+        std::fs::write(&path, known.to_string()).unwrap();
+    }
+    assert_eq!(holder.shell("PostToolUse", "true"), Value::Null);
+    holder.edit("src/b.rs");
+    holder.edited("src/b.rs");
+    change(&scene.path("src/a.rs"));
+    let answer = holder.shell("PostToolUse", "true");
+    assert!(
+        told(&answer).contains("src/a.rs, which you hold, has changed since your last edit"),
+        "{answer}"
+    );
+}

@@ -1,0 +1,11 @@
+//! How hooks protect one agent's work from the others.
+
+mod change_notices;
+mod conversations;
+mod events;
+mod fixture;
+mod git_state;
+mod held_files;
+mod hotspots;
+
+pub(crate) use self::fixture::Scene;

@@ -1,0 +1,101 @@
+//! The end of a step, which writes all of its changes at once.
+
+use super::{Ruled, Step};
+use crate::error::Result;
+use crate::ids::Csn;
+use crate::op::{encode, with_more};
+use crate::record::{Event, Image};
+use crate::table::Table;
+
+/// The outcome of a step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stepped {
+    /// The encoded answer.
+    pub answer: Vec<u8>,
+    /// Topics, such as tickets and approvals, that waiters must look at again now that the step is committed.
+    pub wakes: Vec<String>,
+}
+
+/// Encodes the answer of a step once its commit sequence number is known.
+pub(crate) type EncodeAnswer = Box<dyn FnOnce(Csn) -> Result<Vec<u8>>>;
+
+impl Step<'_> {
+    /// Writes everything. Appends an event when a record other than a pulse was changed, or the request is a repeat.
+    pub(crate) fn commit(mut self, answer: EncodeAnswer) -> Ruled<Stepped> {
+        // A heartbeat changes pulses only. It may happen twice, so it needs neither an event nor a stored answer.
+        let changed = self.call.again
+            || self
+                .touched
+                .iter()
+                .any(|((table, _), t)| *table != Table::Pulse && t.is_changed());
+        if changed {
+            self.state.csn.0 += 1;
+        }
+        let mut answer = answer(self.state.csn)?;
+        if changed {
+            self.remember(&answer)?;
+        }
+        // Added after the answer was stored, so that replay slots stay small. A repeat reads its tasks from the store.
+        if !self.claimed_tasks.is_empty() {
+            let stored = |key| self.touched.get(&(Table::Task, key))?.bytes.as_deref();
+            let tasks: Vec<&[u8]> = std::mem::take(&mut self.claimed_tasks)
+                .into_iter()
+                .filter_map(stored)
+                .collect();
+            answer = with_more(&answer, &encode(&self.now)?, &tasks);
+        }
+        // After the last change of a record, because each can add a deadline.
+        self.move_hints()?;
+        let mut images = Vec::new();
+        for ((table, key), touched) in self.touched.into_iter().filter(|(_, touched)| touched.is_changed()) {
+            match &touched.bytes {
+                Some(record) => self.rows.put(table, &key, record)?,
+                None => self.rows.delete(table, &key)?,
+            }
+            // A replica needs no pulses: a failover gives every live session a new one.
+            if table != Table::Pulse {
+                images.push(Image {
+                    table,
+                    key,
+                    record: touched.bytes.unwrap_or_default(),
+                });
+            }
+        }
+        for (entry, sign) in &self.delta {
+            match sign {
+                1 => self.rows.enter(entry)?,
+                -1 => self.rows.remove(entry)?,
+                _ => {}
+            }
+        }
+        if changed {
+            let mut texts = Vec::new();
+            for (at, blob) in self.call.blobs.iter().enumerate() {
+                if !self.refused_blobs.contains(&at) {
+                    self.rows.put_blob(blob)?;
+                    texts.push(blob.name.clone());
+                }
+            }
+            for name in &self.gone {
+                self.rows.delete_blob(name)?;
+            }
+            self.rows.append(&Event {
+                csn: self.state.csn,
+                at: self.wall,
+                client: self.call.client.clone(),
+                request: self.call.request,
+                actor: self.call.actor.clone(),
+                verb: self.call.verb.to_owned(),
+                wakes: self.wakes.clone(),
+                images,
+                texts,
+                gone: self.gone.clone(),
+            })?;
+        }
+        self.rows.set_state(&self.state)?;
+        Ok(Stepped {
+            answer,
+            wakes: self.wakes,
+        })
+    }
+}

@@ -1,0 +1,99 @@
+//! The keys of records: prefixes of their ids, and the idempotency keys that callers choose.
+
+use super::{Ruled, Step};
+use crate::error::{Noun, Policy, Refusal};
+use crate::ids::{Id, SHORT_ID, is_filler};
+use crate::record::KeyRecord;
+use crate::table::Record;
+
+impl Step<'_> {
+    /// Finds a record by the first digits of its id, at least a short id long.
+    ///
+    /// A record's key is the shortest free prefix of its id, so the prefixes of the typed digits are tried from the
+    /// shortest on. Prefixes shorter than a key are for reads (see [`crate::store`]), not for steps.
+    pub(crate) fn find<T: Record>(&mut self, typed: &str, id_of: impl Fn(&T) -> &Id) -> Ruled<Option<(String, T)>> {
+        let typed = digits(typed);
+        for length in key_lengths(typed.len()) {
+            if let Some(record) = self.get::<T>(&typed[..length])?
+                && id_of(&record).as_str().starts_with(&typed)
+            {
+                return Ok(Some((typed[..length].to_owned(), record)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// As [`Step::find`], but refuses when there is none.
+    pub(crate) fn resolve<T: Record>(
+        &mut self,
+        noun: Noun,
+        typed: &str,
+        id_of: impl Fn(&T) -> &Id,
+    ) -> Ruled<(String, T)> {
+        Ok(self.find(typed, id_of)?.ok_or_else(|| Refusal::NotFound {
+            noun,
+            id: digits(typed),
+        })?)
+    }
+
+    /// Finds the shortest free key for a new record.
+    pub(crate) fn free_key<T: Record>(&mut self, id: &Id, id_of: impl Fn(&T) -> &Id) -> Ruled<String> {
+        for length in key_lengths(32) {
+            let key = &id.as_str()[..length];
+            match self.get::<T>(key)? {
+                None => return Ok(key.to_owned()),
+                // Blobs are stored under the id, so two records with the same id would share them.
+                Some(record) if id_of(&record) == id => break,
+                Some(_) => {}
+            }
+        }
+        Err(Policy::IdTaken.into())
+    }
+
+    /// Finds what a repeated idempotency key named the first time. With other content the key is refused.
+    ///
+    /// An expired key is free, even while its record is still stored.
+    pub(crate) fn known_under(&mut self, idempotency: Option<&str>, digest: &str) -> Ruled<Option<KeyRecord>> {
+        let Some(idempotency) = idempotency else {
+            return Ok(None);
+        };
+        match self
+            .get::<KeyRecord>(idempotency)?
+            .filter(|known| known.expires > self.now)
+        {
+            Some(known) if known.digest != digest => Err(Policy::KeyReused.about(idempotency).into()),
+            known => Ok(known),
+        }
+    }
+
+    pub(crate) fn remember_key(
+        &mut self,
+        idempotency: Option<String>,
+        key: String,
+        digest: String,
+        ttl: u64,
+    ) -> Ruled<()> {
+        let Some(idempotency) = idempotency else { return Ok(()) };
+        self.put(
+            &idempotency,
+            &KeyRecord {
+                key,
+                digest,
+                expires: self.now + ttl,
+            },
+        )
+    }
+}
+
+fn digits(typed: &str) -> String {
+    typed
+        .chars()
+        .filter(|c| !is_filler(*c))
+        .map(|c| c.to_ascii_lowercase())
+        .collect()
+}
+
+/// Keys have at least a short id and at most twice as many digits.
+fn key_lengths(digits: usize) -> std::ops::RangeInclusive<usize> {
+    SHORT_ID..=digits.min(2 * SHORT_ID)
+}

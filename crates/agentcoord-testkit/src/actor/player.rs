@@ -1,0 +1,321 @@
+//! One client in a test case, with a short method for each request.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use agentcoord_core::Result;
+use agentcoord_core::agent::{Deregister, Heartbeat, Registered};
+use agentcoord_core::approval::{ApprovalRef, Consumed, RequestApproval, Verdict};
+use agentcoord_core::engine::Engine;
+use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
+use agentcoord_core::lock::{Acquire, AcquireLock, ConfirmLock, Grant, ReleaseLock, Released, WaitLock, WithdrawLock};
+use agentcoord_core::op::{Actor, Op, Verb};
+use agentcoord_core::owner::{Lane, Owner};
+use agentcoord_core::store::Store;
+use agentcoord_core::task::{
+    CancelTask, Claim, ClaimRef, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, FailTask, NewTask, RedriveTask,
+    ReleaseTask, TaskChanged, TaskQueue, WithdrawTask,
+};
+
+use super::outcomes::{claimed, granted};
+use super::requests::{id, locking, strings, verdict, vote};
+
+/// One client: an agent's process, a person's command line, or AgentCoord itself.
+#[derive(Debug)]
+pub struct Player {
+    store: Store,
+    client: Id,
+    next: AtomicU64,
+    actor: Actor,
+    name: String,
+    agent: String,
+}
+
+impl Player {
+    pub(super) fn new(engine: Arc<dyn Engine>, actor: Actor, name: &str) -> Self {
+        let store = Store::new(engine);
+        Self {
+            store,
+            client: Id::random(),
+            next: AtomicU64::new(1),
+            actor,
+            name: name.to_owned(),
+            agent: String::new(),
+        }
+    }
+
+    /// Acts from now on as a registered session.
+    pub fn become_session(&mut self, registered: &Registered) {
+        self.actor = Actor::Session(registered.session.clone());
+        self.name.clone_from(&registered.name);
+        self.agent.clone_from(&registered.agent);
+    }
+
+    /// Returns the name.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the key of the agent.
+    #[must_use]
+    pub fn agent(&self) -> &str {
+        &self.agent
+    }
+
+    /// Returns the client id.
+    #[must_use]
+    pub fn client(&self) -> &Id {
+        &self.client
+    }
+
+    /// Returns the session.
+    #[must_use]
+    pub fn session(&self) -> &Id {
+        match &self.actor {
+            Actor::Session(id) => id,
+            other => panic!("{other:?} has no session"),
+        }
+    }
+
+    /// Returns the session as the owner for child sessions.
+    #[must_use]
+    pub fn owner(&self) -> Owner {
+        Owner {
+            session: self.session().clone(),
+            lane: Lane::default(),
+        }
+    }
+
+    /// Returns the store of this client's connection.
+    #[must_use]
+    pub fn store(&self) -> &Store {
+        &self.store
+    }
+
+    /// Creates an operation with the next request number, without sending it.
+    pub fn op<V>(&self, body: V) -> Op<V> {
+        let number = self.next.fetch_add(1, Ordering::Relaxed);
+        self.op_numbered(number, body)
+    }
+
+    /// Creates an operation with a given request number.
+    pub fn op_numbered<V>(&self, number: u64, body: V) -> Op<V> {
+        Op {
+            epoch: self.store.engine().epoch(),
+            client: self.client.clone(),
+            request: RequestNo(number),
+            actor: self.actor.clone(),
+            fence: None,
+            body,
+        }
+    }
+
+    /// Sends an operation, for the first time or again.
+    pub async fn send<V: Verb>(&self, op: &Op<V>) -> Result<V::Reply> {
+        self.store.run(op).await
+    }
+
+    /// Sends a new operation.
+    pub async fn ask<V: Verb>(&self, body: V) -> Result<V::Reply> {
+        self.send(&self.op(body)).await
+    }
+
+    /// Sends a heartbeat without progress.
+    pub async fn beat(&self) {
+        self.ask(Heartbeat { progress: false })
+            .await
+            .expect("a live session beats");
+    }
+
+    /// Ends the session. Returns how many items were settled.
+    pub async fn leave(&self) -> u64 {
+        self.ask(Deregister { reason: None })
+            .await
+            .expect("a live session ends")
+            .settled
+    }
+
+    /// Requests locks without waiting.
+    pub async fn try_lock(&self, paths: &[&str]) -> Acquire {
+        self.ask(AcquireLock {
+            wait: Some(0),
+            ..locking(paths)
+        })
+        .await
+        .expect("the request is well-formed")
+    }
+
+    /// Requests locks, and queues when paths are taken.
+    pub async fn lock(&self, paths: &[&str]) -> Acquire {
+        self.ask(locking(paths)).await.expect("the request is well-formed")
+    }
+
+    /// Acquires paths that must be free.
+    pub async fn hold(&self, paths: &[&str]) -> Grant {
+        granted(self.try_lock(paths).await)
+    }
+
+    /// Waits until paths are free, without taking them.
+    pub async fn wait_free(&self, paths: &[&str]) -> Acquire {
+        self.ask(WaitLock::from(locking(paths)))
+            .await
+            .expect("the request is well-formed")
+    }
+
+    /// Confirms an offered lock.
+    pub async fn confirm_lock(&self, ticket: &Ticket) -> Acquire {
+        self.ask(ConfirmLock { ticket: ticket.clone() })
+            .await
+            .expect("a live session may confirm")
+    }
+
+    /// Releases a lock.
+    pub async fn release(&self, number: Token) -> Result<Released> {
+        self.ask(ReleaseLock {
+            number,
+            paths: Vec::new(),
+        })
+        .await
+    }
+
+    /// Withdraws a lock request.
+    pub async fn withdraw_lock(&self, request: RequestNo) -> Released {
+        self.ask(WithdrawLock { request, confirm: None })
+            .await
+            .expect("a withdrawal is accepted")
+    }
+
+    /// Creates a task and returns its key.
+    pub async fn create(&self, task: NewTask) -> String {
+        let mut created = self
+            .ask(CreateTasks::new(vec![task]))
+            .await
+            .expect("the task is well-formed");
+        created.items.remove(0).key
+    }
+
+    /// Creates a task with only a title and returns its key.
+    pub async fn create_titled(&self, title: &str) -> String {
+        self.create(NewTask::titled(title)).await
+    }
+
+    /// Sends a new operation fenced by a lock's token.
+    pub async fn ask_under<V: Verb>(&self, fence: Token, body: V) -> Result<V::Reply> {
+        self.send(&Op {
+            fence: Some(fence),
+            ..self.op(body)
+        })
+        .await
+    }
+
+    /// Claims a task with any of the tags, without waiting.
+    pub async fn try_claim(&self, tags: &[&str]) -> Claim {
+        let body = ClaimTask {
+            wait: Some(0),
+            ..ClaimTask::new(strings(tags))
+        };
+        self.ask(body).await.expect("a live session may claim")
+    }
+
+    /// Claims a task, and waits when there is none.
+    pub async fn wait_claim(&self, tags: &[&str]) -> Claim {
+        self.ask(ClaimTask::new(strings(tags)))
+            .await
+            .expect("a live session may claim")
+    }
+
+    /// Claims a certain task.
+    pub async fn claim_id(&self, typed: &str) -> Result<Claim> {
+        self.ask(ClaimTask {
+            id: Some(typed.to_owned()),
+            ..ClaimTask::new(Vec::new())
+        })
+        .await
+    }
+
+    /// Claims the next task, which must exist.
+    pub async fn claim(&self) -> ClaimRef {
+        claimed(self.try_claim(&[]).await)
+    }
+
+    /// Confirms an offered task.
+    pub async fn confirm_task(&self, ticket: &Ticket) -> Claim {
+        self.ask(ConfirmTask { ticket: ticket.clone() })
+            .await
+            .expect("a live session may confirm")
+    }
+
+    /// Withdraws a claim and returns the key of the task that it released.
+    pub async fn withdraw_task(&self, request: RequestNo) -> Option<String> {
+        self.ask(WithdrawTask { request, confirm: None })
+            .await
+            .expect("a withdrawal is accepted")
+            .key
+    }
+
+    /// Completes a claimed task.
+    pub async fn complete(&self, claim: &ClaimRef) -> Result<TaskChanged> {
+        let task = TaskQueue::find(&self.store, &id(&claim.key)).await?;
+        self.ask(CompleteTask::new(claim.key.clone(), task.record.id, claim.token, None))
+            .await
+    }
+
+    /// Fails a claimed task.
+    pub async fn fail(&self, claim: &ClaimRef, reason: &str, retry: bool) -> Result<TaskChanged> {
+        let audit = r#"{"decision_type":"dead_letter"}"#.to_owned();
+        self.ask(FailTask::new(
+            claim.key.clone(),
+            claim.token,
+            reason.to_owned(),
+            retry,
+            audit,
+        ))
+        .await
+    }
+
+    /// Cancels a task.
+    pub async fn cancel(&self, key: &str, reason: Option<&str>) -> Result<TaskChanged> {
+        self.ask(CancelTask {
+            key: key.to_owned(),
+            reason: reason.map(str::to_owned),
+        })
+        .await
+    }
+
+    /// Redrives an ended task.
+    pub async fn redrive(&self, key: &str) -> Result<TaskChanged> {
+        self.ask(RedriveTask { key: key.to_owned() }).await
+    }
+
+    /// Releases a claimed task.
+    pub async fn release_task(&self, claim: &ClaimRef) -> Result<TaskChanged> {
+        self.ask(ReleaseTask {
+            key: claim.key.clone(),
+            token: claim.token,
+        })
+        .await
+    }
+
+    /// Requests an approval and returns its key.
+    pub async fn request(&self, body: RequestApproval) -> String {
+        self.ask(body.seal()).await.expect("the request is well-formed").key
+    }
+
+    /// Votes to approve.
+    pub async fn approve(&self, approval: &str) -> Result<ApprovalRef> {
+        self.ask(vote(approval, Verdict::Approve)).await
+    }
+
+    /// Votes to reject.
+    pub async fn reject(&self, approval: &str) -> Result<ApprovalRef> {
+        self.ask(vote(approval, Verdict::Reject)).await
+    }
+
+    /// Asks for the verdict on its own request.
+    pub async fn consume(&self, approval: &str) -> Consumed {
+        self.ask(verdict(approval, None))
+            .await
+            .expect("the approval is its own")
+    }
+}

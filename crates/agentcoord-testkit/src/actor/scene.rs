@@ -1,0 +1,184 @@
+//! The scene of a test case: its store, its clock, and the actors that it connects.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentcoord_core::agent::{Register, Tick};
+use agentcoord_core::engine::Engine;
+use agentcoord_core::ids::{Csn, Token};
+use agentcoord_core::limits;
+use agentcoord_core::op::Actor;
+use agentcoord_core::record::Event;
+use agentcoord_core::store::{Backend, Store};
+use agentcoord_core::task::{Task, TaskDetail, TaskQueue};
+
+use super::player::Player;
+use super::requests::{id, lock_path, registration, strings};
+use crate::clock::ManualClock;
+use crate::harness::Harness;
+
+/// The environment of a test case: an empty state, its clock, and the actors.
+pub struct Scene {
+    harness: Box<dyn Harness>,
+    store: Store,
+}
+
+impl Scene {
+    /// Creates the scene of a harness.
+    #[must_use]
+    pub fn new(harness: impl Harness) -> Self {
+        let store = Store::new(harness.engine());
+        Self {
+            harness: Box::new(harness),
+            store,
+        }
+    }
+
+    /// Returns a store without an actor, for reading.
+    #[must_use]
+    pub fn store(&self) -> &Store {
+        &self.store
+    }
+
+    /// Returns the clock.
+    #[must_use]
+    pub fn clock(&self) -> Arc<ManualClock> {
+        self.harness.clock()
+    }
+
+    /// Advances the time.
+    pub async fn pass(&self, ms: u64) {
+        self.harness.advance(Duration::from_millis(ms)).await;
+    }
+
+    /// Advances the time by that which sessions live without a heartbeat, while other processes use the store.
+    pub async fn outlive_sessions(&self) {
+        for _ in 0..2 {
+            // In two parts: a session ends only after a step has found it silent, and half of its time to live has
+            // passed since.
+            self.pass(limits::SESSION_TTL / 2).await;
+            self.settle().await;
+        }
+    }
+
+    /// Shifts the wall clock without advancing the time.
+    pub async fn set_wall_by(&self, ms: i64) {
+        self.harness.set_wall_by(ms).await;
+    }
+
+    /// Connects a person.
+    pub async fn human(&self, name: &str) -> Player {
+        Player::new(self.harness.peer().await, Actor::Human(name.to_owned()), name)
+    }
+
+    /// Connects AgentCoord itself.
+    pub async fn system(&self) -> Player {
+        Player::new(self.harness.peer().await, Actor::System, "system")
+    }
+
+    /// Registers an agent with its own connection.
+    pub async fn agent(&self, name: &str) -> Player {
+        self.agent_as(registration(name)).await
+    }
+
+    /// Registers an agent with capabilities.
+    pub async fn able(&self, name: &str, capabilities: &[&str]) -> Player {
+        let capabilities = strings(capabilities);
+        self.agent_as(Register {
+            capabilities,
+            ..registration(name)
+        })
+        .await
+    }
+
+    /// Registers an agent with the given registration.
+    pub async fn agent_as(&self, body: Register) -> Player {
+        let mut player = Player::new(self.harness.peer().await, Actor::System, &body.name);
+        let registered = player.ask(body).await.expect("a fresh registration is accepted");
+        player.become_session(&registered);
+        player
+    }
+
+    /// Returns the last commit sequence number.
+    pub async fn csn(&self) -> Csn {
+        self.engine().state().await.expect("the state can be read").0.csn
+    }
+
+    /// Returns the events after a commit.
+    pub async fn events(&self, after: Csn) -> Vec<Event> {
+        self.engine().events(after, 10_000).await.expect("events can be read")
+    }
+
+    /// Returns the wake-ups after a commit, in order.
+    pub async fn wakes(&self, after: Csn) -> Vec<String> {
+        self.events(after).await.into_iter().flat_map(|e| e.wakes).collect()
+    }
+
+    /// Settles everything that is due.
+    pub async fn settle(&self) {
+        let system = self.system().await;
+        for _ in 0..1_000 {
+            let ticked = system
+                .ask(Tick {
+                    most: limits::WORK_PER_STEP as u64,
+                })
+                .await
+                .expect("a tick is accepted");
+            if ticked.next_in != Some(0) {
+                return;
+            }
+        }
+        panic!("due items never came to an end");
+    }
+
+    fn engine(&self) -> &Arc<dyn Engine> {
+        self.store.engine()
+    }
+
+    /// Returns a task by its key.
+    pub async fn task(&self, key: &str) -> Task {
+        TaskQueue::find(&self.store, &id(key)).await.expect("the task is there")
+    }
+
+    /// Returns a task with its details.
+    pub async fn detail(&self, key: &str) -> TaskDetail {
+        TaskQueue::show(&self.store, &id(key)).await.expect("the task is there")
+    }
+
+    /// Returns the names of the holders of a path.
+    pub async fn holders(&self, path: &str) -> Vec<String> {
+        let state = self
+            .store
+            .locks()
+            .at(&lock_path(path))
+            .await
+            .expect("a path can be looked at");
+        state
+            .holders
+            .into_iter()
+            .filter(|h| h.offer.is_none())
+            .map(|h| h.record.name)
+            .collect()
+    }
+
+    /// Returns the names of the waiters for a path, oldest first.
+    pub async fn waiters(&self, path: &str) -> Vec<String> {
+        let state = self
+            .store
+            .locks()
+            .at(&lock_path(path))
+            .await
+            .expect("a path can be looked at");
+        state.waiters.into_iter().map(|w| w.record.name).collect()
+    }
+
+    /// Returns whether a token protects a path now.
+    pub async fn is_current(&self, path: &str, token: Token) -> bool {
+        self.store
+            .locks()
+            .verify(&lock_path(path), token)
+            .await
+            .expect("a token can be verified")
+            .current
+    }
+}

@@ -1,0 +1,180 @@
+//! Claiming tasks: priority, age, and one owner at a time.
+
+use agentcoord_core::store::Backend;
+use agentcoord_core::task::{Claim, CreateTasks, NewTask, TaskFilter};
+use agentcoord_core::{Error, limits};
+
+use super::tasks::{tagged, urgent};
+use crate::actor::{Scene, claimed, strings};
+use crate::refused;
+
+/// Checks that simultaneous claims give every task exactly one claimer and lose none.
+pub async fn claim_is_exclusive(scene: Scene) {
+    let boss = scene.human("grace").await;
+    boss.ask(CreateTasks::new(
+        (0..40).map(|n| NewTask::titled(format!("task {n}"))).collect(),
+    ))
+    .await
+    .expect("accepted");
+    let mut running = Vec::new();
+    for number in 0..4 {
+        let agent = scene.agent(&format!("agent {number}")).await;
+        running.push(tokio::spawn(async move {
+            let mut keys = Vec::new();
+            while let Claim::Claimed(claim) = agent.try_claim(&[]).await {
+                keys.push(claim.key);
+            }
+            keys
+        }));
+    }
+    let mut all = Vec::new();
+    for task in running {
+        all.extend(task.await.expect("no panic"));
+    }
+    all.sort();
+    assert_eq!(all.len(), 40);
+    all.dedup();
+    assert_eq!(all.len(), 40, "no task was claimed twice");
+}
+
+/// Checks that one of several simultaneous claims of one task succeeds. The others receive the owner's name.
+pub async fn one_of_many_claims_of_one_task_succeeds(scene: Scene) {
+    let key = scene.human("grace").await.create_titled("wanted").await;
+    let mut running = Vec::new();
+    for number in 0..6 {
+        let (agent, key) = (scene.agent(&format!("agent {number}")).await, key.clone());
+        running.push(tokio::spawn(async move { agent.claim_id(&key).await }));
+    }
+    let (mut won, mut told) = (0, 0);
+    for task in running {
+        match task.await.expect("no panic") {
+            Ok(Claim::Claimed(_)) => won += 1,
+            Err(Error::Held { .. }) => told += 1,
+            other => panic!("{other:?}"),
+        }
+    }
+    assert_eq!((won, told), (1, 5));
+}
+
+/// Checks that a claim takes the highest priority first, and the oldest task within a priority. Age never lifts a low
+/// priority.
+pub async fn claim_takes_priority_then_age(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let mut keys = Vec::new();
+    for (title, priority) in [
+        ("old and low", 1),
+        ("middle", 3),
+        ("middle too", 3),
+        ("urgent", 5),
+        ("high", 4),
+    ] {
+        keys.push(ada.create(urgent(title, priority)).await);
+        scene.pass(5_000).await;
+    }
+    let mut order = Vec::new();
+    for _ in 0..5 {
+        order.push(scene.task(&ada.claim().await.key).await.record.title);
+    }
+    assert_eq!(order, ["urgent", "high", "middle", "middle too", "old and low"]);
+}
+
+/// Checks that a claim matches a task that has any of its tags, if the agent has all capabilities that the task
+/// requires.
+pub async fn claim_matches_any_tag_and_all_requirements(scene: Scene) {
+    let plain = scene.agent("plain").await;
+    let able = scene.able("able", &["rust", "gpu"]).await;
+    let both = NewTask {
+        requires: strings(&["gpu", "rust"]),
+        ..tagged("both", &["backend", "slow"])
+    };
+    let key = able.create(both).await;
+    assert!(
+        matches!(plain.try_claim(&["backend"]).await, Claim::Nothing { pending: 1 }),
+        "it lacks capabilities"
+    );
+    assert!(
+        matches!(
+            able.try_claim(&["frontend", "back"]).await,
+            Claim::Nothing { pending: 1 }
+        ),
+        "no such tag"
+    );
+    refused!(plain.claim_id(&key).await, Error::Refused { policy: "not_capable", reason, .. } if reason.contains("gpu"));
+    assert_eq!(claimed(able.try_claim(&["docs", "slow"]).await).key, key);
+    let untagged = able.create_titled("untagged").await;
+    assert!(
+        matches!(able.try_claim(&["backend"]).await, Claim::Nothing { .. }),
+        "no tag is not any tag"
+    );
+    assert_eq!(claimed(plain.try_claim(&[]).await).key, untagged);
+}
+
+/// Checks that the claim of a task that is taken returns the owner's name.
+pub async fn claim_by_id_names_the_owner_when_taken(scene: Scene) {
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let key = ada.create_titled("a task").await;
+    claimed(ada.claim_id(&key).await.expect("free"));
+    let before = scene.csn().await;
+    refused!(bob.claim_id(&key).await, Error::Held { holder, .. } if holder.as_deref() == Some("ada"));
+    refused!(bob.claim_id("0123456789abcdef").await, Error::NotFound { .. });
+    assert_eq!(scene.csn().await, before);
+}
+
+/// Checks that the claim of a finished task returns the task's state, not its last worker.
+pub async fn claiming_a_finished_task_names_its_state(scene: Scene) {
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let key = ada.create_titled("a task").await;
+    ada.complete(&ada.claim().await).await.expect("claimed");
+    refused!(bob.claim_id(&key).await, Error::WrongState { actual, .. } if actual == "completed");
+}
+
+/// Checks that a listing with a filter that rarely matches returns pages of bounded work.
+pub async fn a_rare_task_is_looked_for_in_bounded_pages(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let needle = limits::TASKS_PER_LOOK + 50;
+    for first in (0..limits::TASKS_PER_LOOK + limits::CREATE_CHUNK).step_by(limits::CREATE_CHUNK) {
+        let title = |number| {
+            if number == needle {
+                "needle".to_owned()
+            } else {
+                format!("hay {number}")
+            }
+        };
+        let tasks = (first..first + limits::CREATE_CHUNK)
+            .map(|number| NewTask::titled(title(number)))
+            .collect();
+        ada.ask(CreateTasks::new(tasks)).await.expect("accepted");
+    }
+    let filter = TaskFilter {
+        text: Some("needle".to_owned()),
+        limit: 1,
+        ..TaskFilter::default()
+    };
+    let first = scene.store().tasks().list(&filter).await.expect("readable");
+    assert!(first.items.is_empty() && first.cursor.is_some(), "{first:?}");
+    let second = scene
+        .store()
+        .tasks()
+        .list(&TaskFilter {
+            cursor: first.cursor,
+            ..filter
+        })
+        .await
+        .expect("readable");
+    assert_eq!(
+        second.items.iter().map(|task| task.title.as_str()).collect::<Vec<_>>(),
+        ["needle"]
+    );
+    let claim = ada.claim().await;
+    let hers = TaskFilter {
+        claimed_by: Some("ada".to_owned()),
+        limit: 1,
+        ..TaskFilter::default()
+    };
+    let page = scene.store().tasks().list(&hers).await.expect("readable");
+    assert_eq!(
+        page.items.first().map(|task| &task.key),
+        Some(&claim.key),
+        "waiting tasks have no holder, so they are not looked at"
+    );
+}

@@ -1,0 +1,216 @@
+//! Liveness: heartbeats, progress, and when a silent session expires.
+
+use agentcoord_core::agent::{AgentState, Heartbeat, Register, Suspicion, Tick, UpdateAgent};
+use agentcoord_core::store::Backend;
+use agentcoord_core::task::TaskStatus;
+use agentcoord_core::{Error, limits};
+
+use crate::actor::{Scene, contended, granted, queued, registration, waiting};
+use crate::refused;
+
+/// Checks that a session without a heartbeat ends after its time to live, and its locks and tasks pass on.
+pub async fn session_ends_without_heartbeat(scene: Scene) {
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    ada.hold(&["a"]).await;
+    ada.create_titled("a task").await;
+    ada.claim().await;
+    let ticket = queued(bob.lock(&["a"]).await);
+    scene.pass(limits::SESSION_TTL / 2).await;
+    bob.beat().await;
+    scene.pass(limits::SESSION_TTL / 2 - 1).await;
+    bob.beat().await;
+    assert_eq!(queued(bob.confirm_lock(&ticket).await), ticket, "not yet");
+    scene.pass(1).await;
+    granted(bob.confirm_lock(&ticket).await);
+    bob.claim().await;
+    refused!(ada.ask(Heartbeat { progress: true }).await, Error::Stale { .. });
+    assert!(
+        scene
+            .store()
+            .agents()
+            .list(false)
+            .await
+            .expect("readable")
+            .iter()
+            .all(|a| a.name != "ada")
+    );
+    let ended = scene
+        .store()
+        .agents()
+        .find("ada")
+        .await
+        .expect("still known")
+        .ended
+        .expect("it has ended");
+    assert_eq!(ended.1, "no heartbeat");
+}
+
+/// Checks that one heartbeat keeps everything that a session holds.
+pub async fn heartbeats_keep_everything_held(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let held = ada.hold(&["a", "b"]).await;
+    let task = ada.create_titled("a task").await;
+    ada.claim().await;
+    for _ in 0..5 {
+        scene.pass(limits::SESSION_TTL - 1).await;
+        ada.beat().await;
+        scene.settle().await;
+    }
+    assert!(scene.is_current("b", held.token).await);
+    assert_eq!(scene.task(&task).await.status, TaskStatus::Claimed);
+}
+
+/// Checks that a heartbeat updates the time of the last sign of life but not that of the last progress. An operation
+/// updates both.
+pub async fn heartbeat_is_not_progress(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    scene.pass(10_000).await;
+    ada.beat().await;
+    scene.pass(5_000).await;
+    let agent = scene.store().agents().find("ada").await.expect("there");
+    assert_eq!((agent.heartbeat_age, agent.progress_age), (5_000, 15_000));
+    ada.ask(UpdateAgent {
+        status: Some("reading".to_owned()),
+        ..UpdateAgent::default()
+    })
+    .await
+    .expect("live");
+    let agent = scene.store().agents().find("ada").await.expect("there");
+    assert_eq!((agent.heartbeat_age, agent.progress_age), (0, 0));
+    assert_eq!(agent.status.as_deref(), Some("reading"));
+}
+
+/// Checks that a heartbeat leaves no event.
+pub async fn a_heartbeat_leaves_no_event(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let before = scene.csn().await;
+    ada.beat().await;
+    assert_eq!(scene.csn().await, before);
+    assert!(scene.events(before).await.is_empty());
+}
+
+/// Checks that an agent without heartbeats is reported as silent, and one that holds a file and has heartbeats but no progress
+/// as stuck, each with evidence.
+pub async fn hung_tells_silent_from_stuck(scene: Scene) {
+    let long = |name: &str| Register {
+        ttl: 3_600_000,
+        ..registration(name)
+    };
+    let silent = scene.agent_as(long("silent")).await;
+    let stuck = scene.agent_as(long("stuck")).await;
+    let (well, free) = (scene.agent_as(long("well")).await, scene.agent_as(long("free")).await);
+    stuck.hold(&["a"]).await;
+    for _ in 0..10 {
+        scene.pass(60_000).await;
+        stuck.beat().await;
+        free.beat().await;
+        well.ask(Heartbeat { progress: true }).await.expect("live");
+    }
+    let suspects = scene
+        .store()
+        .agents()
+        .hung(limits::HUNG_THRESHOLD)
+        .await
+        .expect("readable");
+    let told: Vec<_> = suspects.iter().map(|s| (s.agent.name.as_str(), s.verdict)).collect();
+    assert_eq!(
+        told,
+        [(silent.name(), Suspicion::Silent), (stuck.name(), Suspicion::Stuck)]
+    );
+    assert!(suspects.iter().all(|s| s.evidence.contains("600 s")), "{suspects:?}");
+}
+
+/// Checks that an agent that waits for a lock or a task, or has declared a long job, is never reported as stuck.
+pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
+    let long = |name: &str| Register {
+        ttl: 3_600_000,
+        ..registration(name)
+    };
+    let holder = scene.agent_as(long("holder")).await;
+    let waiter = scene.agent_as(long("waiter")).await;
+    let idle = scene.agent_as(long("worker")).await;
+    let busy = scene.agent_as(long("busy")).await;
+    holder.hold(&["a"]).await;
+    queued(waiter.lock(&["a"]).await);
+    waiting(idle.wait_claim(&[]).await);
+    busy.ask(UpdateAgent {
+        busy_for: Some(3_600_000),
+        ..UpdateAgent::default()
+    })
+    .await
+    .expect("live");
+    for _ in 0..10 {
+        scene.pass(60_000).await;
+        for agent in [&waiter, &idle, &busy] {
+            agent.beat().await;
+        }
+        holder.ask(Heartbeat { progress: true }).await.expect("live");
+    }
+    assert!(
+        scene
+            .store()
+            .agents()
+            .hung(limits::HUNG_THRESHOLD)
+            .await
+            .expect("readable")
+            .is_empty()
+    );
+    let state = async |name: &str| scene.store().agents().find(name).await.expect("there").state;
+    assert_eq!(state("waiter").await, AgentState::Waiting);
+    assert_eq!(state("worker").await, AgentState::Waiting);
+    assert_eq!(state("busy").await, AgentState::Busy);
+    assert_eq!(state("holder").await, AgentState::Active);
+    busy.ask(UpdateAgent {
+        busy_for: Some(0),
+        ..UpdateAgent::default()
+    })
+    .await
+    .expect("live");
+    assert_eq!(state("busy").await, AgentState::Idle);
+}
+
+/// Checks that a jump of the wall clock by an hour either way ends no session.
+pub async fn a_wall_clock_that_jumps_ends_no_session(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    for jump in [3_600_000, -7_200_000] {
+        scene.set_wall_by(jump).await;
+        scene.settle().await;
+        ada.beat().await;
+    }
+}
+
+/// Checks that a tick settles what is due and returns the time until the next item.
+pub async fn a_tick_says_when_the_next_item_is_due(scene: Scene) {
+    scene.agent("ada").await;
+    let system = scene.system().await;
+    let ticked = system.ask(Tick { most: 64 }).await.expect("accepted");
+    assert_eq!((ticked.settled, ticked.next_in), (0, Some(limits::SESSION_TTL / 2)));
+    scene.pass(limits::SESSION_TTL / 2).await;
+    let ticked = system.ask(Tick { most: 64 }).await.expect("accepted");
+    assert_eq!(ticked.settled, 1);
+}
+
+async fn live(scene: &Scene) -> usize {
+    scene.store().agents().list(false).await.expect("readable").len()
+}
+
+/// Checks that sessions survive a time in which no agent reached the store, whichever agent comes back first. What agents
+/// hold then lasts as long as their sessions.
+pub async fn a_store_that_was_away_ends_no_session(scene: Scene) {
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let held = ada.hold(&["a"]).await;
+    for _ in 0..3 {
+        scene.pass(3_600_000).await;
+        contended(bob.try_lock(&["a"]).await);
+        scene.pass(limits::SESSION_TTL / 3).await;
+        ada.beat().await;
+    }
+    ada.release(held.number).await.expect("still held");
+    // When no agent comes back, the sessions end after all.
+    scene.pass(3_600_000).await;
+    scene.settle().await;
+    assert_eq!(live(&scene).await, 2);
+    scene.pass(limits::SESSION_TTL / 2).await;
+    scene.settle().await;
+    assert_eq!(live(&scene).await, 0);
+}

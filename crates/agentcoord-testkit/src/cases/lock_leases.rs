@@ -1,0 +1,176 @@
+//! How long a lock lasts: renewal, release and expiry.
+
+use agentcoord_core::ids::Token;
+use agentcoord_core::lock::{AcquireLock, ReleaseLock, RenewLock};
+use agentcoord_core::task::{CreateTasks, NewTask};
+use agentcoord_core::{Error, limits};
+
+use crate::actor::{Scene, granted, lock_path, locking, queued};
+use crate::refused;
+
+/// Checks that only the session that holds a lock can renew it. Others receive the holder's name, and nothing is
+/// written.
+pub async fn renew_checks_the_owner(scene: Scene) {
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let held = granted(
+        ada.ask(AcquireLock {
+            ttl: Some(1_000),
+            ..locking(&["a"])
+        })
+        .await
+        .expect("accepted"),
+    );
+    let before = scene.csn().await;
+    let stolen = bob
+        .ask(RenewLock {
+            number: held.number,
+            ttl: Some(60_000),
+        })
+        .await;
+    refused!(stolen, Error::Stale { owner: Some(owner), .. } if owner == "ada");
+    assert_eq!(scene.csn().await, before);
+    ada.ask(RenewLock {
+        number: held.number,
+        ttl: Some(5_000),
+    })
+    .await
+    .expect("ada holds it");
+    scene.pass(4_999).await;
+    assert!(scene.is_current("a", held.token).await);
+    scene.pass(1).await;
+    assert!(!scene.is_current("a", held.token).await);
+}
+
+/// Checks that a release by another agent or with another token frees nothing.
+pub async fn release_never_frees_anothers_lock(scene: Scene) {
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let held = ada.hold(&["a"]).await;
+    refused!(bob.release(held.number).await, Error::Stale { .. });
+    refused!(bob.release(Token(held.token.0 + 1)).await, Error::Stale { .. });
+    assert_eq!(scene.holders("a").await, ["ada"]);
+}
+
+/// Checks that a release that comes after the lock expired leaves the lock of the next holder alone. The original
+/// deleted it.
+pub async fn late_release_never_frees_anothers_lock(scene: Scene) {
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let held = granted(
+        ada.ask(AcquireLock {
+            ttl: Some(1_000),
+            ..locking(&["a"])
+        })
+        .await
+        .expect("accepted"),
+    );
+    scene.pass(1_000).await;
+    let new = bob.hold(&["a"]).await;
+    refused!(ada.release(held.number).await, Error::Stale { .. });
+    assert!(scene.is_current("a", new.token).await);
+    assert_eq!(scene.holders("a").await, ["bob"]);
+}
+
+/// Checks that a release with an expired token leaves the same agent's newer lock alone. The original deleted it.
+pub async fn an_old_token_never_frees_the_same_agents_newer_lock(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let old = granted(
+        ada.ask(AcquireLock {
+            ttl: Some(1_000),
+            ..locking(&["a"])
+        })
+        .await
+        .expect("accepted"),
+    );
+    scene.pass(1_000).await;
+    let new = ada.hold(&["a"]).await;
+    assert_ne!(old.token, new.token);
+    refused!(ada.release(old.number).await, Error::Stale { .. });
+    assert!(scene.is_current("a", new.token).await);
+}
+
+/// Checks that a released path is free at once.
+pub async fn release_frees_the_path_at_once(scene: Scene) {
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let held = ada.hold(&["a"]).await;
+    let released = ada.release(held.number).await.expect("held");
+    assert_eq!(released.paths, [lock_path("a")]);
+    bob.hold(&["a"]).await;
+    refused!(ada.release(held.number).await, Error::Stale { .. });
+}
+
+/// Checks that some paths of a lock can be released. The others stay held under the same token.
+pub async fn part_of_a_grant_may_be_released(scene: Scene) {
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let held = ada.hold(&["a", "b", "c"]).await;
+    let ticket = queued(bob.lock(&["b"]).await);
+    let part = ReleaseLock {
+        number: held.number,
+        paths: vec![lock_path("b"), lock_path("not/held")],
+    };
+    assert_eq!(ada.ask(part).await.expect("held").paths, [lock_path("b")]);
+    granted(bob.confirm_lock(&ticket).await);
+    assert!(scene.is_current("a", held.token).await && scene.is_current("c", held.token).await);
+    assert!(!scene.is_current("b", held.token).await);
+}
+
+/// Checks that a lock with its own deadline ends at that deadline, despite heartbeats.
+pub async fn a_deadline_ends_a_lock_despite_heartbeats(scene: Scene) {
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    granted(
+        ada.ask(AcquireLock {
+            ttl: Some(5_000),
+            ..locking(&["a"])
+        })
+        .await
+        .expect("accepted"),
+    );
+    let ticket = queued(bob.lock(&["a"]).await);
+    for _ in 0..5 {
+        scene.pass(1_000).await;
+        ada.beat().await;
+        bob.beat().await;
+    }
+    granted(bob.confirm_lock(&ticket).await);
+}
+
+/// Checks that many expired idempotency keys do not delay the end of a lock that expired after them.
+pub async fn expired_keys_do_not_delay_an_expired_lock(scene: Scene) {
+    let keyed = |n: usize| NewTask {
+        key: Some(format!("key {n}")),
+        ..NewTask::titled("a task")
+    };
+    let tasks = CreateTasks::new((0..limits::CREATE_CHUNK).map(keyed).collect());
+    scene.human("grace").await.ask(tasks).await.expect("accepted");
+    scene.pass(limits::KEY_TTL - 1_000).await;
+    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    granted(
+        ada.ask(AcquireLock {
+            ttl: Some(2_000),
+            ..locking(&["a"])
+        })
+        .await
+        .expect("accepted"),
+    );
+    scene.pass(2_000).await;
+    bob.hold(&["a"]).await;
+}
+
+/// Checks that a jump of the wall clock by an hour either way neither ends nor prolongs a lease.
+pub async fn a_wall_clock_that_jumps_ends_no_lease(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let held = granted(
+        ada.ask(AcquireLock {
+            ttl: Some(5_000),
+            ..locking(&["a"])
+        })
+        .await
+        .expect("accepted"),
+    );
+    for jump in [3_600_000, -7_200_000, 3_600_000] {
+        scene.set_wall_by(jump).await;
+        scene.settle().await;
+        assert!(scene.is_current("a", held.token).await, "after a jump of {jump} ms");
+    }
+    scene.set_wall_by(-3_600_000).await;
+    scene.pass(5_000).await;
+    assert!(!scene.is_current("a", held.token).await);
+}
