@@ -13,12 +13,13 @@ use crate::commands::absent::ui as dashboard;
 use crate::commands::absent::ui as notifications;
 #[cfg(not(feature = "top"))]
 use crate::commands::absent::ui as top;
+use crate::commands::approvals::{approve, reject};
 use crate::commands::demo::agent as demo_agent;
 #[cfg(feature = "mcp")]
 use crate::commands::mcp;
 use crate::commands::{
-    Running, agents, approvals, approve, audit, board, commands, commit, completions, config, demo, doctor, export,
-    help, hook, hung, inbox, init, land, land_worker, locks, log, me, reject, run, status, store, tasks, trust, r#try,
+    Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export,
+    help, hook, hung, inbox, init, land, land_worker, locks, log, me, run, status, store, tasks, trust, r#try,
     turn_keeper, version, watch,
 };
 use crate::context::Context;

@@ -7,8 +7,7 @@
 //! - [`ui`]: the dashboard, `top` and notifications, which present and run commands
 //! - [`commands`]: what each command does
 //! - [`events`]: following and describing the events of the workspace
-//! - [`checks`], [`selection`]: what `commit`, `try` and `land` share
-//! - [`agents`], [`locks`], [`session`], [`tasks`]: what several commands share
+//! - [`operations`]: steps that several commands share
 //! - [`context`]: what every command gets: settings, options, a connection and input
 //! - [`flags`]: the global options
 //! - [`process`]: child processes and signals
@@ -21,9 +20,7 @@
     allow(dead_code)
 )]
 
-mod agents;
 mod backend_name;
-mod checks;
 mod cli;
 mod clock;
 mod command_table;
@@ -33,15 +30,12 @@ mod error;
 mod events;
 mod exit;
 mod flags;
-mod locks;
+mod operations;
 mod output;
 mod process;
 #[cfg(test)]
 mod released;
-mod selection;
-mod session;
 mod synonyms;
-mod tasks;
 mod ui;
 
 use std::ffi::OsString;

@@ -6,7 +6,7 @@ use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 
 use super::approvals::listing::ApprovalList;
-use super::land::queue::{self, Landing};
+use super::land::listing::{Landing, find_agents_landing};
 use super::locks::listing::LockList;
 use super::tasks::listing::TaskList;
 use crate::context::Context;
@@ -75,7 +75,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         tasks: TaskList::claimed_by(context, &caller.name).await?,
         approvals: ApprovalList::read(context, Some(ApprovalStatus::Pending), Some(&principal), MOST).await?,
         unread,
-        landing: queue::own(context, &caller.name),
+        landing: find_agents_landing(context, &caller.name),
         id: caller.agent,
         name: caller.name,
     })

@@ -7,7 +7,6 @@
 pub(crate) mod absent;
 pub(crate) mod agents;
 pub(crate) mod approvals;
-pub(crate) mod approve;
 pub(crate) mod audit;
 pub(crate) mod board;
 pub(crate) mod commit;
@@ -30,7 +29,6 @@ pub(crate) mod log;
 pub(crate) mod mcp;
 pub(crate) mod me;
 pub(crate) mod named;
-pub(crate) mod reject;
 pub(crate) mod run;
 pub(crate) mod status;
 pub(crate) mod store;

@@ -14,7 +14,7 @@ use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::agents::view::{self, AgentView};
-use super::land::queue::{Landing, landings};
+use super::land::listing::{Landing, landings};
 use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;

@@ -4,7 +4,7 @@ use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
 use super::view::{AgentView, grid};
-use crate::agents::{AgentScope, list_agents};
+use crate::operations::agents::{AgentScope, list_agents};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, items};

@@ -1,15 +1,17 @@
 //! `approvals`: an agent requests an approval and waits, a person decides (`approve`, `reject`).
 
+pub(crate) mod approve;
 mod cancel;
 mod list;
 pub(crate) mod listing;
 mod lookup;
+pub(crate) mod reject;
 mod request;
 mod show;
 mod signing;
 mod statement;
 mod view;
-pub(super) mod vote;
+mod vote;
 mod wait;
 
 super::noun! {

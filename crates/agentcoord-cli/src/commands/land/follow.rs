@@ -9,7 +9,7 @@ use agentcoord_system::signals::Signal;
 use tokio::time::Instant;
 
 use super::view::describe_position;
-use crate::checks::last_lines;
+use crate::operations::checks::last_lines;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;

@@ -6,7 +6,7 @@
 mod follow;
 mod older;
 mod project;
-pub(crate) mod queue;
+pub(crate) mod listing;
 mod submit;
 mod view;
 pub(crate) mod worker;
@@ -28,8 +28,8 @@ use super::tasks::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::tasks::lookup::find_task;
-use crate::tasks::next::claim_next_task;
+use crate::operations::tasks::lookup::find_task;
+use crate::operations::tasks::next::claim_next_task;
 
 /// The default wait in a coding agent's shell.
 const AGENT_WAIT: Duration = Duration::from_secs(50);

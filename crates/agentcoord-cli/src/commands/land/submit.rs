@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::project::batch_key;
 use super::view::View;
-use crate::checks::require_recipe;
+use crate::operations::checks::require_recipe;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;

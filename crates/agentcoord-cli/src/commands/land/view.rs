@@ -9,7 +9,7 @@ use agentcoord_land::{AutoMerge, CheckRun, ConflictKind, Conflicts, Entry, Optio
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
-use crate::checks::last_lines;
+use crate::operations::checks::last_lines;
 use crate::commands::tasks::view::{MaybeTask, OneTask, went_on};
 use crate::error::CliError;
 use crate::exit::Exit;

@@ -21,8 +21,8 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
 use crate::process::Signals;
-use crate::session::close_session;
-use crate::tasks::claimed::{ClaimSelector, ClaimedTask};
+use crate::operations::session::close_session;
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Which branch to land. The queue has everything else.
 #[derive(Debug, clap::Args)]

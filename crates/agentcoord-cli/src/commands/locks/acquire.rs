@@ -13,9 +13,9 @@ use serde::Serialize;
 use super::view::GrantView;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::locks::any::{PartialAcquire, acquire_first, acquire_free, add_free_files};
-use crate::locks::conflicts::{ConflictView, Refusal, check_outcome, describe_blockers, quote_paths, view_conflicts};
-use crate::locks::suggest::warn_about_typos;
+use crate::operations::locks::any::{PartialAcquire, acquire_first, acquire_free, add_free_files};
+use crate::operations::locks::conflicts::{ConflictView, Refusal, check_outcome, describe_blockers, quote_paths, view_conflicts};
+use crate::operations::locks::suggest::warn_about_typos;
 use crate::output::{Page, Render, Stamp, Taken, Tone, ago};
 
 /// What to lock, and how long to wait for it.

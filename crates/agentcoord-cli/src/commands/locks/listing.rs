@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::view::LockView;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::locks::conflicts::collect_roles;
+use crate::operations::locks::conflicts::collect_roles;
 use crate::output::text::brief;
 use crate::output::{Grid, Page, Render, Tone, Total, ago, items};
 

@@ -10,7 +10,7 @@ use super::run_in_slot::{QueuedCommand, run_in_slot};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::locks::guard::{LockRequest, OnLoss, with_locks};
+use crate::operations::locks::guard::{LockRequest, OnLoss, with_locks};
 use crate::process;
 
 /// What to lock, and what to run.

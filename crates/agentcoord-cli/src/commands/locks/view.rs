@@ -6,7 +6,7 @@ use indexmap::IndexMap;
 use serde::Serialize;
 
 use crate::context::Context;
-use crate::locks::conflicts::{LockAgent, Roles};
+use crate::operations::locks::conflicts::{LockAgent, Roles};
 use crate::output::{Page, Stamp};
 
 /// One holder of a path, and the waiters for the path.

@@ -11,9 +11,9 @@ use agentcoord_caller::IfUnknown;
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::locks::conflicts::{check_outcome, describe_blockers};
+use crate::operations::locks::conflicts::{check_outcome, describe_blockers};
 use crate::output::Fact;
-use crate::session::close_session;
+use crate::operations::session::close_session;
 
 /// What to wait for, and how long.
 #[derive(Debug, clap::Args)]

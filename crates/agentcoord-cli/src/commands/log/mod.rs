@@ -10,7 +10,7 @@ use self::entry::Entry;
 use crate::clock::moment;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::locks::suggest::warn_about_typos;
+use crate::operations::locks::suggest::warn_about_typos;
 use crate::output::{Grid, Page, Render, Stamp, Tone, json};
 
 /// Which files, and since when.

@@ -12,8 +12,8 @@ use crate::clock::moment;
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::output::Stamp;
-use crate::tasks::id::parse_task_id;
-use crate::tasks::lookup::find_task;
+use crate::operations::tasks::id::parse_task_id;
+use crate::operations::tasks::lookup::find_task;
 
 /// The task.
 #[derive(Debug, clap::Args)]

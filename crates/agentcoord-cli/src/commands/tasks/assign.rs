@@ -9,7 +9,7 @@ use crate::commands::agents::view::idle_hint;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::tasks::lookup::assign_task;
+use crate::operations::tasks::lookup::assign_task;
 
 /// Which task, and to which agent.
 #[derive(Debug, clap::Args)]

@@ -5,8 +5,8 @@ use agentcoord::core::task::{ReleaseTask, StartTask};
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::tasks::claimed::{ClaimSelector, ClaimedTask};
-use crate::tasks::lookup::assign_task;
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
+use crate::operations::tasks::lookup::assign_task;
 
 /// Which claim.
 #[derive(Debug, clap::Args)]

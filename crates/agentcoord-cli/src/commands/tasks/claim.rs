@@ -12,8 +12,8 @@ use super::view::MaybeTask;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Render;
-use crate::tasks::lookup::find_task;
-use crate::tasks::next::{Wait, claim_task};
+use crate::operations::tasks::lookup::find_task;
+use crate::operations::tasks::next::{Wait, claim_task};
 
 /// Which task, and how long to wait for it.
 #[derive(Debug, clap::Args)]

@@ -8,9 +8,9 @@ use super::view::{MaybeTask, OneTask, went_on};
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::output::{Page, Render, Taken};
-use crate::tasks::claimed::{ClaimSelector, ClaimedTask, FindClaimError};
-use crate::tasks::lookup::change_task;
-use crate::tasks::next::claim_next_task;
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, FindClaimError};
+use crate::operations::tasks::lookup::change_task;
+use crate::operations::tasks::next::claim_next_task;
 
 /// Which claim, and the result.
 #[derive(Debug, clap::Args)]

@@ -6,7 +6,7 @@ use agentcoord_caller::IfUnknown;
 use super::view::OneTask;
 use crate::context::{Context, input};
 use crate::error::CliError;
-use crate::tasks::lookup::find_task;
+use crate::operations::tasks::lookup::find_task;
 
 /// Which task, and what is different.
 #[derive(Debug, clap::Args)]

@@ -8,7 +8,7 @@ use agentcoord::duration;
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::tasks::claimed::{ClaimSelector, ClaimedTask};
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Which claim, and until when.
 #[derive(Debug, clap::Args)]

@@ -6,7 +6,7 @@ use agentcoord::core::task::FailTask;
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::tasks::claimed::{ClaimSelector, ClaimedTask};
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Which claim, and why.
 #[derive(Debug, clap::Args)]

@@ -5,7 +5,7 @@ use agentcoord::core::task::ProgressTask;
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::tasks::claimed::{ClaimSelector, ClaimedTask};
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Which claim, and how far it is.
 #[derive(Debug, clap::Args)]

@@ -6,7 +6,7 @@ use agentcoord_caller::IfUnknown;
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::tasks::lookup::change_task;
+use crate::operations::tasks::lookup::change_task;
 
 /// Which task.
 #[derive(Debug, clap::Args)]

@@ -3,7 +3,7 @@
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::tasks::lookup::find_task;
+use crate::operations::tasks::lookup::find_task;
 
 /// Which task.
 #[derive(Debug, clap::Args)]

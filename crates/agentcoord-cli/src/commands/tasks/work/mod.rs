@@ -19,7 +19,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{self, Page, Render};
 use crate::process::{self, Signals};
-use crate::session::close_session;
+use crate::operations::session::close_session;
 
 /// Which tasks, and what to run.
 #[derive(Debug, clap::Args)]

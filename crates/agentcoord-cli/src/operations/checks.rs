@@ -17,7 +17,7 @@ use anstream::adapter::strip_str;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::locks::guard::{LockRequest, with_locks};
+use crate::operations::locks::guard::{LockRequest, with_locks};
 use crate::output;
 use crate::process::Signals;
 

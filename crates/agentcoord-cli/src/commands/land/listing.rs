@@ -101,7 +101,7 @@ pub(crate) fn landings(context: &Context, agents: &[Agent]) -> Vec<Landing> {
 }
 
 /// Returns an agent's first such branch.
-pub(crate) fn own(context: &Context, agent: &str) -> Option<Landing> {
+pub(crate) fn find_agents_landing(context: &Context, agent: &str) -> Option<Landing> {
     let landings = if has_been_used(context) {
         read(context)
     } else {

@@ -17,7 +17,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output;
 use crate::process::{self, Signals};
-use crate::session::close_session;
+use crate::operations::session::close_session;
 
 /// What to lock, and on what terms.
 #[derive(Debug)]

@@ -2,7 +2,7 @@
 
 use agentcoord::core::approval::Verdict;
 
-use super::approvals::vote::{self, View, Voting};
+use super::vote::{self, View, Voting};
 use crate::context::Context;
 use crate::error::CliError;
 

@@ -1,0 +1,9 @@
+//! Steps that several commands share. They combine library calls with what only the CLI has: notes, signals and errors
+//! with next steps. Commands use these rather than each other.
+
+pub(crate) mod agents;
+pub(crate) mod checks;
+pub(crate) mod locks;
+pub(crate) mod selection;
+pub(crate) mod session;
+pub(crate) mod tasks;
