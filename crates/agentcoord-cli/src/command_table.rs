@@ -18,9 +18,9 @@ use crate::commands::demo::agent as demo_agent;
 #[cfg(feature = "mcp")]
 use crate::commands::mcp;
 use crate::commands::{
-    Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export,
-    help, hook, hung, inbox, init, land, land_worker, locks, log, me, run, status, store, tasks, trust, r#try,
-    turn_keeper, version, watch,
+    Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export, help, hook,
+    hung, inbox, init, land, land_worker, locks, log, me, run, status, store, tasks, trust, r#try, turn_keeper,
+    version, watch,
 };
 use crate::context::Context;
 use crate::error::CliError;

@@ -7,7 +7,8 @@ use super::tree::{File, Tree, uses};
 
 const CLI: &str = "crates/agentcoord-cli";
 
-/// Finds commands that use another command as a library. They may share views, and a noun's verbs may share anything.
+/// Finds commands that use another command as a library. They may share their `view` and `listing` modules, and a
+/// noun's verbs may share anything.
 pub(super) fn independent_commands(tree: &Tree) -> Result<Vec<String>> {
     let edges = imports::by_crate(tree)?.remove(CLI).unwrap_or_default();
 
@@ -15,7 +16,7 @@ pub(super) fn independent_commands(tree: &Tree) -> Result<Vec<String>> {
     for (from, to) in &edges {
         if let (Some(importer), Some(imported)) = (command_name(from), command_name(to))
             && importer != imported
-            && !to.iter().any(|name| name == "view")
+            && !to.iter().any(|name| name == "view" || name == "listing")
         {
             problems.push(format!(
                 "{} imports {}, which isn't a view",

@@ -15,15 +15,15 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::tasks::view::{MaybeTask, OneTask, went_on};
-use crate::operations::checks::{Checked, run_check};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::checks::{Checked, run_check};
 use crate::operations::locks::guard::{LockRequest, with_locks};
-use crate::output::{Page, Render, Taken};
 use crate::operations::selection::select_files;
 use crate::operations::tasks::claimed::ClaimedTask;
 use crate::operations::tasks::next::claim_next_task;
+use crate::output::{Page, Render, Taken};
 
 /// The lock on git's index. Each worktree has its own.
 const INDEX_LOCK: &str = "@git/index";

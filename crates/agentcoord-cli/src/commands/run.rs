@@ -7,9 +7,9 @@ use agentcoord_caller::session_variables;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::session::close_session;
 use crate::output;
 use crate::process::{self, Signals};
-use crate::operations::session::close_session;
 
 /// How the backend's reason begins when a person ends a session, as opposed to an expiry or a dead process.
 const EVICTION_REASON_PREFIX: &str = "evicted by human:";

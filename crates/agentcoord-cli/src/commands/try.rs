@@ -3,12 +3,12 @@
 use agentcoord_caller::IfUnknown;
 use agentcoord_commit::Candidate;
 
-use crate::operations::checks::{Checked, run_check};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::Fact;
+use crate::operations::checks::{Checked, run_check};
 use crate::operations::selection::select_files;
+use crate::output::Fact;
 
 /// What to check.
 #[derive(Debug, clap::Args)]

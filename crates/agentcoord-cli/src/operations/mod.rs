@@ -2,6 +2,7 @@
 //! with next steps. Commands use these rather than each other.
 
 pub(crate) mod agents;
+pub(crate) mod board;
 pub(crate) mod checks;
 pub(crate) mod locks;
 pub(crate) mod selection;

@@ -4,9 +4,9 @@ use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
 use super::view::{AgentView, grid};
-use crate::operations::agents::{AgentScope, list_agents};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::agents::{AgentScope, list_agents};
 use crate::output::{Page, Render, items};
 
 /// Which agents to list.

@@ -5,9 +5,10 @@ use agentcoord::core::limits;
 use agentcoord::core::store::Backend;
 
 use crate::commands::agents::view::idle_hint;
-use crate::commands::board::posted::{self, PostedView};
+use crate::commands::board::view::PostedView;
 use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::operations::board::send_post;
 
 /// To which agent, and what.
 #[derive(Debug, clap::Args)]
@@ -41,7 +42,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     body.to = vec![format!("agent:{name}")];
     // A coding agent reads an urgent message before its turn ends.
     body.priority = ThreadPriority::High;
-    let posted = posted::send(context, body.seal()).await?;
+    let posted = send_post(context, body.seal()).await?.into();
     let agent = context.store().await?.agents().find(name).await?;
     if let Some(hint) = idle_hint(&agent) {
         context.note(&hint);

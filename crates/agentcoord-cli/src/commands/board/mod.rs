@@ -2,16 +2,14 @@
 
 mod addressee;
 mod list;
-mod lookup;
 mod post;
-pub(super) mod posted;
 mod read;
 mod reply;
 mod search;
 mod show;
 mod state;
 mod update;
-mod view;
+pub(super) mod view;
 
 use agentcoord::core::board::ThreadStatus;
 

@@ -3,10 +3,10 @@
 use agentcoord::core::board::{OpenThread, ThreadPriority};
 
 use super::addressee;
-use super::posted::{self, PostedView};
-use crate::context::Context;
-use crate::context::input;
+use super::view::PostedView;
+use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::operations::board::send_post;
 
 /// The thread.
 #[derive(Debug, clap::Args)]
@@ -53,5 +53,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     body.link = args.link;
     body.to = args.to;
     body.key = args.key;
-    posted::send(context, body.seal()).await
+    send_post(context, body.seal()).await.map(PostedView::from)
 }

@@ -3,10 +3,10 @@
 use agentcoord::core::board::{PostMessage, ThreadStatus};
 
 use super::addressee;
-use super::lookup::find_thread;
-use super::posted::{self, PostedView};
+use super::view::PostedView;
 use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::operations::board::{find_thread, send_post};
 
 /// What to say, and where.
 #[derive(Debug, clap::Args)]
@@ -42,5 +42,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
         status,
         ..PostMessage::new(thread.key, text)
     };
-    posted::send(context, body.seal()).await
+    send_post(context, body.seal()).await.map(PostedView::from)
 }

@@ -2,10 +2,10 @@
 
 use agentcoord::core::board::Board;
 
-use super::lookup::find_thread;
 use super::view::OneThread;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::board::find_thread;
 
 /// Which thread.
 #[derive(Debug, clap::Args)]

@@ -2,10 +2,10 @@
 
 use agentcoord::core::board::{PostMessage, ThreadStatus, UpdateThread};
 
-use super::lookup::find_thread;
-use super::posted::{self, PostedView};
+use super::view::PostedView;
 use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::operations::board::{find_thread, send_post};
 
 /// Which thread.
 #[derive(Debug, clap::Args)]
@@ -25,11 +25,13 @@ pub(super) async fn run(context: &Context, args: Args, status: ThreadStatus) -> 
     let text = args.message.map(|typed| input::text("message", typed)).transpose()?;
     let thread = find_thread(context, &args.id).await?;
     let Some(text) = text else {
-        return posted::send(context, UpdateThread::to(thread.key, status)).await;
+        return send_post(context, UpdateThread::to(thread.key, status))
+            .await
+            .map(PostedView::from);
     };
     let body = PostMessage {
         status: Some(status),
         ..PostMessage::new(thread.key, text)
     };
-    posted::send(context, body.seal()).await
+    send_post(context, body.seal()).await.map(PostedView::from)
 }

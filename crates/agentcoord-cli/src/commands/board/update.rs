@@ -2,11 +2,11 @@
 
 use agentcoord::core::board::{ThreadPriority, ThreadStatus, UpdateThread};
 
-use super::lookup::find_thread;
-use super::posted::{self, PostedView};
+use super::view::PostedView;
 use super::{list, post};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::board::{find_thread, send_post};
 
 /// Which thread, and what to change.
 #[derive(Debug, clap::Args)]
@@ -39,5 +39,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
         priority: args.priority,
         tags,
     };
-    posted::send(context, body).await
+    send_post(context, body).await.map(PostedView::from)
 }

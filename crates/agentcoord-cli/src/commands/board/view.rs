@@ -3,6 +3,7 @@
 use agentcoord::core::board::{Message, Thread, ThreadPriority, ThreadStatus};
 use serde::Serialize;
 
+use crate::operations::board::SentPost;
 use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
@@ -142,6 +143,53 @@ impl Render for OneThread {
                 format!("#{} {}, {}", message.number, message.author, ago(message.posted_at)),
             );
             page.block(&message.content, 2);
+        }
+    }
+
+    fn ids(&self) -> Vec<String> {
+        vec![self.thread.id.clone()]
+    }
+}
+
+/// The result of a post, or of a change to a thread.
+#[derive(Debug, Serialize)]
+pub(crate) struct PostedView {
+    thread: ThreadView,
+    /// The agent or person that acted.
+    author: String,
+    /// Number of messages in the thread, which is also the number of a posted message.
+    number: u64,
+    duplicate: bool,
+    away: Vec<String>,
+}
+
+impl From<SentPost> for PostedView {
+    fn from(post: SentPost) -> Self {
+        Self {
+            thread: post.thread.into(),
+            author: post.author,
+            number: post.reply.messages,
+            duplicate: post.reply.duplicate,
+            away: post.reply.away,
+        }
+    }
+}
+
+impl Render for PostedView {
+    fn table(&self, page: &mut Page) {
+        page.line(format!(
+            "{}  {}   by {}",
+            self.thread.id, self.thread.title, self.author
+        ));
+        if self.duplicate {
+            page.toned(Tone::Faint, "already posted with this key");
+        }
+        if !self.away.is_empty() {
+            let who = self.away.join(", ");
+            page.toned(
+                Tone::Warn,
+                format!("no live session: {who} (the message waits for the next one)"),
+            );
         }
     }
 

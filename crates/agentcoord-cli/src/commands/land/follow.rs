@@ -9,10 +9,10 @@ use agentcoord_system::signals::Signal;
 use tokio::time::Instant;
 
 use super::view::describe_position;
-use crate::operations::checks::last_lines;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::checks::last_lines;
 use crate::output;
 use crate::process::Signals;
 

@@ -4,9 +4,9 @@
 //! queues the branch, starts that process, waits for it, and shows the outcome.
 
 mod follow;
+pub(crate) mod listing;
 mod older;
 mod project;
-pub(crate) mod listing;
 mod submit;
 mod view;
 pub(crate) mod worker;

@@ -18,10 +18,10 @@ use tokio::time::Instant;
 
 use super::project::batch_key;
 use super::view::View;
-use crate::operations::checks::require_recipe;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::checks::require_recipe;
 
 /// Even with `--wait 0`, it's worth a moment to learn of a conflict now rather than later.
 const MIN_FETCH_TIME: Duration = Duration::from_secs(2);

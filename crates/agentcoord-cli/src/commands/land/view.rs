@@ -9,10 +9,10 @@ use agentcoord_land::{AutoMerge, CheckRun, ConflictKind, Conflicts, Entry, Optio
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
-use crate::operations::checks::last_lines;
 use crate::commands::tasks::view::{MaybeTask, OneTask, went_on};
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::checks::last_lines;
 use crate::output::text::count;
 use crate::output::{Page, Render, Taken};
 

@@ -19,10 +19,10 @@ use super::project::ConfiguredProject;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output;
-use crate::process::Signals;
 use crate::operations::session::close_session;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
+use crate::output;
+use crate::process::Signals;
 
 /// Which branch to land. The queue has everything else.
 #[derive(Debug, clap::Args)]

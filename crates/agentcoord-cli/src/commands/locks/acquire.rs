@@ -14,7 +14,9 @@ use super::view::GrantView;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::locks::any::{PartialAcquire, acquire_first, acquire_free, add_free_files};
-use crate::operations::locks::conflicts::{ConflictView, Refusal, check_outcome, describe_blockers, quote_paths, view_conflicts};
+use crate::operations::locks::conflicts::{
+    ConflictView, Refusal, check_outcome, describe_blockers, quote_paths, view_conflicts,
+};
 use crate::operations::locks::suggest::warn_about_typos;
 use crate::output::{Page, Render, Stamp, Taken, Tone, ago};
 

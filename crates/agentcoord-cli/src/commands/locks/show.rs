@@ -7,9 +7,9 @@ use agentcoord::core::store::Backend;
 use serde::Serialize;
 
 use super::view::LockView;
-use crate::operations::agents::{AgentScope, list_agents};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::agents::{AgentScope, list_agents};
 use crate::operations::locks::conflicts::{LockAgent, collect_roles};
 use crate::output::{Page, Render, ago, json};
 

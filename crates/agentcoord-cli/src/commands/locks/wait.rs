@@ -12,8 +12,8 @@ use agentcoord_caller::IfUnknown;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::locks::conflicts::{check_outcome, describe_blockers};
-use crate::output::Fact;
 use crate::operations::session::close_session;
+use crate::output::Fact;
 
 /// What to wait for, and how long.
 #[derive(Debug, clap::Args)]

@@ -11,9 +11,9 @@ use super::view::OneTask;
 use crate::clock::moment;
 use crate::context::{Context, input};
 use crate::error::CliError;
-use crate::output::Stamp;
 use crate::operations::tasks::id::parse_task_id;
 use crate::operations::tasks::lookup::find_task;
+use crate::output::Stamp;
 
 /// The task.
 #[derive(Debug, clap::Args)]

@@ -11,9 +11,9 @@ use agentcoord_system::quote::shell_quote;
 use super::view::MaybeTask;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::Render;
 use crate::operations::tasks::lookup::find_task;
 use crate::operations::tasks::next::{Wait, claim_task};
+use crate::output::Render;
 
 /// Which task, and how long to wait for it.
 #[derive(Debug, clap::Args)]

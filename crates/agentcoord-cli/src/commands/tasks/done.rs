@@ -7,10 +7,10 @@ use serde::Serialize;
 use super::view::{MaybeTask, OneTask, went_on};
 use crate::context::{Context, input};
 use crate::error::CliError;
-use crate::output::{Page, Render, Taken};
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, FindClaimError};
 use crate::operations::tasks::lookup::change_task;
 use crate::operations::tasks::next::claim_next_task;
+use crate::output::{Page, Render, Taken};
 
 /// Which claim, and the result.
 #[derive(Debug, clap::Args)]

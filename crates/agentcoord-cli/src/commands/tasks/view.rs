@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use crate::context::input;
 use crate::exit::Exit;
-use crate::output::{Grid, Page, Render, Stamp, Taken, Tone, ago};
 use crate::operations::tasks::next::ClaimOutcome;
 use crate::operations::tasks::remaining::RemainingTasks;
+use crate::output::{Grid, Page, Render, Stamp, Taken, Tone, ago};
 
 /// Dependencies and failed attempts that a table lists.
 const LISTED: usize = 20;

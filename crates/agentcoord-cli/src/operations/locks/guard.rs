@@ -15,9 +15,9 @@ use super::conflicts::{Refusal, check_outcome, describe_blockers};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::session::close_session;
 use crate::output;
 use crate::process::{self, Signals};
-use crate::operations::session::close_session;
 
 /// What to lock, and on what terms.
 #[derive(Debug)]

@@ -17,9 +17,9 @@ use self::job::{Crew, Order};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::session::close_session;
 use crate::output::{self, Page, Render};
 use crate::process::{self, Signals};
-use crate::operations::session::close_session;
 
 /// Which tasks, and what to run.
 #[derive(Debug, clap::Args)]
