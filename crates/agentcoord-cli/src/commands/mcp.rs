@@ -48,7 +48,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     options.extend(words.by_ref().take_while(|word| word != "--http"));
     options.extend(words.skip(1));
     options.retain(|word| !word.as_encoded_bytes().starts_with(b"--http="));
-    let context = Context::collecting(context.settings().clone(), context.options().clone());
+    let context = Context::silent(context.settings().clone(), context.options().clone());
     let server = Server {
         context,
         client: McpClient::detect(),

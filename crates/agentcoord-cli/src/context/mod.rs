@@ -16,7 +16,7 @@ use agentcoord::settings::Settings;
 use agentcoord::{Connection, Store, duration};
 use agentcoord_caller::{Invocation, describe_fallback};
 
-use self::notes::{Mode, Notes};
+use self::notes::Notes;
 use crate::error::CliError;
 use crate::flags::Options;
 use crate::output::{self, Form, Format, Meta, Stamp, logging};
@@ -39,28 +39,20 @@ pub(crate) struct Context {
 impl Context {
     /// Creates a context, without connecting yet.
     pub(crate) fn new(settings: Settings, options: Options, command_line: fn() -> clap::Command) -> Self {
-        let mode = if options.quiet { Mode::Discard } else { Mode::Print };
-        Self {
-            command_line,
-            ..Self::with_mode(settings, options, mode)
-        }
-    }
-
-    /// Creates a context that prints nothing, and collects its notes instead.
-    pub(crate) fn collecting(settings: Settings, options: Options) -> Self {
-        Self::with_mode(settings, Options { quiet: true, ..options }, Mode::Collect)
-    }
-
-    fn with_mode(settings: Settings, options: Options, mode: Mode) -> Self {
-        let notes = Arc::new(Notes::new(mode));
+        let notes = Arc::new(Notes::new(options.quiet));
         let invocation = Invocation::new(settings, notes.clone()).under_lock(options.under_lock.clone());
 
         Self {
             invocation,
             options,
             notes,
-            command_line: clap::Command::default,
+            command_line,
         }
+    }
+
+    /// Creates a context that prints no notes, for commands that run inside the dashboard or a server.
+    pub(crate) fn silent(settings: Settings, options: Options) -> Self {
+        Self::new(settings, Options { quiet: true, ..options }, clap::Command::default)
     }
 
     pub(crate) fn invocation(&self) -> &Invocation {

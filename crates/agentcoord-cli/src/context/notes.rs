@@ -1,52 +1,37 @@
-//! Prints a command's notes and warnings to stderr, or collects them when its output is shown elsewhere.
+//! Prints a command's notes and warnings to stderr.
 
 use agentcoord_caller::{Notice, NoticeLog, Reporter};
 
 use crate::output;
 
-/// What happens to notes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Mode {
-    Print,
-    /// `--quiet`.
-    Discard,
-    /// They become part of a response, as in the dashboard.
-    Collect,
-}
-
 /// The notes of one command. Each is shown only once.
 #[derive(Debug)]
 pub(super) struct Notes {
-    mode: Mode,
-    seen: NoticeLog,
+    is_quiet: bool,
+    shown: NoticeLog,
 }
 
 impl Notes {
-    pub(super) fn new(mode: Mode) -> Self {
+    pub(super) fn new(is_quiet: bool) -> Self {
         Self {
-            mode,
-            seen: NoticeLog::default(),
+            is_quiet,
+            shown: NoticeLog::default(),
         }
     }
 
     /// Returns false if the caller won't see the note.
     pub(super) fn add(&self, text: &str) -> bool {
-        if self.mode == Mode::Discard {
-            return false;
-        }
-
-        if self.seen.add(text) && self.mode == Mode::Print {
+        if !self.is_quiet && self.shown.add(text) {
             output::complain(&format!("note: {text}\n"));
         }
-        true
+        !self.is_quiet
     }
 }
 
 impl Reporter for Notes {
     fn report(&self, notice: &Notice) -> bool {
-        match (self.mode, notice) {
-            (Mode::Collect, _) => self.seen.report(notice),
-            (Mode::Print, Notice::CopiedStateDir { .. } | Notice::Fallback(_)) => {
+        match notice {
+            Notice::CopiedStateDir { .. } | Notice::Fallback(_) if !self.is_quiet => {
                 output::complain(&format!("warning: {notice}\n"));
                 true
             }

@@ -85,5 +85,5 @@ pub(super) fn embedded_context(outer: &Context) -> Context {
         format: Format::Table,
         ..outer.options().clone()
     };
-    Context::collecting(settings, options)
+    Context::silent(settings, options)
 }

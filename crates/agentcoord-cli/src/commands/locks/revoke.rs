@@ -79,7 +79,7 @@ impl Render for View {
 /// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` when the path is not locked.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     require_person(context.settings(), "locks revoke")?;
-    let machine = Context::collecting(context.settings().for_machine(), Options::default());
+    let machine = Context::silent(context.settings().for_machine(), Options::default());
     // Build slots are locks in the machine's workspace.
     let context = if args.path.starts_with(SLOT_PREFIX) {
         &machine
