@@ -1,6 +1,6 @@
 //! Finds the agent that a command acts for. The first of these that applies wins:
 //!
-//! 1. the session of an enclosing `agentcoord run` or `tasks work`;
+//! 1. the session of an enclosing `agentcoord run` or `tasks work`, unless `--as` names a different agent;
 //! 2. the agent named by `--as` or `AGENTCOORD_AGENT`;
 //! 3. the coding agent's [conversation](crate::Conversation), under a generated name;
 //! 4. the shell, which gets a generated name from the first command that needs one.

@@ -20,7 +20,6 @@
 //!
 //! `run` and `locks run` otherwise exit with their command's code.
 
-use agentcoord::Error;
 use serde::Serialize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -75,27 +74,6 @@ impl Exit {
             Self::Conflict => 12,
             Self::Code(code) => code,
             Self::Signal(signal) => 128_u8.wrapping_add(signal),
-        }
-    }
-
-    /// Returns the exit code of an error, and its error code for programs.
-    pub(crate) fn of(error: &Error) -> (Self, &'static str) {
-        match error {
-            Error::NotFound { .. } => (Self::NotFound, "NOT_FOUND"),
-            Error::Invalid { .. } => (Self::Invalid, "INVALID"),
-            Error::Ambiguous { .. } => (Self::Invalid, "AMBIGUOUS"),
-            Error::Held { .. } => (Self::Held, "HELD"),
-            Error::WrongState { .. } => (Self::Refused, "WRONG_STATE"),
-            Error::Refused { .. } => (Self::Refused, "REFUSED"),
-            Error::Stale { .. } => (Self::Stale, "STALE"),
-            // The outcome of the old request is no longer known.
-            Error::TooOld { .. } => (Self::OutcomeUnknown, "TOO_OLD"),
-            Error::Unavailable { .. } | Error::Fenced { .. } => (Self::Unavailable, "UNAVAILABLE"),
-            Error::OutcomeUnknown { .. } => (Self::OutcomeUnknown, "OUTCOME_UNKNOWN"),
-            Error::Corrupt { .. } => (Self::CheckFailed, "CORRUPT"),
-            Error::Backend { .. } => (Self::Failed, "BACKEND"),
-            // The enum may grow: variants without a row here exit with 1.
-            _ => (Self::Failed, "FAILED"),
         }
     }
 }

@@ -6,7 +6,7 @@
 //! or lost. A commit goes through these steps:
 //!
 //! 1. A [`Selection`] finds the agent's changed files.
-//! 2. The [`guard`] makes sure that no other agent has locked any of them.
+//! 2. [`lock_conflicts`] makes sure that no other agent has locked any of them.
 //! 3. Optionally, a [`TreeCheck`] runs the project's check on the last commit plus those files.
 //! 4. [`create_commit`] commits them. If the repository has git hooks, they run in a scratch worktree.
 //! 5. [`AgentLocks`] releases the locks on them.
@@ -29,5 +29,5 @@ mod tests;
 pub use self::check::{Candidate, CheckResult, OutputMode, RunOptions, TreeCheck};
 pub use self::commit::{CommitRequest, GitExit, NewCommit, Outcome, create_commit};
 pub use self::error::{CommitError, Conflict};
-pub use self::files::{AgentLocks, Selection, guard, to_repo_paths};
+pub use self::files::{AgentLocks, Selection, lock_conflicts, to_repo_paths};
 pub use self::notice::{Notice, Reporter};

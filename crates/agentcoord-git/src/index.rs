@@ -182,8 +182,7 @@ impl Git {
         self.command(["add", "--update"]).run().map(drop)
     }
 
-    /// Sets the index entries of `paths` to those of a tree or commit, and leaves the files alone. If there are no paths,
-    /// it resets the whole index.
+    /// Resets the index entries of exactly these `paths` to a tree or commit, and leaves the files alone.
     pub fn reset_index(&self, source: impl AsRef<OsStr>, paths: &[RepoPath]) -> Result<()> {
         if paths.is_empty() {
             return Ok(());

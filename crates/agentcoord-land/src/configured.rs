@@ -21,10 +21,10 @@ impl Recipe {
         settings: &Settings,
         committed: Option<&CommittedSettings>,
     ) -> Result<Option<Self>, SettingsError> {
-        let Some(check) = settings.command(CHECK, committed)? else {
+        let Some(check) = settings.approved_command(CHECK, committed)? else {
             return Ok(None);
         };
-        let setup = settings.command(SETUP, committed)?;
+        let setup = settings.approved_command(SETUP, committed)?;
         Ok(Some(Self { check, setup }))
     }
 }
@@ -76,5 +76,5 @@ pub fn read_settings_on_branch(
 
 fn read_settings_at(settings: &Settings, checkout: &Checkout, revision: &str) -> Result<Option<CommittedSettings>> {
     let content = checkout.git.read_file(revision, &RepoPath::new(REPOSITORY_FILE))?;
-    Ok(content.and_then(|content| CommittedSettings::parse(settings, &checkout.root, content)))
+    Ok(content.and_then(|content| CommittedSettings::load(settings, &checkout.root, content)))
 }

@@ -130,7 +130,7 @@ fn find_in_command(words: &[Word], custom_commands: &[String], depth: usize) -> 
 
         match Dialect::for_shell(&program) {
             Some(dialect) if depth < MAX_SCRIPT_DEPTH => {
-                let script = dialect.find_script(&words[index + 1..])?;
+                let script = dialect.find_inline_script(&words[index + 1..])?;
                 find_in_script(&script, dialect, custom_commands, depth + 1)
             }
             Some(_) => None,

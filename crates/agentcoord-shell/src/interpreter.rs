@@ -108,7 +108,7 @@ impl Interpreter<'_> {
         if let Some(dialect) = Dialect::for_shell(&call.program) {
             // Without a script among its arguments, a shell runs its stdin, such as a here-document.
             let script = dialect
-                .find_script(call.arguments)
+                .find_inline_script(call.arguments)
                 .unwrap_or_else(|| read_stdin(command, &self.scope));
             self.visit_nested_script(&script, dialect);
             return;

@@ -22,7 +22,7 @@ pub fn check(list: &str, found: impl IntoIterator<Item = String>) {
     assert!(
         gone.is_empty(),
         "programs of users may rely on these, which are gone from {list}:\n  {}\nKeep the old name beside the new one; \
-         CONTRIBUTING.md says how under \"What users have built\"",
+         CONTRIBUTING.md says how under \"Backward compatibility\"",
         gone.join("\n  ")
     );
     let new = Vec::from_iter(found.difference(&stored).map(String::as_str));

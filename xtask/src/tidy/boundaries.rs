@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn libraries_do_not_look_around() {
+    fn libraries_do_not_read_the_environment() {
         holds(environment);
         let text = "let home = std::env::home_dir();\n";
         assert!(finds(environment, &[("crates/agentcoord/src/client.rs", text)]) > 0);

@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn modules_of_a_folder_do_not_import_each_other_in_a_circle() {
+    fn modules_of_a_folder_have_no_import_cycles() {
         holds(circles);
     }
 

@@ -7,7 +7,7 @@ use agentcoord::settings::keys::COMMIT_TRAILER;
 use agentcoord_caller::{CallerError, IfUnknown, LockOwner, workspace_variables};
 use agentcoord_commit::{
     AgentLocks, Candidate, CommitRequest, GitExit, NewCommit, Notice, Outcome, Reporter, Selection, create_commit,
-    guard, message,
+    lock_conflicts, message,
 };
 use agentcoord_git::{Checkout, TreeId};
 use agentcoord_hooks::install::is_our_git_hook;
@@ -145,12 +145,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         owner => owner?,
     };
     let Some(message) = &args.message else {
-        guard::check_staged_files(invocation, owner.as_ref()).await?;
+        lock_conflicts::check_staged_files(invocation, owner.as_ref()).await?;
         return Ok(View::default());
     };
 
     let selection = select_files(context, owner.as_ref(), &args.paths).await?;
-    guard::check_selection(invocation, owner.as_ref(), &selection).await?;
+    lock_conflicts::check_selection(invocation, owner.as_ref(), &selection).await?;
 
     // Find the task first, so that nothing is committed if there's none to complete.
     let task = if args.done {

@@ -45,7 +45,7 @@ pub(crate) struct SuspectView {
 }
 
 impl SuspectView {
-    fn of(
+    fn new(
         Suspect {
             agent,
             verdict,
@@ -54,7 +54,7 @@ impl SuspectView {
         }: Suspect,
         threshold: Duration,
     ) -> Self {
-        let agent = AgentView::of(agent, threshold);
+        let agent = AgentView::new(agent, threshold);
         Self {
             last_heartbeat: agent.last_heartbeat,
             last_progress: agent.last_progress,
@@ -123,7 +123,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let hangs = suspects
         .into_iter()
         .filter(|suspect| WaitingFor::from_agent(&suspect.agent).is_none());
-    let items = hangs.map(|suspect| SuspectView::of(suspect, threshold)).collect();
+    let items = hangs.map(|suspect| SuspectView::new(suspect, threshold)).collect();
     Ok(View {
         items,
         threshold_s: threshold.as_secs(),

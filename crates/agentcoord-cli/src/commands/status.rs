@@ -235,7 +235,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
         agents: view::by_urgency(
             agents
                 .into_iter()
-                .map(|agent| AgentView::of(agent, stuck_after))
+                .map(|agent| AgentView::new(agent, stuck_after))
                 .collect(),
         ),
         tasks: TaskStatus::ALL

@@ -110,7 +110,7 @@ impl From<Error> for CliError {
 
 impl From<&Error> for CliError {
     fn from(error: &Error) -> Self {
-        let (exit, code) = Exit::of(error);
+        let (exit, code) = classify(error);
         let mut message = error.to_string();
         let mut source = error.source();
         while let Some(cause) = source {
@@ -131,6 +131,27 @@ impl From<&Error> for CliError {
             Some(command) => failure.next("to list them", command),
             None => failure,
         }
+    }
+}
+
+/// Chooses the exit code for a library error, and its code in JSON output.
+fn classify(error: &Error) -> (Exit, &'static str) {
+    match error {
+        Error::NotFound { .. } => (Exit::NotFound, "NOT_FOUND"),
+        Error::Invalid { .. } => (Exit::Invalid, "INVALID"),
+        Error::Ambiguous { .. } => (Exit::Invalid, "AMBIGUOUS"),
+        Error::Held { .. } => (Exit::Held, "HELD"),
+        Error::WrongState { .. } => (Exit::Refused, "WRONG_STATE"),
+        Error::Refused { .. } => (Exit::Refused, "REFUSED"),
+        Error::Stale { .. } => (Exit::Stale, "STALE"),
+        // The outcome of the old request is no longer known.
+        Error::TooOld { .. } => (Exit::OutcomeUnknown, "TOO_OLD"),
+        Error::Unavailable { .. } | Error::Fenced { .. } => (Exit::Unavailable, "UNAVAILABLE"),
+        Error::OutcomeUnknown { .. } => (Exit::OutcomeUnknown, "OUTCOME_UNKNOWN"),
+        Error::Corrupt { .. } => (Exit::CheckFailed, "CORRUPT"),
+        Error::Backend { .. } => (Exit::Failed, "BACKEND"),
+        // The enum may grow: variants without a row here exit with 1.
+        _ => (Exit::Failed, "FAILED"),
     }
 }
 

@@ -17,7 +17,7 @@ pub(crate) enum Tone {
     /// Added by a diff.
     Added,
     /// A place in a diff.
-    Place,
+    HunkHeader,
 }
 
 impl Tone {
@@ -29,7 +29,7 @@ impl Tone {
             Self::Bad => "31",
             Self::Faint => "2",
             Self::Added => "32",
-            Self::Place => "36",
+            Self::HunkHeader => "36",
         })
     }
 
@@ -43,7 +43,7 @@ impl Tone {
             }
             Some(b'+') => Self::Added,
             Some(b'-') => Self::Bad,
-            Some(b'@') => Self::Place,
+            Some(b'@') => Self::HunkHeader,
             _ => Self::Plain,
         }
     }

@@ -1,7 +1,7 @@
 //! Works out which files belong to the agent, and which to others.
 
 mod agent_locks;
-pub mod guard;
+pub mod lock_conflicts;
 mod path_map;
 mod selection;
 

@@ -6,7 +6,7 @@ use agentcoord_git::RepoPath;
 
 use super::repository::{Repository, lock_paths};
 use crate::error::Result;
-use crate::{AgentLocks, CommitError, Selection, guard};
+use crate::{AgentLocks, CommitError, Selection, lock_conflicts};
 
 async fn lock(invocation: &Invocation, paths: &[&str]) -> Result<LockOwner> {
     let owner = invocation.lock_owner(IfUnknown::Register).await?;
@@ -51,8 +51,8 @@ async fn only_the_holder_may_commit_a_locked_file() -> Result<()> {
     repository.write("a", "new");
     let selection = repository.select(&["a"])?;
 
-    guard::check_selection(&finch, Some(&holder), &selection).await?;
-    let refusal = guard::check_selection(&wren, Some(&other), &selection).await;
+    lock_conflicts::check_selection(&finch, Some(&holder), &selection).await?;
+    let refusal = lock_conflicts::check_selection(&wren, Some(&other), &selection).await;
 
     assert_eq!(
         refusal.expect_err("a conflict").to_string(),

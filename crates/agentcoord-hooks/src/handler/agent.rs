@@ -52,7 +52,7 @@ impl Agent {
         Ok(path.unwrap_or_default())
     }
 
-    /// Lists its locks, without those of its session's other lanes.
+    /// Lists its locks, not counting its session's other lanes.
     pub(crate) async fn held_locks(&self, store: &Store) -> Result<Vec<Lock>> {
         let mut locks = store.locks().of_session(&self.owner.session).await?;
 

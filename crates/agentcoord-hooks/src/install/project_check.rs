@@ -87,7 +87,7 @@ pub(super) fn find_installed_commands(root: &Path) -> Vec<ProjectCommand> {
     checks
         .into_iter()
         .chain(setup)
-        .filter(|command| CommandSetting::new(command.key, &command.line).is_in(&settings))
+        .filter(|command| CommandSetting::new(command.key, &command.line).was_added_to(&settings))
         .collect()
 }
 

@@ -54,7 +54,7 @@ pub struct Integration {
 /// A coding agent that runs the hooks from another one's configuration file.
 #[derive(Debug)]
 struct Guest {
-    /// A field that its events have, and those of the file's owner don't.
+    /// A field that tells its events apart from the file owner's.
     marker_field: &'static str,
     /// Its part of a generated agent name, or `None` if its events should be ignored.
     short_name: Option<&'static str>,

@@ -108,7 +108,7 @@ impl<'a> BatchWriter<'a> {
         while !batch.tasks.is_empty() {
             self.wait_for_responses(max_pending).await?;
 
-            // Don't seal the tasks again. Their digests cover their references, rather than the resolved ids.
+            // Keep the tasks' digests as they are. They cover the references, rather than the resolved ids.
             let count = CreateTasks::chunk(batch.tasks.iter());
             let request = CreateTasks {
                 tasks: batch.tasks.drain(..count).collect(),

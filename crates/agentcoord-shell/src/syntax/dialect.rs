@@ -38,7 +38,7 @@ impl Dialect {
     }
 
     /// Finds the script among a shell's arguments, as in `bash -c SCRIPT`.
-    pub(crate) fn find_script(self, arguments: &[Word]) -> Option<String> {
+    pub(crate) fn find_inline_script(self, arguments: &[Word]) -> Option<String> {
         let mut words = arguments.iter().map(|word| unescape(word));
 
         match self {

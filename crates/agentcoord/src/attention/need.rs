@@ -58,7 +58,7 @@ pub enum Reason {
         /// Where to find the agent.
         location: Option<AgentLocation>,
     },
-    /// A task failed for good within the last day.
+    /// A task failed permanently within the last day.
     FailedTask(UnfinishedTask),
     /// Other tasks depend on a task that was cancelled, or that isn't among the recent failures.
     BlockingTask(UnfinishedTask),

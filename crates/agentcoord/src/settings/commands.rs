@@ -17,10 +17,10 @@ pub struct CommittedSettings {
 }
 
 impl CommittedSettings {
-    /// Parses the file as if it were in the checkout at `root`. One that's invalid, or sets nothing that needs
-    /// approval, has no commands to offer.
+    /// Parses the file as if it were in the checkout at `root`, and looks up its approvals. Returns `None` if it's
+    /// invalid or sets nothing that needs approval, since it then has no commands.
     #[must_use]
-    pub fn parse(settings: &Settings, root: &Path, contents: Vec<u8>) -> Option<Self> {
+    pub fn load(settings: &Settings, root: &Path, contents: Vec<u8>) -> Option<Self> {
         let workspace = Workspace::discover(root, Some(&settings.state_dir)).ok()?;
         let file = SettingsFile::parse(root.join(REPOSITORY_FILE), contents).ok()?;
         let trust = Trust::load(&file, &workspace, settings.environment())?;
@@ -39,7 +39,11 @@ impl Settings {
     /// Looks up [`CHECK`] or [`SETUP`]. An approved command in `committed` takes the place of the working copy's.
     ///
     /// This fails if the command would come from the working copy, and nobody has approved it.
-    pub fn command(&self, key: Key, committed: Option<&CommittedSettings>) -> Result<Option<String>, SettingsError> {
+    pub fn approved_command(
+        &self,
+        key: Key,
+        committed: Option<&CommittedSettings>,
+    ) -> Result<Option<String>, SettingsError> {
         if !self.is_set_by_variable(key)
             && let Some(committed) = committed
             && committed.trust.covers(key)

@@ -30,7 +30,7 @@ impl AgentDetail {
         let agent = context.store().await?.agents().find(name_or_id).await?;
         let stuck_after = context.settings().duration(STUCK_AFTER);
         Ok(Self {
-            agent: AgentView::of(agent, stuck_after),
+            agent: AgentView::new(agent, stuck_after),
         })
     }
 }

@@ -43,7 +43,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let agents = list_agents(context, scope).await?;
     let items = agents
         .into_iter()
-        .map(|agent| AgentView::of(agent, context.settings().duration(STUCK_AFTER)));
+        .map(|agent| AgentView::new(agent, context.settings().duration(STUCK_AFTER)));
     Ok(View {
         items: items.collect(),
         cursor: None,

@@ -52,7 +52,7 @@ pub(crate) struct AgentView {
 
 impl AgentView {
     /// Creates the view of an agent, which counts as stuck after this time without progress.
-    pub(crate) fn of(agent: Agent, stuck_after: Duration) -> Self {
+    pub(crate) fn new(agent: Agent, stuck_after: Duration) -> Self {
         let agent = agent.stuck_after(duration::millis(stuck_after));
         // An agent that waits for its person cannot go on, so it makes no progress.
         let asks = WaitingFor::from_agent(&agent);

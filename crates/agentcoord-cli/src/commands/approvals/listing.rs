@@ -55,7 +55,7 @@ impl ApprovalList {
         let items = approvals
             .into_iter()
             .take(limit)
-            .map(|approval| ApprovalView::of(connection, approval));
+            .map(|approval| ApprovalView::new(connection, approval));
         Ok(Self {
             items: items.collect::<Result<_, _>>()?,
             total,

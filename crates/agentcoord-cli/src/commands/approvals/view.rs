@@ -55,7 +55,7 @@ struct Long {
 
 impl VoteView {
     /// Creates the view of a vote. `doubt` says why it does not count.
-    fn of(vote: Vote, doubt: Option<Doubt>) -> Self {
+    fn new(vote: Vote, doubt: Option<Doubt>) -> Self {
         // A signature that was found wrong must not look like a good one.
         let signed = vote.signature.is_some() && doubt.is_none();
         let refused = doubt.map(|doubt| doubt.to_string());
@@ -75,7 +75,7 @@ impl ApprovalView {
     ///
     /// # Errors
     /// `INVALID` for approvers that cannot be read.
-    pub(super) fn of(connection: &Connection, approval: Approval) -> Result<Self, CliError> {
+    pub(super) fn new(connection: &Connection, approval: Approval) -> Result<Self, CliError> {
         // One for each vote; none at all when no approvers are configured.
         let mut doubts = connection.doubts(&approval)?.into_iter().flatten();
         let deciding = approval.deciding_vote().cloned();
@@ -95,7 +95,7 @@ impl ApprovalView {
             votes: approval
                 .votes
                 .into_iter()
-                .map(|vote| VoteView::of(vote, doubts.next().flatten()))
+                .map(|vote| VoteView::new(vote, doubts.next().flatten()))
                 .collect(),
             decided_by: deciding.as_ref().map(|vote| vote.by.clone()),
             decided_at: approval.decided_at.map(Stamp),
@@ -108,7 +108,7 @@ impl ApprovalView {
     /// Creates the view of an approval with the exact action.
     ///
     /// # Errors
-    /// As [`ApprovalView::of`].
+    /// As [`ApprovalView::new`].
     pub(super) fn whole(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
         let changed = detail.digest() != detail.approval.digest;
         let long = Long {
@@ -118,7 +118,7 @@ impl ApprovalView {
         };
         Ok(Self {
             long: Some(long),
-            ..Self::of(connection, detail.approval)?
+            ..Self::new(connection, detail.approval)?
         })
     }
 
@@ -269,7 +269,7 @@ impl OneApproval {
     /// Returns an approval for display.
     ///
     /// # Errors
-    /// As [`ApprovalView::of`].
+    /// As [`ApprovalView::new`].
     pub(super) fn look(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
         Ok(Self {
             approval: ApprovalView::whole(connection, detail)?,
@@ -280,7 +280,7 @@ impl OneApproval {
     /// Returns the outcome of a wait. `taken_up` says that this call consumed the approval.
     ///
     /// # Errors
-    /// As [`ApprovalView::of`].
+    /// As [`ApprovalView::new`].
     pub(super) fn verdict(connection: &Connection, detail: ApprovalDetail, taken_up: bool) -> Result<Self, CliError> {
         // Only an approval can be used up. Each call may learn of a rejection.
         let first = taken_up || detail.approval.status != ApprovalStatus::Approved;

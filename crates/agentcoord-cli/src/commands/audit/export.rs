@@ -38,7 +38,7 @@ struct Line<'a> {
 }
 
 impl<'a> Line<'a> {
-    fn of(place: &'a Place) -> Result<Self, CliError> {
+    fn from_place(place: &'a Place) -> Result<Self, CliError> {
         let Stored::Entry(record) = &place.stored else {
             let message = format!("audit entry {} is missing or unreadable", place.seq);
             let error = CliError::new(Exit::CheckFailed, "CORRUPT", message);
@@ -82,7 +82,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     'log: for first in (1..=entries).step_by(PAGE as usize) {
         let last = entries.min(first + PAGE - 1);
         for place in store.inspect(first, last).await? {
-            match Line::of(&place)?.write(&mut out) {
+            match Line::from_place(&place)?.write(&mut out) {
                 Err(e) if e.kind() == ErrorKind::BrokenPipe => break 'log,
                 written => written.map_err(cannot)?,
             }

@@ -66,7 +66,7 @@ impl LockList {
         let roles = collect_roles(agents);
         let mut items: Vec<_> = paths
             .into_iter()
-            .flat_map(|(path, state)| LockView::of(&path, state, &roles))
+            .flat_map(|(path, state)| LockView::for_path(&path, state, &roles))
             .collect();
         items.retain(|lock| agent.is_none_or(|name| lock.concerns(name)));
         let total = Total::exactly(items.len());

@@ -87,7 +87,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     let items = around
         .into_iter()
-        .flat_map(|(path, state)| LockView::of(&path, state, &roles))
+        .flat_map(|(path, state)| LockView::for_path(&path, state, &roles))
         .collect();
     Ok(View { paths, items })
 }

@@ -48,7 +48,7 @@ impl WaiterView {
 impl LockView {
     /// Returns an entry for each holder of a path, the first with the waiters. Without a holder, the waiters have one
     /// entry.
-    pub(super) fn of(path: &LockPath, state: PathState, roles: &Roles) -> Vec<Self> {
+    pub(super) fn for_path(path: &LockPath, state: PathState, roles: &Roles) -> Vec<Self> {
         let mut waiters: Vec<_> = state.waiters.into_iter().map(|w| WaiterView::new(w, roles)).collect();
         let mut views: Vec<Self> = state
             .holders

@@ -45,8 +45,8 @@ pub(super) fn handle_event(state: &mut State, event: &Event) -> Effect {
 
 fn handle_key(state: &mut State, key: KeyEvent) -> Effect {
     match key.code {
-        KeyCode::Char('c') if has_control(key) => return Effect::Quit,
-        KeyCode::Char('z') if has_control(key) => return Effect::Suspend,
+        KeyCode::Char('c') if is_ctrl_held(key) => return Effect::Quit,
+        KeyCode::Char('z') if is_ctrl_held(key) => return Effect::Suspend,
         KeyCode::Enter => return handle_enter(state),
         KeyCode::Esc => state.go_back(),
         KeyCode::Up => state.move_by(-1),
@@ -86,8 +86,8 @@ fn edit_input(input: &mut String, key: KeyEvent) {
         KeyCode::Backspace => {
             input.pop();
         }
-        KeyCode::Char('u') if has_control(key) => input.clear(),
-        KeyCode::Char(character) if !has_control(key) => input.push(character),
+        KeyCode::Char('u') if is_ctrl_held(key) => input.clear(),
+        KeyCode::Char(character) if !is_ctrl_held(key) => input.push(character),
         _ => {}
     }
 }
@@ -95,7 +95,7 @@ fn edit_input(input: &mut String, key: KeyEvent) {
 /// Handles the keys that only work while the user isn't typing.
 fn handle_shortcut(state: &mut State, key: KeyEvent) -> Effect {
     match key.code {
-        KeyCode::Char(character) if !has_control(key) => return handle_character(state, character),
+        KeyCode::Char(character) if !is_ctrl_held(key) => return handle_character(state, character),
         KeyCode::Tab | KeyCode::Right => state.switch_tab(state.tab.next()),
         KeyCode::BackTab | KeyCode::Left => state.switch_tab(state.tab.previous()),
         _ => {}
@@ -130,6 +130,6 @@ fn handle_character(state: &mut State, character: char) -> Effect {
     Effect::None
 }
 
-fn has_control(key: KeyEvent) -> bool {
+fn is_ctrl_held(key: KeyEvent) -> bool {
     key.modifiers.contains(KeyModifiers::CONTROL)
 }

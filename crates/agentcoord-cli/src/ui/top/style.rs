@@ -18,6 +18,6 @@ pub(super) fn for_tone(tone: Tone) -> Style {
         Tone::Warn => Style::new().fg(Color::Yellow),
         Tone::Bad => Style::new().fg(Color::Red),
         Tone::Added => Style::new().fg(Color::Green),
-        Tone::Place => Style::new().fg(Color::Cyan),
+        Tone::HunkHeader => Style::new().fg(Color::Cyan),
     }
 }

@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn long_lines_are_broken_and_never_cut() {
+    fn long_lines_are_wrapped_not_truncated() {
         let line = (Tone::Added, "+\tlet 日本語 = 1;".to_owned());
         let lines = wrap_line(&line, 12);
         assert_eq!(

@@ -1,4 +1,4 @@
-//! What users have built and stored with earlier releases works with this one. `compat/` has it.
+//! Backward compatibility and stored with earlier releases works with this one. `compat/` has it.
 
 mod answers;
 mod flags;

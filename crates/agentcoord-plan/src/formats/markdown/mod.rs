@@ -25,7 +25,7 @@ use crate::warning::{Guess, Warning};
 #[derive(Debug)]
 pub(crate) struct Document {
     pub(crate) items: Vec<Item>,
-    /// What was taken for the tasks, if the text has no checkboxes.
+    /// What was treated as tasks, if the text has no checkboxes.
     pub(crate) guess: Option<Guess>,
     pub(crate) warnings: Vec<Warning>,
 }

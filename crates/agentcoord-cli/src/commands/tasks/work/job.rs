@@ -195,7 +195,7 @@ impl Crew {
     /// Writes the task to the command, and reads its output until it has ended. It keeps the beginning of stdout and
     /// the end of stderr.
     async fn accompany(self: &Arc<Self>, mut child: Child, input: String) -> Result<Output, Failure> {
-        let group = Group::of(self, &child);
+        let group = Group::for_child(self, &child);
         let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let feed = async {
             if let Some(mut stdin) = stdin {
@@ -247,7 +247,7 @@ struct Group {
 }
 
 impl Group {
-    fn of(crew: &Arc<Crew>, child: &Child) -> Self {
+    fn for_child(crew: &Arc<Crew>, child: &Child) -> Self {
         let id = child.id();
         crew.running().groups.extend(id);
         Self {

@@ -27,7 +27,7 @@ pub(super) fn tone_class(tone: Tone) -> &'static str {
         Tone::Bad => "bad",
         Tone::Faint => "faint",
         Tone::Added => "added",
-        Tone::Place => "place",
+        Tone::HunkHeader => "place",
     }
 }
 

@@ -27,7 +27,7 @@ impl<'a> CommandSetting<'a> {
     }
 
     /// Returns whether the settings have this command because we added it.
-    pub(in crate::install) fn is_in(&self, text: &str) -> bool {
+    pub(in crate::install) fn was_added_to(&self, text: &str) -> bool {
         parse(text).is_ok_and(|document| self.find_our_lines(text, &document).is_some())
     }
 
@@ -127,7 +127,7 @@ mod tests {
         ] {
             let text = text.replace("$COMMENT", CHECK_COMMENT);
 
-            assert!(MAKE_TEST.is_in(&text), "{text}");
+            assert!(MAKE_TEST.was_added_to(&text), "{text}");
             assert_eq!(MAKE_TEST.remove_from(&text), Ok(expected.map(str::to_owned)), "{text}");
         }
     }
@@ -147,7 +147,7 @@ mod tests {
         ] {
             let text = text.replace("$COMMENT", CHECK_COMMENT);
 
-            assert!(!MAKE_TEST.is_in(&text), "{text}");
+            assert!(!MAKE_TEST.was_added_to(&text), "{text}");
             assert_eq!(MAKE_TEST.remove_from(&text), Ok(Some(text)));
         }
     }
