@@ -100,7 +100,10 @@ fn hooks_and_comments_of_the_user_stay() {
                \"model\": \"opus\"\n}\n";
     std::fs::create_dir(root.join(".claude")).unwrap();
     std::fs::write(root.join(CLAUDE), own).unwrap();
+    std::fs::set_permissions(root.join(CLAUDE), PermissionsExt::from_mode(0o666)).unwrap();
     assert_eq!(terminal.run(&["init", "--host", "claude-code", "--yes"]).exit, 0);
+    let mode = root.join(CLAUDE).metadata().unwrap().permissions().mode();
+    assert_eq!(mode & 0o777, 0o666, "the umask doesn't apply to an existing file");
     let text = read(&root, CLAUDE);
     assert!(
         text.contains("\n  // mine\n") && text.contains("beep") && text.contains("agentcoord hook"),

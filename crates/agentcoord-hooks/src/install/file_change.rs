@@ -164,10 +164,15 @@ fn replace_atomically(path: &Path, text: &str, old_permissions: Option<Permissio
     // The draft is a new file with a random name, so a link in the repository can't redirect the write.
     let mut builder = tempfile::Builder::new();
     let default_mode = if text.starts_with("#!") { 0o777 } else { 0o666 };
-    if let Some(permissions) = old_permissions.or_else(|| files::permissions(default_mode)) {
+    if let Some(permissions) = old_permissions.clone().or_else(|| files::permissions(default_mode)) {
         builder.permissions(permissions);
     }
     let mut draft = builder.prefix(".agentcoord-").tempfile_in(dir)?;
+
+    // The umask has been applied to the draft, but an existing file keeps its exact mode.
+    if let Some(permissions) = old_permissions {
+        draft.as_file().set_permissions(permissions)?;
+    }
 
     draft.write_all(text.as_bytes())?;
     // Without this, a crash after the rename could leave an empty file.

@@ -100,6 +100,17 @@ impl Integration {
         format!("command -v agentcoord >/dev/null 2>&1 || exit 0; {hook} || {on_failure}")
     }
 
+    /// Returns whether a command line is exactly one that some version of `init` has written.
+    pub(crate) fn is_generated_command(&self, command: &str) -> bool {
+        let matches_call = |call| {
+            let polyglot_unescaped = self.polyglot_command(call).replace(r"\\", r"\");
+            [self.bare_command(call), self.sh_command(call), polyglot_unescaped]
+                .iter()
+                .any(|ours| ours == command)
+        };
+        matches_call(HookCall::Standard) || matches_call(HookCall::BeforeShell) || command == self.legacy_command()
+    }
+
     /// Returns whether this coding agent's hooks run through `sh` on the current system.
     pub(crate) fn needs_sh(&self) -> bool {
         let template = self.hooks.main_template();

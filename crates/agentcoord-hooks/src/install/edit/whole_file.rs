@@ -6,12 +6,13 @@ use crate::integrations::{HookCall, Integration, OwnedFile};
 
 /// The entire contents of a file.
 pub(in crate::install) struct WholeFile {
+    integration: &'static Integration,
     command: String,
     contents: String,
 }
 
 impl WholeFile {
-    pub(in crate::install) fn new(integration: &Integration, file: &OwnedFile) -> Self {
+    pub(in crate::install) fn new(integration: &'static Integration, file: &OwnedFile) -> Self {
         let command = integration.bare_command(HookCall::Standard);
         let contents = file
             .template
@@ -19,14 +20,19 @@ impl WholeFile {
             .replace("$BARE", &command)
             .replace("$TURN", &integration.sh_command(HookCall::BeforeShell));
 
-        Self { command, contents }
+        Self {
+            integration,
+            command,
+            contents,
+        }
     }
 
     /// Returns whether an existing file was written by some version of AgentCoord.
     fn is_ours(&self, text: &str) -> bool {
         // Scripts have names that the coding agent dictates, so users have their own there, which may call us too.
         if self.is_script() {
-            return is_generated_script(text);
+            let rest = self.without_our_lines(text);
+            return rest != text && rest.trim_end() == "#!/bin/sh";
         }
         text == self.contents || text.contains("agentcoord")
     }
@@ -34,20 +40,17 @@ impl WholeFile {
     fn is_script(&self) -> bool {
         self.contents.starts_with("#!")
     }
-}
 
-/// Recognises a script that consists of nothing but our command line, in its current or its released form.
-fn is_generated_script(text: &str) -> bool {
-    let forms = [
-        ("sh -c 'PATH=${PATH-}:", "3<&0'"),
-        ("command -v agentcoord >/dev/null 2>&1 || exit 0;", "|| exit 0"),
-    ];
+    fn without_our_lines(&self, script: &str) -> String {
+        let lines = script.split_inclusive('\n');
+        lines
+            .filter(|line| !self.integration.is_generated_command(line.trim_end()))
+            .collect()
+    }
 
-    match text.trim_end().lines().collect::<Vec<_>>()[..] {
-        ["#!/bin/sh", line] => forms
-            .iter()
-            .any(|(start, end)| line.starts_with(start) && line.ends_with(end)),
-        _ => false,
+    fn is_called_by(&self, script: &str) -> bool {
+        let mut code = script.lines().filter(|line| !line.trim_start().starts_with('#'));
+        code.any(|line| line.contains(&self.command))
     }
 }
 
@@ -61,7 +64,7 @@ impl Edit for WholeFile {
             return Ok(self.contents.clone());
         };
         if !self.is_ours(text) {
-            if text.contains(&self.command) {
+            if self.is_called_by(text) {
                 return Ok(text.to_owned());
             }
             return Err(ConfigError::ForeignFile {
@@ -77,11 +80,10 @@ impl Edit for WholeFile {
     }
 
     fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError> {
-        Ok(if self.is_ours(text) {
-            None
-        } else {
-            Some(text.to_owned())
-        })
+        if self.is_ours(text) {
+            return Ok(None);
+        }
+        Ok(Some(self.without_our_lines(text)))
     }
 }
 
@@ -104,11 +106,24 @@ mod tests {
 
         for text in [
             "#!/bin/sh\n./audit.sh && agentcoord hook cline\n".to_owned(),
-            format!("{}./audit.sh\n", script.contents),
+            script
+                .contents
+                .replace("agentcoord hook", "./audit.sh && agentcoord hook"),
         ] {
             assert_eq!(script.add_to(Some(&text))?, text);
             assert_eq!(script.remove_from(&text)?, Some(text));
         }
+        Ok(())
+    }
+
+    #[test]
+    fn only_our_line_is_removed_from_an_extended_script() -> Result<(), ConfigError> {
+        let script = cline_script();
+        let text = format!("{}./audit.sh\n", script.contents);
+
+        assert_eq!(script.add_to(Some(&text))?, text);
+        assert_eq!(script.remove_from(&text)?.as_deref(), Some("#!/bin/sh\n./audit.sh\n"));
+        assert!(script.add_to(Some("#!/bin/sh\n# agentcoord hook cline\n")).is_err());
         Ok(())
     }
 

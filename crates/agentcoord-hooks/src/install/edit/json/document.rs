@@ -2,7 +2,7 @@
 
 use jsonc_parser::ast::Object;
 
-use super::syntax::{Child, Container, Splice, parse_root};
+use super::syntax::{Child, Container, Splice, has_comment, parse_root};
 use crate::install::error::ConfigError;
 
 /// The place of a value: the property `key` of the top-level object `section`.
@@ -91,12 +91,19 @@ pub(super) fn remove_all(
     let mut text = text.to_owned();
 
     loop {
-        let Some(ancestry) = find(&text, &parse_root(&text)?) else {
+        let root = parse_root(&text)?;
+        let Some(ancestry) = find(&text, &root) else {
             return Ok(Some(text));
         };
-        let Some(range) = ancestry.iter().find_map(|child| child.removal_range(&text)) else {
-            return Ok(None);
+
+        let splice = match ancestry.iter().find_map(|child| child.plan_removal(&text)) {
+            Some(splice) => splice,
+            None if has_comment(&text[..root.range.start]) || has_comment(&text[root.range.end..]) => Splice {
+                range: root.range,
+                text: "{}".to_owned(),
+            },
+            None => return Ok(None),
         };
-        Splice::delete(range).apply_to(&mut text);
+        splice.apply_to(&mut text);
     }
 }

@@ -145,8 +145,8 @@ impl JsonHooks {
         let legacy_command = self.integration.legacy_command();
         if let Some(legacy) = find_command(list, |command| command == legacy_command) {
             return Ok(
-                match legacy.in_shared_group.and_then(|command| command.removal_range(text)) {
-                    Some(range) => ListUpdate::RemoveLegacy(Splice::delete(range)),
+                match legacy.in_shared_group.and_then(|command| command.plan_removal(text)) {
+                    Some(splice) => ListUpdate::RemoveLegacy(splice),
                     None => ListUpdate::Add(Splice {
                         range: legacy.entry.range(),
                         text: in_list_layout,
@@ -169,9 +169,11 @@ impl JsonHooks {
         find_command(list, |command| command.contains(&our_command))
     }
 
-    /// Locates our first command for an event, followed by its ancestors from the inside out.
+    /// Locates our first command for an event, followed by its ancestors from the inside out. A command that the user has
+    /// edited is no longer ours to remove.
     fn locate_hook(&self, root: &Object<'_>, event: &'static str) -> Option<Vec<Child>> {
-        let found = self.find_our_command(find_entry_list(root, event)?)?;
+        let list = find_entry_list(root, event)?;
+        let found = find_command(list, |command| self.integration.is_generated_command(command))?;
 
         let mut ancestry = Vec::from_iter(found.in_shared_group);
         ancestry.push(found.entry);
@@ -328,5 +330,16 @@ mod tests {
         ] {
             assert!(hooks_for("claude-code").add_to(Some(text)).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn command_that_the_user_extended_is_not_removed() -> Result<(), ConfigError> {
+        for hooks in INTEGRATIONS.iter().filter_map(json_hooks) {
+            let command = hooks.command();
+            let edited = hooks.add_to(None)?.replace(&command, &format!("make lint; {command}"));
+
+            assert_eq!(hooks.remove_from(&edited)?, Some(edited));
+        }
+        Ok(())
     }
 }

@@ -49,6 +49,7 @@ mod tests {
     use super::*;
     use crate::install::edit::assert_round_trip;
     use crate::install::edit::json::SAMPLE_FILES;
+    use crate::install::edit::json::syntax::parse_root;
 
     #[test]
     fn adding_and_removing_restores_the_file() {
@@ -59,6 +60,35 @@ mod tests {
             assert_round_trip(&server, Some(text));
             assert_eq!(server.remove_from(text), Ok(Some(text.to_owned())));
         }
+    }
+
+    #[test]
+    fn comments_around_our_entry_survive_its_removal() -> Result<(), ConfigError> {
+        let server = JsonServer::new("s", "{ }");
+        let layouts = [
+            r#"@{@"s": {@"agentcoord": { }@}@}@"#,
+            r#"{"s": {"a": 1@,@"agentcoord": { }@,@"b": 2}}"#,
+            r#"{"s": {@"agentcoord": { }@,@"b": 2}}"#,
+            r#"{"s": {@"agentcoord": { },@}}"#,
+        ];
+
+        for (layout, comment) in layouts
+            .iter()
+            .flat_map(|layout| [(layout, "// a, b\n"), (layout, "/*/ a, b */")])
+        {
+            // Put the comment at each `@` in turn.
+            for (at, _) in layout.match_indices('@') {
+                let text = format!("{}\n{comment}{}", &layout[..at], &layout[at..]).replace('@', "\n");
+
+                let rest = server.remove_from(&text)?.unwrap_or_default();
+                assert!(
+                    rest.contains(comment) && !rest.contains("agentcoord"),
+                    "{text}\nbecame\n{rest}"
+                );
+                parse_root(&rest)?;
+            }
+        }
+        Ok(())
     }
 
     #[test]

@@ -29,13 +29,6 @@ pub(super) struct Splice {
 }
 
 impl Splice {
-    pub(super) fn delete(range: Range) -> Self {
-        Self {
-            range,
-            text: String::new(),
-        }
-    }
-
     pub(super) fn apply_to(&self, text: &mut String) {
         text.replace_range(self.range.start..self.range.end, &self.text);
     }
@@ -118,21 +111,58 @@ impl Child {
         self.parent.children[self.index]
     }
 
-    /// Returns the bytes to delete to remove this child and its separator, or `None` if we created the parent just to
-    /// hold it, so that the parent should go instead.
-    pub(super) fn removal_range(&self, text: &str) -> Option<Range> {
+    /// Works out how to remove this child and its separator, keeping any comments around it. Returns `None` if we created
+    /// the parent just to hold it, so that the parent should go instead.
+    pub(super) fn plan_removal(&self, text: &str) -> Option<Splice> {
         let own = self.range();
         let siblings = &self.parent.children;
-        if let Some(previous) = self.index.checked_sub(1) {
-            return Some(Range::new(siblings[previous].end, own.end));
-        }
-
         let contents_start = self.parent.contents_start();
-        match siblings.get(1) {
-            Some(_) if text[own.end..].starts_with(',') => Some(Range::new(contents_start, own.end + 1)),
-            Some(next) => Some(Range::new(own.start, next.start)),
-            None if self.parent.starts_with_line_break(text) => None,
-            None => Some(Range::new(contents_start, own.end)),
-        }
+
+        let range = match (self.index.checked_sub(1), siblings.get(1)) {
+            (Some(previous), _) => Range::new(siblings[previous].end, own.end),
+            (None, Some(_)) if text[own.end..].starts_with(',') => Range::new(contents_start, own.end + 1),
+            (None, Some(next)) => Range::new(own.start, next.start),
+            (None, None) => {
+                let contents_end = self.parent.range.end - 1;
+                let rest = &text[own.end..contents_end];
+                if has_comment(&text[contents_start..own.start]) || has_comment(rest) {
+                    Range::new(contents_start, contents_end)
+                } else if self.parent.starts_with_line_break(text) {
+                    return None;
+                } else {
+                    Range::new(contents_start, own.end)
+                }
+            }
+        };
+
+        let text = keep_comments(&text[range.start..own.start]) + &keep_comments(&text[own.end..range.end]);
+        Some(Splice { range, text })
     }
+}
+
+/// Apart from comments, a gap between values contains only whitespace and commas.
+pub(super) fn has_comment(gap: &str) -> bool {
+    gap.contains('/')
+}
+
+/// Returns what has to stay of a gap between values: nothing, or if it has comments, everything but the separator.
+fn keep_comments(gap: &str) -> String {
+    if !has_comment(gap) {
+        return String::new();
+    }
+
+    let mut kept = String::new();
+    let mut rest = gap;
+    while let Some(start) = rest.find('/') {
+        let (between, comment) = rest.split_at(start);
+        let terminator = if comment.starts_with("//") { "\n" } else { "*/" };
+        let length = comment[2..]
+            .find(terminator)
+            .map_or(comment.len(), |at| 2 + at + terminator.len());
+
+        kept += &between.replace(',', "");
+        kept += &comment[..length];
+        rest = &comment[length..];
+    }
+    kept + &rest.replace(',', "")
 }
