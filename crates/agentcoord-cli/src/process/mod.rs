@@ -4,11 +4,11 @@ mod child;
 pub(crate) mod search;
 mod signals;
 mod stop;
-mod threads;
+pub(crate) mod threads;
 
 pub(crate) use self::child::{
     build_command, program_name, spawn_in_own_group, start_failure_exit, supervise, supervise_with_pid,
 };
 pub(crate) use self::signals::Signals;
 pub(crate) use self::stop::StopConditions;
-pub(crate) use self::threads::{build_runtime, start_thread, wait_in_thread};
+pub(crate) use self::threads::{build_runtime, wait_in_thread};

@@ -9,7 +9,7 @@ use crossterm::event::{self, Event};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use crate::error::CliError;
-use crate::process::start_thread;
+use crate::process::threads::start_thread;
 
 /// The source of key presses, pasted text and window resizes.
 pub(super) struct Keyboard {

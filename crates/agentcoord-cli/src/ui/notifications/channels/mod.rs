@@ -24,7 +24,7 @@ pub(super) use self::url::parse_url;
 use self::webhook::Webhook;
 use super::message::Message;
 use crate::error::CliError;
-use crate::process::start_thread;
+use crate::process::threads::start_thread;
 
 /// A way to reach a person.
 pub(super) struct Channel {
