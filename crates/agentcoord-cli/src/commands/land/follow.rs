@@ -30,9 +30,9 @@ pub(super) async fn follow(
     context: &Context,
     queue: &Queue,
     entry: &Entry,
+    mut signals: Signals,
     deadline: Option<Instant>,
 ) -> Result<Option<(Entry, Outcome)>, CliError> {
-    let mut signals = Signals::catch_termination()?;
     let log = queue.worker_log(&entry.branch);
     let mut shown_bytes = 0;
     let mut shown_position = None;

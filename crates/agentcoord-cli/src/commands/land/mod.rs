@@ -30,6 +30,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::tasks::lookup::find_task;
 use crate::operations::tasks::next::claim_next_task;
+use crate::process::Signals;
 
 /// The default wait in a coding agent's shell.
 const AGENT_WAIT: Duration = Duration::from_secs(50);
@@ -116,8 +117,8 @@ async fn land(
     let mut default_task = DefaultTask::OnlyClaimed;
 
     for _ in 0..MAX_SUBMISSIONS {
-        let entry = match submit(context, checkout, queue, options.clone(), default_task, deadline).await? {
-            Submitted::Queued(entry) => entry,
+        let (entry, signals) = match submit(context, checkout, queue, options.clone(), default_task, deadline).await? {
+            Submitted::Queued(entry, signals) => (entry, signals),
             Submitted::NothingToLand(view) => return Ok(earlier_success.unwrap_or(view)),
             Submitted::Conflict(view) => return Ok(view),
         };
@@ -126,7 +127,7 @@ async fn land(
         let requested = checkout.git.find_head()?;
         let was_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
 
-        let Some((entry, outcome)) = follow(context, queue, &entry, deadline).await? else {
+        let Some((entry, outcome)) = follow(context, queue, &entry, signals, deadline).await? else {
             let position = queue.position(&entry)?;
             return Ok(View::waiting(entry.branch, entry.target.branch, position));
         };
@@ -228,7 +229,7 @@ async fn cancel(
     queue.request_cancel(&entry.branch)?;
     drop(lock);
 
-    let mut finished = follow(context, queue, &entry, deadline).await;
+    let mut finished = follow(context, queue, &entry, Signals::catch_termination()?, deadline).await;
     if finished.as_ref().is_err_and(|error| error.exit == Exit::Failed) {
         // Its worker was killed, perhaps after the branch had landed. A new one finds out.
         let lock = Queue::lock_worktree(checkout)?;
@@ -236,7 +237,7 @@ async fn cancel(
             submit::start_worker(context, checkout, queue, &entry).await?;
         }
         drop(lock);
-        finished = follow(context, queue, &entry, deadline).await;
+        finished = follow(context, queue, &entry, Signals::catch_termination()?, deadline).await;
     }
 
     let Some((entry, outcome)) = finished? else {

@@ -22,6 +22,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::require_recipe;
+use crate::process::Signals;
 
 /// Even with `--wait 0`, it's worth a moment to learn of a conflict now rather than later.
 const MIN_FETCH_TIME: Duration = Duration::from_secs(2);
@@ -35,7 +36,7 @@ pub(super) enum DefaultTask {
 
 pub(super) enum Submitted {
     /// This entry is in the queue, or has an outcome to show.
-    Queued(Box<Entry>),
+    Queued(Box<Entry>, Signals),
     NothingToLand(View),
     Conflict(View),
 }
@@ -65,13 +66,13 @@ pub(super) async fn submit(
                 if Some(&entry.tip) == head.as_ref() && queue.is_active(&entry) {
                     apply_late_options(queue, &entry, options)?;
                 }
-                return Ok(Submitted::Queued(Box::new(entry)));
+                return Ok(Submitted::Queued(Box::new(entry), Signals::catch_termination()?));
             }
             earlier = Some(Box::new(entry));
         }
     }
     if let Some(entry) = earlier.take_if(|entry| Some(&entry.tip) == head.as_ref()) {
-        return Ok(Submitted::Queued(entry));
+        return Ok(Submitted::Queued(entry, Signals::catch_termination()?));
     }
 
     let time_left = deadline.map_or(Duration::MAX, |deadline| {
@@ -96,7 +97,7 @@ pub(super) async fn submit(
     let interrupt = Interrupt::after(settings.duration(LAND_TIMEOUT));
     let entry = match (prepare(checkout, queue, request, &interrupt), earlier) {
         (Ok(Prepared::NothingToLand(_)) | Err(LandError::OnTarget(_)), Some(earlier)) => {
-            return Ok(Submitted::Queued(earlier));
+            return Ok(Submitted::Queued(earlier, Signals::catch_termination()?));
         }
         (Err(error @ (LandError::Uncommitted(_) | LandError::DetachedHead)), Some(earlier))
             if target.contains(git, &git.resolve_head()?)? =>
@@ -105,7 +106,7 @@ pub(super) async fn submit(
                 "this is about {}; the current branch wasn't queued, because {error}",
                 earlier.branch
             ));
-            return Ok(Submitted::Queued(earlier));
+            return Ok(Submitted::Queued(earlier, Signals::catch_termination()?));
         }
         (Err(error), _) => return Err(error.into()),
         (Ok(Prepared::NothingToLand(branch)), None) => {
@@ -132,9 +133,11 @@ pub(super) async fn submit(
         }
     };
 
+    // Catch signals first. Otherwise an early Ctrl-C would kill this process and leave the worker running.
+    let signals = Signals::catch_termination()?;
     queue.submit(&entry)?;
     start_worker(context, checkout, queue, &entry).await?;
-    Ok(Submitted::Queued(entry))
+    Ok(Submitted::Queued(entry, signals))
 }
 
 /// Handles options that are given for a commit that's already in the queue. Its check may have started by now.
