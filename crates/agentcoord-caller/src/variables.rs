@@ -26,3 +26,6 @@ pub const FENCE_NAMESPACE: &str = "AGENTCOORD_FENCE_NAMESPACE";
 
 /// The task that `tasks work` runs a command for.
 pub const TASK_ID: &str = "AGENTCOORD_TASK_ID";
+
+/// The number of the permit that `locks run --slots` holds for its command.
+pub const PERMIT: &str = "AGENTCOORD_PERMIT";

@@ -15,18 +15,8 @@ mod update;
 
 use std::ops::Deref;
 
-use async_trait::async_trait;
-use serde::{Deserialize, Serialize};
-
-use crate::check;
-use crate::error::{Error, Result};
-use crate::ids::{Id, IdPrefix, Token};
-use crate::limits;
-use crate::op::{Blob, Verb};
-use crate::page::Page;
-use crate::time::WallMs;
-
 pub use assign::AssignTask;
+use async_trait::async_trait;
 pub use backoff::Backoff;
 pub use claim::{Claim, ClaimRef, ClaimTask, ClaimedTask, ConfirmTask, WithdrawTask, Withdrawn};
 pub use create::{CreateTasks, Created, CreatedTask, NewTask};
@@ -34,10 +24,18 @@ pub use dependency::{Dependency, DependencyRecord, DependencyState};
 pub use issue::Issue;
 pub use record::{FailedAttemptRecord, TaskRecord, TaskTicketRecord};
 pub use retry::{FailTask, RedriveTask};
+use serde::{Deserialize, Serialize};
 pub use settle::SettleTask;
 pub use status::TaskStatus;
 pub use turn::{EndTask, NextTasks, TurnTasks, Turned};
 pub use update::UpdateTask;
+
+use crate::error::{Error, Result};
+use crate::ids::{Id, IdPrefix, Token};
+use crate::op::{Blob, Verb};
+use crate::page::Page;
+use crate::time::WallMs;
+use crate::{check, limits};
 
 /// Checks that a list is sorted without repeats. Queues and lines are found by the words as they are stored.
 fn sorted(field: &'static str, words: &[String]) -> Result<()> {
@@ -105,6 +103,28 @@ claim_verb! {
     /// # Behavior
     /// - `released_task_keeps_its_place`.
     ReleaseTask, "task/release" {} |_this| Ok(())
+}
+claim_verb! {
+    /// Returns the task to its place in the queue after a delay, without counting the attempt.
+    ///
+    /// # Behavior
+    /// - `snoozed_task_keeps_its_place_and_its_attempts`.
+    /// - `snoozing_ends_the_claim_and_its_locks`.
+    /// - `snooze_without_a_delay_is_a_release`.
+    /// - `snoozed_task_can_be_cancelled`.
+    /// - `snoozed_tasks_survive_a_long_outage`.
+    SnoozeTask, "task/snooze" {
+        /// How long the task can't be claimed, in milliseconds. Zero makes this a plain release.
+        delay: u64,
+        /// Why. It becomes the task's note.
+        reason: Option<String>,
+    } |this| {
+        check::note_opt("reason", this.reason.as_deref(), limits::NOTE_BYTES)?;
+        if this.delay > limits::DURATION {
+            return Err(Error::invalid("delay", format!("{} ms", this.delay), "at most ten years"));
+        }
+        Ok(())
+    }
 }
 
 /// Completes a task.

@@ -33,6 +33,7 @@ macro_rules! with_all_verbs {
             task/fail: FailTask (allow_oom),
             task/turn: TurnTasks (allow_oom),
             task/release: ReleaseTask (allow_oom),
+            task/snooze: SnoozeTask (allow_oom),
             task/assign: AssignTask,
             task/settle: SettleTask,
             task/cancel: CancelTask,

@@ -308,6 +308,8 @@ struct TaskUpdate {
     /// JSON or text, for done
     #[schemars(with = "Option<String>")]
     result: Option<Value>,
+    /// With release: snooze the task
+    delay_s: Option<u64>,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -328,9 +330,11 @@ impl Arguments for TaskUpdate {
                 // The command demands a reason.
                 Command::new("tasks fail").option("reason", self.note.or_else(|| Some("failed".to_owned())))
             }
-            Action::Release => Command::new("tasks release"),
+            Action::Release => Command::new("tasks release").option("reason", self.delay_s.and(self.note)),
         };
-        vec![command.operands([self.task])]
+        // With another action, the command refuses the delay, which is better than ignoring it.
+        let delay = self.delay_s.map(|seconds| format!("{seconds}s"));
+        vec![command.option("delay", delay).operands([self.task])]
     }
 }
 
@@ -532,6 +536,17 @@ mod tests {
         .expect("valid");
         let words = found.pop().expect("a command").words;
         assert_eq!(words, ["locks", "acquire", "--intent=--x", "--wait=50s", "--", "--all"]);
+    }
+
+    #[test]
+    fn release_with_a_delay_snoozes_with_the_note_as_its_reason() {
+        let words = |arguments| commands("task_update", arguments).expect("valid").remove(0).words;
+
+        let snooze = words(json!({"task": "a1", "action": "release", "delay_s": 30, "note": "429"}));
+        assert_eq!(snooze, ["tasks", "release", "--reason=429", "--delay=30s", "--", "a1"]);
+
+        let release = words(json!({"task": "a1", "action": "release", "note": "not mine"}));
+        assert_eq!(release, ["tasks", "release", "--", "a1"]);
     }
 
     #[test]

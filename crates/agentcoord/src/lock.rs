@@ -298,6 +298,12 @@ impl FileLock {
         LockBuilder::new(self.client.clone(), self.lane.clone(), paths)
     }
 
+    /// Hands the duty to release the lock over to the caller.
+    pub(crate) fn into_grant(mut self) -> Grant {
+        self.released = true;
+        self.lock.clone()
+    }
+
     /// Returns the id of the lock, by which AgentCoord knows it.
     #[must_use]
     pub fn number(&self) -> Token {

@@ -9,7 +9,7 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use agentcoord_core::ids::Id;
-use agentcoord_core::lock::{Lock, LockPath};
+use agentcoord_core::lock::{Grant, Lock, LockPath};
 use agentcoord_core::store::Backend;
 use agentcoord_core::{Error, Noun, Result};
 use futures_util::future::select_all;
@@ -245,6 +245,13 @@ impl Permit {
     /// As [`FileLock::release`].
     pub async fn release(self) -> Result<()> {
         self.lock.release().await
+    }
+
+    /// Returns the permit's lock, which the caller then has to release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn into_grant(self) -> Grant {
+        self.lock.into_grant()
     }
 }
 

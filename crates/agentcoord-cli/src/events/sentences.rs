@@ -174,6 +174,7 @@ fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
             task.error.as_deref(),
         ),
         "release" | "withdraw" => format!("{who} returned {label}"),
+        "snooze" => with_reason(format!("{who} snoozed {label}"), task.note.as_deref()),
         "assign" if task.session.is_some() => {
             format!("{who} gave {label} to {}", task.name.as_deref().unwrap_or_default())
         }

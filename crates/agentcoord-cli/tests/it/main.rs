@@ -40,6 +40,7 @@ mod owners;
 mod plans;
 mod prompts;
 mod protection;
+mod rate_limits;
 mod readme;
 mod reference;
 mod released;

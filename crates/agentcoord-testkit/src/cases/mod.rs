@@ -25,6 +25,7 @@ pub mod owners;
 pub mod people;
 pub mod requests;
 pub mod retries;
+pub mod snoozing;
 pub mod tasks;
 pub mod touches;
 pub mod turns;

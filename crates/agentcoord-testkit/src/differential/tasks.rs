@@ -5,8 +5,8 @@ use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
     AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, EndTask, ExtendTask, FailTask,
-    Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask, StartTask, TurnTasks, UpdateTask,
-    WithdrawTask,
+    Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask, TurnTasks,
+    UpdateTask, WithdrawTask,
 };
 
 use super::known::Asking;
@@ -334,6 +334,20 @@ impl Generator {
                     .pick(&mut self.random)
                     .filter(|_| !self.random.one_in(3));
                 self.ask(actor, AssignTask { key, to, fallback })
+            }
+            _ if self.random.one_in(2) => {
+                let (key, token, actor) = self.claim_of();
+                let delay = self.random.number() % 3 * 1_500;
+                let reason = self.maybe(2, "rate limited".to_owned());
+                self.ask(
+                    actor,
+                    SnoozeTask {
+                        key,
+                        token,
+                        delay,
+                        reason,
+                    },
+                )
             }
             _ => {
                 let (key, token, actor) = self.claim_of();

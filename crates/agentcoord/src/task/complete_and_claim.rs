@@ -22,6 +22,14 @@ pub struct CompleteAndClaimBuilder<'a> {
     claim: ClaimTask,
 }
 
+/// How an outcome is recorded.
+pub(crate) enum Ending<'a> {
+    /// As part of a turn, which can also claim the next task.
+    InTurn(EndTask),
+    /// With a request of its own, [`Task::put_back`].
+    PutBack(&'a Failure),
+}
+
 impl Task {
     /// Completes the task with a result (`()` is none), and claims the next one that carries any of the tags (none: any
     /// task) in the same step. If there is none and you wait, an ordinary claim follows.
@@ -48,12 +56,15 @@ impl Task {
         self.next(Ok(Err(failure.into())), tags)
     }
 
-    /// Returns the end of this task as part of a turn; none when the task is put back.
-    pub(crate) fn ending(&self, outcome: &Outcome) -> Result<Option<EndTask>> {
-        match outcome {
-            Ok(result) => Ok(Some(EndTask::Complete(self.completion(result.clone())))),
-            Err(failure) => Ok(self.failure(failure)?.map(EndTask::Fail)),
-        }
+    /// Works out how to record an outcome.
+    pub(crate) fn ending<'a>(&self, outcome: &'a Outcome) -> Result<Ending<'a>> {
+        Ok(match outcome {
+            Ok(result) => Ending::InTurn(EndTask::Complete(self.completion(result.clone()))),
+            Err(failure) => match self.failure(failure)? {
+                Some(body) => Ending::InTurn(EndTask::Fail(body)),
+                None => Ending::PutBack(failure),
+            },
+        })
     }
 
     fn next(&self, outcome: Result<Outcome>, tags: impl Tags) -> CompleteAndClaimBuilder<'_> {
@@ -92,8 +103,8 @@ impl<'a> IntoFuture for CompleteAndClaimBuilder<'a> {
             let Self { task, outcome, claim } = self;
             let client = &task.client;
             match task.ending(&outcome?)? {
-                None => task.release().await?,
-                Some(end) => {
+                Ending::PutBack(failure) => task.put_back(failure).await.map(drop)?,
+                Ending::InTurn(end) => {
                     let next = NextTasks {
                         lease: claim.lease,
                         ..NextTasks::new(claim.tags.clone(), 1)

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::fmt::Display;
+use std::time::Duration;
 
 use agentcoord_core::{Error, Result, limits};
 use serde::Serialize;
@@ -15,6 +16,7 @@ pub(crate) enum RetryPolicy {
     Retry,
     Fatal,
     PutBack,
+    Snooze(Duration),
 }
 
 /// A task that was not done.
@@ -51,6 +53,14 @@ impl Failure {
     /// The same worker may claim the task again.
     pub fn put_back(reason: impl Display) -> Self {
         Self::new(reason, RetryPolicy::PutBack)
+    }
+
+    /// Creates a failure that returns the task to the queue after `delay`, without counting the attempt. Use it when
+    /// the task isn't at fault and an immediate retry wouldn't help, as with a rate limit or an outage.
+    ///
+    /// See [`Task::snooze`](crate::Task::snooze) for the details.
+    pub fn snooze(delay: Duration, reason: impl Display) -> Self {
+        Self::new(reason, RetryPolicy::Snooze(delay))
     }
 
     pub(crate) fn panicked(panic: &(dyn Any + Send)) -> Self {

@@ -4,6 +4,7 @@ mod complete_and_claim;
 mod failure;
 mod tags;
 
+use std::fmt::Display;
 use std::future::IntoFuture;
 use std::time::Duration;
 
@@ -13,23 +14,23 @@ use agentcoord_core::owner::{Lane, Owner};
 use agentcoord_core::store::Backend;
 use agentcoord_core::task::{
     CancelTask, Claim, ClaimRef, ClaimTask, CompleteTask, CreateTasks, CreatedTask, ExtendTask, FailTask, NewTask,
-    ProgressTask, RedriveTask, ReleaseTask, SettleTask, StartTask, TaskChanged, TaskDetail, TaskStatus,
+    ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask, TaskChanged, TaskDetail, TaskStatus,
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
+pub use complete_and_claim::CompleteAndClaimBuilder;
+pub(crate) use complete_and_claim::Ending;
+pub use failure::Failure;
+pub(crate) use failure::{Outcome, RetryPolicy, as_json};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+pub use tags::Tags;
 
 use crate::audit_entry::Entry;
 use crate::connection::{Claimed, News, SAFETY};
 use crate::lock::{FileLock, LockBuilder};
 use crate::lock_paths::lock_paths;
 use crate::session::{CoordinationClient, Pending, waits};
-
-pub use complete_and_claim::CompleteAndClaimBuilder;
-pub use failure::Failure;
-pub(crate) use failure::{Outcome, RetryPolicy, as_json};
-pub use tags::Tags;
 
 impl CoordinationClient {
     /// Creates a task, from a title or a [`NewTask`].
@@ -411,8 +412,23 @@ impl Task {
         let failure = failure.into();
         match self.failure(&failure)? {
             Some(body) => self.change(body).await,
-            None => self.release().await.map(|()| TaskStatus::Pending),
+            None => self.put_back(&failure).await,
         }
+    }
+
+    /// Returns the task to the queue, for a failure that doesn't count as an attempt.
+    pub(crate) async fn put_back(&self, failure: &Failure) -> Result<TaskStatus> {
+        let RetryPolicy::Snooze(delay) = failure.policy() else {
+            return self.release().await.map(|()| TaskStatus::Pending);
+        };
+
+        self.change(SnoozeTask {
+            key: self.key(),
+            token: self.token(),
+            delay: millis(delay),
+            reason: Some(failure.reason().to_owned()),
+        })
+        .await
     }
 
     /// Returns the request that records a failure; none when the task is put back.
@@ -420,7 +436,7 @@ impl Task {
         let retry = match failure.policy() {
             RetryPolicy::Retry => true,
             RetryPolicy::Fatal => false,
-            RetryPolicy::PutBack => return Ok(None),
+            RetryPolicy::PutBack | RetryPolicy::Snooze(_) => return Ok(None),
         };
         let task = &self.detail.task;
         let agent = task.name.as_deref().unwrap_or_default();
@@ -432,6 +448,18 @@ impl Task {
             retry,
             audit,
         )))
+    }
+
+    /// Returns the task to the queue after `delay`, without counting the attempt. In a worker's handler, return
+    /// [`Failure::snooze`] instead.
+    ///
+    /// The claim and its locks end now. The task keeps its place in the queue, and shows `reason` as its note in the
+    /// meantime. It can be snoozed any number of times, so fail it outright if waiting won't help.
+    ///
+    /// # Errors
+    /// `Stale` if the claim is over, and `Invalid` for a delay of more than ten years.
+    pub async fn snooze(&self, delay: Duration, reason: impl Display + Send) -> Result<()> {
+        self.put_back(&Failure::snooze(delay, reason)).await.map(drop)
     }
 
     /// Puts the task back to its place in the queue.

@@ -11,16 +11,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::task::ClaimTask;
+use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 use serde::Serialize;
+use slot::{Handler, OnFailure, Phase, Shared};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+pub use worked::Worked;
 
 use crate::session::CoordinationClient;
 use crate::task::{Failure, Tags, Task, as_json};
-use agentcoord_core::time::millis;
-use slot::{Handler, OnFailure, Phase, Shared};
-pub use worked::Worked;
 
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
 
@@ -120,8 +120,8 @@ impl Worker {
         self
     }
 
-    /// Ends the worker when there is nothing to claim, and no task that it has failed will be tried again. Another
-    /// worker may claim such a task after its pause; this worker does not wait for the result.
+    /// Stops the worker once there's nothing to claim, and none of the tasks that it has failed or snoozed is still
+    /// to come back. If another worker claims such a task, this one doesn't wait for the result.
     pub fn until_empty(mut self) -> Self {
         self.until_empty = true;
         self

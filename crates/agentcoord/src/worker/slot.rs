@@ -80,7 +80,7 @@ pub(super) struct Shared {
     phases: watch::Receiver<Phase>,
     handler: Handler,
     claims: AtomicU64,
-    /// When the pauses of all tasks that failed here are over; none: no task is tried again.
+    /// When the last of the tasks that failed or were snoozed here is back in the queue.
     rested: Mutex<Option<Instant>>,
     endings: [AtomicU64; 5],
 }
@@ -203,33 +203,44 @@ impl Shared {
             return Ok((Ending::Completed, next));
         };
         let reason = failure.reason();
-        if failure.policy() == RetryPolicy::PutBack {
-            // A task that is put back keeps no reason in its record.
-            tracing::info!(task = task.id(), reason, "a task returns to the queue");
-            return Ok((Ending::Released, next));
-        }
-        let pause = task.longest_pause().filter(|_| failure.policy() == RetryPolicy::Retry);
-        if let Some(pause) = pause {
-            let mut rested = self.rested.lock();
-            *rested = (*rested).max(Instant::now().checked_add(pause));
-        }
+
+        let pause = match failure.policy() {
+            RetryPolicy::PutBack => {
+                // A task that is put back keeps no reason in its record.
+                tracing::info!(task = task.id(), reason, "a task returns to the queue");
+                return Ok((Ending::Released, next));
+            }
+            RetryPolicy::Snooze(delay) => {
+                self.expect_task_within(delay);
+                return Ok((Ending::Released, next));
+            }
+            RetryPolicy::Retry => task.longest_pause(),
+            RetryPolicy::Fatal => None,
+        };
         (self.on_failure)(task, reason, pause);
-        Ok((
-            if pause.is_some() {
-                Ending::Retried
-            } else {
-                Ending::Failed
-            },
-            next,
-        ))
+
+        let Some(pause) = pause else {
+            return Ok((Ending::Failed, next));
+        };
+        self.expect_task_within(pause);
+        Ok((Ending::Retried, next))
+    }
+
+    /// Keeps an `until_empty` worker running until a task that it has delayed is back in the queue.
+    fn expect_task_within(&self, delay: Duration) {
+        let mut rested = self.rested.lock();
+        *rested = (*rested).max(Instant::now().checked_add(delay));
     }
 
     /// Ends a task. Claims the next one in the same round trip if one is ready and the worker may claim it. Returns
     /// whether the claim had already ended, and the next task.
     async fn end(&self, held: &Arc<Held>, outcome: &Outcome) -> Result<(bool, Option<Task>)> {
-        let Some(end) = held.task.ending(outcome)? else {
-            held.task.release().await?;
-            return Ok((false, None));
+        let end = match held.task.ending(outcome)? {
+            task::Ending::InTurn(end) => end,
+            task::Ending::PutBack(failure) => {
+                held.task.put_back(failure).await?;
+                return Ok((false, None));
+            }
         };
         // The engine would refuse a whole turn for one invalid end.
         end.validate()?;

@@ -11,7 +11,7 @@ pub struct Worked {
     pub retried: u64,
     /// Tasks that failed for good: no other attempt would help, or none is left.
     pub failed: u64,
-    /// Tasks that were put back.
+    /// Tasks that were put back or snoozed.
     pub released: u64,
     /// Claims that ended before the result was recorded: nothing was written.
     pub lost: u64,

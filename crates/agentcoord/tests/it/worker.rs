@@ -23,6 +23,7 @@ on_both_engines!(
     result_that_no_record_takes_fails_the_task_for_good,
     worker_until_empty_tries_again_what_it_has_failed,
     worker_until_empty_ends_when_another_one_has_its_retry,
+    worker_until_empty_waits_for_what_it_has_snoozed,
     slots_work_at_the_same_time_and_no_more_than_asked,
     stopped_worker_finishes_what_runs_and_claims_no_more,
     worker_past_its_grace_puts_back_what_runs,
@@ -148,6 +149,26 @@ async fn result_that_no_record_takes_fails_the_task_for_good(place: &Place) {
     let task = show(&agent, &keys[0]).await.task;
     assert_eq!(task.status, TaskStatus::Failed);
     assert!(task.record.error.unwrap().contains("result"));
+}
+
+async fn worker_until_empty_waits_for_what_it_has_snoozed(place: &Place) {
+    let agent = place.session("worker").await.unwrap();
+    let keys = create(&agent, &["rate limited"]).await;
+    let calls = Arc::new(AtomicUsize::new(0));
+
+    let worker = agent.worker([]).until_empty().run(move |task| {
+        let call = calls.fetch_add(1, Ordering::Relaxed);
+        async move {
+            if call < 5 {
+                return Err(Failure::snooze(Duration::from_millis(10), "429"));
+            }
+            Ok(task.attempt())
+        }
+    });
+    let worked = worker.await.unwrap();
+
+    assert_eq!((worked.released, worked.retried, worked.completed), (5, 0, 1));
+    assert_eq!(show(&agent, &keys[0]).await.result.as_deref(), Some("1"));
 }
 
 async fn worker_until_empty_tries_again_what_it_has_failed(place: &Place) {

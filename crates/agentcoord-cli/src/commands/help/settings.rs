@@ -61,6 +61,7 @@ still needs `agentcoord trust`, it fails to open with `Refused`.
 | `AGENTCOORD_FENCING_TOKEN` | `locks run` and `tasks work`: the token of the lock or claim, for other resources |
 | `AGENTCOORD_LOCK` | `locks run`: the lock under which `agentcoord` writes within the command |
 | `AGENTCOORD_OWNER` | `run`, `locks run` and `tasks work`: the [owner](semantics/locks.md#owners) of locks that it takes there |
+| `AGENTCOORD_PERMIT` | `locks run --slots`: the number of its permit, from 1 up |
 | `AGENTCOORD_SESSION` | `run` and `tasks work`: the session for which it acts there |
 | `AGENTCOORD_TASK`, `AGENTCOORD_TASK_ID` | [`tasks work`](cli.md#agentcoord-tasks-work): the task as JSON, and its id |
 | `AGENTCOORD_SLOT_TOKENS` | `locks run @machine/NAME` and checks: lets the commands inside use the same slot |

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use agentcoord::core::lock::LockMode;
 use agentcoord::duration;
-use agentcoord_build_queue::find_slot_name;
+use agentcoord_build_queue::{SLOT_PREFIX, find_slot_name};
 
 use super::run_in_slot::{QueuedCommand, run_in_slot};
 use crate::context::Context;
@@ -28,6 +28,9 @@ pub(crate) struct Args {
     /// Take shared locks; they exclude only exclusive ones
     #[arg(long)]
     shared: bool,
+    /// Let up to N commands (1 to 64) share one @name; each finds its number in AGENTCOORD_PERMIT
+    #[arg(long, value_name = "N", conflicts_with = "shared", value_parser = clap::value_parser!(u8).range(1..=64))]
+    slots: Option<u8>,
     /// Reason; shown to other agents that want the files
     #[arg(short = 'm', long, value_name = "TEXT")]
     intent: Option<String>,
@@ -43,6 +46,9 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     let conflict_exit = Exit::Code(args.conflict_exit_code);
 
+    if args.slots.is_some() {
+        check_semaphore_name(&args.paths)?;
+    }
     if let Some(slot_name) = find_slot_name(&args.paths)? {
         let queued = QueuedCommand {
             slot_name,
@@ -62,6 +68,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         } else {
             LockMode::Exclusive
         },
+        permits: args.slots.map(usize::from),
         intent: args.intent,
         max_wait: args.wait,
         conflict_exit,
@@ -71,4 +78,17 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     command.current_dir(&context.settings().cwd);
 
     with_locks(context, request, async |guard| Ok(guard.supervise(command).await)).await
+}
+
+fn check_semaphore_name(paths: &[String]) -> Result<(), CliError> {
+    match paths {
+        [name] if name.starts_with(SLOT_PREFIX) => Err(CliError::invalid(format!(
+            "--slots doesn't apply to {name}, whose slots are set for the whole machine; use a name without `machine/`"
+        ))),
+        [name] if name.starts_with('@') => Ok(()),
+        _ => Err(CliError::invalid(format!(
+            "--slots needs exactly one @name, such as @ollama, but got: {}",
+            paths.join(" ")
+        ))),
+    }
 }

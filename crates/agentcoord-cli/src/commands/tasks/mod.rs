@@ -3,7 +3,6 @@
 mod add;
 mod assign;
 mod cancel;
-mod change;
 mod claim;
 mod done;
 mod edit;
@@ -13,8 +12,10 @@ mod import;
 mod list;
 pub(crate) mod listing;
 mod progress;
+mod release;
 mod retry;
 mod show;
+mod start;
 pub(crate) mod view;
 mod work;
 
@@ -30,7 +31,7 @@ super::noun! {
         /// Claim the next task, or a given one
         Claim(claim),
         /// Mark a claimed task as started
-        Start(change, change::Change::Start),
+        Start(start),
         /// Report progress on a task
         Progress(progress),
         /// Extend the lease of a claim
@@ -40,8 +41,8 @@ super::noun! {
         Done(done),
         /// Report that an attempt has failed
         Fail(fail),
-        /// Return a claimed task to its place in the queue; people can return that of any agent
-        Release(change, change::Change::Release),
+        /// Return a claimed task to the queue, or snooze it; people can release any agent's task
+        Release(release),
         /// Give a task to an agent, also when another one has claimed it; for people only
         Assign(assign),
         /// Change the title, the description or the tags of a task

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use agentcoord::core::lock::{AcquireLock, Grant, LockMode, ReleaseLock};
 use agentcoord::core::op::{Actor, Verb};
-use agentcoord::{Connection, CoordinationClient, Error, Standing, duration};
+use agentcoord::{Connection, CoordinationClient, Error, Permit, Standing, duration};
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::lock_variables;
+use agentcoord_caller::variables::PERMIT;
 use tokio::process::Command;
 
 use super::conflicts::{Refusal, check_outcome, describe_blockers};
@@ -27,6 +28,8 @@ pub(crate) struct LockRequest {
     /// The holder's name if there's no calling agent.
     pub(crate) anonymous_name: String,
     pub(crate) mode: LockMode,
+    /// Treats the one `@name` in `paths` as a semaphore with this many permits, and takes one of them.
+    pub(crate) permits: Option<usize>,
     pub(crate) intent: Option<String>,
     /// `None` waits without a limit.
     pub(crate) max_wait: Option<Duration>,
@@ -42,6 +45,7 @@ impl LockRequest {
             paths: vec![path.to_owned()],
             anonymous_name: anonymous_name.to_owned(),
             mode: LockMode::Exclusive,
+            permits: None,
             intent: None,
             max_wait: None,
             conflict_exit: Exit::Held,
@@ -109,6 +113,7 @@ async fn open_session(
 
     // A request that doesn't wait can't deadlock, and its error names the holder.
     if let Some(parent) = &session.parent
+        && request.permits.is_none()
         && request.max_wait != Some(Duration::ZERO)
     {
         parent
@@ -118,9 +123,73 @@ async fn open_session(
     Ok(session.builder.on(connection.clone()).await?)
 }
 
+async fn acquire_lock(
+    context: &Context,
+    client: &CoordinationClient,
+    request: &LockRequest,
+    body: AcquireLock,
+) -> Result<Grant, CliError> {
+    let connection = context.connection().await?;
+    let session = client.session_id();
+    let actor = Actor::Session(session.clone());
+
+    let blockers = describe_blockers(&connection.store().await?, &body.paths, session).await?;
+    let outcome = context
+        .interruptible(&blockers, request.max_wait, connection.acquire(&actor, body))
+        .await?;
+
+    check_outcome(context, session, outcome).await?.map_err(|refusal| {
+        let error = refusal.to_error(&request.paths);
+        match refusal {
+            Refusal::Deadlock(_) => error,
+            Refusal::Contended { .. } | Refusal::TimedOut => CliError {
+                exit: request.conflict_exit,
+                ..error
+            },
+        }
+    })
+}
+
+async fn acquire_permit(
+    context: &Context,
+    client: &CoordinationClient,
+    request: &LockRequest,
+    permits: usize,
+) -> Result<Permit, CliError> {
+    let name = request.paths.concat();
+    let semaphore = client.semaphore(name.trim_start_matches('@'), permits);
+
+    let mut pending = semaphore.acquire().wait(request.max_wait.unwrap_or(Duration::MAX));
+    if let Some(intent) = &request.intent {
+        pending = pending.intent(intent);
+    }
+    let unless_busy = async {
+        match pending.await {
+            Err(Error::Held { .. }) => Ok(None),
+            outcome => outcome.map(Some),
+        }
+    };
+
+    let awaited = format!("a free slot of {name}");
+    if let Some(permit) = context.interruptible(&awaited, request.max_wait, unless_busy).await? {
+        return Ok(permit);
+    }
+
+    let holders: Vec<String> = semaphore
+        .holders()
+        .await?
+        .into_iter()
+        .map(|(_, lock)| lock.name.clone())
+        .collect();
+    let message = format!("every slot of {name} is in use, by {}", holders.join(", "));
+    Err(CliError::new(request.conflict_exit, "LOCK_HELD", message).retryable())
+}
+
 /// The locks that this process holds during [`with_locks`].
 pub(crate) struct LockGuard<'a> {
     lock: MonitoredLock<'a>,
+    /// The permit's number, if the lock is a semaphore's permit.
+    permit: Option<usize>,
     signals: Signals,
 }
 
@@ -132,40 +201,31 @@ impl<'a> LockGuard<'a> {
         body: AcquireLock,
     ) -> Result<Self, CliError> {
         let connection = context.connection().await?;
-        let session = client.session_id();
-        let actor = Actor::Session(session.clone());
 
         // Catch signals now, so that one that arrives between the grant and the command's start still reaches it.
         let signals = Signals::catch_forwarded()?;
-        let blockers = describe_blockers(&connection.store().await?, &body.paths, session).await?;
 
         let build_queue = BuildQueue::new(context.settings());
         let loan = build_queue.lend_slots(build_queue.enclosing_tokens(), &body.paths);
-        let outcome = context
-            .interruptible(&blockers, request.max_wait, connection.acquire(&actor, body))
-            .await?;
-        drop(loan);
-
-        let grant = check_outcome(context, session, outcome).await?.map_err(|refusal| {
-            let error = refusal.to_error(&request.paths);
-            match refusal {
-                Refusal::Deadlock(_) => error,
-                Refusal::Contended { .. } | Refusal::TimedOut => CliError {
-                    exit: request.conflict_exit,
-                    ..error
-                },
+        let (grant, permit) = match request.permits {
+            None => (acquire_lock(context, client, request, body).await?, None),
+            Some(permits) => {
+                let permit = acquire_permit(context, client, request, permits).await?;
+                let slot = permit.slot();
+                (permit.into_grant(), Some(slot))
             }
-        })?;
+        };
+        drop(loan);
 
         let lock = MonitoredLock {
             client,
             connection,
-            actor,
+            actor: Actor::Session(client.session_id().clone()),
             grant,
             on_loss: request.on_loss,
             last_reported: Standing::Live,
         };
-        Ok(Self { lock, signals })
+        Ok(Self { lock, permit, signals })
     }
 
     pub(crate) fn namespace(&self) -> &str {
@@ -174,7 +234,9 @@ impl<'a> LockGuard<'a> {
 
     /// Returns the variables that tell a command which lock it runs under.
     pub(crate) fn variables(&self) -> Vec<(String, String)> {
-        lock_variables(self.lock.client, self.lock.grant.number, self.lock.grant.token)
+        let mut variables = lock_variables(self.lock.client, self.lock.grant.number, self.lock.grant.token);
+        variables.extend(self.permit.map(|slot| (PERMIT.to_owned(), slot.to_string())));
+        variables
     }
 
     /// Runs a command under the lock, and returns its exit code.

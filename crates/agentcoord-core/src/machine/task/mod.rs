@@ -10,14 +10,6 @@ mod dispatch;
 mod ends;
 mod retry;
 
-use crate::error::{Noun, Refusal};
-use crate::limits;
-use crate::machine::step::{Ruled, Step};
-use crate::record::{KeyRecord, TaskRecord};
-use crate::task::{
-    CancelTask, CreateTasks, Created, CreatedTask, ExtendTask, NewTask, ProgressTask, ReleaseTask, SettleTask,
-    StartTask, TaskChanged, TaskStatus, UpdateTask,
-};
 pub(super) use assign::assign;
 use claimed::{changed, free, owned, wrong_state};
 use dependency::finish;
@@ -26,6 +18,15 @@ pub(super) use dispatch::{claim, confirm, drop_ticket, give_up, withdraw};
 use dispatch::{enqueue, hand_over, miss, ready, tell};
 pub(super) use ends::{complete, fail, turn};
 pub(super) use retry::{crash, redrive};
+
+use crate::error::{Noun, Refusal};
+use crate::limits;
+use crate::machine::step::{Ruled, Step};
+use crate::record::{KeyRecord, TaskRecord};
+use crate::task::{
+    CancelTask, CreateTasks, Created, CreatedTask, ExtendTask, NewTask, ProgressTask, ReleaseTask, SettleTask,
+    SnoozeTask, StartTask, TaskChanged, TaskStatus, UpdateTask,
+};
 
 pub(super) fn create(step: &mut Step<'_>, body: CreateTasks) -> Ruled<Created> {
     let created_by = step.principal()?;
@@ -156,6 +157,20 @@ pub(super) fn release(step: &mut Step<'_>, body: ReleaseTask) -> Ruled<TaskChang
     task.attempt = task.attempt.saturating_sub(1);
     ready(step, &key, task)?;
     Ok(changed(key, TaskStatus::Pending))
+}
+
+/// Leaves the task in the same state as a backoff does, which earlier releases already understand.
+pub(super) fn snooze(step: &mut Step<'_>, body: SnoozeTask) -> Ruled<TaskChanged> {
+    let (key, mut task) = owned(step, &body.key, body.token)?;
+    free(step, &key, &mut task)?;
+
+    task.attempt = task.attempt.saturating_sub(1);
+    task.retry_at = Some(step.now + body.delay);
+    task.note = body.reason;
+    task.percent = None;
+
+    let status = enqueue(step, &key, task)?;
+    Ok(changed(key, status))
 }
 
 /// Handles a task that is due: the deadline of its claim or offer has passed, its start time has come, or it is still

@@ -16,6 +16,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 
+use super::exit_codes::ExitCodes;
 use crate::commands::tasks::view::TaskView;
 use crate::context::input;
 use crate::exit::Exit;
@@ -55,7 +56,7 @@ pub(super) struct Crew {
     directory: PathBuf,
     environment: Vec<(&'static str, String)>,
     keeps_result: bool,
-    fatal: u8,
+    exit_codes: ExitCodes,
     orders: watch::Sender<Order>,
     // A std mutex, because it is never held across an await.
     running: Mutex<Running>,
@@ -67,7 +68,7 @@ impl Crew {
         directory: PathBuf,
         environment: Vec<(&'static str, String)>,
         keeps_result: bool,
-        fatal: u8,
+        exit_codes: ExitCodes,
     ) -> Self {
         let orders = watch::Sender::new(Order::Work);
         Self {
@@ -75,7 +76,7 @@ impl Crew {
             directory,
             environment,
             keeps_result,
-            fatal,
+            exit_codes,
             orders,
             running: Mutex::default(),
         }
@@ -141,8 +142,7 @@ impl Crew {
             Exit::Code(0) => result_of(stdout),
             // The command has ended because of the worker, so the attempt does not count.
             _ if *self.orders.borrow() >= Order::End => Err(Failure::put_back("the worker was stopped")),
-            Exit::Code(code) if code == self.fatal => Err(Failure::fatal(why(format!("exit code {code}")))),
-            Exit::Code(code) => Err(Failure::retry(why(format!("exit code {code}")))),
+            Exit::Code(code) => Err(self.exit_codes.to_failure(code, why(format!("exit code {code}")))),
             Exit::Signal(signal) => Err(Failure::retry(why(format!("ended by signal {signal}")))),
             _ => Err(Failure::retry(why("ended for an unknown reason".to_owned()))),
         }

@@ -3,6 +3,7 @@
 //! The claims belong to a session of this process: a child session of the calling agent, or that of an anonymous agent
 //! named after the command. However this process ends, its unfinished tasks return to their place in the queue.
 
+mod exit_codes;
 mod job;
 
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use agentcoord::{Task, Worked, duration};
 use agentcoord_caller::session_variables;
 use serde::Serialize;
 
+use self::exit_codes::{ExitCodes, SnoozeRule};
 use self::job::{Crew, Order};
 use crate::context::Context;
 use crate::error::CliError;
@@ -33,9 +35,10 @@ CMD gets the task on stdin, as one JSON object like that of `tasks show --json`,
 - AGENTCOORD_OWNER: makes the claim the owner of locks that CMD takes: they exclude all other tasks, and end with the \
 claim
 
-The exit code of CMD decides about the task. 0: completed. The code of --fatal: failed, without a retry. Any other \
-code, or a signal: the attempt failed, and the task is retried while it has attempts left. The last line on the \
-stderr of CMD is the reason; the worker prints each failure on stderr. If CMD cannot be started, the task returns to \
+CMD's exit code determines the outcome. 0 completes the task. The --fatal code fails it without a retry, and a \
+--snooze code returns it to the queue later without using up an attempt. Any other code, or a signal, fails the \
+attempt, and the task is retried while it has attempts left. The last line of CMD's \
+stderr is the reason; the worker prints each failure on stderr. If CMD cannot be started, the task returns to \
 the queue and the worker exits with 126 or 127.
 
 The worker exits with 8 if a task failed without a further retry, else with 0. `agentcoord tasks retry ID` queues \
@@ -63,7 +66,7 @@ pub(crate) struct Args {
     /// Stop after this many tasks
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
-    /// Stop when no task can be claimed and no task that failed here waits for a retry
+    /// Stop when no task can be claimed and none that failed or was snoozed here is still to come back
     #[arg(long)]
     until_empty: bool,
     /// Use the stdout of CMD as the task's result: as JSON if it is JSON, else as text
@@ -72,6 +75,9 @@ pub(crate) struct Args {
     /// Exit code of CMD that means: do not retry
     #[arg(long, value_name = "CODE", default_value_t = 65, value_parser = clap::value_parser!(u8).range(1..))]
     fatal: u8,
+    /// Exit code of CMD that snoozes the task, and for how long, such as 75=5m; repeat for several
+    #[arg(long = "snooze", value_name = "CODE=DURATION")]
+    snoozes: Vec<SnoozeRule>,
     /// The command and its arguments
     #[arg(last = true, required = true, value_name = "CMD")]
     command: Vec<String>,
@@ -147,6 +153,7 @@ fn tell(task: &Task, reason: &str, pause: Option<Duration>) {
 /// `STALE` when the session was lost, and its tasks with it; `INVALID` for invalid tags.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Checked before anything registers an agent.
+    let exit_codes = ExitCodes::new(args.fatal, args.snoozes)?;
     if let Some(name) = context.settings().agent().filter(|_| !args.capabilities.is_empty()) {
         let message = format!("--capability applies only without an agent name; {name} has registered capabilities");
         let command = "agentcoord agents register --capability WORD";
@@ -172,7 +179,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         directory,
         session_variables(context.settings(), &client),
         args.result,
-        args.fatal,
+        exit_codes,
     );
     let crew = Arc::new(crew);
     let listening = tokio::spawn(Arc::clone(&crew).listen(signals));

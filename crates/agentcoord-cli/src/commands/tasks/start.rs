@@ -1,0 +1,27 @@
+//! `tasks start`.
+
+use agentcoord::core::task::StartTask;
+
+use super::view::OneTask;
+use crate::context::Context;
+use crate::error::CliError;
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
+
+/// Which claim.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    claim: ClaimSelector,
+}
+
+/// Marks the task as started. Fails with `STALE` if the caller hasn't claimed it.
+pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
+    let task = ClaimedTask::find(context, &args.claim).await?;
+    let body = StartTask {
+        key: task.key.clone(),
+        token: task.token,
+    };
+
+    task.change(context, body).await.map(OneTask::brief)
+}

@@ -1,0 +1,69 @@
+//! What a command's exit code means for its task.
+
+use std::str::FromStr;
+use std::time::Duration;
+
+use agentcoord::core::limits;
+use agentcoord::{Failure, duration};
+
+use crate::error::CliError;
+
+/// The value of `--snooze`: an exit code, and how long it snoozes the task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct SnoozeRule {
+    code: u8,
+    delay: Duration,
+}
+
+impl FromStr for SnoozeRule {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (code, delay) = text
+            .split_once('=')
+            .ok_or("expected an exit code and a delay, such as 75=5m")?;
+
+        let Ok(code @ 1..) = code.parse() else {
+            return Err(format!("`{code}` isn't an exit code from 1 to 255"));
+        };
+        let delay = duration::parse_positive(delay).map_err(|error| error.to_string())?;
+        if duration::millis(delay) > limits::DURATION {
+            return Err("the delay can be at most ten years".to_owned());
+        }
+        Ok(Self { code, delay })
+    }
+}
+
+/// The nonzero exit codes that mean something other than "retry".
+#[derive(Debug)]
+pub(super) struct ExitCodes {
+    fatal: u8,
+    snoozes: Vec<SnoozeRule>,
+}
+
+impl ExitCodes {
+    /// Fails if a code is given two meanings.
+    pub(super) fn new(fatal: u8, snoozes: Vec<SnoozeRule>) -> Result<Self, CliError> {
+        for (index, &SnoozeRule { code, .. }) in snoozes.iter().enumerate() {
+            if code == fatal {
+                return Err(CliError::invalid(format!(
+                    "exit code {code} can't be both fatal and a snooze; choose another code for --fatal or --snooze"
+                )));
+            }
+            if snoozes[..index].iter().any(|earlier| earlier.code == code) {
+                return Err(CliError::invalid(format!(
+                    "--snooze names exit code {code} twice; give each code one delay"
+                )));
+            }
+        }
+        Ok(Self { fatal, snoozes })
+    }
+
+    pub(super) fn to_failure(&self, code: u8, reason: String) -> Failure {
+        match self.snoozes.iter().find(|rule| rule.code == code) {
+            Some(rule) => Failure::snooze(rule.delay, reason),
+            None if code == self.fatal => Failure::fatal(reason),
+            None => Failure::retry(reason),
+        }
+    }
+}
