@@ -143,6 +143,14 @@ pub enum Error {
         /// The state that is needed.
         expected: String,
     },
+    /// You asked for the result of a task that hasn't completed.
+    #[error("task `{id}` has no result: {reason}")]
+    NoResult {
+        /// The task.
+        id: String,
+        /// What happened to it instead.
+        reason: String,
+    },
     /// A rule forbids it.
     #[error("refused: {reason}")]
     Refused {
@@ -267,6 +275,7 @@ impl Error {
             | Self::Held { .. }
             | Self::Deadlock { .. }
             | Self::WrongState { .. }
+            | Self::NoResult { .. }
             | Self::Refused { .. }
             | Self::Stale { .. }
             | Self::TooOld { .. }

@@ -8,6 +8,7 @@ mod dependency;
 mod issue;
 mod record;
 mod retry;
+mod setters;
 mod settle;
 mod status;
 mod turn;

@@ -135,8 +135,13 @@ impl EventStream {
 
     #[boxed]
     async fn attempt(&mut self, wait: bool) -> Result<()> {
+        // A backend that has been replaced may simply go quiet, so its follower can't be relied on to notice.
+        let mut switches = self.connection.engine().switches();
         let opened = self.connection.opened().await?;
-        let outcome = self.follow_on(&opened, wait).await;
+        let outcome = tokio::select! {
+            outcome = self.follow_on(&opened, wait) => outcome,
+            Ok(()) = switches.changed(), if wait => Ok(()),
+        };
         if let Err(error) = &outcome {
             // Counted from now: the time spent waiting for events says nothing about the engine.
             self.connection.has_failed(&opened, error, Instant::now()).await;

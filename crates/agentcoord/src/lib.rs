@@ -90,7 +90,10 @@ pub use lock::{FileLock, LockBuilder};
 pub use lock_paths::{lock_path, lock_paths};
 pub use semaphore::{Permit, PermitBuilder, Semaphore};
 pub use session::{CoordinationClient, SessionBuilder, Standing};
-pub use task::{ClaimBuilder, CompleteAndClaimBuilder, Failure, Tags, Task};
+pub use task::{
+    ClaimBuilder, CompleteAndClaimBuilder, Failure, OutcomeKind, Tags, Task, TaskOutcome, WaitTaskBuilder,
+    WaitTasksBuilder,
+};
 pub use updates::Updates;
 pub use worker::{Worked, Worker};
 pub use workspace::Workspace;

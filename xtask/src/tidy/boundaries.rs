@@ -80,7 +80,12 @@ pub(super) fn pure_core(tree: &Tree) -> Result<Vec<String>> {
     ];
     Ok(libraries(tree)
         .filter(|f| f.path.starts_with("crates/agentcoord-core/"))
-        .flat_map(|f| uses(f, &words))
+        .flat_map(|f| {
+            // `NewTask::delay` runs in the caller's program, before there's a request for the rules to see.
+            let may_read_clock = f.path == "crates/agentcoord-core/src/task/setters.rs";
+            let banned = words.iter().filter(|word| !(may_read_clock && **word == "SystemTime"));
+            uses(f, &banned.copied().collect::<Vec<_>>())
+        })
         .collect())
 }
 

@@ -7,12 +7,16 @@ use super::pending::{self, Pending, Place};
 use super::{CANDIDATES, FETCH_PAGE, SCAN_PAGE, Store, keys_of};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, SHORT_ID};
+use crate::op::Blob;
 use crate::page::{self, Page, entry_of};
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::{ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskFilter, TaskQueue, TaskStatus};
 use crate::time::LeaseClock;
 use crate::{boxed, limits};
+
+/// How many results are read at once. Each can be a megabyte.
+const RESULT_PAGE: usize = 32;
 
 fn task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
     let deadline_at = record.deadline.map(|at| clock.wall_at(at));
@@ -176,6 +180,26 @@ impl Store {
             });
         }
         Ok(tasks)
+    }
+
+    /// Reads the records of tasks by their keys, in the same order. A task that doesn't exist is `None`.
+    pub async fn task_records(&self, keys: &[String]) -> Result<Vec<Option<TaskRecord>>> {
+        self.get_all(keys).await
+    }
+
+    /// Reads the results of tasks by their full IDs, in the same order. A missing result is `None`.
+    pub async fn task_results(&self, ids: &[Id]) -> Result<Vec<Option<String>>> {
+        let mut results = Vec::with_capacity(ids.len());
+        for page in ids.chunks(RESULT_PAGE) {
+            let names: Vec<_> = page.iter().map(|id| Blob::name("task", id, "result")).collect();
+            let blobs = self.engine.blobs(&names).await?;
+
+            for (name, blob) in names.into_iter().zip(blobs) {
+                let text = blob.map(String::from_utf8).transpose();
+                results.push(text.map_err(|error| Error::corrupt(name, error))?);
+            }
+        }
+        Ok(results)
     }
 
     /// Completes a claimed task with its long texts. What came along with the claim is not read again.

@@ -1,10 +1,12 @@
 //! The pauses between the attempts of a task.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
-use crate::check;
 use crate::error::Result;
-use crate::limits;
+use crate::time::millis;
+use crate::{check, limits};
 
 /// The range of [`FailTask::chance`](super::FailTask::chance).
 pub(super) const CHANCES: u32 = 1_000;
@@ -27,6 +29,12 @@ impl Default for Backoff {
             most: limits::BACKOFF_MOST,
             jitter: limits::BACKOFF_JITTER,
         }
+    }
+}
+
+impl From<Duration> for Backoff {
+    fn from(first: Duration) -> Self {
+        Self::from_pause(millis(first))
     }
 }
 

@@ -3,13 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Backoff, Issue, TaskRecord, sorted};
-use crate::check;
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
-use crate::limits;
 use crate::lock::LockPath;
 use crate::op::{Blob, Verb};
 use crate::time::{NEVER, WallMs};
+use crate::{check, limits};
 
 /// A task to be created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,55 +86,6 @@ impl NewTask {
             has_payload: false,
             description: None,
             payload: None,
-        }
-    }
-
-    /// Adds a tag; a claim names any of them.
-    #[must_use]
-    pub fn tag(mut self, tag: impl Into<String>) -> Self {
-        self.tags.push(tag.into());
-        self
-    }
-
-    /// Sets the priority: 1 to 5; 5 is claimed first. Default: 3.
-    #[must_use]
-    pub fn priority(self, priority: u8) -> Self {
-        Self { priority, ..self }
-    }
-
-    /// Sets the data for the worker.
-    ///
-    /// # Errors
-    /// `Invalid` for a value that JSON cannot represent.
-    pub fn payload(self, payload: impl Serialize) -> Result<Self> {
-        let text = serde_json::to_string(&payload)
-            .map_err(|e| Error::invalid("payload", e.to_string(), "a value that can be written as JSON"))?;
-        Ok(Self {
-            payload: Some(text),
-            ..self
-        })
-    }
-
-    /// Adds a task that must be completed first.
-    #[must_use]
-    pub fn depends_on(mut self, id: impl Into<String>) -> Self {
-        self.depends_on.push(id.into());
-        self
-    }
-
-    /// Adds a path that the work will change. A claim prefers tasks with free paths.
-    #[must_use]
-    pub fn touches(mut self, path: impl Into<String>) -> Self {
-        self.touches.push(path.into());
-        self
-    }
-
-    /// Sets an idempotency key: the same key creates one task.
-    #[must_use]
-    pub fn key(self, key: impl Into<String>) -> Self {
-        Self {
-            key: Some(key.into()),
-            ..self
         }
     }
 
@@ -343,6 +293,13 @@ pub struct CreatedTask {
     pub key: String,
     /// True when the idempotency key named a task that exists already; `key` is that task.
     pub duplicate: bool,
+}
+
+/// Lets you pass a created task wherever an ID is expected.
+impl AsRef<str> for CreatedTask {
+    fn as_ref(&self) -> &str {
+        &self.key
+    }
 }
 
 #[cfg(test)]

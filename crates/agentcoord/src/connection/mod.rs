@@ -17,34 +17,36 @@ mod retry_limit;
 mod subscription;
 mod switching;
 mod taken;
+mod task_watch;
 mod withdrawals;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+pub(crate) use acquire::{Claimed, Ended};
 use agentcoord_core::engine::{Channel, EngineKind};
 use agentcoord_core::error::BoxError;
 use agentcoord_core::ids::{Epoch, Id, RequestNo, Token};
 use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
 use agentcoord_core::{Disposition, Error, Result, boxed};
 use agentcoord_fs::ModeEngine;
+pub use approvals::{Asked, Ballot};
+pub(crate) use cancellations::Cancellation;
+use cancellations::Cancellations;
+pub(crate) use in_doubt::settle_all as settle_all_in_doubt;
+pub(crate) use news::News;
+use requests::{Requests, Unresolved};
+use retry_limit::RetryLimit;
+use taken::Taken;
+pub(crate) use taken::TakenHere;
+use task_watch::SharedFollower;
+pub(crate) use task_watch::{TaskState, TaskWatch, ended_tasks};
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::config::Config;
 use crate::engine::notifications::Notifications;
 use crate::engine::{ActiveEngine, Opened, Style};
 use crate::host::Host;
-use cancellations::Cancellations;
-use requests::{Requests, Unresolved};
-use retry_limit::RetryLimit;
-use taken::Taken;
-
-pub(crate) use acquire::{Claimed, Ended};
-pub use approvals::{Asked, Ballot};
-pub(crate) use cancellations::Cancellation;
-pub(crate) use in_doubt::settle_all as settle_all_in_doubt;
-pub(crate) use news::News;
-pub(crate) use taken::TakenHere;
 
 /// Period of the check behind every wake-up: the longest delay that a lost wake-up can cause.
 pub(crate) const SAFETY: Duration = Duration::from_secs(5);
@@ -70,6 +72,7 @@ struct Inner {
     /// The open engine; replaced when the epoch or the connection has changed.
     opened: AsyncMutex<Option<Arc<Opened>>>,
     subscribed: AsyncMutex<Option<u64>>,
+    task_follower: SharedFollower,
 }
 
 /// State shared by all connections of one client, on any runtime.
@@ -148,6 +151,7 @@ impl Connection {
             notifications,
             opened: AsyncMutex::default(),
             subscribed: AsyncMutex::default(),
+            task_follower: SharedFollower::default(),
         };
         Self {
             inner: Arc::new(inner),

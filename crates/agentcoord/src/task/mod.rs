@@ -2,7 +2,9 @@
 
 mod complete_and_claim;
 mod failure;
+mod outcome;
 mod tags;
+mod wait;
 
 use std::fmt::Display;
 use std::future::IntoFuture;
@@ -22,9 +24,11 @@ pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::Ending;
 pub use failure::Failure;
 pub(crate) use failure::{Outcome, RetryPolicy, as_json};
+pub use outcome::{OutcomeKind, TaskOutcome};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 pub use tags::Tags;
+pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 
 use crate::audit_entry::Entry;
 use crate::connection::{Claimed, News, SAFETY};
@@ -65,6 +69,15 @@ impl CoordinationClient {
             created.extend(self.run(CreateTasks::new(chunk)).await?.items);
         }
         Ok(created)
+    }
+
+    /// Reads a task as it is now, including its description, payload and result.
+    ///
+    /// # Errors
+    /// `NotFound`, `Invalid` or `Ambiguous` for a bad ID.
+    pub async fn task(&self, id: &str) -> Result<TaskDetail> {
+        let id = IdPrefix::parse("id", id)?;
+        self.store().await?.tasks().show(&id).await
     }
 
     /// Cancels a task, also a claimed one; the worker is notified ([`Task::lost`]).
@@ -267,6 +280,15 @@ impl Task {
     /// When the payload is not what `T` expects.
     pub fn payload<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
         serde_json::from_str(self.detail.payload.as_deref().unwrap_or("null"))
+    }
+
+    /// Returns the outcomes of the tasks that this one depends on, in the order they were created. They're all
+    /// completed, or this task couldn't have been claimed, but some may have been [pruned](OutcomeKind::Pruned) since.
+    ///
+    /// # Errors
+    /// `Unavailable` if the backend can't be reached.
+    pub async fn dependency_results(&self) -> Result<Vec<TaskOutcome>> {
+        self.client.connection().dependency_results(&self.detail).await
     }
 
     /// Resolves when the claim is over: the task was cancelled, its lease has ended, another agent has it, or the

@@ -35,6 +35,7 @@ mod semaphore;
 mod sessions;
 mod signatures;
 mod tampering;
+mod task_waits;
 mod turns;
 mod upgrades;
 mod waits;

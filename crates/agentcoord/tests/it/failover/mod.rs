@@ -7,6 +7,7 @@ pub(crate) mod hosts;
 mod outages;
 mod partial;
 mod shared;
+mod task_waits;
 
 use std::time::{Duration, Instant};
 

@@ -1,0 +1,119 @@
+//! The setters of [`NewTask`]. Values are validated when the task is created.
+
+use std::time::{Duration, SystemTime};
+
+use serde::Serialize;
+
+use super::{Backoff, NewTask};
+use crate::error::{Error, Result};
+use crate::time::millis;
+
+impl NewTask {
+    /// Sets the long description.
+    #[must_use]
+    pub fn description(mut self, description: impl Into<String>) -> Self {
+        self.description = Some(description.into());
+        self
+    }
+
+    /// Sets the data for the worker, which is stored as JSON.
+    ///
+    /// # Errors
+    /// `Invalid` for a value that JSON can't represent.
+    pub fn payload(mut self, payload: impl Serialize) -> Result<Self> {
+        let json = serde_json::to_string(&payload)
+            .map_err(|e| Error::invalid("payload", e.to_string(), "a value that can be written as JSON"))?;
+        self.payload = Some(json);
+        Ok(self)
+    }
+
+    /// Adds a tag. Workers choose tasks by their tags.
+    #[must_use]
+    pub fn tag(mut self, tag: impl Into<String>) -> Self {
+        self.tags.push(tag.into());
+        self
+    }
+
+    /// Adds a capability that an agent needs in order to claim the task.
+    #[must_use]
+    pub fn requires(mut self, capability: impl Into<String>) -> Self {
+        self.requires.push(capability.into());
+        self
+    }
+
+    /// Sets the priority, from 1 to 5. The default is 3, and 5 is claimed first.
+    #[must_use]
+    pub fn priority(mut self, priority: u8) -> Self {
+        self.priority = priority;
+        self
+    }
+
+    /// Adds a task that has to complete first.
+    #[must_use]
+    pub fn depends_on(mut self, id: impl Into<String>) -> Self {
+        self.depends_on.push(id.into());
+        self
+    }
+
+    /// Adds several tasks that have to complete first.
+    #[must_use]
+    pub fn depends_on_all(mut self, ids: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.depends_on.extend(ids.into_iter().map(|id| id.as_ref().to_owned()));
+        self
+    }
+
+    /// Adds a path that the work will change. Agents prefer tasks whose paths nobody else is using.
+    #[must_use]
+    pub fn touches(mut self, path: impl Into<String>) -> Self {
+        self.touches.push(path.into());
+        self
+    }
+
+    /// Sets how many attempts the task gets. The default is 3.
+    #[must_use]
+    pub fn max_attempts(mut self, attempts: u32) -> Self {
+        self.max_attempts = attempts;
+        self
+    }
+
+    /// Sets the delay before the first retry, which doubles with each failure. The default is one second. Pass a
+    /// [`Backoff`] to set the maximum and the jitter too.
+    #[must_use]
+    pub fn backoff(mut self, backoff: impl Into<Backoff>) -> Self {
+        self.backoff = Some(backoff.into());
+        self
+    }
+
+    /// Sets how long a claim on the task lasts unless it's extended. By default, it lasts as long as the worker's session.
+    #[must_use]
+    pub fn lease(mut self, lease: Duration) -> Self {
+        self.lease = Some(millis(lease));
+        self
+    }
+
+    /// Keeps the task from being claimed before this time.
+    #[must_use]
+    pub fn not_before(mut self, time: SystemTime) -> Self {
+        self.not_before = Some(unix_millis(time));
+        self
+    }
+
+    /// Keeps the task from being claimed for this long, counting from this call.
+    #[must_use]
+    pub fn delay(mut self, delay: Duration) -> Self {
+        self.not_before = Some(unix_millis(SystemTime::now()).saturating_add(millis(delay)));
+        self
+    }
+
+    /// Sets an idempotency key. For a day, creating a task with the same key returns the first task.
+    #[must_use]
+    pub fn key(mut self, key: impl Into<String>) -> Self {
+        self.key = Some(key.into());
+        self
+    }
+}
+
+/// Any time before 1970 has passed just as surely as 1970 has.
+fn unix_millis(time: SystemTime) -> u64 {
+    time.duration_since(SystemTime::UNIX_EPOCH).map_or(0, millis)
+}

@@ -1,0 +1,233 @@
+//! The unfinished tasks that someone is waiting for, and the unfinished tasks that those depend on.
+//!
+//! A task's record only counts its own lost dependencies. In A → B → C, cancelling A changes nothing in C, although C
+//! can never run. So the graph includes every unfinished ancestor, once, however many waits lead to it.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use agentcoord_core::record::TaskRecord;
+use agentcoord_core::task::{Dependency, DependencyState, TaskStatus};
+use agentcoord_core::{Result, Store, boxed};
+use futures_util::future::try_join_all;
+use tokio::sync::mpsc::UnboundedSender;
+
+/// How many tasks have their dependencies read at the same time.
+const CONCURRENT_READS: usize = 64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct WatchId(pub(super) u64);
+
+/// What was found out about a task.
+#[derive(Clone, Debug)]
+pub(crate) enum TaskState {
+    Stored(Arc<TaskRecord>),
+    Pruned,
+    /// It's blocked by this direct or indirect dependency, which ended without completing.
+    Unreachable(String),
+}
+
+impl From<Option<Arc<TaskRecord>>> for TaskState {
+    fn from(record: Option<Arc<TaskRecord>>) -> Self {
+        record.map_or(Self::Pruned, Self::Stored)
+    }
+}
+
+/// A task's key and its state.
+pub(crate) type Report = (String, TaskState);
+
+#[derive(Debug, Default)]
+pub(super) struct Graph {
+    nodes: HashMap<String, Node>,
+    /// The tasks that the next refresh has to read.
+    stale: HashSet<String>,
+}
+
+/// A task stays in the graph for as long as it has watches or dependents.
+#[derive(Debug, Default)]
+struct Node {
+    watches: HashMap<WatchId, UnboundedSender<Report>>,
+    dependencies: HashSet<String>,
+    dependents: HashSet<String>,
+}
+
+impl Graph {
+    pub(super) fn watch(&mut self, watch: WatchId, keys: Vec<String>, reports: &UnboundedSender<Report>) {
+        for key in keys {
+            if !self.nodes.contains_key(&key) {
+                self.stale.insert(key.clone());
+            }
+            let node = self.nodes.entry(key).or_default();
+            node.watches.insert(watch, reports.clone());
+        }
+    }
+
+    pub(super) fn unwatch(&mut self, watch: WatchId, keys: Vec<String>) {
+        for key in &keys {
+            if let Some(node) = self.nodes.get_mut(key) {
+                node.watches.remove(&watch);
+            }
+        }
+        self.remove_unused(keys);
+    }
+
+    pub(super) fn mark_stale(&mut self, key: String) {
+        if self.nodes.contains_key(&key) {
+            self.stale.insert(key);
+        }
+    }
+
+    pub(super) fn mark_all_stale(&mut self) {
+        self.stale.extend(self.nodes.keys().cloned());
+    }
+
+    /// Reports that a task has ended, or has been pruned if there's no record.
+    pub(super) fn end(&mut self, key: &str, record: Option<Arc<TaskRecord>>) {
+        let is_completed = record
+            .as_ref()
+            .is_some_and(|record| record.status == TaskStatus::Completed);
+        let dependents = self.report(key, &record.into());
+
+        // Only the dependents still know how a pruned task ended.
+        if !is_completed {
+            self.stale.extend(dependents);
+        }
+    }
+
+    /// Reads the stale tasks, one generation of ancestors at a time, and reports the ones that have ended.
+    #[boxed]
+    pub(super) async fn refresh(&mut self, store: &Store) -> Result<()> {
+        while !self.stale.is_empty() {
+            let keys = Vec::from_iter(std::mem::take(&mut self.stale));
+            let records = store.task_records(&keys).await?;
+
+            // Endings come first: a task that was cancelled along with its dependency is cancelled, not unreachable.
+            let mut blocked = Vec::new();
+            for (key, record) in keys.into_iter().zip(records) {
+                match record {
+                    Some(record) if record.status == TaskStatus::Blocked => blocked.push(key),
+                    Some(record) if !record.status.is_final() => {}
+                    record => self.end(&key, record.map(Arc::new)),
+                }
+            }
+
+            for keys in blocked.chunks(CONCURRENT_READS) {
+                let dependencies = try_join_all(keys.iter().map(|key| store.dependencies(key))).await?;
+                for (key, dependencies) in keys.iter().zip(dependencies) {
+                    self.link(key, dependencies);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the unfinished dependencies of a blocked task, or reports it as unreachable.
+    fn link(&mut self, key: &str, mut dependencies: Vec<Dependency>) {
+        if let Some(lost) = dependencies.iter().find(|one| state_of(one) == DependencyState::Lost) {
+            return self.report_unreachable(key, &lost.key);
+        }
+        let Some(node) = self.nodes.get_mut(key) else {
+            return;
+        };
+
+        dependencies.retain(|one| state_of(one) == DependencyState::Open);
+        node.dependencies.extend(dependencies.iter().map(|one| one.key.clone()));
+
+        for dependency in dependencies {
+            let may_have_ancestors = dependency.status.is_none_or(|status| status == TaskStatus::Blocked);
+            if may_have_ancestors && !self.nodes.contains_key(&dependency.key) {
+                self.stale.insert(dependency.key.clone());
+            }
+            let node = self.nodes.entry(dependency.key).or_default();
+            node.dependents.insert(key.to_owned());
+        }
+    }
+
+    /// Reports a task and everything downstream of it as unreachable.
+    fn report_unreachable(&mut self, key: &str, lost: &str) {
+        let state = TaskState::Unreachable(lost.to_owned());
+        let mut downstream = vec![key.to_owned()];
+        while let Some(key) = downstream.pop() {
+            downstream.extend(self.report(&key, &state));
+        }
+    }
+
+    /// Sends a task's state to its watches and removes it from the graph. Returns its dependents.
+    fn report(&mut self, key: &str, state: &TaskState) -> HashSet<String> {
+        let Some(node) = self.remove(key) else {
+            return HashSet::new();
+        };
+
+        for reports in node.watches.values() {
+            // A wait that has just been dropped doesn't need the report.
+            drop(reports.send((key.to_owned(), state.clone())));
+        }
+        self.remove_unused(node.dependencies.into_iter().collect());
+        node.dependents
+    }
+
+    /// Removes those of the tasks that nothing needs any more, and then their ancestors.
+    fn remove_unused(&mut self, mut keys: Vec<String>) {
+        let is_unused = |node: &Node| node.watches.is_empty() && node.dependents.is_empty();
+        while let Some(key) = keys.pop() {
+            if self.nodes.get(&key).is_some_and(is_unused)
+                && let Some(node) = self.remove(&key)
+            {
+                keys.extend(node.dependencies);
+            }
+        }
+    }
+
+    fn remove(&mut self, key: &str) -> Option<Node> {
+        let node = self.nodes.remove(key)?;
+        self.stale.remove(key);
+
+        for dependency in &node.dependencies {
+            if let Some(dependency) = self.nodes.get_mut(dependency) {
+                dependency.dependents.remove(key);
+            }
+        }
+        for dependent in &node.dependents {
+            if let Some(dependent) = self.nodes.get_mut(dependent) {
+                dependent.dependencies.remove(key);
+            }
+        }
+        Some(node)
+    }
+}
+
+/// Goes by the task itself while it exists, since updating many dependents can take several steps.
+fn state_of(dependency: &Dependency) -> DependencyState {
+    dependency.status.map_or(dependency.state, DependencyState::of)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::mpsc::unbounded_channel;
+
+    use super::*;
+
+    #[test]
+    fn waits_share_their_ancestors_and_leave_nothing_behind() {
+        let (sender, _reports) = unbounded_channel();
+        let mut graph = Graph::default();
+
+        // A chain with a wait on every task.
+        for n in 1..=100 {
+            let previous = Dependency {
+                key: (n - 1).to_string(),
+                status: Some(TaskStatus::Blocked),
+                state: DependencyState::Open,
+            };
+            graph.watch(WatchId(n), vec![n.to_string()], &sender);
+            graph.link(&n.to_string(), vec![previous]);
+        }
+        for n in 1..100 {
+            graph.unwatch(WatchId(n), vec![n.to_string()]);
+        }
+        assert_eq!(graph.nodes.len(), 101);
+
+        graph.unwatch(WatchId(100), vec![100.to_string()]);
+        assert!(graph.nodes.is_empty() && graph.stale.is_empty());
+    }
+}

@@ -1,0 +1,190 @@
+//! What became of a task, for whoever needs its result.
+
+use std::fmt;
+
+use agentcoord_core::task::{TaskDetail, TaskStatus};
+use agentcoord_core::{Error, Result, Store, boxed};
+use serde::de::DeserializeOwned;
+
+use crate::connection::{Connection, TaskState};
+
+/// What became of a task that you waited for or depend on.
+///
+/// A task that didn't complete isn't an error until you ask for its [`result`](Self::result), so one failure doesn't
+/// hide the other results.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TaskOutcome {
+    /// The task's short ID.
+    pub id: String,
+    /// The task's title, unless it has been pruned.
+    pub title: Option<String>,
+    /// How the task ended, if it has.
+    pub kind: OutcomeKind,
+}
+
+/// How a task ended, or why it hasn't.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum OutcomeKind {
+    /// The task completed.
+    Completed {
+        /// Its result as JSON text, if it has one.
+        result: Option<String>,
+    },
+    /// The task failed and won't be retried automatically.
+    Failed {
+        /// `Failed` after a fatal failure, or `Dead` if it ran out of attempts.
+        status: TaskStatus,
+        /// Why its last attempt failed.
+        reason: String,
+    },
+    /// The task was cancelled.
+    Cancelled {
+        /// Who cancelled it and why, such as `cancelled by agent:amber: out of scope`.
+        reason: String,
+    },
+    /// The task can't run, because a direct or indirect dependency failed or was cancelled.
+    Unreachable {
+        /// The ID of that dependency.
+        dependency: String,
+    },
+    /// The task hasn't ended yet.
+    Unfinished {
+        /// Its current status.
+        status: TaskStatus,
+    },
+    /// The task has been deleted from the history, along with its result.
+    Pruned,
+}
+
+impl OutcomeKind {
+    /// Returns the variant's name in lowercase, as in the CLI's JSON output.
+    #[must_use]
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Completed { .. } => "completed",
+            Self::Failed { .. } => "failed",
+            Self::Cancelled { .. } => "cancelled",
+            Self::Unreachable { .. } => "unreachable",
+            Self::Unfinished { .. } => "unfinished",
+            Self::Pruned => "pruned",
+        }
+    }
+}
+
+impl fmt::Display for OutcomeKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Completed { .. } => f.write_str("completed"),
+            Self::Failed { reason, .. } => write!(f, "failed: {reason}"),
+            Self::Cancelled { reason } => f.write_str(reason),
+            Self::Unreachable { dependency } => {
+                write!(f, "blocked by task {dependency}, which failed or was cancelled")
+            }
+            Self::Unfinished { status } => write!(f, "not finished yet ({})", status.word()),
+            Self::Pruned => f.write_str("pruned from the history"),
+        }
+    }
+}
+
+impl TaskOutcome {
+    /// Decodes the task's result. A task that completed without one has `null`, which decodes as `()` or `None`.
+    ///
+    /// # Errors
+    /// [`Error::NoResult`] if the task didn't complete, and [`Error::Invalid`] if the result isn't a `T`.
+    pub fn result<T: DeserializeOwned>(&self) -> Result<T> {
+        let json = self.json()?;
+        serde_json::from_str(json)
+            .map_err(|error| Error::invalid("result", json, format!("the type you asked for; {error}")))
+    }
+
+    fn json(&self) -> Result<&str> {
+        match &self.kind {
+            OutcomeKind::Completed { result } => Ok(result.as_deref().unwrap_or("null")),
+            other => Err(Error::NoResult {
+                id: self.id.clone(),
+                reason: other.to_string(),
+            }),
+        }
+    }
+
+    /// Returns whether the task completed.
+    #[must_use]
+    pub fn is_completed(&self) -> bool {
+        matches!(self.kind, OutcomeKind::Completed { .. })
+    }
+
+    /// Returns whether there's nothing left to wait for, which is true of every kind but `Unfinished`.
+    #[must_use]
+    pub fn is_finished(&self) -> bool {
+        !matches!(self.kind, OutcomeKind::Unfinished { .. })
+    }
+}
+
+impl Connection {
+    /// Returns the outcomes of the tasks that `task` depends on, in the order they were created. It doesn't wait for
+    /// them. Pruned tasks come last.
+    ///
+    /// # Errors
+    /// `Unavailable` if the backend can't be reached.
+    pub async fn dependency_results(&self, task: &TaskDetail) -> Result<Vec<TaskOutcome>> {
+        let keys = task.depends_on.iter().map(|one| one.key.clone()).collect();
+        self.outcomes_by_age(keys).await
+    }
+
+    #[boxed]
+    async fn outcomes_by_age(&self, keys: Vec<String>) -> Result<Vec<TaskOutcome>> {
+        let store = self.store().await?;
+        let mut states = read_states(&store, keys).await?;
+        states.sort_by_key(|(_, state)| match state {
+            TaskState::Stored(record) => record.seq,
+            TaskState::Pruned | TaskState::Unreachable(_) => u64::MAX,
+        });
+        read_outcomes(&store, states).await
+    }
+}
+
+/// Reads the tasks' own records, without looking at their dependencies.
+pub(super) async fn read_states(store: &Store, keys: Vec<String>) -> Result<Vec<(String, TaskState)>> {
+    let records = store.task_records(&keys).await?;
+    let states = records.into_iter().map(|record| record.map(Into::into).into());
+    Ok(keys.into_iter().zip(states).collect())
+}
+
+/// Turns states into outcomes, reading the results of the completed tasks.
+#[boxed]
+pub(super) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)>) -> Result<Vec<TaskOutcome>> {
+    let with_results = states.iter().filter_map(|(_, state)| match state {
+        TaskState::Stored(record) if record.has_result == Some(true) => Some(record.id.clone()),
+        _ => None,
+    });
+    let with_results: Vec<_> = with_results.collect();
+    let mut results = store.task_results(&with_results).await?.into_iter();
+
+    let to_outcome = |(id, state)| {
+        let (title, kind) = match state {
+            TaskState::Pruned => (None, OutcomeKind::Pruned),
+            TaskState::Unreachable(dependency) => (None, OutcomeKind::Unreachable { dependency }),
+            TaskState::Stored(record) => {
+                let reason = || record.error.clone().unwrap_or_default();
+                let kind = match record.status {
+                    _ if record.has_result == Some(true) => match results.next().flatten() {
+                        Some(result) => OutcomeKind::Completed { result: Some(result) },
+                        // It was pruned between the two reads.
+                        None => OutcomeKind::Pruned,
+                    },
+                    TaskStatus::Completed => OutcomeKind::Completed { result: None },
+                    TaskStatus::Cancelled => OutcomeKind::Cancelled { reason: reason() },
+                    status if status.is_final() => OutcomeKind::Failed {
+                        status,
+                        reason: reason(),
+                    },
+                    status => OutcomeKind::Unfinished { status },
+                };
+                (Some(record.title.clone()), kind)
+            }
+        };
+        TaskOutcome { id, title, kind }
+    };
+    Ok(states.into_iter().map(to_outcome).collect())
+}

@@ -1,0 +1,187 @@
+//! Waiting for tasks to end.
+
+use std::collections::{HashMap, HashSet};
+use std::future::IntoFuture;
+use std::time::Duration;
+
+use agentcoord_core::ids::IdPrefix;
+use agentcoord_core::task::TaskQueue;
+use agentcoord_core::{Result, Store, boxed};
+use tokio::time::{Instant, timeout_at};
+
+use super::outcome::{TaskOutcome, read_outcomes, read_states};
+use crate::connection::{Connection, TaskState, TaskWatch, ended_tasks};
+use crate::session::{CoordinationClient, Pending};
+
+impl CoordinationClient {
+    /// Waits until all the tasks have ended, and returns their outcomes in the same order.
+    ///
+    /// A task has ended when it's completed, has failed for good, or was cancelled. The wait also ends for a task that
+    /// can never run because of its dependencies. Dropping the future stops the wait, but not the tasks.
+    ///
+    /// A worker's handler keeps its slot while it waits, so handlers that wait for subtasks can deadlock. Create a task
+    /// that depends on the subtasks instead, and have it call [`Task::dependency_results`](crate::Task::dependency_results).
+    ///
+    /// # Errors
+    /// `NotFound`, `Invalid` or `Ambiguous` for a bad ID, before any waiting. `Unavailable` if the backend is down when
+    /// the timeout expires.
+    pub fn wait_tasks(&self, ids: impl IntoIterator<Item = impl AsRef<str>>) -> WaitTasksBuilder {
+        self.connection().wait_tasks(ids)
+    }
+
+    /// Waits until one task has ended. See [`wait_tasks`](Self::wait_tasks) for the details.
+    pub fn wait_task(&self, id: impl AsRef<str>) -> WaitTaskBuilder {
+        self.connection().wait_task(id)
+    }
+}
+
+impl Connection {
+    /// Like [`CoordinationClient::wait_tasks`], but without a session.
+    pub fn wait_tasks(&self, ids: impl IntoIterator<Item = impl AsRef<str>>) -> WaitTasksBuilder {
+        WaitTasksBuilder {
+            connection: self.clone(),
+            ids: ids.into_iter().map(|id| id.as_ref().to_owned()).collect(),
+            any: false,
+            timeout: Duration::MAX,
+        }
+    }
+
+    /// Like [`CoordinationClient::wait_task`], but without a session.
+    pub fn wait_task(&self, id: impl AsRef<str>) -> WaitTaskBuilder {
+        WaitTaskBuilder(self.wait_tasks([id]))
+    }
+}
+
+/// A wait for several tasks. Await it to get their outcomes.
+#[derive(Debug)]
+#[must_use = "the wait only starts when it's awaited"]
+pub struct WaitTasksBuilder {
+    connection: Connection,
+    ids: Vec<String>,
+    any: bool,
+    timeout: Duration,
+}
+
+impl WaitTasksBuilder {
+    /// Returns as soon as one of the tasks has ended, whether or not it completed. You still get an outcome for every
+    /// task.
+    pub fn any(mut self) -> Self {
+        self.any = true;
+        self
+    }
+
+    /// Stops waiting after this long, and returns the remaining tasks as [`Unfinished`](crate::OutcomeKind::Unfinished).
+    /// Zero just reads the current outcomes. By default there's no timeout.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    #[boxed]
+    async fn run(self) -> Result<Vec<TaskOutcome>> {
+        let ids = self.ids.iter().map(|id| IdPrefix::parse("id", id));
+        let ids = ids.collect::<Result<Vec<_>>>()?;
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let deadline = Instant::now().checked_add(self.timeout);
+        let store = self.connection.waiting_until(deadline).store().await?;
+        let keys = store.keys(&ids).await?;
+
+        let mut progress = Progress::new(&keys);
+        progress.reread(&store).await?;
+
+        if !self.timeout.is_zero() && !progress.is_done(self.any) {
+            let mut watch = TaskWatch::new(&self.connection, progress.unfinished());
+            while !progress.is_done(self.any) {
+                let states = match deadline {
+                    Some(deadline) => timeout_at(deadline, watch.next()).await,
+                    None => Ok(watch.next().await),
+                };
+                let Ok(states) = states else { break };
+                progress.record(&store, states?).await?;
+            }
+            drop(watch);
+
+            // The watch only reports endings. Reading also tells a timeout from an outage.
+            progress.reread(&store).await?;
+        }
+
+        let unreachable = ended_tasks(&store, progress.unfinished()).await?;
+        progress.record(&store, unreachable).await?;
+        Ok(keys.iter().map(|key| progress.outcomes[key].clone()).collect())
+    }
+}
+
+impl IntoFuture for WaitTasksBuilder {
+    type Output = Result<Vec<TaskOutcome>>;
+    type IntoFuture = Pending<'static, Vec<TaskOutcome>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        self.run()
+    }
+}
+
+/// A wait for one task. Await it to get the outcome.
+#[derive(Debug)]
+#[must_use = "the wait only starts when it's awaited"]
+pub struct WaitTaskBuilder(WaitTasksBuilder);
+
+impl WaitTaskBuilder {
+    /// Stops waiting after this long, and returns the task as [`Unfinished`](crate::OutcomeKind::Unfinished). Zero just
+    /// reads the current outcome. By default there's no timeout.
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self(self.0.timeout(timeout))
+    }
+}
+
+impl IntoFuture for WaitTaskBuilder {
+    type Output = Result<TaskOutcome>;
+    type IntoFuture = Pending<'static, TaskOutcome>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move { Ok(self.0.await?.swap_remove(0)) })
+    }
+}
+
+/// The outcomes of one wait so far. Once a task has ended, its outcome stays, even if someone retries it.
+struct Progress {
+    outcomes: HashMap<String, TaskOutcome>,
+    unfinished: HashSet<String>,
+}
+
+impl Progress {
+    fn new(keys: &[String]) -> Self {
+        Self {
+            outcomes: HashMap::new(),
+            unfinished: keys.iter().cloned().collect(),
+        }
+    }
+
+    fn unfinished(&self) -> Vec<String> {
+        self.unfinished.iter().cloned().collect()
+    }
+
+    fn is_done(&self, any: bool) -> bool {
+        self.unfinished.is_empty() || (any && self.unfinished.len() < self.outcomes.len())
+    }
+
+    async fn reread(&mut self, store: &Store) -> Result<()> {
+        let states = read_states(store, self.unfinished()).await?;
+        self.record(store, states).await
+    }
+
+    async fn record(&mut self, store: &Store, states: Vec<(String, TaskState)>) -> Result<()> {
+        for mut outcome in read_outcomes(store, states).await? {
+            if outcome.is_finished() {
+                self.unfinished.remove(&outcome.id);
+            }
+            if let Some(earlier) = self.outcomes.remove(&outcome.id) {
+                outcome.title = outcome.title.or(earlier.title);
+            }
+            self.outcomes.insert(outcome.id.clone(), outcome);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,117 @@
+//! Waits for tasks carry on through failovers, outages and gaps in the event log.
+
+use std::time::Duration;
+
+use agentcoord::core::engine::EngineKind;
+use agentcoord::{BackendChoice, CoordinationClient, Error, OutcomeKind};
+use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::redis_server::RedisServer;
+
+use super::{quick, served_by};
+use crate::place::Place;
+use crate::task_waits::{add, catch_up, chain, complete, prune, start_waiting, words};
+
+fn shared(server: &RedisServer) -> Place {
+    let mut place = Place::on(&server.url());
+    place.backend = BackendChoice::Redis;
+    place
+}
+
+/// Acts as another agent while this thread is blocked, so that its waits can't keep up.
+fn behind_their_back(place: &Place, act: impl AsyncFnOnce(&CoordinationClient) + Send) {
+    let session = place.session("other");
+    let run = || {
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        runtime.block_on(async { act(&session.await.unwrap()).await });
+    };
+    std::thread::scope(|scope| scope.spawn(run).join().unwrap());
+}
+
+#[tokio::test]
+async fn a_wait_follows_its_tasks_to_sqlite_and_back() {
+    let mut server = RedisServer::start();
+    let place = Place::on(&server.url());
+    let coord = quick(place.session("planner")).await.unwrap();
+    let [first, second, third] = chain(&coord).await;
+    let wait = start_waiting(&coord, &[&first, &second, &third]).await;
+    let during_outage = start_waiting(&coord, &[&second]).await;
+
+    complete(&coord, &first, 1).await;
+    server.kill9();
+    served_by(&coord, EngineKind::Files).await;
+    complete(&coord, &second, 2).await;
+    assert_eq!(words(&during_outage.await.unwrap()), ["completed"]);
+
+    server.restart_empty();
+    served_by(&coord, EngineKind::Redis).await;
+    complete(&coord, &third, 3).await;
+
+    let outcomes = wait.await.unwrap();
+    let results: Vec<u8> = outcomes.iter().map(|outcome| outcome.result().unwrap()).collect();
+    assert_eq!(results, [1, 2, 3]);
+}
+
+#[tokio::test]
+async fn endings_that_have_dropped_out_of_the_log_are_found() {
+    let server = RedisServer::start();
+    let place = shared(&server);
+    let coord = place.session("planner").await.unwrap();
+    let (pruned, kept) = (add(&coord, "pruned").await, add(&coord, "kept").await);
+    let [lost, _, unreachable] = chain(&coord).await;
+    let [done, reachable] = chain(&coord).await;
+    let wait = start_waiting(&coord, &[&pruned, &kept, &unreachable, &reachable]).await;
+
+    let mut redis = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
+    behind_their_back(&place, async |other| {
+        complete(other, &pruned, 1).await;
+        complete(other, &done, 2).await;
+        other.cancel_task(&lost, None).await.unwrap();
+        prune(other).await;
+        complete(other, &kept, 3).await;
+        add(other, "the only event that stays").await;
+
+        let log: Vec<String> = redis::cmd("KEYS").arg("*:events").query(&mut redis).unwrap();
+        let trim = [&log[0], "MAXLEN", "1"];
+        redis::cmd("XTRIM").arg(&trim).exec(&mut redis).unwrap();
+    });
+    catch_up(&coord).await;
+    complete(&coord, &reachable, 4).await;
+
+    let outcomes = wait.await.unwrap();
+    assert_eq!(words(&outcomes), ["pruned", "completed", "unreachable", "completed"]);
+    assert_eq!(outcomes[2].kind, OutcomeKind::Unreachable { dependency: lost });
+}
+
+#[tokio::test]
+async fn a_result_that_is_pruned_before_it_is_read_is_reported_as_pruned() {
+    let place = Place::files();
+    let coord = place.session("planner").await.unwrap();
+    let id = add(&coord, "short-lived").await;
+    let wait = start_waiting(&coord, &[&id]).await;
+
+    behind_their_back(&place, async |other| {
+        complete(other, &id, 1).await;
+        prune(other).await;
+    });
+
+    assert_eq!(words(&wait.await.unwrap()), ["pruned"]);
+}
+
+#[tokio::test]
+async fn only_its_own_timeout_ends_a_wait_during_an_outage() {
+    let mut server = RedisServer::start_with("redis-server", &["--appendonly", "yes", "--appendfsync", "always"]);
+    let place = shared(&server);
+    let impatient = place.session("planner").patience(Duration::from_millis(50));
+    let (coord, worker) = (impatient.await.unwrap(), place.session("worker").await.unwrap());
+    let id = add(&coord, "slow").await;
+    let endless = start_waiting(&coord, &[&id]).await;
+    let limited = tokio::spawn(coord.wait_task(&id).timeout(Duration::from_millis(300)).into_future());
+
+    server.kill9();
+    let timed_out = tokio::time::timeout(PATIENCE, limited).await.unwrap().unwrap();
+    assert!(matches!(timed_out, Err(Error::Unavailable { .. })), "{timed_out:?}");
+
+    server.restart();
+    complete(&worker, &id, ()).await;
+    assert_eq!(words(&endless.await.unwrap()), ["completed"]);
+}
