@@ -76,6 +76,24 @@ def test_two_agents_meet_over_stdio(workspace: Path, mode: str, agentcoord: Comm
     assert agentcoord("-o", "id", "agents") == ""
 
 
+def test_results_reach_the_planner_and_the_next_task(home: Path) -> None:
+    async def fan_in() -> None:
+        async with over_stdio("amber", "legacy") as amber, over_stdio("heron", "legacy") as heron:
+            part = (await call(amber, "task_create", title="Draft"))[1].split()[0]
+            await call(amber, "task_create", title="Review", depends_on=[part])
+            done, text = await call(amber, "task_wait", tasks=[part], wait_s=0)
+            assert done and "unfinished" in text
+
+            waits = asyncio.ensure_future(call(amber, "task_wait", tasks=[part]))
+            await call(heron, "task_claim")
+            await call(heron, "task_update", task=part, action="done", result="word " * 10_000)
+
+            for done, text in (await waits, await call(heron, "task_claim")):
+                assert done and "word word" in text and "[truncated to 20000 of 50000 characters" in text
+
+    asyncio.run(fan_in())
+
+
 def test_cancelled_call_leaves_the_queue(home: Path) -> None:
     async def cancel() -> None:
         async with over_stdio("amber", "legacy") as amber, over_stdio("heron", "legacy") as heron:

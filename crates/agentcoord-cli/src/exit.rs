@@ -8,12 +8,12 @@
 //! | 3 | not found |
 //! | 4 | locked by another agent, or not granted within `--wait` |
 //! | 5 | refused by a rule, wrong state, rejected by a person |
-//! | 6 | nothing yet: no task or message, or the approval is still pending |
+//! | 6 | nothing yet: no task or message, or the task or approval you waited for is still open |
 //! | 7 | the store is unavailable; nothing was written |
-//! | 8 | a check failed (`hung --check`, `audit verify`, `tasks work`), or a stored record is unreadable |
+//! | 8 | a check failed (`hung --check`, `audit verify`, `tasks work`, `tasks wait`), or a stored record is unreadable |
 //! | 9 | lost: the lock, claim or session has ended or has another owner |
 //! | 10 | the outcome is unknown: the request may or may not have been executed |
-//! | 11 | the approval expired, or it or a landing was cancelled |
+//! | 11 | the approval expired, or it, a task or a landing was cancelled |
 //! | 12 | conflict: a landing waits until the agent has resolved it |
 //! | 126, 127 | `run`, `tasks work`: the command cannot be executed, or was not found |
 //! | 128 + n | ended by signal n (130 interrupt, 143 terminate); for `run`, the signal that ended its command |

@@ -2,6 +2,8 @@
 //!
 //! The names are those of the command line. No tool approves, revokes or evicts: these commands are for people.
 
+mod tasks;
+
 use rmcp::model::{JsonObject, MetaObject, Tool, ToolAnnotations};
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
@@ -9,6 +11,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use self::tasks::{TaskClaim, TaskCreate, TaskList, TaskUpdate, TaskWait};
 use crate::command::Command;
 
 /// Longest wait in seconds. Clients end a call after a minute.
@@ -41,7 +44,7 @@ enum Kind {
 /// Tools that Claude Code shows the model at once; it finds the others by a search.
 const FIRST: [&str; 3] = ["status", "lock_acquire", "task_claim"];
 
-pub(crate) static TOOLS: [Entry; 14] = [
+pub(crate) static TOOLS: [Entry; 15] = [
     entry::<Status>("status", Kind::Reads),
     entry::<AgentUpdate>("agent_update", Kind::Writes),
     entry::<LockAcquire>("lock_acquire", Kind::Writes),
@@ -49,6 +52,7 @@ pub(crate) static TOOLS: [Entry; 14] = [
     entry::<TaskCreate>("task_create", Kind::Writes),
     entry::<TaskClaim>("task_claim", Kind::Writes),
     entry::<TaskUpdate>("task_update", Kind::Writes),
+    entry::<TaskWait>("task_wait", Kind::Reads),
     entry::<TaskList>("task_list", Kind::Reads),
     entry::<BoardPost>("board_post", Kind::Writes),
     entry::<BoardRead>("board_read", Kind::Reads),
@@ -247,118 +251,6 @@ impl Arguments for LockRelease {
     }
 }
 
-/// Adds a task to the queue, for any agent to claim.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-struct TaskCreate {
-    title: String,
-    description: Option<String>,
-    /// 1 to 5; 5 is claimed first
-    priority: Option<u8>,
-    #[serde(default)]
-    tags: Vec<String>,
-    /// Tasks that must be completed first
-    #[serde(default)]
-    depends_on: Vec<String>,
-    /// Files that the work will change
-    #[serde(default)]
-    touches: Vec<String>,
-}
-
-impl Arguments for TaskCreate {
-    fn commands(self) -> Vec<Command> {
-        let command = Command::new("tasks add").input("description", self.description);
-        let command = command.option("priority", self.priority).option("tag", self.tags);
-        let command = command
-            .option("depends-on", self.depends_on)
-            .option("touches", self.touches);
-        vec![command.operands([self.title])]
-    }
-}
-
-/// Claims the next ready task, or a given one. Only one agent gets it. Finish it with task_update.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-struct TaskClaim {
-    task: Option<String>,
-    /// Any of these
-    #[serde(default)]
-    tags: Vec<String>,
-    /// Up to 50
-    wait_s: Option<u32>,
-}
-
-impl Arguments for TaskClaim {
-    fn commands(self) -> Vec<Command> {
-        let command = Command::new("tasks claim")
-            .option("tag", self.tags)
-            .seconds("wait", at_most(self.wait_s));
-        vec![command.operands(self.task)]
-    }
-}
-
-/// Reports progress on a task that you have claimed, completes it, or gives it back. If another agent has it now, stop.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-struct TaskUpdate {
-    task: String,
-    action: Action,
-    /// The progress, or the reason of the failure
-    note: Option<String>,
-    /// JSON or text, for done
-    #[schemars(with = "Option<String>")]
-    result: Option<Value>,
-    /// With release: snooze the task
-    delay_s: Option<u64>,
-}
-
-#[derive(Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-enum Action {
-    Progress,
-    Done,
-    Fail,
-    Release,
-}
-
-impl Arguments for TaskUpdate {
-    fn commands(self) -> Vec<Command> {
-        let command = match self.action {
-            Action::Progress => Command::new("tasks progress").option("note", self.note),
-            Action::Done => Command::new("tasks done").input("result", self.result.map(plain).or(self.note)),
-            Action::Fail => {
-                // The command demands a reason.
-                Command::new("tasks fail").option("reason", self.note.or_else(|| Some("failed".to_owned())))
-            }
-            Action::Release => Command::new("tasks release").option("reason", self.delay_s.and(self.note)),
-        };
-        // With another action, the command refuses the delay, which is better than ignoring it.
-        let delay = self.delay_s.map(|seconds| format!("{seconds}s"));
-        vec![command.option("delay", delay).operands([self.task])]
-    }
-}
-
-/// Lists tasks.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-struct TaskList {
-    /// pending, claimed, blocked, completed, failed ...
-    status: Option<String>,
-    #[serde(default)]
-    tags: Vec<String>,
-    /// From the last page
-    cursor: Option<String>,
-}
-
-impl Arguments for TaskList {
-    fn commands(self) -> Vec<Command> {
-        let command = Command::new("tasks list")
-            .option("status", self.status)
-            .option("tag", self.tags);
-        vec![command.option("cursor", self.cursor)]
-    }
-}
-
 /// Tells agents or people what they need to know: a hand-over, a question, a decision. Opens a thread, or replies in one.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -471,14 +363,6 @@ fn at_most(wait: Option<u32>) -> Option<u32> {
     wait.map(|seconds| seconds.min(WAIT))
 }
 
-/// Returns a value as the command line reads it: a text as it is, all else as JSON.
-fn plain(value: Value) -> String {
-    match value {
-        Value::String(text) => text,
-        value => value.to_string(),
-    }
-}
-
 /// Brings the commits of your worktree's branch onto main, after the project's check has passed there. Call it again to go on.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -547,6 +431,20 @@ mod tests {
 
         let release = words(json!({"task": "a1", "action": "release", "note": "not mine"}));
         assert_eq!(release, ["tasks", "release", "--", "a1"]);
+    }
+
+    #[test]
+    fn waiting_for_tasks_ends_before_the_client_gives_up() {
+        let words = |arguments| commands("task_wait", arguments).expect("valid").remove(0).words;
+
+        assert_eq!(
+            words(json!({"tasks": ["a1"]})),
+            ["tasks", "wait", "--timeout=50s", "--", "a1"]
+        );
+        assert_eq!(
+            words(json!({"tasks": ["a1", "b2"], "any": true, "wait_s": 600})),
+            ["tasks", "wait", "--any", "--timeout=50s", "--", "a1", "b2"]
+        );
     }
 
     #[test]

@@ -22,6 +22,8 @@ const LIMITS: &str = "
 -shell/src/expansion/globs.rs MAX_GLOB_MATCHES;
 /// Longest wait of an MCP tool, in seconds.
 -mcp/src/tools.rs WAIT;
+/// Characters of other tasks' results in the response of one tool, or the text output of one command.
+-cli/src/commands/tasks/outcome_view.rs RESULT_TEXT_CHARS;
 
 // Turns and landings
 /// Cores for each build that a machine runs at a time, by default.

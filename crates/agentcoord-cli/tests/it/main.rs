@@ -51,6 +51,7 @@ mod serve;
 mod setup;
 mod signatures;
 mod store;
+mod task_results;
 mod tasks;
 mod terminal;
 mod top;

@@ -11,12 +11,14 @@ mod fail;
 mod import;
 mod list;
 pub(crate) mod listing;
+mod outcome_view;
 mod progress;
 mod release;
 mod retry;
 mod show;
 mod start;
 pub(crate) mod view;
+mod wait;
 mod work;
 
 super::noun! {
@@ -55,6 +57,8 @@ super::noun! {
         Retry(retry),
         /// Show a task with its long texts
         Show(show),
+        /// Wait for tasks to end, and print their results
+        Wait(wait),
         /// Run a command for each task, until stopped
         Work(work),
     }

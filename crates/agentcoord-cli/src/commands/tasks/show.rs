@@ -17,5 +17,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND`, `AMBIGUOUS`.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
-    Ok(OneTask::full(find_task(context, &args.id).await?))
+    let task = find_task(context, &args.id).await?;
+    let dependency_results = context.connection().await?.dependency_results(&task).await?;
+    Ok(OneTask::full(task, dependency_results))
 }

@@ -1,10 +1,12 @@
 //! A task as answers show it.
 
+use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::task::{Dependency, FailedAttemptRecord, Task, TaskDetail, TaskStatus};
 use serde::Serialize;
 use serde_json::Value;
 
+use super::outcome_view::{OutcomeView, print_outcomes};
 use crate::context::input;
 use crate::exit::Exit;
 use crate::operations::tasks::next::ClaimOutcome;
@@ -49,6 +51,16 @@ pub(crate) struct TaskView {
     stranded: bool,
     #[serde(flatten)]
     long: Option<Long>,
+    /// Only for commands that show a task or hand it to an agent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dependency_results: Option<Vec<OutcomeView>>,
+}
+
+impl TaskView {
+    pub(crate) fn with_dependency_results(mut self, outcomes: Vec<TaskOutcome>) -> Self {
+        self.dependency_results = Some(outcomes.into_iter().map(OutcomeView::from).collect());
+        self
+    }
 }
 
 /// Fields that lists leave out.
@@ -127,6 +139,7 @@ impl From<Task> for TaskView {
             percent: task.percent,
             stranded,
             long: None,
+            dependency_results: None,
         }
     }
 }
@@ -289,6 +302,14 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
             page.block(&text, 2);
         }
     }
+
+    let outcomes = task.dependency_results.iter().flatten();
+    let with_results: Vec<_> = outcomes.filter(|outcome| outcome.result.is_some()).collect();
+    if !with_results.is_empty() {
+        page.gap();
+        page.line("dependency results");
+        print_outcomes(&with_results, 2, page);
+    }
 }
 
 /// Prints the dependencies of a task; those that are not completed come first.
@@ -341,9 +362,9 @@ pub(crate) struct OneTask {
 }
 
 impl OneTask {
-    pub(crate) fn full(detail: TaskDetail) -> Self {
+    pub(crate) fn full(detail: TaskDetail, dependency_results: Vec<TaskOutcome>) -> Self {
         Self {
-            task: detail.into(),
+            task: TaskView::from(detail).with_dependency_results(dependency_results),
             full: true,
         }
     }
@@ -384,8 +405,11 @@ pub(crate) struct MaybeTask {
 impl From<ClaimOutcome> for MaybeTask {
     fn from(outcome: ClaimOutcome) -> Self {
         match outcome {
-            ClaimOutcome::Claimed(task) => Self {
-                task: Some((*task).into()),
+            ClaimOutcome::Claimed {
+                task,
+                dependency_results,
+            } => Self {
+                task: Some(TaskView::from(*task).with_dependency_results(dependency_results)),
                 left: None,
                 waited: false,
             },

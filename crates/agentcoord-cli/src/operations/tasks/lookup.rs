@@ -1,6 +1,7 @@
 //! Finds a task by the id that a user typed, and changes tasks that the caller doesn't have to have claimed.
 
-use agentcoord::core::ids::Id;
+use agentcoord::Error;
+use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::limits;
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::store::Backend;
@@ -18,6 +19,22 @@ pub(crate) async fn find_task(context: &Context, typed_id: &str) -> Result<TaskD
 
     let found = store.tasks().show(&id).await;
     found.map_err(|error| explain_lookup_error(error, typed_id))
+}
+
+/// Returns the short ids of tasks, in the order they were typed.
+pub(crate) async fn resolve_task_ids(context: &Context, typed_ids: &[String]) -> Result<Vec<String>, CliError> {
+    let ids = typed_ids.iter().map(|typed| parse_task_id("id", typed));
+    let ids = ids.collect::<Result<Vec<_>, _>>()?;
+
+    let found = context.store().await?.tasks().keys(&ids).await;
+    found.map_err(|error| {
+        let is_missing =
+            |id: &IdPrefix| matches!(&error, Error::NotFound { id: missing, .. } if missing == id.as_str());
+        match ids.iter().position(is_missing) {
+            Some(index) => explain_lookup_error(error, &typed_ids[index]),
+            None => error.into(),
+        }
+    })
 }
 
 /// Sends the request that `build_request` makes from the task's short id, and returns the task's new state.

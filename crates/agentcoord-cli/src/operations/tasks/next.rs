@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use agentcoord::core::limits;
 use agentcoord::core::task::{ClaimTask, TaskDetail};
-use agentcoord::{Connection, duration};
+use agentcoord::{Connection, TaskOutcome, duration};
 use agentcoord_caller::Caller;
 
 use super::remaining::RemainingTasks;
@@ -22,8 +22,14 @@ pub(crate) struct Wait {
 /// The outcome of trying to claim a task.
 #[derive(Debug)]
 pub(crate) enum ClaimOutcome {
-    Claimed(Box<TaskDetail>),
-    NothingToClaim { waited: bool, remaining: RemainingTasks },
+    Claimed {
+        task: Box<TaskDetail>,
+        dependency_results: Vec<TaskOutcome>,
+    },
+    NothingToClaim {
+        waited: bool,
+        remaining: RemainingTasks,
+    },
 }
 
 /// Claims the best task that matches `request`. The inner error is the backend's response to the claim itself.
@@ -58,7 +64,17 @@ pub(crate) async fn claim_task(
     connection.settle().await?;
 
     Ok(Ok(match claimed {
-        Some(task) => ClaimOutcome::Claimed(Box::new(task)),
+        Some(task) => {
+            let dependency_results = connection.dependency_results(&task).await.map_err(|error| {
+                let show = format!("agentcoord tasks show {}", task.task.key);
+                CliError::from(error).next("you have claimed the task; to read it", show)
+            })?;
+            let task = Box::new(task);
+            ClaimOutcome::Claimed {
+                task,
+                dependency_results,
+            }
+        }
         None => {
             let remaining = RemainingTasks::read(&connection.store().await?, caller).await?;
             ClaimOutcome::NothingToClaim { waited, remaining }

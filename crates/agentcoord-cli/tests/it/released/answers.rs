@@ -110,6 +110,7 @@ fn fields_of_answers_and_exit_codes_stay() {
     all.of(&ann, "tasks redrive", &[&second]);
     all.of(&ann, "tasks show", &[&second]);
     all.of(&ann, "tasks show", &["ffff"]);
+    all.of(&ann, "tasks wait", &[&first, &second, "--timeout", "0"]);
     std::fs::write(repository.root().join("plan.jsonl"), "{\"title\": \"Later\"}\n").unwrap();
     all.of(&ann, "tasks import", &["plan.jsonl"]);
 

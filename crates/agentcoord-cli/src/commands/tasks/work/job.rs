@@ -121,7 +121,8 @@ impl Crew {
     }
 
     pub(super) async fn perform(self: Arc<Self>, task: Arc<Task>) -> Result<Option<Value>, Failure> {
-        let whole = serde_json::to_string(&TaskView::from(task.detail().clone()))?;
+        let view = TaskView::from(task.detail().clone()).with_dependency_results(task.dependency_results().await?);
+        let whole = serde_json::to_string(&view)?;
         let mut command = self.command(&task, &whole)?;
         let child = process::spawn_in_own_group(&mut command).map_err(|error| self.cannot_start(&error))?;
         let Output { status, stdout, stderr } = self.accompany(child, whole).await?;
@@ -153,17 +154,7 @@ impl Crew {
         command
             .current_dir(&self.directory)
             .envs(self.environment.iter().map(|(name, value)| (name, value)));
-        if whole.len() > VARIABLE_BYTES {
-            let brief = TaskDetail {
-                description: None,
-                payload: None,
-                result: None,
-                ..task.detail().clone()
-            };
-            command.env("AGENTCOORD_TASK", serde_json::to_string(&TaskView::from(brief))?);
-        } else {
-            command.env("AGENTCOORD_TASK", whole);
-        }
+        command.env("AGENTCOORD_TASK", fit_in_variable(task.detail(), whole)?);
         command.env(TASK_ID, task.id());
         let token = task.token().to_string();
         command
@@ -238,6 +229,25 @@ impl Crew {
             stderr: said,
         })
     }
+}
+
+/// Returns as much of a task as fits in an environment variable. The dependency results go first, then the long texts.
+fn fit_in_variable(task: &TaskDetail, whole: &str) -> serde_json::Result<String> {
+    if whole.len() <= VARIABLE_BYTES {
+        return Ok(whole.to_owned());
+    }
+
+    let without_results = serde_json::to_string(&TaskView::from(task.clone()))?;
+    if without_results.len() <= VARIABLE_BYTES {
+        return Ok(without_results);
+    }
+
+    serde_json::to_string(&TaskView::from(TaskDetail {
+        description: None,
+        payload: None,
+        result: None,
+        ..task.clone()
+    }))
 }
 
 /// The process group of a command, which is killed when this is dropped.

@@ -26,9 +26,10 @@ use crate::process::{self, Signals};
 /// Which tasks, and what to run.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-CMD gets the task on stdin, as one JSON object like that of `tasks show --json`, and these environment variables:
+CMD gets the task on stdin, as the same JSON object that `tasks show --json` prints. Its dependency_results field has \
+the results of the tasks it depends on. CMD also gets these environment variables:
 
-- AGENTCOORD_TASK: the same object; above 100 KiB without description and payload
+- AGENTCOORD_TASK: the same object; above 100 KiB, it leaves out dependency_results, then description and payload
 - AGENTCOORD_TASK_ID: the task's id, for `agentcoord tasks progress $AGENTCOORD_TASK_ID -m \"half way\"`
 - AGENTCOORD_FENCING_TOKEN: the fencing token of the claim, for resources that check tokens
 - AGENTCOORD_SESSION: the worker's session, for which `agentcoord` acts within CMD

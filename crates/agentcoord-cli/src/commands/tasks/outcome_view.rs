@@ -1,0 +1,123 @@
+//! The outcomes of tasks, as `tasks wait` and a task's dependency results show them.
+
+use agentcoord::{OutcomeKind, TaskOutcome, TaskStatus};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::context::input;
+use crate::output::Page;
+
+/// How much of other tasks' results a command prints as text, in total. Each can be a megabyte, and the reader is often
+/// a model.
+const RESULT_TEXT_CHARS: usize = 20_000;
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct OutcomeView {
+    pub(super) id: String,
+    title: Option<String>,
+    outcome: &'static str,
+    status: Option<TaskStatus>,
+    pub(super) result: Option<Value>,
+    /// Why the task has no result, unless it completed.
+    reason: Option<String>,
+    /// The dependency that makes the task unreachable.
+    dependency: Option<String>,
+    #[serde(skip)]
+    pub(super) is_finished: bool,
+}
+
+impl From<TaskOutcome> for OutcomeView {
+    fn from(outcome: TaskOutcome) -> Self {
+        let mut view = Self {
+            is_finished: outcome.is_finished(),
+            id: outcome.id,
+            title: outcome.title,
+            outcome: outcome.kind.word(),
+            status: None,
+            result: None,
+            reason: Some(outcome.kind.to_string()),
+            dependency: None,
+        };
+
+        view.status = match outcome.kind {
+            OutcomeKind::Completed { result } => {
+                view.reason = None;
+                view.result = result.map(input::value);
+                Some(TaskStatus::Completed)
+            }
+            OutcomeKind::Failed { status, reason } => {
+                view.reason = Some(reason);
+                Some(status)
+            }
+            OutcomeKind::Unreachable { dependency } => {
+                view.dependency = Some(dependency);
+                Some(TaskStatus::Blocked)
+            }
+            OutcomeKind::Cancelled { .. } => Some(TaskStatus::Cancelled),
+            OutcomeKind::Unfinished { status } => Some(status),
+            OutcomeKind::Pruned => None,
+        };
+        view
+    }
+}
+
+/// Prints a line for each task, followed by its result or the reason why it has none.
+pub(super) fn print_outcomes(outcomes: &[&OutcomeView], indent: usize, page: &mut Page) {
+    let results: Vec<String> = outcomes.iter().map(|outcome| result_text(outcome)).collect();
+    let limit = fair_share(results.iter().map(|text| text.chars().count()).collect());
+
+    for (outcome, result) in outcomes.iter().zip(results) {
+        let title = outcome.title.as_deref().unwrap_or_default();
+        let heading = format!("{}  {}  {title}", outcome.id, outcome.outcome);
+        page.block(heading.trim_end(), indent);
+
+        if let Some(reason) = &outcome.reason {
+            page.block(reason, indent + 2);
+        } else if let Some((cut, _)) = result.char_indices().nth(limit) {
+            let (id, length) = (&outcome.id, result.chars().count());
+            page.block(&result[..cut], indent + 2);
+            page.block(
+                format!("[truncated to {limit} of {length} characters; for all of it: agentcoord tasks show {id}]"),
+                indent + 2,
+            );
+        } else if !result.is_empty() {
+            page.block(result, indent + 2);
+        }
+    }
+}
+
+/// Returns a text result as it is, and any other result as JSON.
+fn result_text(outcome: &OutcomeView) -> String {
+    match &outcome.result {
+        None => String::new(),
+        Some(Value::String(text)) => text.clone(),
+        Some(value) => value.to_string(),
+    }
+}
+
+/// Returns the highest limit per result that keeps the total within the budget, so that short results stay whole.
+fn fair_share(mut lengths: Vec<usize>) -> usize {
+    lengths.sort_unstable();
+
+    let mut budget = RESULT_TEXT_CHARS;
+    for (index, length) in lengths.iter().enumerate() {
+        let share = budget / (lengths.len() - index);
+        if *length > share {
+            return share;
+        }
+        budget -= length;
+    }
+    RESULT_TEXT_CHARS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_results_share_what_the_short_ones_leave() {
+        assert_eq!(fair_share(vec![]), RESULT_TEXT_CHARS);
+        assert_eq!(fair_share(vec![19_000, 1_000]), RESULT_TEXT_CHARS);
+        assert_eq!(fair_share(vec![50_000, 2_000, 30_000]), 9_000);
+    }
+}

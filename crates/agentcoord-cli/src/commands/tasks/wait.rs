@@ -1,0 +1,108 @@
+//! `tasks wait`: waits for tasks to end, and prints their results.
+
+use std::time::{Duration, Instant};
+
+use agentcoord::{OutcomeKind, TaskOutcome, duration};
+use serde::Serialize;
+
+use super::outcome_view::{OutcomeView, print_outcomes};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::operations::tasks::lookup::resolve_task_ids;
+use crate::output::text::count;
+use crate::output::{Page, Render, json};
+
+/// Which tasks, and for how long.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+A failed attempt doesn't end the wait if the task will be retried. Text output shortens long results, but --json always \
+has them in full. -o id prints the tasks that have ended.
+
+Exit codes: 0 completed, 3 unknown or pruned, 6 not finished in time, 8 failed or blocked by a dependency that failed \
+or was cancelled, 11 cancelled. With several tasks, the first one that didn't complete determines the code. With --any, \
+only the tasks that have ended count.")]
+pub(crate) struct Args {
+    /// Task IDs, unique prefixes, or '#42' for the task of that issue
+    #[arg(required = true, value_name = "ID")]
+    ids: Vec<String>,
+    /// Return as soon as one of the tasks has ended
+    #[arg(long)]
+    any: bool,
+    /// Give up after this long; 0 = just print the current outcomes [default: no limit]
+    #[arg(long, alias = "wait", value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
+    timeout: Option<Duration>,
+}
+
+/// The outcomes, in the order of the arguments.
+#[derive(Debug, Serialize)]
+pub(crate) struct View {
+    items: Vec<OutcomeView>,
+    #[serde(skip)]
+    exit: Exit,
+}
+
+impl Render for View {
+    fn table(&self, page: &mut Page) {
+        print_outcomes(&Vec::from_iter(&self.items), 0, page);
+    }
+
+    fn ids(&self) -> Vec<String> {
+        let finished = self.items.iter().filter(|item| item.is_finished);
+        finished.map(|item| item.id.clone()).collect()
+    }
+
+    fn lines(&self) -> Option<json::Lines> {
+        json::lines(&self.items)
+    }
+
+    fn exit(&self) -> Exit {
+        self.exit
+    }
+}
+
+/// Waits for the tasks. This only reads, so it doesn't register an agent.
+///
+/// # Errors
+/// `NOT_FOUND`, `INVALID` or `AMBIGUOUS` for a bad ID; `UNAVAILABLE` if the backend is down at the timeout.
+pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+    let started = Instant::now();
+    let timeout = args.timeout.unwrap_or(Duration::MAX);
+    context.allow_backend_wait(timeout);
+    let keys = resolve_task_ids(context, &args.ids).await?;
+
+    let mut wait = context.connection().await?.wait_tasks(&keys);
+    wait = wait.timeout(timeout.saturating_sub(started.elapsed()));
+    if args.any {
+        wait = wait.any();
+    }
+
+    let subject = count(keys.len() as u64, "task");
+    let outcomes = context.interruptible(&subject, args.timeout, wait.into_future()).await;
+    let outcomes = outcomes.map_err(explain_interruption)?;
+
+    Ok(View {
+        exit: exit_for(&outcomes, args.any),
+        items: outcomes.into_iter().map(OutcomeView::from).collect(),
+    })
+}
+
+fn explain_interruption(mut error: CliError) -> CliError {
+    if matches!(error.exit, Exit::Signal(_)) {
+        "stopped waiting; the tasks aren't affected".clone_into(&mut error.message);
+    }
+    error
+}
+
+fn exit_for(outcomes: &[TaskOutcome], any: bool) -> Exit {
+    let is_satisfied = any && outcomes.iter().any(TaskOutcome::is_finished);
+    let first_problem = outcomes.iter().find_map(|outcome| match outcome.kind {
+        OutcomeKind::Completed { .. } => None,
+        OutcomeKind::Unfinished { .. } if is_satisfied => None,
+        OutcomeKind::Unfinished { .. } => Some(Exit::Nothing),
+        OutcomeKind::Failed { .. } | OutcomeKind::Unreachable { .. } => Some(Exit::CheckFailed),
+        OutcomeKind::Cancelled { .. } => Some(Exit::Expired),
+        OutcomeKind::Pruned => Some(Exit::NotFound),
+    });
+    first_problem.unwrap_or(Exit::Done)
+}
