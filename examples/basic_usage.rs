@@ -7,8 +7,7 @@
 //! $ cargo run -p agentcoord --example basic_usage redis://127.0.0.1:6379
 //! ```
 
-use agentcoord::core::board::ThreadPriority;
-use agentcoord::{Ballot, CoordinationClient, Decision, NewTask, Result, SessionBuilder};
+use agentcoord::{Backend, Ballot, CoordinationClient, Decision, NewTask, Result, SessionBuilder, ThreadPriority};
 use serde_json::json;
 
 /// Describes a session in a temporary workspace, so that the example leaves nothing behind.
@@ -31,8 +30,7 @@ async fn main() -> Result<()> {
         .working_on("Building features")
         .await?;
     let other = session(scratch.path(), "Reviewer", "Agent-2").await?;
-    let serving = coord.connection().opened().await?.serving.clone();
-    println!("engine: {}, epoch {}", serving.engine.word(), serving.epoch);
+    println!("backend: {}", coord.store().await?.kind().word());
 
     // A lock on a file: exclusive, with a fencing token, released at the end.
     let lock = coord

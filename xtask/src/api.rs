@@ -32,7 +32,9 @@ pub(crate) fn check() -> Result<()> {
         "--examples",
     ];
     let mut doc = command::cargo(&["doc", "--no-deps", "--jobs=1"]);
-    command::run(doc.args(targets).env("RUSTDOCFLAGS", "-D warnings"))?;
+    // Released items that the published docs hide have to stay too.
+    let flags = "-D warnings --cfg document_internals";
+    command::run(doc.args(targets).env("RUSTDOCFLAGS", flags))?;
 
     command::run(&mut command::cargo(&["test", "--workspace", "--test", "public_api"]))
 }

@@ -1,24 +1,74 @@
-//! File locks, agents, tasks, board, approvals and audit for many AI agents and a few people on one code base.
+//! A task queue, file locks, messages and approvals for AI agents that work together, across processes and machines.
 //!
-//! One engine serves a workspace at any time: Redis, or an embedded file when there is no Redis. Which one is a single
-//! durable decision of the host, so that no two processes ever lock the same file in two places.
+//! There's no server to set up. Processes on one machine share an SQLite database, and Redis connects several machines.
+//! The same workspace is open to Python programs, the `agentcoord` command and coding agents.
 //!
-//! Start with [`CoordinationClient::session`].
+//! # A short tour
 //!
-//! ```no_run
-//! # async fn example() -> agentcoord::Result<()> {
-//! use agentcoord::CoordinationClient;
+//! Everything starts with a session, the [`CoordinationClient`]. Here a planner hands out tasks and collects the
+//! results:
 //!
-//! let coord = CoordinationClient::session("Agent-1").role("Engineer").use_settings().await?;
-//! if let Some(task) = coord.claim_task("backend").await? {
-//!     let lock = coord.lock_file("backend/main.py").intent(task.title()).await?;
-//!     // Safe to edit here.
-//!     lock.release().await?;
-//!     task.complete(()).await?;
-//! }
-//! coord.close().await
+//! ```
+//! use agentcoord::{CoordinationClient, NewTask};
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! // A temporary workspace. To join your repository's workspace, call `use_settings()` instead.
+//! let dir = tempfile::tempdir()?;
+//! let coord = CoordinationClient::session("planner").dir(dir.path()).state_dir(dir.path().join("state")).await?;
+//!
+//! let square = |n: u32| NewTask::titled("Square a number").tag("math").payload(n);
+//! let tasks = coord.create_tasks(vec![square(3)?, square(4)?]).await?;
+//!
+//! // Workers usually run in other processes.
+//! let worker = coord.worker("math").concurrency(4);
+//! tokio::spawn(worker.run(async |task| Ok(task.payload::<u32>()?.pow(2))));
+//!
+//! let outcomes = coord.wait_tasks(&tasks).await?;
+//! assert_eq!(outcomes[0].result::<u32>()? + outcomes[1].result::<u32>()?, 25);
+//! # Ok(coord.close().await?)
 //! # }
 //! ```
+//!
+//! Agents that edit the same code lock their files, and tell each other what they did:
+//!
+//! ```
+//! use agentcoord::{CoordinationClient, Error};
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let dir = tempfile::tempdir()?;
+//! let join = |name| CoordinationClient::session(name).dir(dir.path()).state_dir(dir.path().join("state"));
+//! let (amber, heron) = (join("amber").await?, join("heron").await?);
+//!
+//! let lock = amber.lock_file("src/api.rs").intent("Add /health").await?;
+//! assert!(matches!(heron.lock_file("src/api.rs").await, Err(Error::Held { .. })));
+//! lock.release().await?;
+//!
+//! amber.post_thread("API changed", "I added /health").to("@heron").await?;
+//! assert_eq!(heron.mailbox().next().await?.message.content, "I added /health");
+//! # heron.close().await?;
+//! # Ok(amber.close().await?)
+//! # }
+//! ```
+//!
+//! # Where to look next
+//!
+//! You make changes through the session. To list and search, get the [`Store`] from [`CoordinationClient::store`]; with
+//! [`Backend`] in scope, it gives you each component.
+//!
+//! | To | Start with | Read with |
+//! |---|---|---|
+//! | lock files | [`CoordinationClient::lock_file`], [`FileLock`] | [`FileLocks`] |
+//! | limit concurrency across processes | [`CoordinationClient::semaphore`] | [`Semaphore::holders`] |
+//! | say what an agent is doing | [`CoordinationClient::working_on`] | [`AgentRegistry`] |
+//! | hand out work and collect results | [`NewTask`], [`Worker`], [`CoordinationClient::wait_tasks`] | [`TaskQueue`] |
+//! | exchange messages | [`CoordinationClient::post_thread`] | [`Board`] |
+//! | ask a person | [`CoordinationClient::request_approval`] | [`ApprovalWorkflow`] |
+//! | record a decision | [`CoordinationClient::log_decision`] | [`AuditLog`] |
+//!
+//! `docs/rust.md` in the repository is a longer guide. The [`core`] crate has the raw requests and records, which most
+//! programs never need.
 
 mod approval;
 pub mod approver;
@@ -73,32 +123,64 @@ pub mod timestamp;
 pub use agentcoord_core as core;
 pub use agentcoord_core::task::NewTask;
 pub use agentcoord_core::{Disposition, Error, Noun, Result, Store};
-pub use agentcoord_fs::file_owner::accept_caller;
-pub use agentcoord_fs::{is_disk_full, notes, process};
-pub use agentcoord_redis::Risk;
-pub use agentcoord_redis::names::by_system as addresses_by_system;
 pub use approval::{Approval, ApprovalBuilder, Decision};
-pub use approver::{Approvers, read_named};
+pub use approver::Approvers;
 pub use board::{ReplyBuilder, ThreadBuilder};
-pub use checkout::checkout;
 pub use config::{BackendChoice, Config, Durability};
-pub use connection::{Asked, Ballot, Connection};
-pub use engine::{Condition, Opened, RedisNow, Serving, Style, Switched};
+pub use connection::{Ballot, Connection};
+pub use engine::Style;
 pub use events::{EventStream, Live};
-pub use host::machine_name;
 pub use lock::{FileLock, LockBuilder};
-pub use lock_paths::{lock_path, lock_paths};
 pub use semaphore::{Permit, PermitBuilder, Semaphore};
-pub use session::{CoordinationClient, SessionBuilder, Standing};
+pub use session::{CoordinationClient, SessionBuilder};
 pub use task::{
     ClaimBuilder, CompleteAndClaimBuilder, Failure, OutcomeKind, Tags, Task, TaskOutcome, WaitTaskBuilder,
     WaitTasksBuilder,
 };
 pub use updates::Updates;
 pub use worker::{Worked, Worker};
-pub use workspace::Workspace;
+
+// The components, and the values that they take and return.
+#[doc(no_inline)]
+#[rustfmt::skip]
+pub use agentcoord_core::{
+    agent::{Agent, AgentRegistry, AgentState, Suspect, Suspicion},
+    approval::{Approval as ApprovalInfo, ApprovalDetail, ApprovalStatus, ApprovalWorkflow},
+    audit::{AuditEntry, AuditLog},
+    board::{Board, Inbox, Mail, Message, Search, Thread, ThreadFilter, ThreadPriority, ThreadStatus},
+    engine::EngineKind,
+    ids::{Csn, IdPrefix, Token},
+    lock::{FileLocks, LockMode, LockPath, PathState},
+    owner::Owner,
+    page::Page,
+    record::Event,
+    store::Backend,
+    task::{Backoff, CreatedTask, Dependency, Task as TaskInfo, TaskDetail, TaskFilter, TaskQueue, TaskStatus},
+};
+
+// Internals that have been released, and so have to keep compiling. `cargo xtask ci api` documents them to check that.
+#[cfg_attr(not(document_internals), doc(hidden))]
+#[rustfmt::skip]
+pub use {
+    agentcoord_fs::{file_owner::accept_caller, is_disk_full, notes, process},
+    agentcoord_redis::{Risk, names::by_system as addresses_by_system},
+    approver::read_named,
+    checkout::checkout,
+    connection::Asked,
+    engine::{Condition, Opened, RedisNow, Serving, Switched},
+    host::machine_name,
+    lock_paths::{lock_path, lock_paths},
+    session::Standing,
+    workspace::Workspace,
+};
 
 /// Deletes a namespace with all its data.
+#[cfg_attr(not(document_internals), doc(hidden))]
 pub mod purge {
     pub use crate::engine::{Extent, Purge, Purged};
 }
+
+/// Runs the code in the guide.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/rust.md")]
+struct Guide;

@@ -23,8 +23,7 @@ impl CoordinationClient {
     /// Describes a lock on one file. Awaiting it acquires the lock; see [`LockBuilder::wait`] for waiting in the queue.
     ///
     /// The path is relative to the session's directory, or absolute, or an `@name`; it must lie in the worktree. With a
-    /// trailing `/` it is the directory with everything below it. `*`, `?` and `**` stand for existing files (see
-    /// [`lock_paths`](crate::lock_paths)).
+    /// trailing `/` it is the directory with everything below it. `*`, `?` and `**` match existing files.
     ///
     /// Each lock excludes all others, also those of this client, as a tokio `Mutex` does. A lock that is acquired
     /// through [`FileLock::lock_file`] does not conflict with the lock that it is acquired through.
@@ -43,6 +42,7 @@ impl CoordinationClient {
     ///
     /// # Cancel safety
     /// Cancel-safe.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn standing_of(&self, lock: &Grant, known: Standing) -> Standing {
         let (mut worse, mut session) = (self.standing(), self.standing());
         let asked = async {

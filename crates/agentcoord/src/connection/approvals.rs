@@ -107,6 +107,7 @@ impl Connection {
     ///
     /// # Errors
     /// As [`Connection::run`].
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn request_approval(&self, actor: &Actor, mut body: RequestApproval) -> Result<Asked> {
         body.signed |= self.config().approvers.is_some();
         let body = body.seal();
@@ -239,6 +240,7 @@ impl Connection {
     /// # Cancel safety
     /// Cancel-safe: the approval stays, so ask again. A yes that a dropped call has consumed is returned as consumed
     /// before.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn verdict(&self, actor: &Actor, asked: &Asked, deadline: Option<Instant>) -> Result<Consumed> {
         let connection = self.waiting_until(deadline);
         let Some(approvers) = &self.config().approvers else {

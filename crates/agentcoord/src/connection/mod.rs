@@ -225,6 +225,7 @@ impl Connection {
 
     /// Opens the engine that serves, unless it is open. Does not repeat a failed attempt, as [`Connection::store`]
     /// does.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn opened(&self) -> Result<Arc<Opened>> {
         self.open_if_needed().await
     }

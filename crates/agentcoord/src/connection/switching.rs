@@ -16,6 +16,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` when the state directory cannot be read.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn condition(&self) -> Result<Option<Condition>> {
         condition::condition(self.host()).await
     }
@@ -27,6 +28,7 @@ impl Connection {
     /// # Errors
     /// `Unavailable` when an engine cannot be reached, and then nothing has moved; `Refused` when Redis holds the state
     /// of another workspace, or, for a workspace on Redis alone, while a session lives.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
         *self.inner.opened.lock().await = None;
         let (active, asker) = (self.engine().clone(), by.to_owned());

@@ -23,7 +23,10 @@ mod crashes;
 mod deployments;
 mod engines;
 mod events;
+mod examples;
 mod failover;
+#[path = "../../../../compat/rust/imports.rs"]
+mod imports;
 mod liveness;
 mod lives;
 mod log;

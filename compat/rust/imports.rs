@@ -1,0 +1,10 @@
+//! Names that programs import from the crate root. They're re-exports, which `lists/rust.txt` only knows by their
+//! original paths.
+#![allow(unused_imports, reason = "they only have to compile")]
+
+use agentcoord::{
+    Agent, AgentRegistry, AgentState, ApprovalDetail, ApprovalInfo, ApprovalStatus, ApprovalWorkflow, AuditEntry,
+    AuditLog, Backend, Backoff, Board, CreatedTask, Csn, Dependency, EngineKind, Event, FileLock, FileLocks, IdPrefix,
+    Inbox, LockMode, LockPath, Mail, Message, Owner, Page, PathState, Search, Suspect, Suspicion, TaskDetail,
+    TaskFilter, TaskInfo, TaskQueue, TaskStatus, Thread, ThreadFilter, ThreadPriority, ThreadStatus, Token,
+};

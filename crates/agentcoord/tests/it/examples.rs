@@ -1,0 +1,136 @@
+//! The example programs, run the way their readers would run them.
+
+#[allow(dead_code, reason = "`main` only passes on its argument")]
+#[path = "../../../../examples/fan_out.rs"]
+mod fan_out;
+#[allow(dead_code, reason = "`main` only picks a name and a period")]
+#[path = "../../../../examples/recurring.rs"]
+mod recurring;
+
+use std::collections::BTreeSet;
+use std::process::Stdio;
+use std::time::Duration;
+
+use agentcoord::{Backend, Ballot, CoordinationClient, EngineKind, Live};
+use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::redis_server::RedisServer;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::{Child, Command};
+use tokio::time::timeout;
+
+use crate::place::Place;
+
+const ROLE: &str = "AGENTCOORD_TEST_ROLE";
+const SUMMARY: &str = "Revenue grew by a tenth. Costs were flat. We had one outage. The mobile app shipped. Support got \
+                       faster. Next up is search.";
+
+/// Starts this test binary again as the fan-out example, with none of the developer's settings.
+fn start(place: &Place, role: &str) -> Child {
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    command.args(["examples::fan_out_survives_a_killed_worker", "--exact", "--nocapture"]);
+    command.current_dir(&place.dir).env_clear().env(ROLE, role);
+    command
+        .env("HOME", place.dir.path())
+        .env("AGENTCOORD_STATE_DIR", "state");
+    command.envs(place.redis_url.iter().map(|url| ("AGENTCOORD_REDIS_URL", url)));
+    command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap()
+}
+
+async fn until(coord: &CoordinationClient, condition: impl AsyncFn() -> bool) {
+    let mut events = coord.events(None).await.unwrap();
+    while !condition().await {
+        events.next().await.unwrap();
+    }
+}
+
+/// Runs the example to its end. One worker is killed while it has tasks, and `halfway` runs after the first 429.
+async fn run_fan_out(place: &Place, halfway: impl FnOnce()) -> CoordinationClient {
+    let coord = place.session("test").await.unwrap();
+    let model = coord.semaphore("model", 2);
+    let all_permits = (model.acquire().await.unwrap(), model.acquire().await.unwrap());
+
+    let mut planner = start(place, "planner");
+    let mut victim = start(place, "worker");
+    let is_in_line = async || {
+        coord
+            .locks()
+            .await
+            .unwrap()
+            .iter()
+            .any(|(path, _)| path.as_str() == "@model")
+    };
+    until(&coord, is_in_line).await;
+    victim.kill().await.unwrap();
+
+    let _workers = [start(place, "worker"), start(place, "worker")];
+    let mut events = coord.events(None).await.unwrap();
+    drop(all_permits);
+    while !matches!(events.next().await.unwrap(), Live::Event(event) if event.verb == "task/snooze") {}
+    halfway();
+
+    let mut output = BufReader::new(planner.stdout.take().unwrap()).lines();
+    let mut read_after = async |marker| loop {
+        let line = output.next_line().await.unwrap().expect("the planner exited early");
+        if let Some((_, rest)) = line.split_once(marker) {
+            return rest.to_owned();
+        }
+    };
+    let approval = coord.approval(read_after("agentcoord approve ").await);
+    let request = approval.look().await.unwrap();
+    let connection = coord.connection();
+    connection.vote("ada", &request, Ballot::approve()).await.unwrap();
+    assert_eq!(read_after("Published: ").await, SUMMARY);
+    assert!(planner.wait().await.unwrap().success());
+
+    let tasks = coord.tasks().await.unwrap();
+    assert!(tasks.iter().any(|task| task.crashes == 1), "{tasks:#?}");
+    assert!(tasks.iter().all(|task| task.attempt == 1), "{tasks:#?}");
+    coord
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fan_out_survives_a_killed_worker() {
+    if let Ok(role) = std::env::var(ROLE) {
+        return fan_out::run(&role).await.unwrap();
+    }
+
+    timeout(PATIENCE, run_fan_out(&Place::files(), || {})).await.unwrap();
+}
+
+#[tokio::test]
+async fn fan_out_survives_a_killed_worker_and_a_failover() {
+    let mut server = RedisServer::start();
+    let place = Place::on(&server.url());
+
+    let coord = timeout(PATIENCE, run_fan_out(&place, || server.kill9())).await.unwrap();
+    assert_eq!(coord.store().await.unwrap().kind(), EngineKind::Files);
+}
+
+#[tokio::test]
+async fn several_schedulers_create_each_run_once() {
+    let place = Place::files();
+    let period = Duration::from_millis(100);
+    let schedule = async |name| {
+        let coord = place.session(name).await.unwrap();
+        recurring::schedule(&coord, "triage", period).await
+    };
+    let coord = place.session("worker").await.unwrap();
+
+    tokio::select! {
+        stopped = schedule("one") => panic!("{stopped:?}"),
+        stopped = schedule("two") => panic!("{stopped:?}"),
+        worked = coord.worker("triage").limit(4).run(async |_| Ok(())) => assert_eq!(worked.unwrap().completed, 4),
+    }
+
+    let tasks = coord.tasks().await.unwrap();
+    let starts: BTreeSet<u64> = tasks.iter().map(|task| task.not_before.unwrap()).collect();
+    assert_eq!(starts.len(), tasks.len());
+    assert!(starts.iter().all(|start| start % 100 == 0));
+}
+
+#[test]
+fn the_guide_shows_the_tested_recipe() {
+    let example = include_str!("../../../../examples/recurring.rs");
+    let (_, function) = example.split_once("pub(crate) ").unwrap();
+    assert!(include_str!("../../../../docs/rust.md").contains(function));
+}
