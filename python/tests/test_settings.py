@@ -113,13 +113,12 @@ def test_session_that_ignores_the_settings_warns_once(repository, caplog, key, v
     assert "secret" not in warning
 
 
-def test_session_warns_that_it_would_prune_history_sooner(repository, caplog):
+def test_no_warning_about_retention_because_every_session_honours_it(repository, caplog):
     configure(repository, 'retention = "365d"')
 
     CoordinationClient.session(name="heron").close()
 
-    [warning] = caplog.messages
-    assert "`retention`" in warning
+    assert not caplog.records
 
 
 def test_no_warning_when_the_settings_make_no_difference(repository, agentcoord, caplog):

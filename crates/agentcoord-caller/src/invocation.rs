@@ -143,6 +143,7 @@ impl Invocation {
             .ready()
             .await?;
 
+        connection.record_retention(&self.settings);
         self.report_if_copied(&connection);
         if is_new_workspace && !self.is_in_repository() {
             self.report(&Notice::NotARepository {

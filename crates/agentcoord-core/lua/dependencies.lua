@@ -1,5 +1,8 @@
 -- dependencies: a task waits until all that it depends on is completed, the same as src/machine/task/dependency.rs.
 
+-- From src/limits.rs; a test compares them.
+local DEPENDENCIES = 256
+
 -- Returns the state of the dependencies on a task in this state.
 function task.dependency_state(status)
     if status == 'completed' then
@@ -33,6 +36,20 @@ function task.link(key, record, ids)
             count_dependency(record, how, 1)
         end
     end
+end
+
+-- Stops a task from waiting for lost dependencies that have been deleted. Returns whether it had any.
+function task.drop_deleted_dependencies(key, record)
+    local dropped = false
+    for _, entry in ipairs(scan_under(DEPENDENCIES, 'needs', key)) do
+        local edge = get('dependency', entry[#entry])
+        if edge and edge.state == 'lost' and not get('task', edge.dependency) then
+            delete('dependency', entry[#entry])
+            count_dependency(record, 'lost', -1)
+            dropped = true
+        end
+    end
+    return dropped
 end
 
 -- Changes the state of a dependency, and updates its dependent.

@@ -55,6 +55,26 @@ function task.enqueue(key, record)
     return status
 end
 
+-- Points a task at the description that's stored under `name`, or at none, and deletes its old one.
+function task.replace_description(record, name)
+    if record.has_description and record.text ~= name then
+        delete_blob('task', record.id, record.text or 'description')
+    end
+    record.has_description = name and true
+    record.text = name
+end
+
+-- Puts a task that was edited, and returns the reply. With new tags, a pending task may match a waiting claim.
+function task.put_edited(key, record)
+    local status = record.status
+    if status == 'pending' then
+        task.ready(key, record)
+    else
+        put('task', key, record)
+    end
+    return {key = key, status = status}
+end
+
 function task.wrong_state(key, record, expected)
     refuse({wrong_state = {noun = 'task', id = key, actual = record.status, expected = expected}})
 end

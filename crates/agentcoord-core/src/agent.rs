@@ -3,18 +3,16 @@
 mod record;
 
 use async_trait::async_trait;
+pub use record::{AgentRecord, PulseRecord, SessionRecord};
 use serde::{Deserialize, Serialize};
 
-use crate::check;
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
-use crate::limits;
 use crate::lock::LockPath;
 use crate::op::Verb;
 use crate::owner::Owner;
 use crate::time::WallMs;
-
-pub use record::{AgentRecord, PulseRecord, SessionRecord};
+use crate::{check, limits};
 
 /// What a session's life is bound to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -238,6 +236,7 @@ pub struct Evicted {
 ///
 /// # Behavior
 /// - `an_agent_that_a_person_leaves_alone_is_not_stuck`.
+/// - `a_leave_lasts_whatever_the_agent_does`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaveAgent {
     /// The agent, as typed.

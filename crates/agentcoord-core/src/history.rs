@@ -2,15 +2,22 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::check;
 use crate::error::Result;
-use crate::limits;
 use crate::op::Verb;
+use crate::{check, limits};
 
 /// Deletes final records that are old or too many, oldest first: as many as one step may.
 /// Final are completed, failed, dead and cancelled tasks, resolved threads, decided approvals and ended sessions. An
 /// agent is deleted with its last session, and texts with their records. Audit entries stay. The idempotency keys of
 /// tasks and posts stay until they expire.
+///
+/// A task stays for as long as a task that depends on it hasn't been completed or deleted.
+///
+/// # Behavior
+/// - `a_task_is_kept_while_its_dependents_need_it`.
+/// - `kept_tasks_do_not_hold_up_the_rest`.
+/// - `kept_tasks_do_not_push_out_younger_ones`.
+/// - `a_chain_of_cancelled_tasks_is_deleted_in_one_prune`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PruneHistory {
     /// Records that have been final for so many milliseconds are deleted.

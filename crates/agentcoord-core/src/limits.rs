@@ -95,6 +95,8 @@ pub const REAP_PER_STEP: usize = 8;
 pub const WORK_PER_STEP: usize = 64;
 /// Combinations of capabilities that one claim looks at, or one step for all tasks that it makes ready.
 pub const SEEKS_PER_STEP: usize = 1_024;
+/// Tasks and dependents that a prune checks before it leaves the rest to its next step.
+pub const PRUNE_READS: usize = 512;
 /// Ready tasks that a claim looks at to find one with free paths.
 pub const TASKS_COMPARED: usize = 16;
 /// Claimed tasks that this search looks at.
@@ -145,7 +147,7 @@ pub const ADDRESSEES: usize = 16;
 pub const AUDIENCE: usize = 32;
 /// Threads that one page of a search or a filtered listing looks at.
 pub const THREADS_PER_LOOK: usize = 2_000;
-/// Threads in which a search for unanswered messages to people looks.
+/// Most unanswered questions that the inbox lists. It shows the newest, and counts the rest.
 pub const QUESTIONS: usize = 1_000;
 /// Messages that one page of a search looks at.
 pub const MESSAGES_PER_LOOK: usize = 1_000;

@@ -36,12 +36,20 @@ pub struct Voided {
 
 record! {
     /// A user-level idempotency key: the record that it named, and the digest of the request.
+    ///
+    /// Other small facts that expire are kept here too, because every release can store and expire these records: a
+    /// person's leave for an agent, and how far a prune has come.
     KeyRecord { key: String, digest: String, expires: LeaseMs; }
 }
 
 impl KeyRecord {
     pub(crate) fn of_task(key: &str) -> String {
         format!("task/{key}")
+    }
+
+    /// The key of the record that expires when a person's leave for this agent ends.
+    pub(crate) fn of_leave(agent: &str) -> String {
+        format!("leave/{agent}")
     }
 }
 

@@ -151,7 +151,8 @@ mod tests {
     use std::collections::BTreeSet;
     use std::path::Path;
 
-    use serde::de::{DeserializeOwned, Deserializer, Visitor, value::Error as Captured};
+    use serde::de::value::Error as Captured;
+    use serde::de::{DeserializeOwned, Deserializer, Visitor};
     use serde::forward_to_deserialize_any;
 
     use super::*;
@@ -361,6 +362,8 @@ mod tests {
             ("EVENT_WINDOW", limits::EVENT_WINDOW),
             ("REAP_PER_STEP", limits::REAP_PER_STEP as u64),
             ("WORK_PER_STEP", limits::WORK_PER_STEP as u64),
+            ("DEPENDENCIES", limits::DEPENDENCIES as u64),
+            ("PRUNE_READS", limits::PRUNE_READS as u64),
             ("SEAL_RUN", limits::SEAL_RUN),
             ("HASH_DIGITS", crate::audit::chain::HASH_DIGITS as u64),
             ("SEEKS_PER_STEP", limits::SEEKS_PER_STEP as u64),

@@ -23,6 +23,7 @@ macro_rules! with_all_verbs {
             lock/revoke: RevokeLock (allow_oom),
             task/create: CreateTasks,
             task/update: UpdateTask,
+            task/edit: EditTask,
             task/claim: ClaimTask,
             task/confirm: ConfirmTask,
             task/withdraw: WithdrawTask (allow_oom),

@@ -116,6 +116,10 @@ pub(crate) struct Files {
     pub(crate) redis_health: PathBuf,
     /// The URL of the Redis that has served the namespace, without a password.
     pub(crate) redis_url: PathBuf,
+    /// The retention that a command was last configured with.
+    pub(crate) retention: PathBuf,
+    /// When a process last pruned and sealed in place of a leader.
+    pub(crate) upkeep: PathBuf,
 }
 
 impl Files {
@@ -140,6 +144,8 @@ impl Files {
             watermarks: file("watermarks"),
             redis_health: file("redis.health"),
             redis_url: file("redis.url"),
+            retention: file("retention"),
+            upkeep: file("upkeep"),
             directory,
         }
     }

@@ -13,10 +13,9 @@ use crate::ipc::mode_word::ModeFile;
 use crate::layout::{self, Files};
 use crate::open;
 use crate::sqlite::connection::Durability;
-use crate::sqlite::copies;
 use crate::sqlite::database::Database;
 use crate::sqlite::reads::Reader;
-use crate::sqlite::snapshot;
+use crate::sqlite::{copies, snapshot};
 use crate::state_dir::StateDir;
 
 /// An open namespace. Clones share one connection for reads.
@@ -89,6 +88,25 @@ impl Namespace {
             open::replace(&self.inner.files.redis_url, url)?;
         }
         Ok(())
+    }
+
+    /// Reads the text that [`Namespace::keep_retention`] last stored.
+    pub fn retention(&self) -> Result<Option<String>> {
+        Ok(open::text(&self.inner.files.retention)?)
+    }
+
+    /// Stores how much history to keep, for processes that don't have the same settings.
+    pub fn keep_retention(&self, retention: &str) -> Result<()> {
+        if self.retention()?.as_deref() != Some(retention) {
+            open::replace(&self.inner.files.retention, retention)?;
+        }
+        Ok(())
+    }
+
+    /// The file in which processes note when they last pruned and sealed in place of a leader.
+    #[must_use]
+    pub fn upkeep_file(&self) -> &Path {
+        &self.inner.files.upkeep
     }
 
     /// Returns the mode row; none before an engine was chosen.

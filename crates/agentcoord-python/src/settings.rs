@@ -26,7 +26,7 @@ pub(crate) async fn warn_about_ignored_settings(connection: &Connection, dir: &P
         .map(|setting| format!("`{}` ({})", setting.key, setting.origin))
         .collect();
     let warning = format!(
-        "this session ignores {}, so it may not share its locks, approval rules or history limits with the agentcoord command and \
+        "this session ignores {}, so it may not share its locks or approval rules with the agentcoord command and \
          the hooks; pass use_settings=True to follow the settings, or use_settings=False to silence this warning",
         names.join(" and ")
     );

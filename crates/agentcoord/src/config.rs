@@ -70,7 +70,8 @@ pub struct Config {
     pub durability: Durability,
     /// Time to live of a session after its last heartbeat; heartbeats are sent three times as often.
     pub session_ttl: Duration,
-    /// How much finished work is kept; the leader deletes the rest in the background.
+    /// How much finished work is kept; the rest is deleted in the background. If the workspace's settings keep more,
+    /// they win.
     pub retention: PruneHistory,
     /// The approvers: only their signed votes count; none: votes need no signature.
     pub approvers: Option<Approvers>,

@@ -56,6 +56,12 @@ const LIMITS: &str = "
 -cli/src/commands/board/search.rs PAGES;
 /// Most entries that one `audit` command seals.
 -cli/src/commands/audit/view.rs SHARE;
+/// Most recent failures that the inbox lists. It shows the newest, and counts the rest.
+/src/attention/tasks.rs MAX_FAILED_TASKS;
+/// Time between two background prunes.
+/src/leader/history.rs PRUNE_INTERVAL; // ms
+/// Time between two checks for unsealed audit entries by hooks and servers, when there's no leader.
+/src/leader/history.rs UPKEEP_INTERVAL; // ms
 
 // Engines
 /// Time for which a call waits for an engine, unless a Rust program sets `patience`.

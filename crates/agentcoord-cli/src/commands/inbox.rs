@@ -1,6 +1,7 @@
 //! `inbox`: lists what needs a person.
 
-use agentcoord::attention;
+use agentcoord::attention::{Backlog, Omitted};
+use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
@@ -21,13 +22,15 @@ pub(crate) struct Args {
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     items: Vec<NeedView>,
+    #[serde(skip_serializing_if = "needs::is_complete")]
+    omitted: Omitted,
     #[serde(skip)]
     check: bool,
 }
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        needs::add_table(page, &self.items, page.rows());
+        needs::add_table(page, &self.items, self.omitted, page.rows());
     }
 
     items!(|need| need.id.clone());
@@ -43,10 +46,15 @@ impl Render for View {
 
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let store = context.store().await?;
-    let needs = attention::list_needs(&store, context.settings().duration(STUCK_AFTER)).await?;
+    let (agents, backlog) = tokio::try_join!(biased; store.agents().list(false), Backlog::read(&store))?;
+
+    let omitted = backlog.omitted();
+    let stuck_after = context.settings().duration(STUCK_AFTER);
+    let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
 
     Ok(View {
         items: needs.iter().map(NeedView::from).collect(),
+        omitted,
         check: args.check,
     })
 }

@@ -150,6 +150,10 @@ impl Server {
                     .push_str(&format!("unread messages for you: {unread} (board_read)\n")),
             }
         }
+
+        if let Some(connection) = self.context.invocation().existing_connection() {
+            connection.upkeep().await;
+        }
         Ok(answer)
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::Serving;
-use agentcoord::attention::Backlog;
+use agentcoord::attention::{Backlog, Omitted};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::settings::keys::STUCK_AFTER;
@@ -42,6 +42,8 @@ pub(crate) struct Args {
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     needs: Vec<NeedView>,
+    #[serde(skip_serializing_if = "needs::is_complete")]
+    omitted: Omitted,
     agents: Vec<AgentView>,
     locks: Locks,
     /// The number of tasks in each state, in the order of a task's life.
@@ -81,7 +83,7 @@ impl Render for View {
         if !self.needs.is_empty() {
             let most = (rows / 2).max(1);
             let before = page.len();
-            needs::add_table(page, &self.needs, most);
+            needs::add_table(page, &self.needs, self.omitted, most);
             page.gap();
             rows = rows.saturating_sub(page.len() - before);
         }
@@ -223,11 +225,13 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let count = |n: i64| u64::try_from(n).unwrap_or(0);
     let landing = landings(context, &agents);
     let stuck_after = context.settings().duration(STUCK_AFTER);
+    let omitted = backlog.omitted();
     let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
     Ok(View {
         landing,
         machine: BuildQueue::new(context.settings()).usage().await,
         needs: needs.iter().map(NeedView::from).collect(),
+        omitted,
         locks: Locks {
             held: agents.iter().map(|a| a.locks.len()).sum(),
             waiting: count(state.counts.lock_waiters),

@@ -171,6 +171,18 @@ impl Context {
         }
     }
 
+    /// Like [`Context::run_housekeeping`], but also prunes and seals. This is for servers, which may be all that's running.
+    #[boxed]
+    pub(crate) async fn run_upkeep(&self) -> Infallible {
+        loop {
+            tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
+            if let Some(connection) = self.invocation.existing_connection() {
+                connection.housekeeping().await;
+                connection.upkeep().await;
+            }
+        }
+    }
+
     /// Builds the `meta` object of JSON output.
     #[boxed]
     pub(crate) async fn meta(&self) -> Meta {

@@ -1,7 +1,7 @@
 //! Reads the records that an event wrote or deleted.
 
-use agentcoord::core::op::decode;
-use agentcoord::core::record::Event;
+use agentcoord::core::op::{Verb, answer, decode};
+use agentcoord::core::record::{Event, RingRecord};
 use agentcoord::core::table::{Keyed, Record};
 
 /// Decodes the records of type `T` that an event wrote.
@@ -27,4 +27,12 @@ pub(super) fn deleted_keys<T: Record>(event: &Event) -> impl Iterator<Item = &st
         .iter()
         .filter(|image| image.table == T::TABLE && image.record.is_empty())
         .map(|image| image.key.as_str())
+}
+
+/// Reads what an event's request returned, from the replay slot that the event wrote. Returns `None` if the request was
+/// refused, or if it doesn't have the same kind of reply as `V`.
+pub(super) fn reply<V: Verb>(event: &Event) -> Option<V::Reply> {
+    let key = RingRecord::key(&event.client, event.request);
+    let slot = written_records::<RingRecord>(event).find(|slot| slot.key == key)?;
+    answer::<V>(&slot.answer).ok()
 }

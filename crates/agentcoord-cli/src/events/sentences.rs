@@ -7,9 +7,10 @@ use agentcoord::core::record::{
     ThreadRecord,
 };
 use agentcoord::core::table::Keyed;
+use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
 
 use super::name_cache::{NameCache, join_paths};
-use super::records::{deleted_keys, written_records};
+use super::records::{deleted_keys, reply, written_records};
 
 /// Describes what `actor` did and what followed from it. Internal events have no description.
 pub(super) fn describe_event(event: &Event, actor: &str, names: &NameCache) -> Option<String> {
@@ -142,18 +143,38 @@ fn describe_lock_request(event: &Event) -> Option<String> {
     Some(with_reason(sentence, ticket.intent.as_deref()))
 }
 
+/// Finds the tasks that a request was about.
+///
+/// Its event also has every other task that the step touched, such as dependents and expired claims, in no useful order.
+/// Only the reply tells them apart.
+fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRecord>> {
+    let keys = match verb {
+        "create" => reply::<CreateTasks>(event).map(|created| {
+            let new_tasks = created.items.into_iter().filter(|task| !task.duplicate);
+            new_tasks.map(|task| task.key).collect()
+        }),
+        "claim" | "confirm" => match reply::<ClaimTask>(event) {
+            Some(Claim::Claimed(claim)) => Some(vec![claim.key]),
+            _ => None,
+        },
+        "withdraw" => reply::<WithdrawTask>(event).map(|withdrawn| Vec::from_iter(withdrawn.key)),
+        // The other verbs with a description all have the same reply.
+        _ => reply::<CancelTask>(event).map(|changed| vec![changed.key]),
+    };
+
+    let keys = keys.unwrap_or_default();
+    written_records(event).filter(|task| keys.contains(&task.key)).collect()
+}
+
 fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
-    let mut tasks: Vec<_> = written_records::<TaskRecord>(event).collect();
-    if matches!(verb, "claim" | "confirm") {
-        // A claim also writes the tasks that it skipped.
-        tasks.retain(|task| task.session.is_some());
-    }
+    let tasks = find_subject_tasks(event, verb);
 
     if verb == "create" && tasks.len() > 1 {
         return Some(format!("{who} added {} tasks", tasks.len()));
     }
     let Some(task) = tasks.first() else {
-        let is_waiting = written_records::<TaskTicketRecord>(event).next().is_some();
+        let is_waiting =
+            matches!(verb, "claim" | "confirm") && written_records::<TaskTicketRecord>(event).next().is_some();
         return is_waiting.then(|| format!("{who} waits for a task"));
     };
 
@@ -168,7 +189,7 @@ fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
             format!("{label}: {}", facts.join(", "))
         }
         "extend" => format!("{who} extended the claim of {label}"),
-        "complete" => format!("{who} completed {label}"),
+        "complete" | "settle" => format!("{who} completed {label}"),
         "fail" => with_reason(
             format!("{who} failed {label}, now {}", task.status.word()),
             task.error.as_deref(),
@@ -179,7 +200,7 @@ fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
             format!("{who} gave {label} to {}", task.name.as_deref().unwrap_or_default())
         }
         "assign" => format!("{who} gave {label} back to the queue"),
-        "update" => format!("{who} changed {label}"),
+        "update" | "edit" => format!("{who} changed {label}"),
         "cancel" => format!("{who} cancelled {label}"),
         "redrive" => format!("{who} queued {label} again"),
         _ => return None,

@@ -1,14 +1,17 @@
 //! Describes what needs a person, as sentences, a table and JSON. `inbox`, `status` and notifications share this view.
 
-use agentcoord::attention::{HungAgent, Need, NeedKind, Reason, UnfinishedTask};
+use agentcoord::attention::{BlockedTask, HungAgent, Need, NeedKind, Omitted, Reason, UnfinishedTask};
 use agentcoord::core::lock::LockPath;
 use serde::{Serialize, Serializer};
 
 use super::grid::Grid;
 use super::page::Page;
-use super::text::brief;
+use super::text::{brief, count};
 use super::tone::Tone;
 use crate::clock::{Stamp, ago};
+
+/// How many blocked tasks a description names.
+const MAX_NAMED_TASKS: usize = 5;
 
 /// One thing that needs a person, in words.
 #[derive(Clone, Debug, Serialize)]
@@ -28,6 +31,9 @@ pub(crate) struct NeedView {
     #[serde(rename = "place", skip_serializing_if = "Option::is_none")]
     pub(crate) location: Option<String>,
     expires_at: Option<Stamp>,
+    /// The tasks that can't start until this is resolved.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    blocks: Vec<BlockedTask>,
 }
 
 impl From<&Need> for NeedView {
@@ -40,6 +46,11 @@ impl From<&Need> for NeedView {
             Reason::Approval { expires_at, .. } => Some(Stamp(expires_at)),
             _ => None,
         };
+        let blocks = match &need.reason {
+            Reason::FailedTask(task) | Reason::BlockingTask(task) => task.dependents.clone(),
+            Reason::OrphanedTask { dependents, .. } => dependents.clone(),
+            _ => Vec::new(),
+        };
 
         Self {
             id: need.id.clone(),
@@ -50,18 +61,35 @@ impl From<&Need> for NeedView {
             since: Stamp(need.since),
             location: location.map(ToString::to_string),
             expires_at,
+            blocks,
         }
     }
 }
 
 /// Adds a table of at most `max_rows` needs to the page, followed by the commands that resolve them.
-pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], max_rows: usize) {
+pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, max_rows: usize) {
     let header = ["ID", "NEEDS YOU", "AGENT", "WHAT", "SINCE", "EXPIRES", "WHERE"];
     let mut grid = Grid::new(header).prose(["WHAT", "WHERE"]);
     for need in needs {
         add_row(&mut grid, need);
     }
     page.grid(grid.or_line("nothing needs you"), max_rows, "agentcoord inbox");
+
+    for (number, noun, command) in [
+        (omitted.questions, "older question", "agentcoord board"),
+        (
+            omitted.failures,
+            "older failure",
+            "agentcoord tasks --status failed --status dead",
+        ),
+    ] {
+        if number > 0 {
+            page.toned(
+                Tone::Faint,
+                format!("{} not shown: {command}", count(number as u64, noun)),
+            );
+        }
+    }
 
     // Needs are sorted by kind, so any duplicates are next to each other.
     let mut hints: Vec<&str> = needs
@@ -73,6 +101,11 @@ pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], max_rows: usize) {
     for hint in hints {
         page.toned(Tone::Faint, hint);
     }
+}
+
+/// Whether nothing was left out of the list.
+pub(crate) fn is_complete(omitted: &Omitted) -> bool {
+    *omitted == Omitted::default()
 }
 
 fn add_row(grid: &mut Grid, need: &NeedView) {
@@ -114,7 +147,7 @@ fn json_name(kind: NeedKind) -> &'static str {
         NeedKind::Prompt => "prompt",
         NeedKind::TurnOver => "turn",
         NeedKind::FailedTask => "failed",
-        NeedKind::BlockingTask => "blocked",
+        NeedKind::BlockingTask | NeedKind::OrphanedTask => "blocked",
         NeedKind::Silent => "silent",
         NeedKind::Stuck => "stuck",
     }
@@ -130,7 +163,7 @@ pub(crate) fn show_command(kind: NeedKind) -> &'static str {
         NeedKind::Approval => "approvals show",
         NeedKind::Question => "board show",
         NeedKind::Prompt | NeedKind::TurnOver | NeedKind::Silent | NeedKind::Stuck => "agents show",
-        NeedKind::FailedTask | NeedKind::BlockingTask => "tasks show",
+        NeedKind::FailedTask | NeedKind::BlockingTask | NeedKind::OrphanedTask => "tasks show",
     }
 }
 
@@ -141,6 +174,7 @@ fn resolution_hint(kind: NeedKind) -> &'static str {
         NeedKind::Prompt | NeedKind::TurnOver => "answer in its terminal; in tmux: tmux switch-client -t PANE",
         NeedKind::FailedTask => "agentcoord tasks retry ID, or tasks cancel ID",
         NeedKind::BlockingTask => "agentcoord tasks retry ID, or cancel what waits for it: agentcoord tasks",
+        NeedKind::OrphanedTask => "agentcoord tasks retry ID to run it without the deleted task, or tasks cancel ID",
         NeedKind::Silent => "agentcoord agents evict AGENT --kill -m WHY",
         NeedKind::Stuck => {
             "agentcoord agents tell AGENT TEXT, or agents leave AGENT, or agents evict AGENT --kill -m WHY"
@@ -154,6 +188,7 @@ fn subject_state(reason: &Reason) -> &'static str {
         Reason::Question { status, .. } => status.word(),
         Reason::Prompt { .. } | Reason::TurnOver { .. } => "waiting",
         Reason::FailedTask(task) | Reason::BlockingTask(task) => task.status.word(),
+        Reason::OrphanedTask { .. } => "orphaned",
         Reason::Silent(_) => "silent",
         Reason::Stuck(_) => "stuck",
     }
@@ -170,6 +205,9 @@ fn describe_reason(reason: &Reason) -> String {
         Reason::Prompt { subject, .. } => format!("asks: {subject}"),
         Reason::TurnOver { doing, .. } => with_detail("its turn is over", doing.as_deref()),
         Reason::FailedTask(task) | Reason::BlockingTask(task) => describe_task(task),
+        Reason::OrphanedTask { title, dependents } => {
+            with_dependents(format!("{title}: depends on a deleted task"), dependents)
+        }
         Reason::Silent(agent) => describe_hung_agent("no heartbeat", agent),
         Reason::Stuck(agent) => describe_hung_agent("no progress", agent),
     }
@@ -186,12 +224,21 @@ fn describe_question(title: &str, message: &str) -> String {
 }
 
 fn describe_task(task: &UnfinishedTask) -> String {
-    let summary = with_detail(&task.title, task.error.as_deref());
+    with_dependents(with_detail(&task.title, task.error.as_deref()), &task.dependents)
+}
 
-    match task.dependents.as_slice() {
-        [] => summary,
-        [only] => format!("{summary}; `{only}` waits for it"),
-        all @ [first, ..] => format!("{summary}; {} tasks wait for it, such as `{first}`", all.len()),
+fn with_dependents(summary: String, dependents: &[BlockedTask]) -> String {
+    let named = dependents.iter().take(MAX_NAMED_TASKS);
+    let titles = named
+        .map(|task| format!("`{}`", task.title))
+        .collect::<Vec<_>>()
+        .join(", ");
+
+    match dependents.len() {
+        0 => summary,
+        1 => format!("{summary}; {titles} waits for it"),
+        total @ ..=MAX_NAMED_TASKS => format!("{summary}; {total} tasks wait for it: {titles}"),
+        total => format!("{summary}; {total} tasks wait for it, such as {titles}"),
     }
 }
 

@@ -59,5 +59,6 @@ mod trust;
 mod turns;
 mod typed;
 mod untrusted;
+mod upkeep;
 mod watch;
 mod working;

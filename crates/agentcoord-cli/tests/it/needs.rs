@@ -176,7 +176,7 @@ fn task_that_others_wait_for_in_vain_is_one_need() {
     let [kind, _, what] = needs(&person).remove(0);
     assert_eq!(kind, "blocked");
     assert!(
-        what.contains("not this year; 2 tasks wait for it, such as `Import`"),
+        what.contains("not this year; 2 tasks wait for it: `Import`, `Export`"),
         "{what}"
     );
     person.data(&["tasks", "redrive", &first]);
@@ -192,4 +192,30 @@ fn task_that_others_wait_for_in_vain_is_one_need() {
         "{:?}",
         needs(&person)
     );
+}
+
+#[test]
+fn inbox_and_status_say_when_failures_are_left_out() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+    let plan = repository.root().join("plan.jsonl");
+    let lines: Vec<String> = (0..52)
+        .map(|n| json!({"title": format!("task {n}")}).to_string())
+        .collect();
+    std::fs::write(&plan, lines.join("\n")).unwrap();
+    person.data(&["tasks", "import", plan.to_str().unwrap()]);
+    assert_eq!(person.data(&["inbox"]).get("omitted"), None);
+
+    let work = ["tasks", "work", "--until-empty", "--", "sh", "-c", "exit 65"];
+    person.agent("worker").run(&work);
+
+    for command in ["inbox", "status"] {
+        assert_eq!(person.data(&[command])["omitted"]["failures"], 2);
+
+        let shown = person.run(&[command]).stdout;
+        assert!(
+            shown.contains("task 51") && shown.contains("2 older failures not shown"),
+            "{shown}"
+        );
+    }
 }

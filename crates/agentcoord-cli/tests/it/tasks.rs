@@ -411,3 +411,52 @@ fn bad_task_input_is_refused_and_nothing_is_written() {
     assert_eq!(ann.data(&["tasks"])["items"], json!([]));
     transcript.check("bad_task_input");
 }
+
+#[test]
+fn edit_keeps_a_change_that_was_made_while_it_ran() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+    let id = person.data(&["tasks", "add", "Old", "--tag", "db"])["task"]["id"].take();
+    let id = id.as_str().unwrap();
+
+    // This is more than a pipe holds, so once it's written, the command has read the task and is reading its input.
+    let description = "x".repeat(200_000);
+    let mut command = person.command(&["tasks", "edit", id, "--description", "-"]);
+    let mut slow = crate::terminal::Running(command.stdin(std::process::Stdio::piped()).spawn().unwrap());
+    let mut input = slow.child().stdin.take().unwrap();
+    std::io::Write::write_all(&mut input, description.as_bytes()).unwrap();
+
+    person.data(&["tasks", "edit", id, "--title", "New"]);
+    person.data(&["tasks", "edit", id, "--priority", "5"]);
+    drop(input);
+    assert_eq!(slow.finish().exit, 0);
+
+    let task = person.data(&["tasks", "show", id])["task"].take();
+    assert_eq!(
+        (task["title"].as_str(), task["priority"].as_u64()),
+        (Some("New"), Some(5))
+    );
+    assert_eq!(task["tags"][0], "db");
+    assert_eq!(task["description"], description);
+}
+
+#[test]
+fn log_names_the_task_that_was_changed_and_not_its_dependents() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+
+    // On SQLite, an event's records are in the order of their random ids, so one dependent might come second by luck.
+    let id = person.data(&["tasks", "add", "Schema"])["task"]["id"].take();
+    let id = id.as_str().unwrap();
+    for _ in 0..12 {
+        person.data(&["tasks", "add", "Dependent", "--depends-on", id]);
+    }
+    for verb in ["cancel", "retry", "done"] {
+        person.data(&["tasks", verb, id]);
+    }
+
+    let log = person.run(&["log"]).stdout;
+    for verb in ["cancelled", "queued", "completed"] {
+        assert!(log.contains(&format!("{verb} {id} Schema")), "{log}");
+    }
+}

@@ -11,6 +11,8 @@ return step(function(op)
     if not session then
         refuse({wrong_state = {noun = 'agent', id = key, actual = 'gone', expected = 'live'}})
     end
+
+    remember_key('leave/' .. key, key, '', op.time)
     session.busy_until = now + op.time
     put('session', record.session, session)
     return {ttl = session.ttl}

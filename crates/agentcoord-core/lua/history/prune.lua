@@ -2,6 +2,9 @@
 -- op {older_than, keep}
 -- returns {tasks, threads, approvals, sessions, agents, more}
 
+-- From src/limits.rs; a test compares them.
+local PRUNE_READS = 512
+
 local function forget_texts(noun, record, fields)
     for _, field in ipairs(fields) do
         if record['has_' .. field] then
@@ -22,7 +25,7 @@ end
 
 -- Deletes a task, after its dependencies and the reasons of its failed attempts. Its idempotency key stays until it
 -- expires, so that a repeated request does not create a task again that was done.
-local function forget_task(key)
+local function forget_task(key, pass)
     local record = edit('task', key)
     if not record then
         return true
@@ -33,6 +36,7 @@ local function forget_task(key)
     end
     for _, entry in ipairs(scan_under(WORK_PER_STEP, 'needs', key)) do
         delete('dependency', entry[#entry])
+        pass.again = pass.again or pass.kept > 0
     end
     while record.failed_attempts and not is_full() do
         delete('failed_attempt', key .. '/' .. text(record.failed_attempts))
@@ -111,8 +115,76 @@ local function forget_session(key, pruned)
     return true
 end
 
+-- Returns whether any of a task's dependents may still run, or whether there are too many to check.
+local function is_needed(dependents)
+    if #dependents > DEPENDENCIES then
+        return true
+    end
+    for _, entry in ipairs(dependents) do
+        local dependent = get('task', string.match(entry[4], '/(.*)$'))
+        if dependent and dependent.status ~= 'completed' then
+            return true
+        end
+    end
+    return false
+end
+
+-- A pass over the final tasks can take several steps. src/machine/history/tasks.rs explains its fields.
+local PASS_KEY = 'history/prune'
+
+local function load_pass()
+    local saved = get('key', PASS_KEY)
+    if not saved then
+        return {kept = 0, again = false}
+    end
+    local kept, again = string.match(saved.digest, '^(%d+)/(.*)$')
+    return {last_kept = saved.key, kept = tonumber(kept or '0'), again = again == '1'}
+end
+
+local function save_pass(pass)
+    if pass.last_kept then
+        remember_key(PASS_KEY, pass.last_kept, text(pass.kept) .. (pass.again and '/1' or '/0'), KEY_TTL)
+    end
+end
+
+-- Continues the current pass, or starts one. Returns whether there's more to do.
+local function prune_tasks(spares, pruned)
+    local pass, reads = load_pass(), 0
+    local from, to = under('final', 'task')
+    if pass.last_kept then
+        from = from .. string.gsub(pass.last_kept, '/', '\0') .. '\0'
+    end
+
+    for _, entry in ipairs(scan(from, to, PRUNE_READS + 1)) do
+        local at, key = entry[3], entry[4]
+        if spares(at, finals('task', state.counts) - pass.kept) then
+            break
+        end
+        if is_full() or reads >= PRUNE_READS then
+            save_pass(pass)
+            return true
+        end
+
+        local dependents = scan_under(DEPENDENCIES + 1, 'dep', key)
+        reads = reads + 1 + #dependents
+        if is_needed(dependents) then
+            pass.last_kept = at .. '/' .. key
+            pass.kept = pass.kept + 1
+        elseif forget_task(key, pass) then
+            pruned.tasks = pruned.tasks + 1
+        else
+            save_pass(pass)
+            return true
+        end
+    end
+
+    if get('key', PASS_KEY) then
+        delete('key', PASS_KEY)
+    end
+    return pass.again
+end
+
 local NOUNS = {
-    {table = 'task', counter = 'tasks', forget = forget_task},
     {table = 'thread', counter = 'threads', forget = forget_thread},
     {table = 'approval', counter = 'approvals', forget = forget_approval},
     {table = 'session', counter = 'sessions', forget = forget_session},
@@ -123,11 +195,15 @@ return step(function(op)
         forbid('humans_only')
     end
     local old = math.max(0, state.clock.sure - op.older_than)
+    local function spares(at, count)
+        return tonumber(at) > old and count <= op.keep
+    end
+
     local pruned = {tasks = 0, threads = 0, approvals = 0, sessions = 0, agents = 0, more = false}
     for _, noun in ipairs(NOUNS) do
         for _, entry in ipairs(scan_under(WORK_PER_STEP + 1, 'final', noun.table)) do
             local key = entry[4]
-            if tonumber(entry[3]) > old and finals(noun.table, state.counts) <= op.keep then
+            if spares(entry[3], finals(noun.table, state.counts)) then
                 break
             end
             if is_full() or not noun.forget(key, pruned) then
@@ -137,5 +213,7 @@ return step(function(op)
             pruned[noun.counter] = pruned[noun.counter] + 1
         end
     end
+
+    pruned.more = prune_tasks(spares, pruned)
     return pruned
 end)

@@ -5,6 +5,10 @@
 return step(function(op)
     principal()
     local key, record = resolve('task', op.key)
+    if record.status == 'blocked' and task.drop_deleted_dependencies(key, record) then
+        return {key = key, status = task.enqueue(key, record)}
+    end
+
     if not FINAL[record.status] or record.status == 'completed' then
         task.wrong_state(key, record, 'failed, cancelled or dead')
     end

@@ -9,16 +9,9 @@ return step(function(op)
     if record.id ~= op.id then
         refuse({not_found = {noun = 'task', id = op.id}})
     end
-    if record.has_description and record.text ~= op.text then
-        delete_blob('task', record.id, record.text or 'description')
-    end
-    record.title, record.tags, record.issue, record.text = op.title, op.tags, op.issue, op.text
-    record.has_description = op.text and true
-    local status = record.status
-    if status == 'pending' then
-        task.ready(key, record)
-    else
-        put('task', key, record)
-    end
-    return {key = key, status = status}
+
+    record.title, record.tags, record.issue = op.title, op.tags, op.issue
+    task.replace_description(record, op.text)
+
+    return task.put_edited(key, record)
 end)

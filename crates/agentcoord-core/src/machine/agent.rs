@@ -13,7 +13,7 @@ use crate::machine::reap::reap;
 use crate::machine::step::{Ruled, Step, stale_session};
 use crate::op::Actor;
 use crate::owner::{Owner, lineage};
-use crate::record::{AgentRecord, InboxRecord, SessionRecord};
+use crate::record::{AgentRecord, InboxRecord, KeyRecord, SessionRecord};
 use crate::table::{Range, index};
 use crate::time::NEVER;
 
@@ -323,6 +323,11 @@ pub(super) fn leave(step: &mut Step<'_>, body: LeaveAgent) -> Ruled<Beat> {
         }
         .into());
     };
+
+    // The leave has a record of its own, because the agent resets `busy_until` and may start another session.
+    step.remember_key(Some(KeyRecord::of_leave(&key)), key, String::new(), body.time)?;
+
+    // Earlier releases only read this.
     session.busy_until = Some(step.now + body.time);
     step.put(agent.session.as_str(), &session)?;
     Ok(Beat { ttl: session.ttl })

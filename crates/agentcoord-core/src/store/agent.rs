@@ -11,11 +11,11 @@ use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix};
 use crate::lock::LockPath;
 use crate::record::{
-    AgentRecord, ApprovalRecord, LockRecord, LockTicketRecord, PulseRecord, SessionRecord, State, TaskRecord,
+    AgentRecord, ApprovalRecord, KeyRecord, LockRecord, LockTicketRecord, PulseRecord, SessionRecord, State, TaskRecord,
 };
 use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::TaskStatus;
-use crate::time::{LeaseClock, WallMs};
+use crate::time::{LeaseClock, LeaseMs, WallMs};
 use crate::{boxed, limits};
 
 /// What the sessions of an agent hold and wait for.
@@ -368,6 +368,13 @@ impl Store {
         Ok(live.map(|session| session.capabilities.unwrap_or_default()).collect())
     }
 
+    /// Reads until when people have left these agents alone, by agent. A leave may have expired.
+    async fn leaves(&self, agents: &[String]) -> Result<BTreeMap<String, LeaseMs>> {
+        let keys: Vec<String> = agents.iter().map(|agent| KeyRecord::of_leave(agent)).collect();
+        let leaves = self.get_all::<KeyRecord>(&keys).await?.into_iter().flatten();
+        Ok(leaves.map(|leave| (leave.key, leave.expires)).collect())
+    }
+
     async fn live_sessions(&self) -> Result<BTreeMap<String, Vec<String>>> {
         self.live_below(Range::under(&["live"])).await
     }
@@ -389,6 +396,7 @@ fn assemble(
     known: Vec<Known>,
     live: &BTreeMap<String, Vec<String>>,
     holdings: &BTreeMap<String, Holdings>,
+    leaves: &BTreeMap<String, LeaseMs>,
     state: &State,
 ) -> Vec<Agent> {
     let describe = |known: Known| {
@@ -401,14 +409,15 @@ fn assemble(
         {
             held.add(of_session);
         }
-        describe(known, held, state)
+        let left_until = leaves.get(&known.key).copied();
+        describe(known, held, left_until, state)
     };
     let mut agents: Vec<Agent> = known.into_iter().map(describe).collect();
     agents.sort_by(|a, b| a.name.cmp(&b.name));
     agents
 }
 
-fn describe(known: Known, mut held: Holdings, state: &State) -> Agent {
+fn describe(known: Known, mut held: Holdings, left_until: Option<LeaseMs>, state: &State) -> Agent {
     held.locks.sort_by_key(|lock| std::cmp::Reverse(lock.since));
     let is_live = known.is_live(state);
     let Known {
@@ -420,7 +429,8 @@ fn describe(known: Known, mut held: Holdings, state: &State) -> Agent {
     let clock = &state.clock;
     let now = clock.now;
     let (beat, progress) = pulse.map_or((now, now), |p| (p.beat, p.progress));
-    let busy_for = session.busy_until.filter(|until| *until > now).map(|until| until - now);
+    let busy_until = session.busy_until.max(left_until);
+    let busy_for = busy_until.filter(|until| *until > now).map(|until| until - now);
     let heartbeat_age = now.saturating_sub(beat);
     let progress_age = now.saturating_sub(progress);
     // A process sends a heartbeat in each third of its time to live, so one has not come.
@@ -480,20 +490,27 @@ impl AgentRegistry for Store {
             } else {
                 live.keys().cloned().collect()
             };
-            Ok((self.known(keys).await?, live))
+            let (known, leaves) = try_join(self.known(keys.clone()), self.leaves(&keys)).await?;
+            Ok((known, live, leaves))
         };
         // The holdings of all sessions need no list of agents, so they are read at the same time.
-        let ((known, live), holdings, state) = try_join3(known, self.holdings(None), self.state()).await?;
-        Ok(assemble(known, &live, &holdings, &state))
+        let ((known, live, leaves), holdings, state) = try_join3(known, self.holdings(None), self.state()).await?;
+        Ok(assemble(known, &live, &holdings, &leaves, &state))
     }
 
     async fn find(&self, who: &str) -> Result<Agent> {
         let key = self.agent_key(who).await?;
         let live = self.live_below(Range::under(&["live", &key])).await?;
         let sessions: Vec<String> = live.values().flatten().cloned().collect();
-        let (known, holdings, state) =
-            try_join3(self.known(vec![key]), self.holdings(Some(&sessions)), self.state()).await?;
-        assemble(known, &live, &holdings, &state)
+        let keys = vec![key];
+        let (known, holdings, leaves, state) = try_join4(
+            self.known(keys.clone()),
+            self.holdings(Some(&sessions)),
+            self.leaves(&keys),
+            self.state(),
+        )
+        .await?;
+        assemble(known, &live, &holdings, &leaves, &state)
             .pop()
             .ok_or_else(|| Error::not_found(Noun::Agent, who))
     }

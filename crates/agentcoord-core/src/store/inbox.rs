@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{FETCH_PAGE, Store};
 use crate::board::{Inbox, Mail, Thread, ThreadStatus};
+use crate::boxed;
 use crate::error::{Error, Result};
 use crate::record::{AgentRecord, InboxRecord, MessageRecord, ThreadRecord};
 use crate::table::{Range, index};
-use crate::{boxed, limits};
 
 /// What an index entry says about a message: its place, and its thread and number.
 type Waiting = BTreeMap<u64, (String, u64)>;
@@ -46,8 +46,7 @@ impl Store {
         Ok(self.waiting(reader, None, most).await?.messages.len())
     }
 
-    /// Finds messages to people in open threads that no person has answered, one for each thread, the oldest first. Of
-    /// many threads, it reads [the last ones](limits::QUESTIONS) in which a person got a message.
+    /// Finds messages to people in open threads that no person has answered, one for each thread, the oldest first.
     ///
     /// # Errors
     /// `Unavailable`; `Corrupt` when a record cannot be decoded.
@@ -69,7 +68,6 @@ impl Store {
         }
         let mut newest: Vec<_> = last.into_iter().collect();
         newest.sort_unstable_by_key(|(_, place)| std::cmp::Reverse(*place));
-        newest.truncate(limits::QUESTIONS);
         let mut threads = self
             .threads(newest.iter().map(|(thread, _)| thread.clone()).collect())
             .await?;

@@ -6,6 +6,7 @@
 mod agent;
 mod approval;
 mod audit;
+mod backlog;
 mod board;
 mod inbox;
 mod lock;

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::TaskStatus;
-use crate::table::{Counts, Entry, Record, Table, index, record};
+use super::{TaskRecord, TaskStatus};
+use crate::table::{Counts, Entry, Keyed, Record, Table, index, record};
 use crate::words::words;
 
 words! {
@@ -45,6 +45,29 @@ pub struct Dependency {
     pub status: Option<TaskStatus>,
     /// The state of the dependency.
     pub state: DependencyState,
+}
+
+/// A task that ended without being completed, and the blocked tasks that can't start because of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Blocker {
+    /// Its short id.
+    pub key: String,
+    /// The task, or `None` if it has been deleted.
+    pub task: Option<TaskRecord>,
+    /// The tasks that depend on it directly, oldest first.
+    pub dependents: Vec<Dependent>,
+}
+
+/// A blocked task that depends on a [`Blocker`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Dependent {
+    /// The task.
+    pub task: Keyed<TaskRecord>,
+    /// The tasks that wait for it in turn, at any depth, oldest first. A task that's behind several dependents is only
+    /// listed under one of them.
+    pub behind: Vec<Keyed<TaskRecord>>,
 }
 
 record! {

@@ -4,11 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::TaskChanged;
 use super::backoff::CHANCES;
-use crate::check;
 use crate::error::Result;
 use crate::ids::{Id, IdPrefix, Token};
-use crate::limits;
 use crate::op::Verb;
+use crate::{check, limits};
 
 /// Reports that an attempt failed.
 ///
@@ -63,6 +62,9 @@ impl Verb for FailTask {
 }
 
 /// Puts a failed, cancelled or dead task back into its queue, with all its attempts renewed.
+///
+/// It also frees a blocked task from lost dependencies that have been deleted, since those can never be retried. Only
+/// earlier releases delete a task that others are waiting for.
 ///
 /// # Behavior
 /// - `stall_counter_starts_anew_after_a_redrive`.

@@ -2,14 +2,16 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::edit::description_name;
 use super::{Issue, NewTask, TaskChanged, sorted};
-use crate::check;
 use crate::error::Result;
 use crate::ids::{Id, IdPrefix};
-use crate::limits;
-use crate::op::{Blob, Verb, sha256};
+use crate::op::{Blob, Verb};
+use crate::{check, limits};
 
 /// Changes the title, the tags, the description and the issue of a task in any state.
+///
+/// This replaces all four. To change only some of them, use [`EditTask`](super::EditTask).
 ///
 /// # Behavior
 /// - `an_updated_task_keeps_its_claim_and_its_place`.
@@ -45,14 +47,13 @@ impl UpdateTask {
             description,
             ..
         } = task.seal();
-        let name = |text: &String| format!("description-{}", &sha256(text.as_bytes())[..16]);
         Self {
             key,
             id,
             title,
             tags,
             issue,
-            text: description.as_ref().map(name),
+            text: description.as_deref().map(description_name),
             description,
         }
     }

@@ -31,4 +31,17 @@ impl EventHandler {
             EventKind::SessionEnd => self.on_session_end().await,
         }
     }
+
+    /// Prunes and seals if that's due, since a workspace in which only hooks run has no leader.
+    pub(crate) async fn help_with_upkeep(&self) {
+        // A tool call is waiting for the first two, and the last one has very little time.
+        let is_urgent = matches!(
+            self.event.kind,
+            EventKind::PreToolUse | EventKind::PermissionRequest | EventKind::SessionEnd
+        );
+
+        if !is_urgent && let Some(connection) = self.invocation.existing_connection() {
+            connection.upkeep().await;
+        }
+    }
 }

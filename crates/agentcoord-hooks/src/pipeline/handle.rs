@@ -120,7 +120,10 @@ async fn try_dispatch(handler: &EventHandler) -> Result<Reply, Failure> {
     }
 
     match handler.dispatch().await {
-        Ok(reply) => Ok(reply),
+        Ok(reply) => {
+            handler.help_with_upkeep().await;
+            Ok(reply)
+        }
         Err(error) => Err(handler.investigate_failure(error).await),
     }
 }

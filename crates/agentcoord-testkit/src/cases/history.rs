@@ -1,17 +1,16 @@
 //! History: final records are removed in bounded steps, oldest first, and no others.
 
-use agentcoord_core::Error;
 use agentcoord_core::approval::RequestApproval;
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::board::{OpenThread, PostMessage, ReadInbox, ThreadFilter, ThreadStatus, UpdateThread};
 use agentcoord_core::history::{PruneHistory, Pruned};
 use agentcoord_core::ids::{Id, IdPrefix};
-use agentcoord_core::limits;
 use agentcoord_core::op::Blob;
 use agentcoord_core::record::FailedAttemptRecord;
 use agentcoord_core::store::Backend;
 use agentcoord_core::table::{Range, Table};
 use agentcoord_core::task::{Backoff, CompleteTask, CreateTasks, CreatedTask, NewTask, TaskFilter};
+use agentcoord_core::{Error, limits};
 
 use crate::actor::{Player, Scene, id};
 use crate::refused;
@@ -275,8 +274,7 @@ pub async fn a_step_forgets_a_bounded_part(scene: Scene) {
     assert_eq!(system.ask(ALL).await.expect("accepted"), Pruned::default());
 }
 
-/// Checks that the failed attempts and dependencies of a task are removed with it, and only after all its dependents
-/// were updated.
+/// Checks that the failed attempts and dependencies of a task are removed with it, once its dependents are done.
 pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Scene) {
     let (ada, system) = (scene.agent("ada").await, scene.system().await);
     let mut first = NewTask::titled("first");
@@ -304,7 +302,7 @@ pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Sce
     scene.settle().await;
     let claim = ada.claim().await;
     ada.complete(&claim).await.expect("accepted");
-    assert_eq!(prune(&system, ALL).await.tasks, 1);
+    assert_eq!(prune(&system, ALL).await.tasks, 0);
     scene.settle().await;
     let (counts, _) = scene.store().now().await.expect("readable");
     assert_eq!((counts.pending, counts.blocked, counts.dependencies), (200, 0, 0));
@@ -312,7 +310,7 @@ pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Sce
         let claim = ada.claim().await;
         ada.complete(&claim).await.expect("accepted");
     }
-    assert_eq!(prune(&system, ALL).await.tasks, 200);
+    assert_eq!(prune(&system, ALL).await.tasks, 201);
     for range in [
         Range::under(&["dep"]),
         Range::under(&["needs"]),
@@ -472,4 +470,104 @@ pub async fn agents_do_not_prune_history(scene: Scene) {
     );
     assert_eq!(scene.csn().await, csn);
     assert_eq!(titles(&scene).await, ["done"]);
+}
+
+/// Creates a task that depends on others, and returns its key.
+async fn create_after(player: &Player, title: &str, dependencies: &[String]) -> String {
+    let task = NewTask {
+        depends_on: dependencies.to_vec(),
+        ..NewTask::titled(title)
+    };
+    player.create(task).await
+}
+
+/// Checks that a dependency and its result outlive their retention until nothing that may still run depends on them.
+pub async fn a_task_is_kept_while_its_dependents_need_it(scene: Scene) {
+    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+    let done = ada.create_titled("done").await;
+    let (claim, done_id) = (ada.claim().await, scene.task(&done).await.record.id);
+    let completion = CompleteTask::new(done.clone(), done_id, claim.token, Some("42".to_owned()));
+    ada.ask(completion).await.expect("claimed");
+
+    let cancelled = ada.create_titled("cancelled").await;
+    let join = create_after(&ada, "join", &[done.clone(), cancelled.clone()]).await;
+    ada.cancel(&cancelled, None).await.expect("pending");
+    assert_eq!(prune(&system, ALL).await.tasks, 0);
+
+    ada.redrive(&cancelled).await.expect("still there");
+    ada.complete(&ada.claim().await).await.expect("claimed");
+    let claim = ada.claim().await;
+    assert_eq!(prune(&system, ALL).await.tasks, 0);
+
+    // A failed task can be retried, so it still needs its inputs.
+    scene.pass(1_000).await;
+    ada.fail(&claim, "no luck", false).await.expect("claimed");
+    let all_but_join = PruneHistory { older_than: 500, ..ALL };
+    assert_eq!(prune(&system, all_but_join).await.tasks, 0);
+    assert_eq!(scene.detail(&done).await.result.as_deref(), Some("42"));
+
+    ada.redrive(&join).await.expect("failed");
+    ada.complete(&ada.claim().await).await.expect("claimed");
+    assert_eq!(prune(&system, all_but_join).await.tasks, 2);
+    assert_eq!(titles(&scene).await, ["join"]);
+}
+
+/// Checks that a prune gets past more kept tasks than one step looks at, and leaves nothing of its own behind.
+pub async fn kept_tasks_do_not_hold_up_the_rest(scene: Scene) {
+    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+    let names: Vec<String> = (0..130).map(|number| format!("needed {number}")).collect();
+    let needed = completed(&ada, &names).await;
+    scene.pass(1).await;
+    completed(&ada, &["unneeded".to_owned()]).await;
+
+    // Each kept task costs one read for itself, and one for each dependent.
+    for _ in 0..limits::PRUNE_READS / needed.len() {
+        create_after(&ada, "join", &needed).await;
+    }
+
+    let first = system.ask(ALL).await.expect("accepted");
+    assert_eq!((first.tasks, first.more), (0, true));
+    // Another process can pick up where that one left off.
+    assert_eq!(prune(&scene.system().await, ALL).await.tasks, 1);
+
+    assert!(!titles(&scene).await.contains(&"unneeded".to_owned()));
+    let saved = scene.store().engine().scan(&Range::under(&["idle"]), 100).await;
+    assert!(
+        saved
+            .expect("readable")
+            .iter()
+            .all(|entry| entry.key() != "history/prune")
+    );
+}
+
+/// Checks that the youngest tasks stay, however many older ones have to be kept.
+pub async fn kept_tasks_do_not_push_out_younger_ones(scene: Scene) {
+    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+    let mut keys = Vec::new();
+    for title in ["needed 1", "needed 2", "old", "young"] {
+        keys.extend(completed(&ada, &[title.to_owned()]).await);
+        scene.pass(1).await;
+    }
+    create_after(&ada, "join", &keys[..2]).await;
+
+    let body = PruneHistory {
+        keep: 1,
+        ..PruneHistory::default()
+    };
+    assert_eq!(prune(&system, body).await.tasks, 1);
+    assert_eq!(titles(&scene).await, ["join", "needed 1", "needed 2", "young"]);
+}
+
+/// Checks that deleting a task also lets go of the older ones that were only kept for it.
+pub async fn a_chain_of_cancelled_tasks_is_deleted_in_one_prune(scene: Scene) {
+    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+    let mut previous = Vec::new();
+    for _ in 0..5 {
+        let key = create_after(&ada, "link", &previous).await;
+        ada.cancel(&key, None).await.expect("not completed");
+        scene.pass(1).await;
+        previous = vec![key];
+    }
+
+    assert_eq!(prune(&system, ALL).await.tasks, 5);
 }

@@ -8,6 +8,7 @@ pub mod claims;
 pub mod deadlocks;
 pub mod dependencies;
 pub mod dispatch;
+pub mod edits;
 pub mod evictions;
 pub mod fences;
 pub mod history;

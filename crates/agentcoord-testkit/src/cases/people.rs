@@ -1,11 +1,10 @@
 //! What people decide about agents at work: which agent does a task, and which agent is left alone.
 
-use agentcoord_core::Error;
-use agentcoord_core::agent::{AgentState, LeaveAgent, Register, SessionKind};
+use agentcoord_core::agent::{AgentState, LeaveAgent, Register, SessionKind, UpdateAgent};
 use agentcoord_core::ids::Id;
-use agentcoord_core::limits;
 use agentcoord_core::store::Backend;
 use agentcoord_core::task::{AssignTask, TaskStatus};
+use agentcoord_core::{Error, limits};
 
 use crate::actor::{Scene, claimed, registration, waiting};
 use crate::refused;
@@ -102,6 +101,35 @@ pub async fn an_agent_that_a_person_leaves_alone_is_not_stuck(scene: Scene) {
     assert_eq!(pass().await, AgentState::Stuck);
     ada.leave().await;
     refused!(scene.human("grace").await.ask(leave()).await, Error::WrongState { .. });
+}
+
+/// Checks that neither the agent's own declarations nor a new session cut a leave short, but that a person can.
+pub async fn a_leave_lasts_whatever_the_agent_does(scene: Scene) {
+    let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
+    let leave = |time| LeaveAgent {
+        agent: ada.agent().to_owned(),
+        time,
+    };
+    let busy_for = async || scene.store().agents().find("ada").await.expect("there").busy_for;
+    grace.ask(leave(600_000)).await.expect("a person may");
+
+    for (declared, expected) in [(1_000, 600_000), (900_000, 900_000), (0, 600_000)] {
+        let update = UpdateAgent {
+            busy_for: Some(declared),
+            ..UpdateAgent::default()
+        };
+        ada.ask(update).await.expect("accepted");
+        assert_eq!(busy_for().await, Some(expected));
+    }
+
+    ada.leave().await;
+    scene.agent("ada").await;
+    let listed = scene.store().agents().list(false).await.expect("readable");
+    assert_eq!(listed[0].busy_for, Some(600_000));
+
+    grace.ask(leave(1_000)).await.expect("a person may");
+    scene.pass(1_000).await;
+    assert_eq!(busy_for().await, None);
 }
 
 /// Checks that a person gives up a task that has failed. What waits for it stays blocked.

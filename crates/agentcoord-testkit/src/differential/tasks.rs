@@ -4,9 +4,9 @@ use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
 use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
-    AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, EndTask, ExtendTask, FailTask,
-    Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask, TurnTasks,
-    UpdateTask, WithdrawTask,
+    AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, EditTask, EndTask, ExtendTask,
+    FailTask, Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask,
+    TurnTasks, UpdateTask, WithdrawTask,
 };
 
 use super::known::Asking;
@@ -210,6 +210,23 @@ impl Generator {
             digest: String::new(),
         };
         let description = format!("text {}", self.random.below(3));
+        if self.random.one_in(2) {
+            let priority = u8::try_from(1 + self.random.below(5)).unwrap_or(3);
+            let tags = self.some(&TAGS, 2);
+
+            let mut edit = EditTask::new(id);
+            edit.title = self.maybe(2, format!("task {number}"));
+            edit.priority = self.maybe(2, priority);
+            edit.issue = self.maybe(2, issue);
+            if let Some(tags) = self.maybe(2, tags) {
+                edit = edit.tags(tags);
+            }
+            if self.random.one_in(2) {
+                edit = edit.description(self.maybe(2, description));
+            }
+            return self.ask(actor, edit);
+        }
+
         let task = NewTask {
             id,
             tags: self.some(&TAGS, 2),

@@ -12,9 +12,10 @@ use std::time::Duration;
 use agentcoord_core::agent::Agent;
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::store::Backend;
-use agentcoord_core::{Result, Store};
+use agentcoord_core::{Result, Store, limits};
+use serde::Serialize;
 
-pub use self::need::{HungAgent, Need, NeedKind, Reason, UnfinishedTask};
+pub use self::need::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
 
 /// Lists everything that needs a person, in the order of [`NeedKind`].
 ///
@@ -26,15 +27,25 @@ pub async fn list_needs(store: &Store, stuck_after: Duration) -> Result<Vec<Need
     backlog.into_needs(store, &agents, stuck_after).await
 }
 
+/// How many older needs were left out of the list, to keep it readable.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Omitted {
+    /// Unanswered questions.
+    pub questions: usize,
+    /// Tasks that failed within the last day.
+    pub failures: usize,
+}
+
 /// The approvals, questions and tasks that need a person.
 ///
-/// This is the first half of [`list_needs`], for callers that read the agents anyway and don't want to read them twice.
+/// This is the first half of [`list_needs`], for callers that read the agents anyway, or that report what was left out.
 #[derive(Debug)]
 pub struct Backlog {
     /// Pending approvals and unanswered questions.
     requests: Vec<Need>,
     /// Tasks that failed recently, or that block other tasks.
     tasks: Vec<Need>,
+    omitted: Omitted,
 }
 
 impl Backlog {
@@ -43,22 +54,32 @@ impl Backlog {
         let approvals = store.approvals();
 
         // Send the reads together, so that they share round trips to a Redis server that may be far away.
-        let (mut pending, questions, failed, blocked) = tokio::try_join!(
+        let (mut pending, questions, (tasks, omitted_failures)) = tokio::try_join!(
             biased;
             approvals.list(Some(ApprovalStatus::Pending)),
             store.questions(),
-            tasks::list_recent_failures(store),
-            tasks::list_blocked_for_good(store),
+            tasks::find_needs(store),
         )?;
         pending.sort_by_key(|approval| approval.requested_at);
 
+        let omitted = Omitted {
+            questions: questions.len().saturating_sub(limits::QUESTIONS),
+            failures: omitted_failures,
+        };
         let mut requests: Vec<Need> = pending.into_iter().map(Need::from).collect();
-        requests.extend(questions.into_iter().map(Need::from));
+        requests.extend(questions.into_iter().skip(omitted.questions).map(Need::from));
 
         Ok(Self {
             requests,
-            tasks: tasks::find_needs(store, failed, &blocked).await?,
+            tasks,
+            omitted,
         })
+    }
+
+    /// Counts what was left out.
+    #[must_use]
+    pub fn omitted(&self) -> Omitted {
+        self.omitted
     }
 
     /// Adds the agents that are waiting or hung, and returns the whole list in the order of [`NeedKind`].

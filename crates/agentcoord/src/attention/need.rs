@@ -3,8 +3,11 @@
 use agentcoord_core::approval::{Approval, ApprovalStatus};
 use agentcoord_core::board::{Mail, ThreadStatus};
 use agentcoord_core::lock::LockPath;
+use agentcoord_core::record::TaskRecord;
+use agentcoord_core::table::Keyed;
 use agentcoord_core::task::TaskStatus;
 use agentcoord_core::time::WallMs;
+use serde::Serialize;
 
 use crate::location::AgentLocation;
 
@@ -62,6 +65,13 @@ pub enum Reason {
     FailedTask(UnfinishedTask),
     /// Other tasks depend on a task that was cancelled, or that isn't among the recent failures.
     BlockingTask(UnfinishedTask),
+    /// A task depends on one that was deleted without being completed.
+    OrphanedTask {
+        /// The task's title.
+        title: String,
+        /// The tasks that are waiting for it in turn.
+        dependents: Vec<BlockedTask>,
+    },
     /// An agent has stopped sending heartbeats.
     Silent(HungAgent),
     /// An agent is making no progress.
@@ -77,8 +87,26 @@ pub struct UnfinishedTask {
     pub status: TaskStatus,
     /// Why it ended, if a reason was given.
     pub error: Option<String>,
-    /// The titles of the tasks that can't start because of it.
-    pub dependents: Vec<String>,
+    /// The tasks that can't start because of it. Its direct dependents come first.
+    pub dependents: Vec<BlockedTask>,
+}
+
+/// A task that can't start.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct BlockedTask {
+    /// The task's short id.
+    pub id: String,
+    /// The task's title.
+    pub title: String,
+}
+
+impl From<&Keyed<TaskRecord>> for BlockedTask {
+    fn from(task: &Keyed<TaskRecord>) -> Self {
+        Self {
+            id: task.key.clone(),
+            title: task.title.clone(),
+        }
+    }
 }
 
 /// What a hung agent is holding up.
@@ -107,6 +135,8 @@ pub enum NeedKind {
     FailedTask,
     /// See [`Reason::BlockingTask`].
     BlockingTask,
+    /// See [`Reason::OrphanedTask`].
+    OrphanedTask,
     /// See [`Reason::Silent`].
     Silent,
     /// See [`Reason::Stuck`].
@@ -124,6 +154,7 @@ impl Need {
             Reason::TurnOver { .. } => NeedKind::TurnOver,
             Reason::FailedTask(_) => NeedKind::FailedTask,
             Reason::BlockingTask(_) => NeedKind::BlockingTask,
+            Reason::OrphanedTask { .. } => NeedKind::OrphanedTask,
             Reason::Silent(_) => NeedKind::Silent,
             Reason::Stuck(_) => NeedKind::Stuck,
         }

@@ -6,6 +6,8 @@
 //! engine applies its rules.
 
 mod failover;
+mod history;
+mod retention;
 mod upkeep;
 
 use std::collections::BTreeMap;

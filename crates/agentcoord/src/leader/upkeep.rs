@@ -18,18 +18,15 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::SAFETY;
-use crate::audit;
+use super::history::{PRUNE_INTERVAL, prune_step, seal_batch};
 use crate::connection::Connection;
 
 /// Pause when more is due than one check settles.
 const BREATH: Duration = Duration::from_millis(5);
-/// Pause between two checks for outdated records, and between two portions of deletions.
-const PRUNE_EVERY: Duration = Duration::from_secs(60);
+/// Pause between two steps of a prune.
 const PRUNE_PORTION: Duration = Duration::from_millis(50);
 /// Ticks in one check.
 const TICKS: usize = 16;
-/// Audit entries sealed in one check.
-const SEALED: u64 = 16 * limits::SEAL_RUN;
 
 /// A session with a watched process; the watch ends when this is dropped.
 struct Watched {
@@ -163,10 +160,10 @@ impl Leader<'_> {
     /// Deletes a portion of outdated records when it is time to. Returns the pause until the next portion.
     async fn prune(&mut self) -> Duration {
         if self.prune_at <= Instant::now() {
-            let pruned = self.link.run(&Actor::System, self.link.config().retention).await;
+            let pruned = prune_step(self.link).await;
             let pruned = pruned.inspect_err(|error| tracing::debug!(%error, "old records could not be deleted"));
-            let more = pruned.is_ok_and(|pruned| pruned.more);
-            self.prune_at = Instant::now() + if more { PRUNE_PORTION } else { PRUNE_EVERY };
+            let more = pruned.unwrap_or(false);
+            self.prune_at = Instant::now() + if more { PRUNE_PORTION } else { PRUNE_INTERVAL };
         }
         self.prune_at.saturating_duration_since(Instant::now())
     }
@@ -177,7 +174,7 @@ impl Leader<'_> {
         for _ in 0..TICKS {
             let state = store.state().await?;
             if state.next_due > state.clock.now && state.next_calendar > state.clock.wall {
-                if state.sealed < state.audit && self.seal().await {
+                if state.sealed < state.audit && seal_batch(self.link).await {
                     return Ok(BREATH);
                 }
                 let lease = state.next_due - state.clock.now;
@@ -194,13 +191,6 @@ impl Leader<'_> {
                 .await?;
         }
         Ok(BREATH)
-    }
-
-    /// Seals new audit entries. Returns true when there are more.
-    async fn seal(&self) -> bool {
-        let sealed = audit::seal(self.link, SEALED).await;
-        let sealed = sealed.inspect_err(|error| tracing::warn!(%error, "the audit log could not be sealed"));
-        sealed.is_ok_and(|extent| extent.sealed < extent.entries)
     }
 }
 

@@ -61,7 +61,8 @@ impl SessionBuilder {
     /// the same approvers.
     ///
     /// Settings come from `AGENTCOORD_*` variables, the repository's `.agentcoord/config.toml` and the user's own file.
-    /// Options set on this builder take precedence. Without this call, a session reads none of them.
+    /// Options set on this builder take precedence. Without this call, a session ignores them, except that it never
+    /// deletes history that they say to keep.
     ///
     /// Opening the session fails with [`Error::Refused`] if it would use a value from the repository's file that no
     /// person has approved with `agentcoord trust`.

@@ -13,8 +13,8 @@ use crate::config::BackendChoice;
 use crate::connection::Connection;
 use crate::environment::Environment;
 
-/// Lists the settings in `dir` that name a different workspace from the one `connection` uses, name approvers, or keep
-/// more history.
+/// Lists the settings in `dir` that name a different workspace from the one `connection` uses, or that name
+/// approvers.
 ///
 /// Unapproved values count too, since the CLI will use them once they're approved. Settings that can't be read are
 /// skipped: the session doesn't depend on them, and the CLI reports the problem.
@@ -31,9 +31,6 @@ pub async fn find_ignored_settings(connection: &Connection, dir: &Path, environm
 
     let differs = |setting: &Setting, value: &str| match setting.key {
         keys::APPROVERS => config.approvers.is_none(),
-        // Whichever session becomes the leader prunes history by its own limits.
-        keys::RETENTION => settings.retention().older_than > config.retention.older_than,
-        keys::RETAINED => settings.retention().keep > config.retention.keep,
         keys::NAMESPACE => value != connection.namespace(),
         keys::REDIS_URL => RedisUrl::parse(value).is_ok_and(|url| redis_in_use != Some(&url.to_string())),
         keys::BACKEND => BackendChoice::from_name(value) == Some(BackendChoice::Files) && redis_in_use.is_some(),

@@ -297,6 +297,42 @@ impl Settings {
         }
     }
 
+    /// How much history is kept, unless that's left to the defaults.
+    pub(crate) fn configured_retention(&self) -> Option<PruneHistory> {
+        let is_set = |key| {
+            self.setting(key)
+                .is_some_and(|setting| setting.origin != Origin::Default)
+        };
+        (is_set(keys::RETENTION) || is_set(keys::RETAINED)).then(|| self.retention())
+    }
+
+    /// Reads only the settings for [`Settings::configured_retention`], so that a bad value elsewhere doesn't hide them.
+    ///
+    /// This includes values that nobody has approved, so only use the result to keep more history.
+    pub(crate) fn read_retention(
+        config: &Config,
+        environment: &Environment,
+    ) -> Result<Option<PruneHistory>, SettingsError> {
+        let workspace = Workspace {
+            root: config.root.clone(),
+            git_dir: None,
+            state_dir: config.state_dir.clone(),
+        };
+        let overrides = Overrides::in_dir(&config.root);
+        let sources = Sources::read(&overrides, environment, &config.root, &workspace)?;
+
+        let mut values = vec![sources.resolve(keys::RETENTION)?, sources.resolve(keys::RETAINED)?];
+        for setting in &mut values {
+            setting.is_approved = true;
+        }
+
+        let settings = Self {
+            values,
+            ..Self::default()
+        };
+        Ok(settings.configured_retention())
+    }
+
     /// Builds the configuration for a connection.
     ///
     /// This fails while a value is waiting for approval, because ignoring it could mean using the wrong workspace. An

@@ -15,8 +15,9 @@ use agentcoord_core::op::Verb;
 use agentcoord_core::owner::{Lane, Owner};
 use agentcoord_core::store::Backend;
 use agentcoord_core::task::{
-    CancelTask, Claim, ClaimRef, ClaimTask, CompleteTask, CreateTasks, CreatedTask, ExtendTask, FailTask, NewTask,
-    ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask, TaskChanged, TaskDetail, TaskStatus,
+    CancelTask, Claim, ClaimRef, ClaimTask, CompleteTask, CreateTasks, CreatedTask, EditTask, ExtendTask, FailTask,
+    NewTask, ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask, TaskChanged, TaskDetail,
+    TaskStatus,
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
@@ -78,6 +79,21 @@ impl CoordinationClient {
     pub async fn task(&self, id: &str) -> Result<TaskDetail> {
         let id = IdPrefix::parse("id", id)?;
         self.store().await?.tasks().show(&id).await
+    }
+
+    /// Changes some fields of a task in one atomic step, and leaves the others as they are.
+    ///
+    /// ```no_run
+    /// # async fn example(client: agentcoord::CoordinationClient, id: &str) -> agentcoord::Result<()> {
+    /// client.edit_task(id, |task| task.title("Fix the login").priority(5)).await?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    /// `NotFound`; `Invalid` for a bad value, in which case nothing is changed.
+    pub async fn edit_task(&self, id: &str, edit: impl FnOnce(EditTask) -> EditTask + Send) -> Result<()> {
+        let task = self.store().await?.tasks().find(&IdPrefix::parse("id", id)?).await?;
+        self.run(edit(EditTask::new(task.record.id))).await.map(drop)
     }
 
     /// Cancels a task, also a claimed one; the worker is notified ([`Task::lost`]).

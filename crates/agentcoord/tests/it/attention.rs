@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
-use agentcoord::attention::{self, HungAgent, Need, NeedKind, Reason};
+use agentcoord::attention::{self, Backlog, BlockedTask, HungAgent, Need, NeedKind, Reason};
+use agentcoord::core::board::{ThreadStatus, UpdateThread};
+use agentcoord::core::limits;
 use agentcoord::core::lock::LockPath;
+use agentcoord::core::op::Actor;
 use agentcoord::core::task::TaskStatus;
-use agentcoord::{CoordinationClient, Failure, NewTask};
+use agentcoord::{CoordinationClient, Error, Failure, NewTask};
 
-use crate::place::Place;
+use crate::place::{Place, SHARED};
 
 /// A threshold that no agent reaches during a test.
 const NEVER: Duration = Duration::from_secs(3600);
@@ -31,6 +34,16 @@ async fn create_with_dependent(client: &CoordinationClient, title: &str, depende
         .await
         .unwrap();
     id
+}
+
+async fn create_after(client: &CoordinationClient, title: &str, dependencies: &[&str]) -> String {
+    let mut task = NewTask::titled(title);
+    task.depends_on = dependencies.iter().map(ToString::to_string).collect();
+    client.create_task(task).await.unwrap().key
+}
+
+fn titles(tasks: &[BlockedTask]) -> Vec<&str> {
+    tasks.iter().map(|task| task.title.as_str()).collect()
 }
 
 #[tokio::test]
@@ -74,9 +87,9 @@ async fn unfinished_tasks_name_the_tasks_they_block() {
     };
     assert_eq!([&needs[0].id, &needs[1].id], [&failed, &cancelled]);
     assert_eq!(build.error.as_deref(), Some("no compiler"));
-    assert_eq!(build.dependents, ["test"]);
+    assert_eq!(titles(&build.dependents), ["test"]);
     assert_eq!(design.status, TaskStatus::Cancelled);
-    assert_eq!(design.dependents, ["implement"]);
+    assert_eq!(titles(&design.dependents), ["implement"]);
 }
 
 #[tokio::test]
@@ -138,4 +151,133 @@ async fn agent_waiting_for_an_answer_is_not_hung() {
 
     let kinds: Vec<_> = list_needs_impatiently(&ada).await.iter().map(Need::kind).collect();
     assert_eq!(kinds, [NeedKind::Question]);
+}
+
+#[tokio::test]
+async fn newest_failure_is_listed_however_many_came_before() {
+    let place = Place::files();
+    let ada = place.session("ada").await.unwrap();
+    let mut total = 0;
+
+    // The second round has more failures than are read in one go.
+    for older in [60, 150] {
+        ada.create_tasks((0..older).map(|_| NewTask::titled("old")).collect())
+            .await
+            .unwrap();
+        let newest = create_after(&ada, "newest", &[]).await;
+        while let Some(task) = ada.claim_task([]).await.unwrap() {
+            task.fail(Failure::fatal("no luck")).await.unwrap();
+        }
+        total += older + 1;
+
+        let needs = list_needs(&ada, NEVER).await;
+        assert_eq!((needs.len(), &needs[0].id), (50, &newest));
+
+        let backlog = Backlog::read(&ada.store().await.unwrap()).await.unwrap();
+        assert_eq!(backlog.omitted().failures, total - 50);
+    }
+}
+
+#[tokio::test]
+async fn newer_threads_do_not_hide_an_unanswered_question() {
+    let place = Place::files();
+    let ada = place.session("ada").await.unwrap();
+    let ask = async |title| ada.post_thread(title, "well?").to("human:eve").await.unwrap().thread;
+
+    let first = ask("first").await;
+    let mut later = Vec::new();
+    for _ in 0..limits::QUESTIONS {
+        later.push(ask("later").await);
+    }
+    let backlog = Backlog::read(&ada.store().await.unwrap()).await.unwrap();
+    assert_eq!(backlog.omitted().questions, 1);
+
+    let resolve = UpdateThread::to(&later[0], ThreadStatus::Resolved);
+    ada.connection()
+        .run(&Actor::Human("eve".to_owned()), resolve)
+        .await
+        .unwrap();
+    assert_eq!(list_needs(&ada, NEVER).await[0].id, first);
+}
+
+#[tokio::test]
+async fn every_task_that_can_never_start_is_listed() {
+    let place = Place::files();
+    let ada = place.session("ada").await.unwrap();
+
+    // These will start in their own time, and come first in the queue.
+    let healthy = create_after(&ada, "healthy", &[]).await;
+    let patient = (0..250).map(|_| NewTask::titled("patient").depends_on(&healthy));
+    ada.create_tasks(patient.collect()).await.unwrap();
+
+    let root = create_after(&ada, "root", &[]).await;
+    let left = create_after(&ada, "left", &[&root]).await;
+    let right = create_after(&ada, "right", &[&root, &healthy]).await;
+    let join = create_after(&ada, "join", &[&left, &right]).await;
+    create_after(&ada, "last", &[&join]).await;
+    ada.cancel_task(&root, None).await.unwrap();
+
+    let needs = list_needs(&ada, NEVER).await;
+    let [
+        Need {
+            id,
+            reason: Reason::BlockingTask(task),
+            ..
+        },
+    ] = &needs[..]
+    else {
+        panic!("{needs:?}");
+    };
+    assert_eq!(id, &root);
+    assert_eq!(titles(&task.dependents), ["left", "right", "join", "last"]);
+
+    ada.redrive_task(&root).await.unwrap();
+    assert_eq!(list_needs(&ada, NEVER).await, []);
+}
+
+/// Deletes a task that others still depend on, as earlier releases did.
+fn delete_task_record(place: &Place, key: &str) {
+    if let Some(url) = &place.redis_url {
+        let mut redis = redis::Client::open(url.as_str()).unwrap().get_connection().unwrap();
+        let name = format!("ac:{{{SHARED}}}:1:task:{key}");
+        assert_eq!(redis::cmd("DEL").arg(name).query(&mut redis), Ok(1));
+    } else {
+        let database = place
+            .dir
+            .path()
+            .join(format!("state/namespaces/{SHARED}/agentcoord.db"));
+        let sqlite = rusqlite::Connection::open(database).unwrap();
+        assert_eq!(sqlite.execute("DELETE FROM task WHERE key = ?1", [key]), Ok(1));
+    }
+}
+
+#[tokio::test]
+async fn task_with_a_deleted_dependency_is_listed_and_freed_by_a_retry() {
+    for place in [Place::files(), Place::shared()] {
+        let ada = place.session("ada").namespace(SHARED).await.unwrap();
+        let (gone, other) = (
+            create_after(&ada, "gone", &[]).await,
+            create_after(&ada, "other", &[]).await,
+        );
+        let orphan = create_after(&ada, "orphan", &[&gone]).await;
+        let patient = create_after(&ada, "patient", &[&gone, &other]).await;
+        create_after(&ada, "behind", &[&orphan]).await;
+
+        // While the dependency exists, that's the task to retry.
+        ada.cancel_task(&gone, None).await.unwrap();
+        assert!(matches!(ada.redrive_task(&orphan).await, Err(Error::WrongState { .. })));
+        delete_task_record(&place, &gone);
+
+        let needs = list_needs(&ada, NEVER).await;
+        let need = needs.iter().find(|need| need.id == orphan).unwrap();
+        assert!(matches!(&need.reason, Reason::OrphanedTask { dependents, .. } if titles(dependents) == ["behind"]));
+        assert_eq!(needs.len(), 2);
+
+        assert_eq!(ada.redrive_task(&orphan).await.unwrap(), TaskStatus::Pending);
+        assert_eq!(ada.redrive_task(&patient).await.unwrap(), TaskStatus::Blocked);
+        assert_eq!(list_needs(&ada, NEVER).await, []);
+
+        ada.settle_task(&other, None).await.unwrap();
+        ada.claim_task_by_id(&patient).await.unwrap();
+    }
 }

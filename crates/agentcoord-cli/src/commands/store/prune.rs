@@ -15,11 +15,11 @@ use crate::output::text::count;
 /// What to keep.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Deletes completed, failed, dead and cancelled tasks, resolved threads with their messages, decided \
-     approvals and ended sessions; an agent is deleted with its last session. The audit log is kept. Copies \
-     that an update or a loss of Redis has left beside the database are deleted too. While agents run, \
-     old records are deleted automatically in the background, according to the settings `retention` and `retained` \
-     (AGENTCOORD_RETENTION, AGENTCOORD_RETAINED, or .agentcoord/config.toml)."
+    after_help = "Deletes completed, failed, dead and cancelled tasks, resolved threads, decided approvals and ended \
+     sessions, as well as any copy of the database left by an upgrade or a loss of Redis. An agent is deleted with its \
+     last session. A task is kept until the tasks that depend on it are completed or deleted, and the audit log is \
+     always kept. While agents, hooks, `mcp` or a dashboard are running, old records are pruned automatically, according \
+     to the `retention` and `retained` settings."
 )]
 pub(crate) struct Args {
     /// Delete records that were finished this long ago [default: the setting `retention`, 7d]

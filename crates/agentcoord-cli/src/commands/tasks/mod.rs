@@ -47,7 +47,7 @@ super::noun! {
         Release(release),
         /// Give a task to an agent, also when another one has claimed it; for people only
         Assign(assign),
-        /// Change the title, the description or the tags of a task
+        /// Change a task's title, description, priority or tags
         Edit(edit),
         /// Cancel a task, even a claimed one, or give up one that has failed
         #[command(aliases = ["delete", "remove", "rm"])]

@@ -11,6 +11,9 @@ use crate::operations::tasks::lookup::change_task;
 /// Which task.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
+#[command(
+    after_help = "If a blocked task depends on one that has been deleted, this lets it run without that dependency."
+)]
 pub(crate) struct Args {
     /// The id, or a unique prefix
     id: String,

@@ -102,7 +102,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         error = feed.publish(&log_sender) => Err(error),
         () = worker.run(requests) => Ok(Exit::Done),
         result = server.into_future() => result.map(|()| Exit::Done).map_err(address_error),
-        never = context.run_housekeeping() => match never {},
+        never = context.run_upkeep() => match never {},
         _ = signals.wait() => Ok(Exit::Done),
     }
 }

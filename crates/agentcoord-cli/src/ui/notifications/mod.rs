@@ -101,7 +101,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         watchers.push(RepositoryWatcher::open(CommandRunner::new(context, dispatch), buttons, disclosure).await?);
     }
 
-    let mut housekeeping = select_all(contexts.iter().map(|context| Box::pin(context.run_housekeeping())));
+    let mut housekeeping = select_all(contexts.iter().map(|context| Box::pin(context.run_upkeep())));
     loop {
         announce_new_needs(&mut watchers, &channel).await?;
 

@@ -107,6 +107,7 @@ fn compose_notice(context: &Context, need: &Need, disclosure: Disclosure) -> Mes
     let kind = need.kind();
     let subject = match &need.reason {
         Reason::FailedTask(task) | Reason::BlockingTask(task) => &task.title,
+        Reason::OrphanedTask { title, .. } => title,
         _ => need.agent.as_ref().unwrap_or(&need.id),
     };
     let title = title_with_repository(&format!("{subject}: {}", needs::label(kind)), context);
@@ -130,6 +131,10 @@ fn redacted_description(kind: NeedKind) -> Option<&'static str> {
         NeedKind::TurnOver => Some("has finished its turn and still has work"),
         NeedKind::Silent => Some("has stopped sending heartbeats"),
         NeedKind::Stuck => Some("is making no progress"),
-        NeedKind::Approval | NeedKind::Question | NeedKind::FailedTask | NeedKind::BlockingTask => None,
+        NeedKind::Approval
+        | NeedKind::Question
+        | NeedKind::FailedTask
+        | NeedKind::BlockingTask
+        | NeedKind::OrphanedTask => None,
     }
 }

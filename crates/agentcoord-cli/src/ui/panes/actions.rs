@@ -178,7 +178,7 @@ pub(in crate::ui) const ROW_TYPES: [RowType; 5] = [
                 kind: ActionKind::Retry,
                 subcommand: "tasks retry",
                 input: None,
-                states: &["failed", "dead", "cancelled"],
+                states: &["failed", "dead", "cancelled", "orphaned"],
             },
             Action {
                 kind: ActionKind::Requeue,
@@ -198,6 +198,7 @@ pub(in crate::ui) const ROW_TYPES: [RowType; 5] = [
                 input: Some(Input::Reason),
                 states: &[
                     "blocked",
+                    "orphaned",
                     "scheduled",
                     "pending",
                     "claimed",

@@ -62,6 +62,6 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     tokio::select! {
         error = feed.publish(&log_sender) => Err(error),
         exit = app.run() => exit,
-        never = context.run_housekeeping() => match never {},
+        never = context.run_upkeep() => match never {},
     }
 }

@@ -94,6 +94,22 @@ fn change(step: &mut Step<'_>, edge: &str, to: DependencyState) -> Ruled<()> {
     step.put(&key, &task)
 }
 
+/// Stops a task from waiting for lost dependencies that have been deleted. Returns whether it had any.
+pub(super) fn drop_deleted_dependencies(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> Ruled<bool> {
+    let mut dropped = false;
+    for entry in step.scan(&index::needs(key), limits::DEPENDENCIES)? {
+        if let Some(edge) = step.get::<DependencyRecord>(entry.key())?
+            && edge.state == DependencyState::Lost
+            && step.get::<TaskRecord>(&edge.dependency)?.is_none()
+        {
+            step.delete::<DependencyRecord>(entry.key())?;
+            count(task, edge.state, -1);
+            dropped = true;
+        }
+    }
+    Ok(dropped)
+}
+
 /// Adds a dependency to the counters of a task (1), or takes it out of them (-1).
 fn count(task: &mut TaskRecord, state: DependencyState, by: i64) {
     // A number that is zero is absent.

@@ -7,6 +7,7 @@ mod choice;
 mod claimed;
 mod dependency;
 mod dispatch;
+mod edit;
 mod ends;
 mod retry;
 
@@ -16,16 +17,17 @@ use dependency::finish;
 pub(super) use dependency::update_dependents;
 pub(super) use dispatch::{claim, confirm, drop_ticket, give_up, withdraw};
 use dispatch::{enqueue, hand_over, miss, ready, tell};
+pub(super) use edit::{edit, update};
 pub(super) use ends::{complete, fail, turn};
 pub(super) use retry::{crash, redrive};
 
-use crate::error::{Noun, Refusal};
+use crate::error::Noun;
 use crate::limits;
 use crate::machine::step::{Ruled, Step};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::task::{
     CancelTask, CreateTasks, Created, CreatedTask, ExtendTask, NewTask, ProgressTask, ReleaseTask, SettleTask,
-    SnoozeTask, StartTask, TaskChanged, TaskStatus, UpdateTask,
+    SnoozeTask, StartTask, TaskChanged, TaskStatus,
 };
 
 pub(super) fn create(step: &mut Step<'_>, body: CreateTasks) -> Ruled<Created> {
@@ -59,36 +61,6 @@ fn create_one(step: &mut Step<'_>, new: NewTask, created_by: &str) -> Ruled<Crea
     dependency::link(step, &key, &mut task, &depends_on)?;
     enqueue(step, &key, task)?;
     Ok(CreatedTask { key, duplicate: false })
-}
-
-pub(super) fn update(step: &mut Step<'_>, body: UpdateTask) -> Ruled<TaskChanged> {
-    step.principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
-    // The description is stored under the id.
-    if task.id != body.id {
-        return Err(Refusal::NotFound {
-            noun: Noun::Task,
-            id: body.id.to_string(),
-        }
-        .into());
-    }
-    // The step deletes texts after it has stored the new ones, so an unchanged text must not be deleted.
-    if task.has_description == Some(true) && task.text != body.text {
-        step.delete_blob("task", &task.id, task.description_name());
-    }
-    task.title = body.title;
-    task.tags = body.tags;
-    task.issue = body.issue;
-    task.has_description = body.text.is_some().then_some(true);
-    task.text = body.text;
-    let status = task.status;
-    // A pending task may match other waiting claims by now.
-    if status == TaskStatus::Pending {
-        ready(step, &key, task)?;
-    } else {
-        step.put(&key, &task)?;
-    }
-    Ok(changed(key, status))
 }
 
 pub(super) fn start(step: &mut Step<'_>, body: StartTask) -> Ruled<TaskChanged> {

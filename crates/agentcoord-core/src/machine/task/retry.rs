@@ -1,7 +1,7 @@
 //! Lost attempts, and tasks that are redriven. Each failed or lost attempt leaves a record of its reason.
 
 use super::claimed::{changed, free, wrong_state};
-use super::dependency::{finish, update_dependents};
+use super::dependency::{drop_deleted_dependencies, finish, update_dependents};
 use super::dispatch::{enqueue, ready};
 use crate::error::Noun;
 use crate::limits;
@@ -57,6 +57,11 @@ pub(in crate::machine) fn crash(step: &mut Step<'_>, key: &str, why: &str, evict
 pub(in crate::machine) fn redrive(step: &mut Step<'_>, body: RedriveTask) -> Ruled<TaskChanged> {
     step.principal()?;
     let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
+    if task.status == TaskStatus::Blocked && drop_deleted_dependencies(step, &key, &mut task)? {
+        let status = enqueue(step, &key, task)?;
+        return Ok(changed(key, status));
+    }
+
     if !matches!(
         task.status,
         TaskStatus::Failed | TaskStatus::Cancelled | TaskStatus::Dead

@@ -1,32 +1,48 @@
 //! The rule that deletes old final records, oldest first, with everything that belongs to them alone.
 
+mod tasks;
+
 use crate::error::Policy;
 use crate::history::{PruneHistory, Pruned};
 use crate::limits;
 use crate::machine::step::{Ruled, Step};
 use crate::op::Actor;
-use crate::record::{
-    AgentRecord, ApprovalRecord, DependencyRecord, FailedAttemptRecord, InboxRecord, KeyRecord, MessageRecord,
-    SessionRecord, TaskRecord, ThreadRecord,
-};
+use crate::record::{AgentRecord, ApprovalRecord, InboxRecord, KeyRecord, MessageRecord, SessionRecord, ThreadRecord};
 use crate::table::{Range, Table, index};
+use crate::time::WallMs;
 
-const NOUNS: [Table; 4] = [Table::Task, Table::Thread, Table::Approval, Table::Session];
+/// Which final records are due to be deleted.
+struct Cutoff {
+    /// Records that became final at this time or earlier are old.
+    old: WallMs,
+    keep: u64,
+}
+
+impl Cutoff {
+    /// Whether a record that became final `at` stays, if it's the oldest of `count`. All younger ones then stay too.
+    fn spares(&self, at: &str, count: u64) -> bool {
+        let is_old = at.parse::<u64>().is_ok_and(|at| at <= self.old);
+        !is_old && count <= self.keep
+    }
+}
 
 pub(super) fn prune(step: &mut Step<'_>, body: PruneHistory) -> Ruled<Pruned> {
     if matches!(step.call.actor, Actor::Session(_)) {
         return Err(Policy::HumansOnly.into());
     }
-    // This clock moves with the lease clock. By a wall clock, one caller with a wrong time could delete everything.
-    let old = step.state.clock.sure.saturating_sub(body.older_than);
+
+    let cutoff = Cutoff {
+        // This clock moves with the lease clock. By a wall clock, one caller with a wrong time could delete everything.
+        old: step.state.clock.sure.saturating_sub(body.older_than),
+        keep: body.keep,
+    };
     let mut pruned = Pruned::default();
-    for table in NOUNS {
+
+    for table in [Table::Thread, Table::Approval, Table::Session] {
         // One more than a step can delete shows whether anything is left.
         for entry in step.scan(&index::finals(table), limits::WORK_PER_STEP + 1)? {
             let [_, _, at, key] = entry.parts()[..] else { continue };
-            let is_old = at.parse::<u64>().is_ok_and(|at| at <= old);
-            // The oldest come first, so what follows is not old either.
-            if !is_old && step.state.counts.finals(table) <= body.keep {
+            if cutoff.spares(at, step.state.counts.finals(table)) {
                 break;
             }
             if step.is_full() || !forget(step, table, key, &mut pruned)? {
@@ -35,6 +51,9 @@ pub(super) fn prune(step: &mut Step<'_>, body: PruneHistory) -> Ruled<Pruned> {
             }
         }
     }
+
+    // Tasks come last, because a pass over them can take many steps without deleting anything.
+    pruned.more = tasks::prune(step, &cutoff, &mut pruned)?;
     Ok(pruned)
 }
 
@@ -42,49 +61,12 @@ pub(super) fn prune(step: &mut Step<'_>, body: PruneHistory) -> Ruled<Pruned> {
 /// stays.
 fn forget(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Pruned) -> Ruled<bool> {
     let (is_gone, counter) = match table {
-        Table::Task => (forget_task(step, key)?, &mut pruned.tasks),
         Table::Thread => (forget_thread(step, key)?, &mut pruned.threads),
         Table::Approval => (forget_approval(step, key)?, &mut pruned.approvals),
         _ => (forget_session(step, key, &mut pruned.agents)?, &mut pruned.sessions),
     };
     *counter += u64::from(is_gone);
     Ok(is_gone)
-}
-
-/// Deletes a task, after its dependencies and the reasons of its failed attempts. Its idempotency key stays until it
-/// expires, so that a repeated request does not create a task again that was done.
-fn forget_task(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
-    let Some(mut task) = step.get::<TaskRecord>(key)? else {
-        return Ok(true);
-    };
-    if task.dependents_due.is_some() {
-        // Some dependents do not know yet how it ended.
-        return Ok(false);
-    }
-    for entry in step.scan(&index::needs(key), limits::WORK_PER_STEP)? {
-        step.delete::<DependencyRecord>(entry.key())?;
-    }
-    while !step.is_full()
-        && let Some(number) = task.failed_attempts
-    {
-        step.delete::<FailedAttemptRecord>(&FailedAttemptRecord::key(key, number))?;
-        task.failed_attempts = number.checked_sub(1).filter(|left| *left > 0);
-    }
-    // The number of failed attempts shows a later step where to go on.
-    if step.is_full() {
-        step.put(key, &task)?;
-        return Ok(false);
-    }
-    let texts = [
-        (task.has_description, task.description_name()),
-        (task.has_payload, "payload"),
-        (task.has_result, "result"),
-    ];
-    for (_, field) in texts.into_iter().filter(|(has, _)| *has == Some(true)) {
-        step.delete_blob("task", &task.id, field);
-    }
-    step.delete::<TaskRecord>(key)?;
-    Ok(true)
 }
 
 /// Deletes a thread, after its messages, newest first. The thread counts the messages that are left.

@@ -1,0 +1,87 @@
+//! Pruning and sealing in a workspace that has no leader.
+
+use agentcoord::{Config, Connection, Style, Workspace};
+use serde_json::{Value, json};
+
+use crate::conversation::Conversation;
+use crate::http::Server;
+use crate::terminal::{Repository, Terminal, hook};
+
+/// Leaves a completed task and an unsealed vote behind, and returns a terminal that keeps no history.
+fn leave_work_for_upkeep(repository: &Repository) -> Terminal {
+    let person = repository.terminal();
+    let task = person.data(&["tasks", "add", "Old"])["task"]["id"].take();
+    person.data(&["tasks", "done", task.as_str().unwrap()]);
+
+    let request = person
+        .agent("ada")
+        .run(&["-o", "id", "approvals", "request", "deploy", "now"]);
+    person.data(&["approve", request.stdout.trim()]);
+
+    assert_eq!(progress(&person.data(&["status"])), (1, 0));
+    person.variable("AGENTCOORD_RETAINED", "0")
+}
+
+/// Counts the completed tasks and the sealed audit entries.
+fn progress(status: &Value) -> (u64, u64) {
+    let number = |value: &Value| value.as_u64().unwrap();
+    (
+        number(&status["tasks"]["completed"]),
+        number(&status["audit"]["sealed"]),
+    )
+}
+
+#[test]
+fn hooks_prune_and_seal_but_not_before_an_edit() {
+    let repository = Repository::new();
+    let mut conversation = Conversation::new(&repository, "claude-code", "one");
+    conversation.terminal = leave_work_for_upkeep(&repository);
+
+    conversation.edit("src/a.rs");
+    assert_eq!(progress(&repository.terminal().data(&["status"])), (1, 0));
+
+    conversation.edited("src/a.rs");
+    assert_eq!(progress(&repository.terminal().data(&["status"])), (0, 1));
+}
+
+#[tokio::test]
+async fn library_keeps_what_a_command_was_configured_to_keep() {
+    let repository = Repository::new();
+    leave_work_for_upkeep(&repository);
+    let terminal = repository.terminal().variable("AGENTCOORD_RETAINED", "5");
+    terminal.data(&["status"]);
+
+    let workspace = Workspace::discover(&repository.root(), None).unwrap();
+    let mut config = Config::new(workspace.root, workspace.state_dir);
+    config.retention.keep = 0;
+    Connection::open(config, Style::OneShot).await.unwrap().upkeep().await;
+
+    assert_eq!(progress(&terminal.data(&["status"])), (1, 1));
+}
+
+#[test]
+fn mcp_server_prunes_and_seals() {
+    let repository = Repository::new();
+    let terminal = leave_work_for_upkeep(&repository);
+
+    let messages = [
+        json!({"jsonrpc": "2.0", "id": 1, "method": "initialize", "params": {"protocolVersion": "2025-06-18",
+            "capabilities": {}, "clientInfo": {"name": "test", "version": "1"}}}),
+        json!({"jsonrpc": "2.0", "method": "notifications/initialized"}),
+        json!({"jsonrpc": "2.0", "id": 2, "method": "tools/call", "params": {"name": "status", "arguments": {}}}),
+    ];
+    let input = messages.map(|message| format!("{message}\n")).concat();
+    hook(&terminal, &["--as", "amber", "mcp"], input.as_bytes());
+
+    assert_eq!(progress(&terminal.data(&["status"])), (0, 1));
+}
+
+#[test]
+fn dashboard_prunes_and_seals() {
+    let repository = Repository::new();
+    let terminal = leave_work_for_upkeep(&repository);
+
+    let _dashboard = Server::start(&terminal, &[]);
+
+    terminal.until(&["status"], |status| progress(status) == (0, 1));
+}

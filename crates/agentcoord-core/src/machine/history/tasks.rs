@@ -1,0 +1,150 @@
+//! Deletes old tasks, except for those that other tasks still need.
+//!
+//! The tasks that are kept stay at the front of the index, and there may be more of them than one step can look at. So a
+//! prune is a [`Pass`] over the index, which the next step continues.
+
+use super::Cutoff;
+use crate::history::Pruned;
+use crate::limits;
+use crate::machine::step::{Ruled, Step};
+use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
+use crate::table::{Entry, Range, Table, index};
+use crate::task::TaskStatus;
+
+/// The key that an unfinished pass is saved under.
+const PASS_KEY: &str = "history/prune";
+
+/// How far a pass over the final tasks has come.
+#[derive(Default)]
+struct Pass {
+    /// The last task that was kept, as `time/key`. Every earlier task has been kept or deleted.
+    last_kept: Option<String>,
+    /// How many tasks were kept. They don't count towards the limit, or they'd push out younger ones.
+    kept: u64,
+    /// Whether a deleted task may have been the last one to need a task that was kept.
+    repeat: bool,
+}
+
+impl Pass {
+    fn load(step: &mut Step<'_>) -> Ruled<Self> {
+        let Some(saved) = step.get::<KeyRecord>(PASS_KEY)? else {
+            return Ok(Self::default());
+        };
+
+        let (kept, repeat) = saved.digest.split_once('/').unwrap_or_default();
+        Ok(Self {
+            last_kept: Some(saved.key),
+            kept: kept.parse().unwrap_or(0),
+            repeat: repeat == "1",
+        })
+    }
+
+    /// Saves the pass for the next step. If it hasn't kept anything, that step can simply start over.
+    fn save(self, step: &mut Step<'_>) -> Ruled<()> {
+        let Some(last_kept) = self.last_kept else {
+            return Ok(());
+        };
+
+        let digest = format!("{}/{}", self.kept, u8::from(self.repeat));
+        step.remember_key(Some(PASS_KEY.to_owned()), last_kept, digest, limits::KEY_TTL)
+    }
+
+    fn remaining(&self) -> Range {
+        let all = index::finals(Table::Task);
+        match self.last_kept.as_ref().and_then(|place| place.split_once('/')) {
+            Some((at, key)) => all.after(&Entry::of(&["final", Table::Task.name(), at, key])),
+            None => all,
+        }
+    }
+}
+
+/// Continues the current pass, or starts one. Returns whether there's more to do.
+pub(super) fn prune(step: &mut Step<'_>, cutoff: &Cutoff, pruned: &mut Pruned) -> Ruled<bool> {
+    let mut pass = Pass::load(step)?;
+    let mut reads = 0;
+
+    // One more than a step can read shows whether anything is left.
+    for entry in step.scan(&pass.remaining(), limits::PRUNE_READS + 1)? {
+        let [_, _, at, key] = entry.parts()[..] else { continue };
+        if cutoff.spares(at, step.state.counts.finals(Table::Task).saturating_sub(pass.kept)) {
+            break;
+        }
+        if step.is_full() || reads >= limits::PRUNE_READS {
+            return pass.save(step).map(|()| true);
+        }
+
+        let dependents = step.scan(&Range::under(&["dep", key]), limits::DEPENDENCIES + 1)?;
+        reads += 1 + dependents.len();
+        if is_needed(step, &dependents)? {
+            pass.last_kept = Some(format!("{at}/{key}"));
+            pass.kept += 1;
+            continue;
+        }
+
+        if !forget(step, key, &mut pass)? {
+            return pass.save(step).map(|()| true);
+        }
+        pruned.tasks += 1;
+    }
+
+    if step.get::<KeyRecord>(PASS_KEY)?.is_some() {
+        step.delete::<KeyRecord>(PASS_KEY)?;
+    }
+    Ok(pass.repeat)
+}
+
+/// Whether any of a task's dependents may still run. That includes failed and cancelled ones, which can be retried.
+fn is_needed(step: &mut Step<'_>, dependents: &[Entry]) -> Ruled<bool> {
+    // There are too many to check in one step, so the task has to wait until some of them have been deleted.
+    if dependents.len() > limits::DEPENDENCIES {
+        return Ok(true);
+    }
+
+    for (_, key) in dependents.iter().filter_map(|entry| entry.key().split_once('/')) {
+        let dependent = step.get::<TaskRecord>(key)?;
+        if dependent.is_some_and(|task| task.status != TaskStatus::Completed) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Deletes a task, after its dependency records and failed attempts. Returns false if the step fills up first.
+///
+/// Its idempotency key stays until it expires, so that a repeated request doesn't recreate a task that's been done.
+fn forget(step: &mut Step<'_>, key: &str, pass: &mut Pass) -> Ruled<bool> {
+    let Some(mut task) = step.get::<TaskRecord>(key)? else {
+        return Ok(true);
+    };
+    if task.dependents_due.is_some() {
+        // Some dependents don't know yet how it ended.
+        return Ok(false);
+    }
+
+    for entry in step.scan(&index::needs(key), limits::WORK_PER_STEP)? {
+        step.delete::<DependencyRecord>(entry.key())?;
+        pass.repeat |= pass.kept > 0;
+    }
+    while !step.is_full()
+        && let Some(number) = task.failed_attempts
+    {
+        step.delete::<FailedAttemptRecord>(&FailedAttemptRecord::key(key, number))?;
+        task.failed_attempts = number.checked_sub(1).filter(|left| *left > 0);
+    }
+    // The number of failed attempts tells a later step where to continue.
+    if step.is_full() {
+        step.put(key, &task)?;
+        return Ok(false);
+    }
+
+    let texts = [
+        (task.has_description, task.description_name()),
+        (task.has_payload, "payload"),
+        (task.has_result, "result"),
+    ];
+    for (_, field) in texts.into_iter().filter(|(has, _)| *has == Some(true)) {
+        step.delete_blob("task", &task.id, field);
+    }
+    step.delete::<TaskRecord>(key)?;
+    Ok(true)
+}

@@ -1,0 +1,58 @@
+//! How much history a process keeps when it prunes for the whole workspace.
+
+use agentcoord::core::op::Actor;
+use agentcoord::core::task::{CreateTasks, SettleTask};
+use agentcoord::{Connection, NewTask, Style};
+
+use crate::place::Place;
+
+/// Completes three tasks through a connection that's configured to keep only one.
+async fn connect_with_history(place: &Place) -> Connection {
+    let mut config = place.config();
+    config.retention.keep = 1;
+    let connection = Connection::open(config, Style::OneShot).await.unwrap();
+
+    let person = Actor::Human("eve".to_owned());
+    let tasks = CreateTasks::new(["a", "b", "c"].map(NewTask::titled).into());
+    for task in connection.run(&person, tasks).await.unwrap().items {
+        let settle = SettleTask {
+            key: task.key,
+            note: None,
+        };
+        connection.run(&person, settle).await.unwrap();
+    }
+    connection
+}
+
+async fn count_after_upkeep(connection: &Connection) -> i64 {
+    connection.upkeep().await;
+    connection
+        .store()
+        .await
+        .unwrap()
+        .state()
+        .await
+        .unwrap()
+        .counts
+        .completed
+}
+
+#[tokio::test]
+async fn repository_settings_keep_history_from_a_process_that_ignores_them() {
+    for (settings, kept) in [
+        ("", 1),
+        ("retained = 2", 2),
+        ("retained = 2\noutput = 'nonsense'", 2),
+        ("retained = 0", 1),
+        ("not a settings file", 3),
+    ] {
+        let place = Place::files();
+        let connection = connect_with_history(&place).await;
+
+        let directory = place.dir.path().join(".agentcoord");
+        std::fs::create_dir(&directory).unwrap();
+        std::fs::write(directory.join("config.toml"), settings).unwrap();
+
+        assert_eq!(count_after_upkeep(&connection).await, kept, "{settings}");
+    }
+}
