@@ -27,6 +27,8 @@ pub mod op;
 pub mod owner;
 pub mod page;
 pub mod record;
+#[doc(hidden)]
+pub mod redact;
 pub mod replica;
 pub mod request;
 pub mod script;
