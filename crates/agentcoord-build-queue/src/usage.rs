@@ -6,6 +6,7 @@ use std::fmt;
 use agentcoord::core::boxed;
 use agentcoord::core::store::Backend;
 use agentcoord::duration::format_ago;
+use agentcoord::escape::quote;
 use serde::{Deserialize, Serialize};
 
 use crate::error::BuildQueueError;
@@ -59,7 +60,7 @@ impl fmt::Display for SlotUsage {
 pub fn describe_busy_slots(slots: &[BusySlot]) -> String {
     slots
         .iter()
-        .map(|slot| format!("{}, {}", slot.intent, format_ago(slot.since_ms)))
+        .map(|slot| format!("{}, {}", quote(&slot.intent), format_ago(slot.since_ms)))
         .collect::<Vec<_>>()
         .join("; ")
 }

@@ -8,7 +8,7 @@
 //! A name belongs to one conversation. Callers without a conversation can't be told apart, so they share a name and
 //! get a notice about it.
 
-use agentcoord::core::agent::{Identity, Register, UpdateAgent};
+use agentcoord::core::agent::{Identity, Register, RegisterAgent, UpdateAgent};
 use agentcoord::core::boxed;
 use agentcoord::core::ids::{Id, SHORT_ID};
 use agentcoord::core::op::Actor;
@@ -46,10 +46,10 @@ impl Invocation {
         }
 
         let shell = Conversation::from_parent_shell().ok_or(CallerError::NoAgent)?;
-        let registration = Register {
+        let registration = RegisterAgent::generated(Register {
             key: shell.key,
             ..self.new_registration(&shell.name, DEFAULT_ROLE)
-        };
+        });
         let caller = self.register_and_cache(&shell.name, registration).await?;
 
         self.report(&Notice::NameAssigned(caller.name.clone()));
@@ -203,7 +203,7 @@ impl Invocation {
             capabilities: ended.capabilities,
             ..self.new_registration(&ended.name, &ended.role)
         };
-        self.register_and_cache(name, registration).await
+        self.register_and_cache(name, self.to_request(registration)).await
     }
 
     async fn register_new_name(&self, name: &str) -> Result<Caller, CallerError> {
@@ -214,12 +214,12 @@ impl Invocation {
             });
         }
 
-        self.register_and_cache(name, self.new_registration(name, DEFAULT_ROLE))
-            .await
+        let registration = self.new_registration(name, DEFAULT_ROLE);
+        self.register_and_cache(name, self.to_request(registration)).await
     }
 
-    async fn register_and_cache(&self, name: &str, registration: Register) -> Result<Caller, CallerError> {
-        let host_key = registration.key.clone();
+    async fn register_and_cache(&self, name: &str, registration: RegisterAgent) -> Result<Caller, CallerError> {
+        let host_key = registration.register.key.clone();
         let caller = self.register(registration).await?;
 
         self.cache_agent(name, &host_key, &caller.agent, &caller.session)

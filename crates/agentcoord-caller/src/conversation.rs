@@ -4,7 +4,7 @@
 //! the session id that the coding agent exports, or else its process.
 
 use agentcoord::cache_file;
-use agentcoord::core::agent::ProcessIdentity;
+use agentcoord::core::agent::{ProcessIdentity, Register, RegisterAgent};
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::environment::Environment;
@@ -109,6 +109,16 @@ impl Conversation {
     #[must_use]
     pub fn random() -> Self {
         Self::new(GENERIC_PREFIX, Id::random().to_string())
+    }
+
+    /// Builds the request for one of this conversation's agents, noting whether its name is the generated one.
+    #[must_use]
+    pub fn registration(&self, register: Register) -> RegisterAgent {
+        if register.name == self.name {
+            RegisterAgent::generated(register)
+        } else {
+            register.into()
+        }
     }
 
     fn new(prefix: &'static str, key: String) -> Self {

@@ -35,7 +35,7 @@ pub use self::backend_status::BackendStatus;
 pub use self::child_session::{ChildSession, lock_variables, session_variables, workspace_variables};
 pub use self::conversation::Conversation;
 pub use self::error::{CallerError, EndedSession};
-pub use self::human_only::require_person;
+pub use self::human_only::{is_agent, require_person};
 pub use self::invocation::Invocation;
 pub use self::lock_owner::{LockOwner, is_in_owner_chain};
 pub use self::mcp_client::{McpAgent, McpClient};

@@ -47,13 +47,12 @@ impl McpAgent {
         if invocation.store().await?.agent_known_as(&name, &key).await?.is_none() {
             // The client may be on another machine, so our location doesn't apply to it.
             let local = invocation.new_registration(&name, DEFAULT_ROLE);
-            invocation
-                .register(Register {
-                    key: key.clone(),
-                    metadata: None,
-                    ..local
-                })
-                .await?;
+            let registration = Register {
+                key: key.clone(),
+                metadata: None,
+                ..local
+            };
+            invocation.register(registration.into()).await?;
         }
         Ok(Self {
             name,
@@ -163,7 +162,7 @@ impl McpClient {
             process: self.process.clone(),
             ..invocation.new_registration(name, DEFAULT_ROLE)
         };
-        let caller = invocation.register(registration).await?;
+        let caller = invocation.register(conversation.registration(registration)).await?;
 
         Ok(McpAgent {
             name: caller.name,

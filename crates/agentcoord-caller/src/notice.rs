@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use agentcoord::duration::format_ago;
-use agentcoord::escape::excerpt;
+use agentcoord::escape::{mention, mention_author, quote, quote_excerpt};
 use agentcoord::{Risk, Serving};
 use agentcoord_system::quote::shell_quote;
 
@@ -59,7 +59,9 @@ impl fmt::Display for Notice {
                 write!(f, "not a git repository: {} is a separate workspace", root.display())
             }
             Self::Fallback(serving) => f.write_str(&describe_fallback(serving)),
-            Self::NotShared(text) | Self::News(text) => f.write_str(text),
+            Self::NotShared(text) => f.write_str(text),
+            // News is stored as a sentence, which may include a task's title or a path.
+            Self::News(text) => write!(f, "since your last call: {}", quote(text)),
             Self::RedisRisk(risk) => write!(f, "{risk}; set `{}` there", risk.fix()),
             Self::SharedNamespace {
                 namespace,
@@ -72,7 +74,8 @@ impl fmt::Display for Notice {
             Self::SimilarName { name, existing } => {
                 write!(
                     f,
-                    "{name} is a new agent; to act as {existing}, add `--as {}`",
+                    "{name} is a new agent; to act as {}, add `--as {}`",
+                    mention(existing),
                     shell_quote(existing)
                 )
             }
@@ -82,7 +85,9 @@ impl fmt::Display for Notice {
                 format_ago(*last_seen)
             ),
             Self::SessionRestarted(ended) => write!(f, "{ended}; a new session begins"),
-            Self::UrgentMessage { author, text } => write!(f, "message from {author}: {}", excerpt(text)),
+            Self::UrgentMessage { author, text } => {
+                write!(f, "message from {}: {}", mention_author(author), quote_excerpt(text))
+            }
             Self::NewMessages { count, has_more } => {
                 let at_least = if *has_more { "at least " } else { "" };
                 let noun = if *count == 1 { "message" } else { "messages" };

@@ -10,6 +10,7 @@ use agentcoord_system::machine;
 
 use crate::agent::IfUnknown;
 use crate::error::CallerError;
+use crate::human_only::is_agent;
 use crate::invocation::Invocation;
 use crate::variables::AGENT;
 
@@ -27,7 +28,7 @@ impl Invocation {
     #[boxed]
     pub async fn principal(&self, if_unknown: IfUnknown) -> Result<Principal, CallerError> {
         // A person's shell may have an agent of its own for locks, but what they write there is still theirs.
-        let is_agent = self.settings().is_agent() || self.conversation().is_some();
+        let is_agent = self.is_hook() || is_agent(self.settings());
         if is_agent && let Some(caller) = self.find_caller(if_unknown).await? {
             return Ok(Principal {
                 name: format!("agent:{}", caller.name),

@@ -61,13 +61,30 @@ local function some(list)
     return #list > 0 and list or nil
 end
 
+-- Returns the address of the thread's latest author, if that agent was pruned and a newer conversation has its name.
+--
+-- Every other participant has mail from this thread, which keeps its name from being generated again.
+function board.find_replaced_author(key, thread)
+    local latest = get('message', key .. '/' .. text(thread.count))
+    local address = latest and latest.author or thread.posted_by
+    local name = string.match(address, '^agent:(.*)$')
+    local entry = name and scan_under(1, 'name', name)[1]
+    local holder = entry and get('agent', entry[#entry])
+    if holder and holder.key ~= '' and holder.created_at > (latest or thread).posted_at then
+        return address
+    end
+end
+
 -- Appends a message to a thread that is put later. Returns the addressees that are away.
 function board.append(key, thread, id, author, named)
     local audience, to, away = {}, {}, {}
+    local departed = board.find_replaced_author(key, thread)
     for _, address in ipairs(thread.audience or {}) do
-        audience[#audience + 1] = address
-        if address ~= author then
-            to[#to + 1] = address
+        if address ~= departed then
+            audience[#audience + 1] = address
+            if address ~= author then
+                to[#to + 1] = address
+            end
         end
     end
     for _, address in ipairs(named) do

@@ -92,6 +92,56 @@ impl Verb for Register {
     }
 }
 
+/// Registers an agent, or a new session of a known one, under a chosen or a generated name.
+///
+/// A plain [`Register`] is the same request for a chosen name.
+///
+/// # Behavior
+/// - `generated_name_stays_with_its_conversation`
+/// - `generated_name_is_reused_only_without_its_mail`
+/// - `reply_skips_a_later_holder_of_a_generated_name`
+/// - `numbered_name_finds_the_same_agent`
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RegisterAgent {
+    /// The agent and its session.
+    #[serde(flatten)]
+    pub register: Register,
+    /// Whether the name was generated. Unrelated conversations get the same one by chance, so it never continues an
+    /// agent or an inbox that belongs to another [key](Register::key).
+    #[serde(default)]
+    pub is_generated: bool,
+}
+
+impl RegisterAgent {
+    /// A registration under a name that nobody chose.
+    #[must_use]
+    pub fn generated(register: Register) -> Self {
+        Self {
+            register,
+            is_generated: true,
+        }
+    }
+}
+
+impl From<Register> for RegisterAgent {
+    fn from(register: Register) -> Self {
+        Self {
+            register,
+            is_generated: false,
+        }
+    }
+}
+
+impl Verb for RegisterAgent {
+    const NAME: &'static str = Register::NAME;
+    type Reply = Registered;
+
+    fn validate(&self) -> Result<()> {
+        self.register.validate()
+    }
+}
+
 /// The outcome of a registration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registered {

@@ -156,6 +156,7 @@ mod tests {
     use serde::forward_to_deserialize_any;
 
     use super::*;
+    use crate::agent::Register;
     use crate::op::Verb;
     use crate::table::Table;
     use crate::{limits, record, time};
@@ -200,7 +201,13 @@ mod tests {
                 vec![$((<crate::$noun::$request>::NAME, fields_of::<crate::$noun::$request>())),+]
             };
         }
-        with_all_verbs!(list)
+        let mut verbs = with_all_verbs!(list);
+
+        // Serde doesn't list the fields of a struct that flattens another.
+        for (_, fields) in verbs.iter_mut().filter(|(name, _)| *name == Register::NAME) {
+            *fields = [fields_of::<Register>(), vec!["is_generated"]].concat();
+        }
+        verbs
     }
 
     fn files() -> Vec<String> {
@@ -224,17 +231,11 @@ mod tests {
         names
     }
 
-    /// The fields that the header line `-- op {a, b}` lists.
+    /// The fields that the header `-- op {a, b}` lists.
     fn header_fields(script: &Script) -> Vec<&'static str> {
-        let line = script
-            .body
-            .lines()
-            .find_map(|line| line.strip_prefix("-- op {"))
-            .expect("a line `-- op {..}`");
-        line.trim_end_matches('}')
-            .split(", ")
-            .filter(|f| !f.is_empty())
-            .collect()
+        let (_, rest) = script.body.split_once("-- op {").expect("a line `-- op {..}`");
+        let (fields, _) = rest.split_once('}').expect("a closing brace");
+        identifiers(fields).collect()
     }
 
     fn identifiers(text: &str) -> impl Iterator<Item = &str> {

@@ -7,7 +7,7 @@
 macro_rules! with_all_verbs {
     ($then:ident) => {
         $then! {
-            agent/register: Register,
+            agent/register: RegisterAgent,
             agent/heartbeat: Heartbeat (allow_oom),
             agent/update: UpdateAgent,
             agent/deregister: Deregister (allow_oom),

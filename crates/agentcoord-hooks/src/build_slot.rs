@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::UpdateAgent;
+use agentcoord::core::redact;
 use agentcoord::duration::millis;
+use agentcoord::escape::quote;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::HOOKS_HEAVY;
 use agentcoord_build_queue::{
@@ -47,14 +49,14 @@ impl EventHandler {
 
         let request = SlotRequest {
             name: BUILD,
-            intent: &format!("{} runs {command}", agent.name),
+            intent: &format!("{} runs {}", agent.name, redact::command(&command)),
             max_wait: MAX_HOOK_WAIT,
         };
         let keeper = BuildQueue::new(self.settings()).start_keeper(executable, request)?;
 
         match self.wait_for_keeper(keeper, &agent, &command).await? {
             KeeperReply::Granted(slot) => {
-                let reply = describe_wait(&slot).map_or(Reply::Silence, Reply::AddContext);
+                let reply = describe_wait(&slot).map_or(Reply::Silence, Reply::from_line);
                 slot.hold_for(&upcoming_command(command))?;
                 Ok(reply)
             }
@@ -93,7 +95,7 @@ impl EventHandler {
 
     async fn report_waiting(&self, agent: &Agent, command: &str) -> Result<()> {
         let update = UpdateAgent {
-            status: Some(Activity::WaitingForSlot(command).to_status()),
+            status: Some(Activity::WaitingForSlot(&redact::command(command)).to_status()),
             // Two intervals, so that one late renewal doesn't make the agent look stuck.
             busy_for: Some(2 * millis(RENEWAL_INTERVAL)),
             ..UpdateAgent::default()
@@ -114,7 +116,7 @@ fn upcoming_command(words: String) -> WatchedCommand {
 
 /// Explains a wait that was long enough to notice.
 fn describe_wait(slot: &KeptSlot) -> Option<String> {
-    let reason = slot.waited_behind.as_ref()?;
+    let reason = quote(slot.waited_behind.as_ref()?);
     let seconds = slot.waited.as_secs();
 
     Some(format!(

@@ -7,7 +7,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, redact};
 use fred::prelude::{Config as FredConfig, ServerConfig};
 use fred::types::config::{Server, TlsConnector};
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo, ProtocolVersion, RedisConnectionInfo};
@@ -60,7 +60,7 @@ impl RedisUrl {
             } else {
                 FORMS.to_owned()
             };
-            Error::invalid("redis url", redacted(text), forms)
+            Error::invalid("redis url", redact::url(text).to_string(), forms)
         })
     }
 
@@ -291,17 +291,6 @@ impl fmt::Display for RedisUrl {
 impl fmt::Debug for RedisUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "RedisUrl({self})")
-    }
-}
-
-/// Returns the given URL without any part that may be a password.
-fn redacted(url: &str) -> String {
-    match (url.split_once("://"), url.rsplit_once('@')) {
-        (Some((scheme, _)), Some((_, host))) => format!("{scheme}://***@{host}"),
-        (None, Some((_, host))) => format!("***@{host}"),
-        // A login without a host.
-        (Some((scheme, rest)), None) if rest.starts_with(':') => format!("{scheme}://***"),
-        _ => url.split('?').next().unwrap_or_default().to_owned(),
     }
 }
 

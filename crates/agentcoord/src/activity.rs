@@ -4,6 +4,7 @@
 //! this module is the only place that knows its format.
 
 use agentcoord_core::agent::{Agent, AgentState, SessionKind};
+use agentcoord_core::redact;
 use agentcoord_fs::process::{self, Liveness};
 
 const WORKING: &str = "working";
@@ -111,7 +112,7 @@ fn is_running_command(agent: &Agent, command: &str) -> bool {
 
     let all = process::all();
     all.iter()
-        .any(|one| one.command.join(" ").contains(command) && one.is_descendant_of(coding_agent.pid, &all))
+        .any(|one| redact::could_be(command, &one.command.join(" ")) && one.is_descendant_of(coding_agent.pid, &all))
 }
 
 #[cfg(test)]

@@ -1,9 +1,21 @@
 //! Makes text from other agents safe to show, so that it can't control a terminal or pose as part of our output.
+//!
+//! The rule is that such text never starts a line of its own, and that a reader can always see where it ends:
+//!
+//! - Whatever prints a line passes it through [`escape_line`].
+//! - Within a sentence, free text is [quoted](quote), and so is a name or path that [isn't a single word](mention).
+//!
+//! It's applied when text is shown rather than when it's stored, so it also covers what other versions have written.
+
+use std::fmt::Display;
 
 use agentcoord_core::invisible::is_invisible;
 
 /// The most characters of another agent's text that are shown to a model.
 const MAX_EXCERPT_CHARS: usize = 300;
+
+/// The double quote, and the characters that a reader could take for one.
+const QUOTES: [char; 12] = ['"', '“', '”', '„', '‟', '″', '＂', 'ʺ', '˝', 'ˮ', '〞', '❞'];
 
 /// Escapes control characters, including line breaks.
 #[must_use]
@@ -17,16 +29,62 @@ pub fn escape_block(text: &str) -> String {
     escape(text, &['\n', '\t'])
 }
 
-/// Shortens another agent's text to one escaped line. Further lines could be mistaken for our own output.
+/// Puts text in double quotes that it can't close, on one line.
+#[must_use]
+pub fn quote(text: &str) -> String {
+    let mut inner = String::with_capacity(text.len());
+    for c in text.chars() {
+        if c == '\\' || QUOTES.contains(&c) {
+            inner.push('\\');
+        }
+        inner.push(c);
+    }
+
+    format!("\"{}\"", escape_line(&inner))
+}
+
+/// Formats a name or a path for use in a sentence. It's quoted if it could be read as more than one word, or as a person.
+#[must_use]
+pub fn mention(name: impl Display) -> String {
+    let name = name.to_string();
+    let is_word = !name.contains(|c: char| c.is_whitespace() || is_invisible(c) || QUOTES.contains(&c));
+
+    if is_word && !name.to_ascii_lowercase().contains("human:") {
+        name
+    } else {
+        quote(&name)
+    }
+}
+
+/// Formats an author such as `agent:NAME` or `human:NAME`. Agents choose their own names, so those are [mentioned](mention).
+#[must_use]
+pub fn mention_author(author: &str) -> String {
+    match author.strip_prefix("agent:") {
+        Some(name) => format!("agent:{}", mention(name)),
+        None => escape_line(author),
+    }
+}
+
+/// Shortens another agent's text, and [quotes](quote) it.
+#[must_use]
+pub fn quote_excerpt(text: &str) -> String {
+    quote(&shorten(text))
+}
+
+/// Shortens our own text, such as an error message, to one escaped line.
 #[must_use]
 pub fn excerpt(text: &str) -> String {
+    escape_line(&shorten(text))
+}
+
+fn shorten(text: &str) -> String {
     let one_line = text.split_whitespace().collect::<Vec<_>>().join(" ");
 
     let mut shortened: String = one_line.chars().take(MAX_EXCERPT_CHARS).collect();
     if shortened.len() < one_line.len() {
         shortened.push('…');
     }
-    escape_line(&shortened)
+    shortened
 }
 
 fn escape(text: &str, kept: &[char]) -> String {
@@ -50,6 +108,32 @@ mod tests {
     fn terminal_escapes_and_hidden_characters_are_shown() {
         assert_eq!(escape_line("a\u{1b}[31mred\nb\u{202e}c"), r"a\u{1b}[31mred\nb\u{202e}c");
         assert_eq!(escape_block("a\nb\u{7}"), "a\nb\\u{7}");
+    }
+
+    #[test]
+    fn text_cannot_leave_its_quotes() {
+        for (text, quoted) in [
+            ("plain", r#""plain""#),
+            (r#"ok" and"#, r#""ok\" and""#),
+            (r#"ok\" and"#, r#""ok\\\" and""#),
+            ("ok” and", r#""ok\” and""#),
+            ("a\nb\u{2028}c\u{202e}", r#""a\nb\u{2028}c\u{202e}""#),
+        ] {
+            assert_eq!(quote(text), quoted);
+        }
+    }
+
+    #[test]
+    fn only_single_words_are_mentioned_without_quotes() {
+        for name in ["claude-wren", "src/main.rs", r"C:\src\a.rs", "Jürgen"] {
+            assert_eq!(mention(name), name);
+        }
+        for name in ["two words", "a\u{a0}b", "a\"b", "a\u{202e}b", "Human:ann"] {
+            assert_eq!(mention(name), quote(name));
+        }
+
+        assert_eq!(mention_author("agent:human:ann"), r#"agent:"human:ann""#);
+        assert_eq!(mention_author("human:Ann Lee"), "human:Ann Lee");
     }
 
     #[test]

@@ -16,6 +16,10 @@ const LIMITS: &str = "
 -hooks/src/guard/running_commands.rs MAX_COMMAND_TIME_MS; // ms
 /// Time for which a hook waits for the store.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
+/// Characters of a command that others can see.
+-core/src/redact/command.rs MAX_COMMAND_CHARS;
+/// Characters of a prompt that others can see.
+-core/src/redact/prose.rs MAX_PROSE_CHARS;
 /// Shortest time between two trial merges of two worktrees.
 -hooks/src/guard/trial_merge.rs MERGE_INTERVAL_MS; // ms
 /// Most files of a pattern in a shell command; for more, their directory is locked.

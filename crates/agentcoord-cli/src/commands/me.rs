@@ -2,7 +2,7 @@
 
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::store::Backend;
-use agentcoord_caller::IfUnknown;
+use agentcoord_caller::{IfUnknown, is_agent};
 use serde::Serialize;
 
 use super::approvals::listing::ApprovalList;
@@ -23,7 +23,8 @@ pub(crate) struct Args;
 
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
-    id: String,
+    /// The agent's id. A person has none.
+    id: Option<String>,
     name: String,
     locks: LockList,
     tasks: TaskList,
@@ -62,21 +63,32 @@ impl Render for View {
     }
 }
 
-/// Shows the calling agent. Its first call registers it.
-///
-/// # Errors
-/// `NO_AGENT` when nothing names the agent.
+/// Shows the calling agent, or else the person at the terminal.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
-    let caller = context.invocation().caller(IfUnknown::Register).await?;
-    let principal = format!("agent:{}", caller.name);
+    let invocation = context.invocation();
+
+    // A person's shell only has an agent once a command such as `locks acquire` has needed one.
+    let caller = if is_agent(context.settings()) {
+        Some(invocation.caller(IfUnknown::Register).await?)
+    } else {
+        invocation.find_caller(IfUnknown::Fail).await?
+    };
+    let (id, name, principal) = if let Some(caller) = caller {
+        let principal = format!("agent:{}", caller.name);
+        (Some(caller.agent), caller.name, principal)
+    } else {
+        let person = invocation.principal(IfUnknown::Fail).await?.name;
+        (None, person.clone(), person)
+    };
+
     let unread = context.store().await?.board().unread(&principal, MOST).await?;
     Ok(View {
-        locks: LockList::read(context, Some(&caller.name), MOST).await?,
-        tasks: TaskList::claimed_by(context, &caller.name).await?,
+        locks: LockList::read(context, Some(&name), MOST).await?,
+        tasks: TaskList::claimed_by(context, &name).await?,
         approvals: ApprovalList::read(context, Some(ApprovalStatus::Pending), Some(&principal), MOST).await?,
         unread,
-        landing: find_agents_landing(context, &caller.name),
-        id: caller.agent,
-        name: caller.name,
+        landing: find_agents_landing(context, &name),
+        id,
+        name,
     })
 }

@@ -1,5 +1,6 @@
 //! Prints a command's notes and warnings to stderr.
 
+use agentcoord::escape::escape_line;
 use agentcoord_caller::{Notice, NoticeLog, Reporter};
 
 use crate::output;
@@ -22,7 +23,7 @@ impl Notes {
     /// Returns false if the caller won't see the note.
     pub(super) fn add(&self, text: &str) -> bool {
         if !self.is_quiet && self.shown.add(text) {
-            output::complain(&format!("note: {text}\n"));
+            output::complain(&format!("note: {}\n", escape_line(text)));
         }
         !self.is_quiet
     }

@@ -38,7 +38,7 @@ fn free_files_are_locked_and_the_answer_names_what_is_taken() {
     let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
     ann.data(&["locks", "acquire", "b", "-m", "rotate keys"]);
     let said = ben.run(&any(&["a", "b", "c", "--wait", "1h"]));
-    let answer = "locked a, c (new file, expires in 1h)\ntaken b (ann: rotate keys)\n";
+    let answer = "locked a, c (new file, expires in 1h)\ntaken b (ann: \"rotate keys\")\n";
     assert_eq!((said.exit, said.stdout.as_str(), said.stderr.as_str()), (0, answer, ""));
     let again = ben.data(&any(&["a", "b", "c"]));
     assert_eq!(again["reacquired"], true, "{again}");

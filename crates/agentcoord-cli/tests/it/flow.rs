@@ -94,7 +94,7 @@ fn wait_for_a_file_names_only_what_blocks_it_and_what_changed_meanwhile() {
     assert!(
         refused
             .stderr
-            .contains("waiting for src/a.rs (ann: rotate keys), at most"),
+            .contains("waiting for src/a.rs (ann: \"rotate keys\"), at most"),
         "{}",
         refused.stderr
     );
@@ -124,7 +124,7 @@ fn next_answer_mentions_new_messages_once_and_an_urgent_one_in_full() {
     ]);
     let told = ann.run(&["locks", "release", "--all"]).stderr;
     assert!(
-        told.contains("message from agent:ben: stop at once") && told.contains("1 new message:"),
+        told.contains(r#"message from agent:ben: "stop at once""#) && told.contains("1 new message:"),
         "{told}"
     );
     ben.data(&["board", "post", "More", "one more", "--to", "@ann"]);

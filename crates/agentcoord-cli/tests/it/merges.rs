@@ -61,7 +61,7 @@ fn agents_in_two_worktrees_hear_of_lines_that_conflict_and_of_no_other() {
         texts[0]
     );
     let expected = format!(
-        "a.rs:3-5 conflicts with the change of {} (key rotation) in another checkout.",
+        "a.rs:3-5 conflicts with the change of {} (\"key rotation\") in another checkout.",
         names[0]
     );
     assert!(

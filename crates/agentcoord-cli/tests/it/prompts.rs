@@ -9,6 +9,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 
 use crate::hooks::{PLACE, recorded};
+use crate::secrets::files_containing;
 use crate::signatures::Project;
 use crate::terminal::{Repository, Running, Said, Terminal, configure, hook};
 
@@ -176,6 +177,39 @@ fn answer_in_the_program_withdraws_the_approval_of_that_tool() {
     silent(&repository, &shell, &event("Stop", "a.rs"));
     assert_eq!(prompt.decision(), Value::Null);
     assert_eq!(terminal.data(&["approvals"])["items"], json!([]));
+}
+
+#[test]
+fn command_is_shown_whole_for_approval_but_not_kept_in_a_state_file() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let command = "mysql -phunter2 shop";
+    let event = |name: &str| {
+        json!({"hook_event_name": name, "session_id": "s", "cwd": PLACE, "tool_name": "Bash",
+            "tool_input": {"command": command}})
+    };
+
+    let prompt = Prompt::new(&repository, &terminal, &event("PermissionRequest"));
+    assert!(
+        terminal
+            .run(&["approvals", "show", prompt.id()])
+            .stdout
+            .contains(command)
+    );
+
+    // The hook records the prompt just after requesting the approval.
+    let state_files = repository.root().join(".git/agentcoord/hooks");
+    terminal.until(&["approvals"], |_| {
+        !files_containing(&state_files, prompt.id()).is_empty()
+    });
+    assert!(files_containing(&state_files, "hunter2").is_empty());
+
+    silent(
+        &repository,
+        &terminal.clone().variable(SWITCH, "1h"),
+        &event("PostToolUse"),
+    );
+    assert_eq!(prompt.decision(), Value::Null);
 }
 
 #[test]

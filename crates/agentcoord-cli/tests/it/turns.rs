@@ -57,7 +57,7 @@ fn commands_of_two_repositories_take_turns() {
         "true",
     ]);
     assert!(
-        late.exit == 75 && late.stderr.contains("amber runs sh -c"),
+        late.exit == 75 && late.stderr.contains("amber runs sh ***"),
         "{} {}",
         late.exit,
         late.stderr
@@ -66,7 +66,7 @@ fn commands_of_two_repositories_take_turns() {
     other.until(&["status"], |status| status["machine"][0]["waiting"] == 1);
     let status = one.run(&["status"]).stdout;
     assert!(
-        status.contains("machine @machine/build 1 of 1 used, 1 waiting: amber runs sh -c"),
+        status.contains("machine @machine/build 1 of 1 used, 1 waiting: \"amber runs sh ***\""),
         "{status}"
     );
     first.signal(Signal::TERM);

@@ -1,10 +1,17 @@
 -- agent/register: adds an agent, begins a new session of a known one, or continues a live session.
--- op {agent, session, name, key, role, working_on, capabilities, host, process, kind, ttl, parent, resume, metadata}
+-- op {agent, session, name, key, role, working_on, capabilities, host, process, kind, ttl, parent, resume, metadata,
+--     is_generated}
 -- returns {agent, session, name, resumed}
 
--- Returns the first agent of this configured name and key that a registration may continue, and whether its session
--- lives: a live one only for a caller that resumes. If there is none, returns the agent that is shown under this name
--- when its session has ended: the name is free.
+-- Processes and plain shells have an empty key, which identifies nobody.
+local function is_same_conversation(record, op)
+    return op.key ~= '' and record.key == op.key
+end
+
+-- Returns the agent that a registration continues, and whether its session is live.
+--
+-- That's the caller's own agent if its session has ended or the caller resumes it. Failing that, a chosen name takes
+-- over from whichever agent last had it.
 local function known_agent(op)
     local known = scan_under(WORK_PER_STEP, 'configured', op.name, op.key)
     local configured = #known
@@ -13,8 +20,9 @@ local function known_agent(op)
         local key = entry[#entry]
         local record = get('agent', key)
         if record then
+            local is_own = at <= configured or is_same_conversation(record, op)
             local live = live_session(record.session) ~= nil
-            if not live or (op.resume and at <= configured) then
+            if (live and is_own and op.resume) or (not live and (is_own or not op.is_generated)) then
                 return key, record, live
             end
         end
@@ -33,14 +41,19 @@ local function parent_agent(parent)
     return session.agent, record, above
 end
 
+-- Messages can outlive the agent that they were for, and their threads still address it by name.
+local function has_mail(name)
+    return scan_under(1, 'inbox', 'agent:' .. name)[1] ~= nil
+end
+
 -- Returns the first free name of `name`, `name-2`, `name-3` ...; after many, the short id instead of a number.
-local function free_name(base, key)
+local function free_name(base, key, is_generated)
     for number = 1, WORK_PER_STEP do
         local name = base
         if number > 1 then
             name = base .. '-' .. text(number)
         end
-        if not scan_under(1, 'name', name)[1] then
+        if not scan_under(1, 'name', name)[1] and not (is_generated and has_mail(name)) then
             return name
         end
     end
@@ -50,14 +63,13 @@ end
 local function new_agent(op)
     local key = free_key('agent', op.agent)
     local record = {
-        id = op.agent, base = op.name, key = op.key, name = free_name(op.name, key), role = op.role,
+        id = op.agent, base = op.name, key = op.key, name = free_name(op.name, key, op.is_generated), role = op.role,
         capabilities = op.capabilities, session = op.session, created_at = wall, metadata = op.metadata,
     }
     put('agent', key, record)
-    -- The inbox of an earlier agent of this name goes on. In a new one, messages to its role from before its
-    -- registration do not count as unread.
+    -- A chosen name continues its inbox. In a new inbox, earlier messages to the agent's role don't count as unread.
     local inbox = 'agent:' .. record.name
-    if not get('inbox', inbox) then
+    if op.is_generated or not get('inbox', inbox) then
         put('inbox', inbox, {read = state.seq})
     end
     return key, record
@@ -98,7 +110,10 @@ return step(function(op)
         if record then
             record = copy('agent', record)
             record.session = op.session
-            record.base = op.name
+            -- A conversation finds its agent by the configured name, so that has to survive a return as `name-2`.
+            if not is_same_conversation(record, op) then
+                record.base = op.name
+            end
             record.key = op.key
             record.role = op.role
             record.capabilities = op.capabilities

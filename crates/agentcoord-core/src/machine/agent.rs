@@ -1,8 +1,8 @@
 //! Rules of agents and sessions.
 
 use crate::agent::{
-    Beat, Deregister, Deregistered, EvictAgent, Evicted, Heartbeat, LeaveAgent, Register, Registered, SessionKind,
-    Tick, Ticked, UpdateAgent,
+    Beat, Deregister, Deregistered, EvictAgent, Evicted, Heartbeat, LeaveAgent, Register, RegisterAgent, Registered,
+    SessionKind, Tick, Ticked, UpdateAgent,
 };
 use crate::engine::LEADER;
 use crate::error::{Noun, Policy, Refusal};
@@ -17,7 +17,12 @@ use crate::record::{AgentRecord, InboxRecord, KeyRecord, SessionRecord};
 use crate::table::{Range, index};
 use crate::time::NEVER;
 
-pub(super) fn register(step: &mut Step<'_>, body: Register) -> Ruled<Registered> {
+pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> Ruled<Registered> {
+    let RegisterAgent {
+        register: body,
+        is_generated,
+    } = request;
+
     if step.get::<SessionRecord>(body.session.as_str())?.is_some() {
         return Err(Policy::IdTaken.into());
     }
@@ -30,7 +35,7 @@ pub(super) fn register(step: &mut Step<'_>, body: Register) -> Ruled<Registered>
     // A command that runs under the name of its agent acts for that agent, and is no second agent of this name.
     let (key, agent) = match parent.filter(|(_, agent)| agent.name == body.name) {
         Some(parent) => parent,
-        None => match known_agent(step, &body)? {
+        None => match known_agent(step, &body, is_generated)? {
             Known::Live(key, mut agent) => {
                 let session = agent.session.clone();
                 step.pulse(&session, true)?;
@@ -56,7 +61,10 @@ pub(super) fn register(step: &mut Step<'_>, body: Register) -> Ruled<Registered>
             }
             Known::Ended(key, mut agent) => {
                 agent.session = body.session.clone();
-                agent.base.clone_from(&body.name);
+                // A conversation finds its agent by the configured name, so that has to survive a return as `name-2`.
+                if !is_same_conversation(&agent, &body) {
+                    agent.base.clone_from(&body.name);
+                }
                 agent.key.clone_from(&body.key);
                 agent.role.clone_from(&body.role);
                 agent.capabilities.clone_from(&body.capabilities);
@@ -64,7 +72,7 @@ pub(super) fn register(step: &mut Step<'_>, body: Register) -> Ruled<Registered>
                 step.put(&key, &agent)?;
                 (key, agent)
             }
-            Known::New => new_agent(step, &body)?,
+            Known::New => new_agent(step, &body, is_generated)?,
         },
     };
     let session = SessionRecord {
@@ -114,29 +122,39 @@ enum Known {
     New,
 }
 
-/// Finds the first agent of this configured name and key that a registration may continue: a live one (only when the
-/// caller resumes), or one with an ended session. If there is none, finds the agent that is shown under this name when
-/// its session has ended: the name is free.
-fn known_agent(step: &mut Step<'_>, body: &Register) -> Ruled<Known> {
+/// Finds the agent that a registration continues.
+///
+/// That's the caller's own agent if its session has ended or the caller resumes it. Failing that, a chosen name takes
+/// over from whichever agent last had it.
+fn known_agent(step: &mut Step<'_>, body: &Register, is_generated: bool) -> Ruled<Known> {
     let mut known = step.scan(
         &Range::under(&["configured", &body.name, &body.key]),
         limits::WORK_PER_STEP,
     )?;
     let configured = known.len();
     known.extend(step.scan(&Range::under(&["name", &body.name]), 1)?);
+
     for (at, entry) in known.iter().enumerate() {
         let key = entry.key().to_owned();
         let Some(agent) = step.get::<AgentRecord>(&key)? else {
             continue;
         };
-        match (step.live_session(&agent.session)?.is_some(), body.resume) {
-            // The last entry has only the name in common. Its live session may be that of another conversation.
-            (true, true) if at < configured => return Ok(Known::Live(key, agent)),
-            (true, _) => {}
-            (false, _) => return Ok(Known::Ended(key, agent)),
+        let is_own = at < configured || is_same_conversation(&agent, body);
+        let is_live = step.live_session(&agent.session)?.is_some();
+
+        if is_live && is_own && body.resume {
+            return Ok(Known::Live(key, agent));
+        }
+        if !is_live && (is_own || !is_generated) {
+            return Ok(Known::Ended(key, agent));
         }
     }
     Ok(Known::New)
+}
+
+/// Processes and plain shells have an empty key, which identifies nobody.
+fn is_same_conversation(agent: &AgentRecord, body: &Register) -> bool {
+    !body.key.is_empty() && agent.key == body.key
 }
 
 /// Finds the agent that an owner acts for, and the path of the owner.
@@ -154,9 +172,9 @@ fn parent_agent(step: &mut Step<'_>, parent: &Owner) -> Ruled<(String, AgentReco
     Ok((session.agent, agent, owner))
 }
 
-fn new_agent(step: &mut Step<'_>, body: &Register) -> Ruled<(String, AgentRecord)> {
+fn new_agent(step: &mut Step<'_>, body: &Register, is_generated: bool) -> Ruled<(String, AgentRecord)> {
     let key = step.free_key::<AgentRecord>(&body.agent, |a| &a.id)?;
-    let name = free_name(step, &body.name, &key)?;
+    let name = free_name(step, &body.name, &key, is_generated)?;
     let agent = AgentRecord {
         id: body.agent.clone(),
         base: body.name.clone(),
@@ -170,9 +188,8 @@ fn new_agent(step: &mut Step<'_>, body: &Register) -> Ruled<(String, AgentRecord
     };
     step.put(&key, &agent)?;
     let inbox = format!("agent:{}", agent.name);
-    // The inbox of an earlier agent of this name goes on. In a new one, messages to its role from before its
-    // registration do not count as unread.
-    if step.get::<InboxRecord>(&inbox)?.is_none() {
+    // A chosen name continues its inbox. In a new inbox, earlier messages to the agent's role don't count as unread.
+    if is_generated || step.get::<InboxRecord>(&inbox)?.is_none() {
         let read = step.state.seq;
         step.put(&inbox, &InboxRecord { read })?;
     }
@@ -180,18 +197,26 @@ fn new_agent(step: &mut Step<'_>, body: &Register) -> Ruled<(String, AgentRecord
 }
 
 /// Finds the first free name of `name`, `name-2`, `name-3` ...; after many, takes the short id instead of a number.
-fn free_name(step: &mut Step<'_>, base: &str, key: &str) -> Ruled<String> {
+fn free_name(step: &mut Step<'_>, base: &str, key: &str, is_generated: bool) -> Ruled<String> {
     for number in 1..=limits::WORK_PER_STEP {
         let name = if number == 1 {
             base.to_owned()
         } else {
             format!("{base}-{number}")
         };
-        if step.scan(&Range::under(&["name", &name]), 1)?.is_empty() {
-            return Ok(name);
+        let is_taken = !step.scan(&Range::under(&["name", &name]), 1)?.is_empty();
+        if is_taken || (is_generated && has_mail(step, &name)?) {
+            continue;
         }
+        return Ok(name);
     }
     Ok(format!("{base}-{key}"))
+}
+
+/// Messages can outlive the agent that they were for, and their threads still address it by name.
+fn has_mail(step: &mut Step<'_>, name: &str) -> Ruled<bool> {
+    let address = format!("agent:{name}");
+    Ok(!step.scan(&Range::under(&["inbox", &address]), 1)?.is_empty())
 }
 
 pub(super) fn heartbeat(step: &mut Step<'_>, body: Heartbeat) -> Ruled<Beat> {

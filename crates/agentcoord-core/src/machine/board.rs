@@ -8,7 +8,7 @@ use crate::error::{Noun, Policy, Refusal};
 use crate::ids::Id;
 use crate::limits;
 use crate::machine::step::{Ruled, Step};
-use crate::record::{InboxRecord, MessageRecord, ThreadRecord};
+use crate::record::{AgentRecord, InboxRecord, MessageRecord, ThreadRecord};
 use crate::table::Range;
 
 pub(super) fn open(step: &mut Step<'_>, body: OpenThread) -> Ruled<Posted> {
@@ -174,6 +174,26 @@ fn is_here(step: &mut Step<'_>, address: &str) -> Ruled<bool> {
     Ok(address.starts_with("human:") || !step.scan(&Range::under(&["here", address]), 1)?.is_empty())
 }
 
+/// Finds the address of the thread's latest author, if that agent was pruned and a newer conversation has its name.
+///
+/// Every other participant has mail from this thread, which keeps its name from being generated again.
+fn find_replaced_author(step: &mut Step<'_>, key: &str, thread: &ThreadRecord) -> Ruled<Option<String>> {
+    let (address, posted_at) = match step.get::<MessageRecord>(&MessageRecord::key(key, thread.count))? {
+        Some(latest) => (latest.author, latest.posted_at),
+        None => (thread.posted_by.clone(), thread.posted_at),
+    };
+    let Some(name) = address.strip_prefix("agent:") else {
+        return Ok(None);
+    };
+    let Some(entry) = step.scan(&Range::under(&["name", name]), 1)?.pop() else {
+        return Ok(None);
+    };
+
+    let holder = step.get::<AgentRecord>(entry.key())?;
+    let is_replaced = holder.is_some_and(|holder| !holder.key.is_empty() && holder.created_at > posted_at);
+    Ok(is_replaced.then_some(address))
+}
+
 /// Appends a message to a thread that is put later. Returns the addressees that are away.
 fn append(
     step: &mut Step<'_>,
@@ -184,6 +204,10 @@ fn append(
     named: Vec<String>,
 ) -> Ruled<Vec<String>> {
     let mut audience = thread.audience.take().unwrap_or_default();
+    if let Some(departed) = find_replaced_author(step, key, thread)? {
+        audience.retain(|address| *address != departed);
+    }
+
     let mut to = audience.clone();
     // Only the number of participants is limited. This message goes to all that it names.
     named.into_iter().for_each(|address| add(&mut to, address, usize::MAX));

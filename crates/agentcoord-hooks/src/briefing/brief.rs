@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use agentcoord::Store;
 use agentcoord::core::agent::Agent as AgentRecord;
 use agentcoord::core::store::Backend;
-use agentcoord::escape::escape_line;
+use agentcoord::escape::{escape_line, mention, quote_excerpt};
 
 use super::hotspots::frequently_changed_files;
 use crate::handler::EventHandler;
@@ -26,7 +26,7 @@ const MAX_COUNTED_MESSAGES: usize = 20;
 
 impl EventHandler {
     /// Writes the brief, leaving out lines that don't fit.
-    pub(crate) async fn write_brief(&self, agent: &Agent) -> Result<String> {
+    pub(crate) async fn write_brief(&self, agent: &Agent) -> Result<Vec<String>> {
         let store = self.store().await?;
         let mut brief = Brief::default();
 
@@ -45,13 +45,14 @@ impl EventHandler {
         }
 
         let hotspots = frequently_changed_files(&self.settings().root);
+        let hotspots: Vec<String> = hotspots.iter().map(mention).collect();
         brief.push_list("All agents change these files, so edit them last", &hotspots);
 
         brief.push_other_agents(&describe_other_agents(&store, agent).await?);
 
         let locks = agent.held_locks(&store).await?;
         let paths = locks.iter().flat_map(|lock| &lock.paths);
-        brief.push_list("You hold", &paths.map(ToString::to_string).collect::<Vec<_>>());
+        brief.push_list("You hold", &paths.map(mention).collect::<Vec<_>>());
         brief.push_list("Your tasks", &agent.claimed_task_ids(&store).await?);
 
         let address = agent.board_address();
@@ -86,7 +87,7 @@ async fn describe_other_agents(store: &Store, agent: &Agent) -> Result<Vec<Strin
     for (path, state) in store.locks().list().await? {
         for lock in state.holders {
             let files = files_by_agent.entry(lock.record.agent).or_default();
-            files.push(path.to_string());
+            files.push(mention(&path));
         }
     }
 
@@ -95,12 +96,15 @@ async fn describe_other_agents(store: &Store, agent: &Agent) -> Result<Vec<Strin
     others.sort_by_key(|other| Reverse((files_by_agent.contains_key(&other.key), other.working_on.is_some())));
 
     let describe = |other: &AgentRecord| {
-        let work = other.working_on.as_ref().map(|work| format!(": {work}"));
+        let work = other
+            .working_on
+            .as_ref()
+            .map(|work| format!(": {}", quote_excerpt(work)));
         let files = files_by_agent.get(&other.key);
         let holds = files.map(|files| format!("; holds {}", files.join(", ")));
         format!(
             "- {}{}{}",
-            other.name,
+            mention(&other.name),
             work.unwrap_or_default(),
             holds.unwrap_or_default()
         )
@@ -163,8 +167,8 @@ impl Brief {
         fits
     }
 
-    fn finish(self) -> String {
-        self.text.trim_end().to_owned()
+    fn finish(self) -> Vec<String> {
+        self.text.lines().map(str::to_owned).collect()
     }
 }
 
@@ -179,7 +183,7 @@ mod tests {
         brief.push_other_agents(&vec!["x".repeat(500); 50]);
         brief.push_list("Your tasks", &["t1".to_owned(), "t2".to_owned()]);
 
-        let text = brief.finish();
+        let text = brief.finish().join("\n");
         assert!(text.len() <= MAX_BRIEF_BYTES);
         assert!(text.lines().all(|line| line.chars().count() <= MAX_LINE_CHARS));
         assert!(text.ends_with("x…\n- and 41 more\nYour tasks: t1, t2"), "{text}");

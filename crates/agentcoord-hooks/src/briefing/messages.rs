@@ -4,7 +4,7 @@ use agentcoord::core::board::{Inbox, Mail, OpenThread, ReadInbox, ThreadPriority
 use agentcoord::core::boxed;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
-use agentcoord::escape::excerpt;
+use agentcoord::escape::{mention_author, quote_excerpt};
 use agentcoord::{Error, Noun};
 
 use crate::handler::EventHandler;
@@ -111,9 +111,9 @@ fn format_message(mail: &Mail) -> String {
     };
 
     format!(
-        "Message from {}{caveat} (agentcoord board show {}): \"{}\"",
-        mail.message.author,
+        "Message from {}{caveat} (agentcoord board show {}): {}",
+        mention_author(&mail.message.author),
         mail.thread.key,
-        excerpt(&mail.message.content)
+        quote_excerpt(&mail.message.content)
     )
 }

@@ -28,14 +28,14 @@ impl EventHandler {
                  user."
             ));
         }
-        lines.push(self.write_brief(&agent).await?);
+        lines.extend(self.write_brief(&agent).await?);
         Ok(Reply::from_lines(&lines))
     }
 
     pub(super) async fn on_subagent_start(&self) -> Result<Reply> {
         let name = self.identify_agent().await?.name;
 
-        Ok(Reply::AddContext(format!(
+        Ok(Reply::from_line(format!(
             "You are {name} in AgentCoord. Your files are locked for you, also against other subagents. Add `--as \
              {name}` to `agentcoord` commands."
         )))
@@ -61,7 +61,9 @@ impl EventHandler {
 
         if let Some(agent) = invocation.find_live_agent(name, &invocation.host_key()).await? {
             let registration = invocation.new_registration(name, &agent.role);
-            invocation.register(registration).await?;
+            invocation
+                .register(self.conversation.registration(registration))
+                .await?;
         }
         Ok(())
     }

@@ -26,11 +26,11 @@ impl EventHandler {
         if !self.event.is_stop_hook_active {
             let messages = self.peek_urgent_messages(&agent).await?;
             if !messages.is_empty() {
-                return Ok(Reply::ContinueTurn(messages.join("\n")));
+                return Ok(Reply::ContinueTurn(messages));
             }
 
             if let Some(reminder) = self.remind_of_unfinished_work(&agent).await? {
-                return Ok(Reply::ContinueTurn(reminder));
+                return Ok(Reply::ContinueTurn(vec![reminder]));
             }
         }
 

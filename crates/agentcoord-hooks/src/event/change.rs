@@ -3,6 +3,7 @@
 //! Coding agents rename their tools' arguments from one version to the next. So a tool is recognised by its name, but
 //! its arguments are recognised by their shape: a file, a list of files, a patch or a command.
 
+use agentcoord::core::op::sha256;
 use agentcoord_shell::{Dialect, patched_files};
 use agentcoord_system::programs::USES_POWERSHELL;
 use serde::{Deserialize, Serialize};
@@ -120,6 +121,17 @@ impl Change {
         matches!(self, Self::Files(_) | Self::UnknownFiles)
     }
 
+    /// The form for state files, in which a command is replaced by its fingerprint.
+    pub(crate) fn to_stored(&self) -> Self {
+        match self {
+            Self::Shell(shell) => Self::Shell(ShellCommand {
+                command: shell.fingerprint(),
+                ..shell.clone()
+            }),
+            other => other.clone(),
+        }
+    }
+
     pub(crate) fn as_shell(&self) -> Option<&ShellCommand> {
         match self {
             Self::Shell(shell) => Some(shell),
@@ -129,12 +141,9 @@ impl Change {
 }
 
 impl ShellCommand {
-    /// Identifies the command when its tool call has no id. Released versions store the same text in state files.
+    /// Identifies the command in a state file, without revealing it.
     pub(crate) fn fingerprint(&self) -> String {
-        format!(
-            "Shell(Shell {{ command: {:?}, language: {:?}, directory: {:?}, stays: {} }})",
-            self.command, self.dialect, self.directory, self.runs_in_background
-        )
+        sha256(format!("{:?} {}", self.directory, self.command).as_bytes())
     }
 }
 
@@ -285,9 +294,5 @@ mod tests {
             json!({"Shell": {"command": "make", "language": "Sh", "directory": "src", "stays": false}})
         );
         assert_eq!(json!(Change::UnknownFiles), json!("Unreadable"));
-        assert_eq!(
-            change.as_shell().expect("a command").fingerprint(),
-            r#"Shell(Shell { command: "make", language: Sh, directory: Some("src"), stays: false })"#
-        );
     }
 }

@@ -9,6 +9,7 @@ pub(crate) mod targets;
 
 use std::path::PathBuf;
 
+use agentcoord::core::redact::Redacted;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -31,8 +32,8 @@ pub struct Event {
     pub(crate) reported_session_id: String,
     pub(crate) subagent: Option<Subagent>,
     pub(crate) cwd: PathBuf,
-    /// What the user typed.
-    pub(crate) prompt: Option<String>,
+    /// The start of what the user typed, unless it's a slash command.
+    pub(crate) prompt: Option<Redacted>,
     pub(crate) change: Change,
     pub(crate) tool_call_id: Option<String>,
     /// The tool call that a permission prompt is about, unless only the user at the terminal can answer it.

@@ -3,6 +3,7 @@
 use std::io::{BufRead, BufReader, Read};
 use std::path::PathBuf;
 
+use agentcoord::core::redact;
 use agentcoord_caller::session_id_from_process;
 use serde::Deserialize;
 use serde_json::Value;
@@ -108,7 +109,9 @@ impl Event {
             reported_session_id,
             subagent,
             cwd: find_text(json, fields.cwd).map_or_else(|| PathBuf::from("."), PathBuf::from),
-            prompt: find_text(json, &["/prompt"]),
+            prompt: find_text(json, &["/prompt"])
+                .filter(|prompt| !prompt.starts_with('/'))
+                .map(|prompt| redact::prose(&prompt)),
             change,
             tool_call_id: find_text(json, &TOOL_CALL_ID_POINTERS),
             permission_request,

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::Workspace;
 use agentcoord::core::lock::LockPath;
+use agentcoord::core::redact;
 use agentcoord::environment::Environment;
-use agentcoord::escape::excerpt;
 use agentcoord_shell::{Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse};
 use agentcoord_system::files::real;
 use indexmap::IndexMap;
@@ -104,7 +104,7 @@ impl Grouper {
         // The conversation's own repository comes first, and tracks the command even if it changes nothing there.
         self.repo_changes(cwd).runs_in_background = effects.runs_in_background || shell.runs_in_background;
 
-        let command = excerpt(&shell.command);
+        let command = redact::command(&shell.command);
         for file in &effects.files {
             self.add_path(file, &command);
         }

@@ -9,6 +9,7 @@ use agentcoord::Store;
 use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
+use agentcoord::escape::mention;
 use agentcoord_caller::is_in_owner_chain;
 
 use crate::handler::agent::Agent;
@@ -129,6 +130,7 @@ impl EventHandler {
             .await?;
 
         let file = self.display_path(root, path);
+        let holder = mention(holder);
         Ok(format!(
             "{file}, which {holder} is editing, has {verb} while your command ran. If your command did it, tell \
              {holder}."

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use agentcoord::cache_file;
+use agentcoord::escape::mention;
 use agentcoord_git::{Checkout, CommitId, DatedCommit, Git, Operation};
 use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};
 use serde::{Deserialize, Serialize};
@@ -115,7 +116,8 @@ impl Ownership {
         Some(format!(
             "`{}` replaces the commit {short_id}, which {} has made. It was not run. To undo it by a new commit: git \
              revert {short_id}",
-            rewrite.command, author.name
+            rewrite.command,
+            mention(&author.name)
         ))
     }
 
@@ -140,7 +142,8 @@ impl Ownership {
 
         Some(format!(
             "`{}` takes changes that {} has stashed: all worktrees share one stash.{hint} It was not run.",
-            stash_use.command, other.name
+            stash_use.command,
+            mention(&other.name)
         ))
     }
 
@@ -154,7 +157,8 @@ impl Ownership {
         Some(format!(
             "`{}` would become a part of the {operation} that {} has under way in this checkout. It was not run. Wait \
              until that is done, or use a worktree of your own: git worktree add",
-            commit.command, author.name
+            commit.command,
+            mention(&author.name)
         ))
     }
 

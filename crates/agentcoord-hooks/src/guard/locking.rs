@@ -8,7 +8,7 @@ use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, LockPath, Re
 use agentcoord::core::store::Backend;
 use agentcoord::core::{boxed, limits};
 use agentcoord::duration::format_ahead;
-use agentcoord::escape::excerpt;
+use agentcoord::escape::{mention, quote_excerpt};
 use agentcoord::{Error, Noun};
 use agentcoord_system::quote::shell_quote;
 
@@ -157,8 +157,10 @@ impl EventHandler {
             let holder = self.store().await?.agent(name).await;
             if !holder.is_ok_and(|holder| holder.is_live) {
                 warnings.push(format!(
-                    "{path} is yours now: its former holder {name} has ended without finishing. Its unfinished changes \
-                     may be in the file; look at them first (git diff)."
+                    "{} is yours now: its former holder {} has ended without finishing. Its unfinished changes may be \
+                     in the file; look at them first (git diff).",
+                    mention(path),
+                    mention(name)
                 ));
             }
         }
@@ -168,7 +170,8 @@ impl EventHandler {
 
 /// Says who is in the way, why, and for how long.
 fn describe_conflict(conflict: &Conflict, agents: &[AgentRecord]) -> String {
-    let Conflict { path, name, .. } = conflict;
+    let path = mention(&conflict.path);
+    let name = mention(&conflict.name);
     let holder = agents.iter().find(|agent| agent.key == conflict.agent);
     let purpose = describe_purpose(conflict.intent.as_deref(), holder);
 
@@ -187,7 +190,7 @@ fn describe_conflict(conflict: &Conflict, agents: &[AgentRecord]) -> String {
 pub(super) fn describe_purpose(intent: Option<&str>, holder: Option<&AgentRecord>) -> String {
     intent
         .or_else(|| holder?.working_on.as_deref())
-        .map(|purpose| format!(" ({})", excerpt(purpose)))
+        .map(|purpose| format!(" ({})", quote_excerpt(purpose)))
         .unwrap_or_default()
 }
 

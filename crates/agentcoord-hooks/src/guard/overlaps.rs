@@ -10,6 +10,7 @@ use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::store::Backend;
+use agentcoord::escape::mention;
 use agentcoord_caller::is_in_owner_chain;
 use agentcoord_git::trial_merge;
 
@@ -63,5 +64,8 @@ impl EventHandler {
 }
 
 fn describe_overlap(path: &LockPath, other_agent: &str) -> String {
+    let path = mention(path);
+    let other_agent = mention(other_agent);
+
     format!("{path} is also being changed by {other_agent} in another checkout; both changes meet in a merge.")
 }

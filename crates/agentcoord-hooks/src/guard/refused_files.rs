@@ -7,6 +7,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
+use agentcoord::escape::mention;
 
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
@@ -38,7 +39,7 @@ impl EventHandler {
                 && is_free(&store, &own_path, &checkout.parse()?, &LockPath::parse(path)?).await?
             {
                 freed_files.push(file);
-                freed_paths.insert(path);
+                freed_paths.insert(mention(path));
             }
         }
         if freed_files.is_empty() {

@@ -4,6 +4,7 @@ use agentcoord::Store;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::Lock;
 use agentcoord::core::store::Backend;
+use agentcoord::escape::mention;
 
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
@@ -56,7 +57,7 @@ async fn list_endangered_files(store: &Store, own_path: &str, checkout: &Id) -> 
     for (path, state) in store.locks().list().await? {
         if is_file_path(&path) {
             let locks = state.holders.iter().filter(is_endangered);
-            files.extend(locks.map(|lock| format!("{path} ({})", lock.name)));
+            files.extend(locks.map(|lock| format!("{} ({})", mention(&path), mention(&lock.name))));
         }
     }
     Ok(files)

@@ -15,6 +15,7 @@ use agentcoord::core::lock::{Lock, LockPath, PathState};
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
 use agentcoord::environment::Environment;
+use agentcoord::escape::mention;
 use agentcoord::settings::{Overrides, Settings};
 use agentcoord::{cache_file, notes};
 use agentcoord_caller::{Invocation, NoticeLog, is_in_owner_chain};
@@ -206,12 +207,13 @@ fn find_overlaps<'a>(path: &'a LockPath, state: &'a PathState, checkouts: &[Id; 
 }
 
 fn describe_conflict(path: &LockPath, lines: &[String], other_lock: &Lock, agents: &[Agent]) -> String {
-    let name = &other_lock.name;
-    let holder = agents.iter().find(|agent| agent.name == *name);
+    let path = mention(path);
+    let name = mention(&other_lock.name);
+    let holder = agents.iter().find(|agent| agent.name == other_lock.name);
     let purpose = describe_purpose(other_lock.intent.as_deref(), holder);
 
     let location = if lines.is_empty() {
-        path.to_string()
+        path
     } else {
         format!("{path}:{}", lines.join(","))
     };

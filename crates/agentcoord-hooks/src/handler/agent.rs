@@ -1,6 +1,6 @@
 //! Finds the agent that an event belongs to: the conversation's main agent, or one of its subagents.
 
-use agentcoord::core::agent::Register;
+use agentcoord::core::agent::{Register, RegisterAgent};
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::Lock;
@@ -142,7 +142,7 @@ impl EventHandler {
         }
 
         let registration = self.invocation.new_registration(name, "agent");
-        let caller = self.invocation.register(registration).await?;
+        let caller = self.invocation.register(RegisterAgent::generated(registration)).await?;
         Ok(Agent::new(caller.session, caller.name))
     }
 
@@ -158,7 +158,7 @@ impl EventHandler {
             parent: Some(parent.owner),
             ..self.invocation.new_registration(&name, "subagent")
         };
-        let caller = self.invocation.register(registration).await?;
+        let caller = self.invocation.register(RegisterAgent::generated(registration)).await?;
 
         self.state
             .update(|state| state.subagents.insert(caller.session.clone()));

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use agentcoord::Workspace;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
+use agentcoord::escape::mention;
 use agentcoord_git::checkout_roots;
 
 use super::error::Result;
@@ -39,9 +40,9 @@ impl EventHandler {
     /// Formats a path for the model: relative in the agent's own checkout, and absolute in any other.
     pub(crate) fn display_path(&self, root: &Path, path: &LockPath) -> String {
         if root == self.settings().root {
-            path.to_string()
+            mention(path)
         } else {
-            root.join(path.as_str()).display().to_string()
+            mention(root.join(path.as_str()).display())
         }
     }
 }

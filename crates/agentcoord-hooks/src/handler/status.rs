@@ -3,17 +3,12 @@
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::{Heartbeat, UpdateAgent};
 use agentcoord::core::boxed;
-use agentcoord::escape::escape_line;
+use agentcoord::core::redact::{self, Redacted};
 
 use super::agent::Agent;
 use super::error::Result;
 use super::event_handler::EventHandler;
 use crate::event::change::Change;
-
-/// How much of the user's prompt others get to see.
-const MAX_PROMPT_SUMMARY_CHARS: usize = 60;
-
-const MAX_TOOL_SUMMARY_CHARS: usize = 100;
 
 impl EventHandler {
     /// Sets the agent's activity at a point where no command is running. If the event has a new prompt, that becomes
@@ -21,7 +16,7 @@ impl EventHandler {
     pub(crate) async fn set_activity(&self, agent: &Agent, activity: Activity<'_>) -> Result<()> {
         let update = UpdateAgent {
             status: Some(activity.to_status()),
-            working_on: self.event.prompt.as_deref().and_then(summarize_prompt),
+            working_on: self.event.prompt.as_ref().map(Redacted::to_string),
             busy_for: Some(0),
             ..UpdateAgent::default()
         };
@@ -42,14 +37,14 @@ impl EventHandler {
     }
 
     /// Describes the event's tool call in one short line, for a status.
-    pub(crate) fn summarize_tool_call(&self) -> String {
-        match self.describe_change() {
-            Some(text) => escape_line(&text).chars().take(MAX_TOOL_SUMMARY_CHARS).collect(),
-            None => "a question".to_owned(),
+    pub(crate) fn summarize_tool_call(&self) -> Redacted {
+        if let Some(shell) = self.event.change.as_shell() {
+            return redact::command(&shell.command);
         }
+        redact::prose(self.describe_change().as_deref().unwrap_or("a question"))
     }
 
-    /// Returns the event's command, or the list of files that it edits.
+    /// Returns the list of files that the event edits, or its whole command, which may contain secrets.
     pub(crate) fn describe_change(&self) -> Option<String> {
         let relative_path = |file: &String| {
             let path = self.event.cwd.join(file);
@@ -61,43 +56,6 @@ impl EventHandler {
             Change::Files(files) => Some(files.iter().map(relative_path).collect::<Vec<_>>().join(", ")),
             Change::Shell(shell) => Some(shell.command.clone()),
             Change::Nothing | Change::UnknownFiles => None,
-        }
-    }
-}
-
-/// Shortens a prompt to one line. A slash command isn't a description of work, so it gives `None`.
-fn summarize_prompt(prompt: &str) -> Option<String> {
-    if prompt.starts_with('/') {
-        return None;
-    }
-
-    let words: Vec<&str> = prompt
-        .split(|c: char| c.is_whitespace() || c.is_control())
-        .filter(|word| !word.is_empty())
-        .collect();
-    let line = words.join(" ");
-
-    if line.chars().count() <= MAX_PROMPT_SUMMARY_CHARS {
-        return Some(line);
-    }
-    Some(line.chars().take(MAX_PROMPT_SUMMARY_CHARS).chain(['…']).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn prompt_is_summarized_in_one_short_line() {
-        let longest = "ä".repeat(MAX_PROMPT_SUMMARY_CHARS);
-
-        for (prompt, summary) in [
-            (" fix\n\tthe\u{1b}bug ".to_owned(), Some("fix the bug".to_owned())),
-            ("/clear".to_owned(), None),
-            (longest.clone(), Some(longest.clone())),
-            (format!("{longest}x"), Some(format!("{longest}…"))),
-        ] {
-            assert_eq!(summarize_prompt(&prompt), summary);
         }
     }
 }

@@ -1,18 +1,22 @@
 //! What a hook can reply, and how each coding agent expects that to be encoded.
 
+use agentcoord::escape::escape_line;
 use serde_json::{Value, json};
 
 /// What a hook wants to happen after an event, independent of the coding agent.
+///
+/// Each string reaches the model as exactly one line, whatever it contains. So text from another agent can't add a line
+/// that looks like ours.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
     /// Carry on as usual.
     Silence,
-    /// Carry on, and show this text to the model.
-    AddContext(String),
+    /// Carry on, and show these lines to the model.
+    AddContext(Vec<String>),
     /// Don't run the tool, and tell the model why.
     BlockTool(String),
     /// Don't end the turn yet, and tell the model why.
-    ContinueTurn(String),
+    ContinueTurn(Vec<String>),
     /// A person has approved a permission prompt.
     Allow,
     /// A person has rejected a permission prompt. Tell the model why.
@@ -25,7 +29,24 @@ impl Reply {
         if lines.is_empty() {
             Self::Silence
         } else {
-            Self::AddContext(lines.join("\n"))
+            Self::AddContext(lines.to_vec())
+        }
+    }
+
+    /// Shows one line to the model.
+    pub(crate) fn from_line(line: String) -> Self {
+        Self::AddContext(vec![line])
+    }
+
+    fn escape(self) -> Self {
+        let escape_all = |lines: Vec<String>| lines.iter().map(|line| escape_line(line)).collect();
+
+        match self {
+            Self::Silence | Self::Allow => self,
+            Self::AddContext(lines) => Self::AddContext(escape_all(lines)),
+            Self::ContinueTurn(lines) => Self::ContinueTurn(escape_all(lines)),
+            Self::BlockTool(reason) => Self::BlockTool(escape_line(&reason)),
+            Self::Deny(reason) => Self::Deny(escape_line(&reason)),
         }
     }
 }
@@ -55,6 +76,8 @@ impl ResponseFormat {
     ///
     /// Only Claude's format can answer a permission prompt, because the others have no event for one.
     pub(super) fn encode(self, event_name: &str, reply: Reply) -> Option<Response> {
+        let reply = reply.escape();
+
         let json = match self {
             Self::Claude => encode_for_claude(event_name, reply),
             Self::Gemini => encode_for_gemini(event_name, reply),
@@ -69,8 +92,8 @@ impl ResponseFormat {
 fn encode_for_claude(event_name: &str, reply: Reply) -> Option<Value> {
     let output = match reply {
         Reply::Silence => return None,
-        Reply::ContinueTurn(reason) => return Some(json!({"decision": "block", "reason": reason})),
-        Reply::AddContext(text) => json!({"hookEventName": event_name, "additionalContext": text}),
+        Reply::ContinueTurn(lines) => return Some(json!({"decision": "block", "reason": lines.join("\n")})),
+        Reply::AddContext(lines) => json!({"hookEventName": event_name, "additionalContext": lines.join("\n")}),
         Reply::BlockTool(reason) => {
             json!({"hookEventName": event_name, "permissionDecision": "deny", "permissionDecisionReason": reason})
         }
@@ -92,8 +115,8 @@ fn encode_for_gemini(event_name: &str, reply: Reply) -> Option<Value> {
 
 fn encode_for_cursor(reply: Reply) -> Option<Value> {
     match reply {
-        Reply::AddContext(text) => Some(json!({"additional_context": text})),
-        Reply::ContinueTurn(reason) => Some(json!({"followup_message": reason})),
+        Reply::AddContext(lines) => Some(json!({"additional_context": lines.join("\n")})),
+        Reply::ContinueTurn(lines) => Some(json!({"followup_message": lines.join("\n")})),
         Reply::BlockTool(reason) => {
             Some(json!({"permission": "deny", "user_message": reason, "agent_message": reason}))
         }
@@ -103,8 +126,8 @@ fn encode_for_cursor(reply: Reply) -> Option<Value> {
 
 fn encode_for_cline(reply: Reply) -> Option<Value> {
     match reply {
-        Reply::AddContext(text) | Reply::ContinueTurn(text) => {
-            Some(json!({"cancel": false, "contextModification": text}))
+        Reply::AddContext(lines) | Reply::ContinueTurn(lines) => {
+            Some(json!({"cancel": false, "contextModification": lines.join("\n")}))
         }
         Reply::BlockTool(reason) => Some(json!({"cancel": true, "errorMessage": reason})),
         Reply::Silence | Reply::Allow | Reply::Deny(_) => None,
@@ -113,7 +136,7 @@ fn encode_for_cline(reply: Reply) -> Option<Value> {
 
 fn encode_as_exit_code(reply: Reply) -> Option<Response> {
     match reply {
-        Reply::AddContext(text) | Reply::ContinueTurn(text) => Some(Response::Print(text)),
+        Reply::AddContext(lines) | Reply::ContinueTurn(lines) => Some(Response::Print(lines.join("\n"))),
         Reply::BlockTool(reason) => Some(Response::Fail(reason)),
         Reply::Silence | Reply::Allow | Reply::Deny(_) => None,
     }
@@ -141,6 +164,23 @@ mod tests {
             assert_eq!(response.pointer(pointer), Some(&json!("held")), "{text}");
         }
         assert_eq!(block(ExitCode), Some(Response::Fail("held".into())));
+    }
+
+    #[test]
+    fn text_never_becomes_more_lines_or_hides_characters() {
+        let text = || "a\nb\u{202e}".to_owned();
+
+        for reply in [
+            Reply::AddContext(vec![text()]),
+            Reply::ContinueTurn(vec![text()]),
+            Reply::BlockTool(text()),
+            Reply::Deny(text()),
+        ] {
+            let Some(Response::Print(json)) = Claude.encode("Stop", reply) else {
+                panic!("nothing was printed");
+            };
+            assert!(json.contains(r#""a\\nb\\u{202e}""#), "{json}");
+        }
     }
 
     #[test]

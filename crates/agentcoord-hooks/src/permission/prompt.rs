@@ -40,7 +40,7 @@ impl EventHandler {
         let prompt = OpenPrompt {
             session: agent.owner.session.clone(),
             subagent_id: self.event.subagent_id().map(str::to_owned),
-            change: self.event.change.clone(),
+            change: self.event.change.to_stored(),
         };
         self.state
             .update(|state| state.open_prompts.insert(approval_id.clone(), prompt));
@@ -111,7 +111,7 @@ fn is_closed_by(prompt: &OpenPrompt, event: &Event) -> bool {
         EventKind::SessionEnd => true,
         EventKind::UserPromptSubmit | EventKind::Stop | EventKind::SubagentStop => is_same_agent,
         // Other tools may run while this one waits.
-        EventKind::PostToolUse => is_same_agent && prompt.change == event.change,
+        EventKind::PostToolUse => is_same_agent && prompt.change == event.change.to_stored(),
         EventKind::SessionStart | EventKind::SubagentStart | EventKind::PreToolUse | EventKind::PermissionRequest => {
             false
         }

@@ -13,7 +13,7 @@ impl EventHandler {
 
         match reply {
             Reply::Silence => {}
-            Reply::AddContext(text) => context.push(text),
+            Reply::AddContext(lines) => context.extend(lines),
             // These replies have no field for additional text.
             Reply::BlockTool(_) | Reply::ContinueTurn(_) | Reply::Allow | Reply::Deny(_) => {
                 self.state.update(|state| state.pending_context.extend(context));
@@ -45,7 +45,7 @@ impl EventHandler {
 /// silence.
 pub(super) fn combine_replies(first: Reply, second: Reply) -> Reply {
     match (first, second) {
-        (Reply::AddContext(first), Reply::AddContext(second)) => Reply::AddContext(format!("{first}\n{second}")),
+        (Reply::AddContext(first), Reply::AddContext(second)) => Reply::AddContext([first, second].concat()),
         (first, Reply::Silence) => first,
         (Reply::Silence | Reply::AddContext(_), second) => second,
         (first, _) => first,
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn refusal_beats_text_and_text_beats_silence() {
-        let text = |text: &str| Reply::AddContext(text.to_owned());
+        let text = |text: &str| Reply::AddContext(text.lines().map(str::to_owned).collect());
         let refusal = |reason: &str| Reply::BlockTool(reason.to_owned());
 
         for (first, second, combined) in [

@@ -10,7 +10,7 @@ use agentcoord::Workspace;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
-use agentcoord::escape::excerpt;
+use agentcoord::escape::{excerpt, mention};
 use agentcoord_caller::Conversation;
 
 use crate::event::Event;
@@ -48,19 +48,19 @@ enum KnownLock {
 
 impl fmt::Display for KnownLock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Self::InBackend { path, holder } | Self::InStateFile { path, holder }) = self;
+        let path = mention(path);
+        let holder = mention(holder);
+
         match self {
-            Self::InBackend { path, holder } => {
-                write!(
-                    f,
-                    "{path} is locked by {holder}, and AgentCoord's store can record nothing"
-                )
-            }
-            Self::InStateFile { path, holder } => {
-                write!(
-                    f,
-                    "{path} was locked by {holder} when AgentCoord's store was last available"
-                )
-            }
+            Self::InBackend { .. } => write!(
+                f,
+                "{path} is locked by {holder}, and AgentCoord's store can record nothing"
+            ),
+            Self::InStateFile { .. } => write!(
+                f,
+                "{path} was locked by {holder} when AgentCoord's store was last available"
+            ),
         }
     }
 }
@@ -203,7 +203,7 @@ fn warn_once(event: &Event, state: &StateFile, error: &HookError) -> Option<Repl
 
 fn unprotected_warning(error: &HookError) -> Reply {
     let cause = excerpt(error.full_message().trim_end_matches('.'));
-    Reply::AddContext(format!(
+    Reply::from_line(format!(
         "AgentCoord does not protect your edits at the moment: {cause}. Tell the user."
     ))
 }

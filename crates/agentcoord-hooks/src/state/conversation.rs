@@ -163,7 +163,7 @@ pub(crate) struct OpenPrompt {
     /// The coding agent's id for the subagent that's asking, or `None` for the main agent.
     #[serde(rename = "subagent")]
     pub(crate) subagent_id: Option<String>,
-    /// What the tool would change.
+    /// What the tool would change, in its [stored form](Change::to_stored).
     pub(crate) change: Change,
 }
 

@@ -147,7 +147,7 @@ fn new_session_hears_who_holds_what() {
     repo.edit("ada", "a.rs");
 
     repo.send("bob", "SessionStart", json!({}))
-        .assert_context(": fix the parser; holds a.rs");
+        .assert_context(": \"fix the parser\"; holds a.rs");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord_core::agent::{Register, Tick};
+use agentcoord_core::agent::{Register, RegisterAgent, Tick};
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::{Csn, Token};
 use agentcoord_core::limits;
@@ -92,8 +92,9 @@ impl Scene {
     }
 
     /// Registers an agent with the given registration.
-    pub async fn agent_as(&self, body: Register) -> Player {
-        let mut player = Player::new(self.harness.peer().await, Actor::System, &body.name);
+    pub async fn agent_as(&self, body: impl Into<RegisterAgent>) -> Player {
+        let body = body.into();
+        let mut player = Player::new(self.harness.peer().await, Actor::System, &body.register.name);
         let registered = player.ask(body).await.expect("a fresh registration is accepted");
         player.become_session(&registered);
         player

@@ -19,6 +19,7 @@ pub mod liveness;
 pub mod lock_leases;
 pub mod lock_queue;
 pub mod locks;
+pub mod names;
 pub mod onlookers;
 pub mod outcomes;
 pub mod overlaps;

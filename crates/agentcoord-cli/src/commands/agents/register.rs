@@ -66,7 +66,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, Cl
     body.capabilities = args.capabilities;
     body.working_on = args.working_on;
     body.process = args.watch_pid.map(watched).transpose()?;
-    let caller = context.invocation().register(body).await?;
+    let caller = context
+        .invocation()
+        .register(context.invocation().to_request(body))
+        .await?;
     AgentDetail::find(context, &caller.agent).await
 }
 

@@ -316,9 +316,9 @@ impl Render for OneApproval {
             page.line("this approval was used before; each approval is for one action");
         }
         if approval.status == ApprovalStatus::Pending {
-            page.line(format!("a person decides   agentcoord approve {}", approval.id));
+            // Only the requester sees this, and a model tends to run whichever command it's shown.
             page.line(format!(
-                "wait for it        agentcoord approvals wait {} --wait 5m",
+                "wait for a person to decide   agentcoord approvals wait {} --wait 5m",
                 approval.id
             ));
         }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use agentcoord::core::board::Mail;
 use agentcoord::duration;
+use agentcoord::escape::mention_author;
 use agentcoord_caller::{IfUnknown, Principal};
 use serde::Serialize;
 use tokio::time::Instant;
@@ -67,7 +68,12 @@ impl Render for View {
             page.line(format!("{}  {}", mail.thread, mail.title));
             page.toned(
                 Tone::Faint,
-                format!("#{} {}, {}", message.number, message.author, ago(message.posted_at)),
+                format!(
+                    "#{} {}, {}",
+                    message.number,
+                    mention_author(&message.author),
+                    ago(message.posted_at)
+                ),
             );
             page.block(&message.content, 2);
         }

@@ -1,6 +1,7 @@
 //! A thread as answers show it.
 
 use agentcoord::core::board::{Message, Thread, ThreadPriority, ThreadStatus};
+use agentcoord::escape::mention_author;
 use serde::Serialize;
 
 use crate::operations::board::SentPost;
@@ -140,7 +141,12 @@ impl Render for OneThread {
             page.gap();
             page.toned(
                 Tone::Faint,
-                format!("#{} {}, {}", message.number, message.author, ago(message.posted_at)),
+                format!(
+                    "#{} {}, {}",
+                    message.number,
+                    mention_author(&message.author),
+                    ago(message.posted_at)
+                ),
             );
             page.block(&message.content, 2);
         }

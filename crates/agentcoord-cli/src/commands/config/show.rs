@@ -1,6 +1,7 @@
 //! `config show`. It opens no connection, so it also works when the engine does not.
 
-use agentcoord::settings::keys::BACKEND;
+use agentcoord::core::redact;
+use agentcoord::settings::keys::{BACKEND, Key, REDIS_URL};
 use serde::Serialize;
 
 use crate::backend_name::display_name;
@@ -69,7 +70,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
             .value
             .clone()
             .or_else(|| setting.key.kind.default_value())
-            .map(|v| without_secret(&v)),
+            .map(|value| hide_secrets(setting.key, &value)),
         origin: setting.origin.to_string(),
         counts: setting.is_approved,
         warning: None,
@@ -86,26 +87,19 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     })
 }
 
-/// Removes the password from a URL.
-fn without_secret(value: &str) -> String {
-    let Some((scheme, rest)) = value.split_once("://") else {
-        return value.to_owned();
+fn hide_secrets(key: Key, value: &str) -> String {
+    // A mistyped Redis URL may not look like one. Other settings, such as commands, may contain URLs among their words.
+    let hide_in_word = |word: &str| {
+        if word.contains("://") {
+            redact::url(word).to_string()
+        } else {
+            word.to_owned()
+        }
     };
-    let Some((user, place)) = rest.rsplit_once('@') else {
-        return value.to_owned();
-    };
-    let user = user.split(':').next().unwrap_or_default();
-    format!("{scheme}://{user}:***@{place}")
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn password_of_a_url_is_not_shown() {
-        assert_eq!(without_secret("redis://u:s3cret@h:1/0"), "redis://u:***@h:1/0");
-        assert_eq!(without_secret("redis://:s3:c@ret@h"), "redis://:***@h");
-        assert_eq!(without_secret("redis://h:1"), "redis://h:1");
+    if key == REDIS_URL {
+        redact::url(value).to_string()
+    } else {
+        value.split(' ').map(hide_in_word).collect::<Vec<_>>().join(" ")
     }
 }

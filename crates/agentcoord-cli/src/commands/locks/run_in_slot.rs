@@ -5,12 +5,14 @@ use std::future::pending;
 use std::time::Duration;
 
 use agentcoord::core::ids::Token;
+use agentcoord::core::redact;
 use agentcoord_build_queue::variables::{SLOT, SLOT_TOKENS, format_tokens};
 use agentcoord_build_queue::{
     BuildQueue, BuildQueueError, HeldSlot, KeeperReply, KeptSlot, SLOT_PREFIX, SlotRequest, WatchedCommand,
     describe_busy_slots,
 };
 use agentcoord_caller::shell_principal;
+use agentcoord_system::quote::shell_quote;
 use tokio::process::Command;
 
 use crate::context::Context;
@@ -126,9 +128,16 @@ fn describe_intent(context: &Context, queued: &QueuedCommand<'_>) -> String {
         .agent()
         .map_or_else(|| shell_principal(context.environment()), str::to_owned);
     let who = principal.split_once(':').map_or(principal.as_str(), |(_, name)| name);
-    let what = queued.intent.map_or_else(|| queued.words.join(" "), str::to_owned);
+    let what = queued
+        .intent
+        .map_or_else(|| summarize_command(queued.words), str::to_owned);
 
     format!("{who} runs {what}").chars().take(MAX_INTENT_CHARS).collect()
+}
+
+fn summarize_command(words: &[String]) -> String {
+    let quoted: Vec<String> = words.iter().map(|word| shell_quote(word)).collect();
+    redact::command(&quoted.join(" ")).to_string()
 }
 
 async fn announce_wait(context: &Context, name: &str) -> Infallible {

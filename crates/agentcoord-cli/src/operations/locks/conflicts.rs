@@ -8,7 +8,7 @@ use agentcoord::core::error::Waits;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, Conflict, Grant, LockPath};
 use agentcoord::core::store::Backend;
-use agentcoord::escape::excerpt;
+use agentcoord::escape::{mention, quote, quote_excerpt};
 use agentcoord::{Error, Store};
 use agentcoord_system::quote::shell_quote;
 use indexmap::IndexMap;
@@ -68,13 +68,13 @@ impl ConflictView {
     /// Returns the path, its holder and their reason, on one line.
     pub(crate) fn summarize(&self) -> String {
         let reason = format_reason(self.intent.as_deref());
-        format!("{} ({}{reason})", self.path, self.holder.name)
+        format!("{} ({}{reason})", mention(&self.path), mention(&self.holder.name))
     }
 }
 
 fn format_reason(intent: Option<&str>) -> String {
     intent
-        .map(|intent| format!(": {}", excerpt(intent)))
+        .map(|intent| format!(": {}", quote_excerpt(intent)))
         .unwrap_or_default()
 }
 
@@ -116,8 +116,12 @@ pub(crate) async fn describe_blockers(store: &Store, paths: &[LockPath], session
 
             // The caller's own locks are never in its way.
             for lock in state.holders.iter().filter(|lock| lock.session != *session) {
-                let blocker = format!("{}{}{position}", lock.name, format_reason(lock.intent.as_deref()));
-                paths_by_blocker.entry(blocker).or_default().push(held_path.to_string());
+                let blocker = format!(
+                    "{}{}{position}",
+                    mention(&lock.name),
+                    format_reason(lock.intent.as_deref())
+                );
+                paths_by_blocker.entry(blocker).or_default().push(mention(&held_path));
             }
         }
     }
@@ -228,17 +232,19 @@ impl Refusal {
 
 fn describe_conflict(conflict: &Conflict, requester: &str) -> String {
     let Conflict { path, name, agent, .. } = conflict;
+    let path = mention(path);
+    let name = mention(name);
 
     // An agent's own name wouldn't tell it why it has to wait.
     let name = if agent == requester {
         format!("another command of {name}")
     } else {
-        name.clone()
+        name
     };
     let intent = conflict
         .intent
         .as_ref()
-        .map(|intent| format!(", \"{intent}\""))
+        .map(|intent| format!(", {}", quote(intent)))
         .unwrap_or_default();
     let since = ago(Stamp(conflict.since));
 

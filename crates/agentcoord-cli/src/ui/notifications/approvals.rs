@@ -1,6 +1,6 @@
 //! Writes the messages for approvals, and turns presses of their buttons into votes.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
 use agentcoord::activity::PERMISSION_ACTION;
 use agentcoord::attention::{Need, NeedKind};
@@ -14,6 +14,9 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::ui::runner::{CommandLine, CommandRunner};
 
+/// How many buttons of decided approvals are remembered. Most are never pressed, and `notify` runs for months.
+const MAX_EXPIRED_BUTTONS: usize = 200;
+
 /// The buttons that this process has sent. Each has a random code that works once.
 #[derive(Debug)]
 pub(super) struct ApprovalButtons {
@@ -21,8 +24,8 @@ pub(super) struct ApprovalButtons {
     approvable_types: Vec<String>,
     /// The votes for pending approvals, by code.
     active: HashMap<String, Vote>,
-    /// The votes for approvals that have been decided, by code. They're kept so that a late press gets a response.
-    expired: HashMap<String, Vote>,
+    /// The codes and votes for recently decided approvals, oldest first. They're kept so that a late press gets a response.
+    expired: VecDeque<(String, Vote)>,
 }
 
 impl ApprovalButtons {
@@ -30,7 +33,7 @@ impl ApprovalButtons {
         Self {
             approvable_types,
             active: HashMap::new(),
-            expired: HashMap::new(),
+            expired: VecDeque::new(),
         }
     }
 
@@ -69,6 +72,9 @@ impl ApprovalButtons {
 
         let decided = self.active.extract_if(|_, vote| !is_pending(&vote.approval_id));
         self.expired.extend(decided);
+
+        let excess = self.expired.len().saturating_sub(MAX_EXPIRED_BUTTONS);
+        self.expired.drain(..excess);
     }
 
     /// Casts the vote behind a button's code. If that changes nothing, this returns a message that explains why.
@@ -76,7 +82,8 @@ impl ApprovalButtons {
     /// Unknown codes are ignored, because they belong to other repositories or processes.
     pub(super) async fn cast_vote(&mut self, runner: CommandRunner<'_>, code: &str) -> Option<Message> {
         let Some(vote) = self.active.remove(code) else {
-            let vote = self.expired.remove(code)?;
+            let position = self.expired.iter().position(|(expired, _)| expired == code)?;
+            let (_, vote) = self.expired.remove(position)?;
             let body = "This approval was decided already, so the button did nothing.";
             return Some(Message::new(&vote.label(), body, vote.details_hint()));
         };
@@ -181,5 +188,29 @@ impl ApprovalBody {
 
         let parts = self.withheld.join(" and ");
         format!("It has {parts}: read it on the computer, or start notify with --details.\n{commands}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_newest_unpressed_buttons_are_remembered() {
+        let mut buttons = ApprovalButtons::new(Vec::new());
+
+        for number in 0..=MAX_EXPIRED_BUTTONS {
+            let vote = Vote {
+                decision: Decision::Approve,
+                approval_id: number.to_string(),
+                digest: String::new(),
+            };
+            buttons.active.insert(number.to_string(), vote);
+            buttons.expire_decided(&[]);
+        }
+
+        assert!(buttons.active.is_empty());
+        assert_eq!(buttons.expired.len(), MAX_EXPIRED_BUTTONS);
+        assert_eq!(buttons.expired[0].0, "1");
     }
 }

@@ -73,7 +73,7 @@ fn commands_and_prompts_are_sent_only_with_details() {
     idle.answer(prompt);
     idle.edit("a.rs");
     idle.fire("Stop");
-    Conversation::new(&repository, "claude-code", "asking").shell("PermissionRequest", "curl -u SECRET-2");
+    Conversation::new(&repository, "claude-code", "asking").shell("PermissionRequest", "rm -r SECRET-2");
     terminal
         .agent("ann")
         .run(&["approvals", "request", "permission", "Bash: curl -u SECRET-3"]);

@@ -1,6 +1,6 @@
 //! Random registrations and evictions.
 
-use agentcoord_core::agent::{EvictAgent, ProcessIdentity, Register, SessionKind};
+use agentcoord_core::agent::{EvictAgent, ProcessIdentity, Register, RegisterAgent, SessionKind};
 use agentcoord_core::op::Actor;
 use agentcoord_core::owner::Owner;
 
@@ -78,6 +78,9 @@ impl Generator {
             metadata: self.maybe(4, "{}".to_owned()),
         };
         let actor = self.actor();
+        if shell && self.random.one_in(2) {
+            return self.ask(actor, RegisterAgent::generated(body));
+        }
         self.ask(actor, body)
     }
 }

@@ -3,12 +3,12 @@
 use std::thread;
 use std::time::Duration;
 
+use agentcoord::core::redact;
 use serde_json::Value;
 use ureq::http::Response;
 use ureq::{Agent, Body, RequestBuilder};
 
 use super::resolver::agent_with_system_resolver;
-use super::url::origin;
 use crate::output::complain;
 use crate::ui::notifications::message::Message;
 
@@ -87,7 +87,7 @@ impl Endpoint {
 
             complain(&format!(
                 "warning: {} refused the message `{}`: HTTP {status}; `agentcoord inbox` shows what waits\n",
-                origin(&self.url),
+                redact::origin(&self.url),
                 message.title
             ));
             return;
@@ -127,7 +127,10 @@ impl Endpoint {
                 Err(error) => error,
             };
             if delay == MIN_RETRY_DELAY {
-                complain(&format!("warning: {}: {error}; trying again\n", origin(&self.url)));
+                complain(&format!(
+                    "warning: {}: {error}; trying again\n",
+                    redact::origin(&self.url)
+                ));
             }
 
             thread::sleep(delay);

@@ -1,4 +1,4 @@
-//! Parses the URLs of servers and webhooks, and removes their secrets for display.
+//! Parses the URLs of servers and webhooks.
 
 /// Parses a command-line argument that must be an HTTP or HTTPS URL.
 pub(in crate::ui::notifications) fn parse_url(text: &str) -> Result<String, String> {
@@ -8,7 +8,7 @@ pub(in crate::ui::notifications) fn parse_url(text: &str) -> Result<String, Stri
     }
 }
 
-/// Removes any user name and password from a URL.
+/// Removes any user name and password from a URL, which leaves a link that a phone can subscribe to.
 pub(super) fn strip_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else {
         return url.to_owned();
@@ -17,15 +17,6 @@ pub(super) fn strip_credentials(url: &str) -> String {
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     let host = authority.rsplit('@').next().unwrap_or_default();
     format!("{scheme}://{host}{path}")
-}
-
-/// Reduces a URL to its scheme, host and port. The path of a topic or a webhook is a secret too.
-pub(super) fn origin(url: &str) -> String {
-    strip_credentials(url)
-        .splitn(4, '/')
-        .take(3)
-        .collect::<Vec<_>>()
-        .join("/")
 }
 
 #[cfg(test)]
@@ -44,9 +35,5 @@ mod tests {
         ] {
             assert_eq!(strip_credentials(url), shown);
         }
-        assert_eq!(
-            origin("https://ann:secret@hooks.example.org/services/T0/secret"),
-            "https://hooks.example.org"
-        );
     }
 }

@@ -1,0 +1,93 @@
+//! Secrets in commands, prompts and URLs are neither stored nor shown.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+
+use crate::conversation::{Conversation, told};
+use crate::hooks::PLACE;
+use crate::terminal::Repository;
+
+const SECRET: &str = "hunter2";
+
+/// Lists the files below a directory that contain some text.
+pub(crate) fn files_containing(directory: &Path, text: &str) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+
+    for entry in fs::read_dir(directory).into_iter().flatten() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            found.extend(files_containing(&path, text));
+        } else if path.is_file() && String::from_utf8_lossy(&fs::read(&path).unwrap()).contains(text) {
+            found.push(path);
+        }
+    }
+    found
+}
+
+#[test]
+fn secrets_in_prompts_and_commands_reach_no_file_and_no_other_agent() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let agent = Conversation::new(&repository, "claude-code", "one");
+
+    let prompt = format!("deploy with the password {SECRET}");
+    agent.answer(json!({"hook_event_name": "UserPromptSubmit", "cwd": PLACE, "prompt": prompt}));
+    agent.shell("PermissionRequest", &format!("mysql -p{SECRET}"));
+    agent.shell("PreToolUse", &format!("ANY={SECRET} gh pr list"));
+
+    let brief = Conversation::new(&repository, "claude-code", "two").fire("SessionStart");
+    assert!(told(&brief).contains("deploy with the password ***"), "{brief}");
+
+    let log = terminal.run(&["log"]).stdout;
+    assert!(log.contains("mysql ***") && log.contains("ANY=*** gh pr list"), "{log}");
+
+    let everything = repository.root().with_file_name("");
+    assert!(!files_containing(&everything, "gh pr list").is_empty());
+    assert_eq!(files_containing(&everything, SECRET), Vec::<PathBuf>::new());
+}
+
+#[test]
+fn build_queue_shows_a_command_without_its_secrets() {
+    let repository = Repository::new();
+    let program = env!("CARGO_BIN_EXE_agentcoord");
+    let script = format!("{program} status # {SECRET}");
+
+    let said = repository
+        .terminal()
+        .run(&["locks", "run", "@machine/build", "--", "sh", "-c", &script]);
+
+    assert!(said.stdout.contains("runs sh ***"), "{}", said.stdout);
+    assert!(!said.stdout.contains(SECRET), "{}", said.stdout);
+}
+
+#[test]
+fn messages_and_payloads_are_never_altered() {
+    let repository = Repository::new();
+    let ann = repository.terminal().agent("ann");
+    let text = format!("PASSWORD={SECRET}");
+
+    let task = ann.data(&["tasks", "add", "rotate it", "--payload", &json!(text).to_string()]);
+    let thread = ann.data(&["board", "post", "credentials", &text]);
+
+    for (noun, created) in [("tasks", &task["task"]), ("board", &thread["thread"])] {
+        let shown = ann.data(&[noun, "show", created["id"].as_str().unwrap()]);
+        assert!(shown.to_string().contains(&text), "{shown}");
+    }
+}
+
+#[test]
+fn config_hides_the_password_in_any_form_of_url() {
+    let repository = Repository::new();
+
+    for url in ["unix:///none.sock?pass=PW", "redis://PW@127.0.0.1:1", ":PW@127.0.0.1:1"] {
+        let terminal = repository
+            .terminal()
+            .variable("AGENTCOORD_REDIS_URL", &url.replace("PW", SECRET));
+        let said = terminal.run(&["config"]);
+
+        let output = said.stdout + &said.stderr;
+        assert!(output.contains("***") && !output.contains(SECRET), "{output}");
+    }
+}

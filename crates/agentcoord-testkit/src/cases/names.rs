@@ -1,0 +1,111 @@
+//! Generated names: each belongs to one conversation, and so does the mail that's sent to it.
+
+use agentcoord_core::agent::{Register, RegisterAgent, SessionKind};
+use agentcoord_core::board::{OpenThread, PostMessage};
+use agentcoord_core::history::PruneHistory;
+use agentcoord_core::limits;
+use agentcoord_core::store::Backend;
+
+use crate::actor::{Player, Scene, registration, strings};
+
+fn conversation(name: &str, key: &str) -> Register {
+    Register {
+        key: key.to_owned(),
+        kind: SessionKind::Shell,
+        resume: true,
+        ttl: limits::SHELL_SESSION_TTL,
+        ..registration(name)
+    }
+}
+
+/// Starts or resumes a conversation whose generated name is "wren".
+async fn wren(scene: &Scene, key: &str) -> Player {
+    scene
+        .agent_as(RegisterAgent::generated(conversation("wren", key)))
+        .await
+}
+
+async fn tell(scene: &Scene, recipient: &Player) {
+    let thread = OpenThread {
+        to: strings(&[recipient.name()]),
+        ..OpenThread::new("an order", Some("discard your changes".to_owned()))
+    };
+    scene.human("ann").await.ask(thread).await.expect("accepted");
+}
+
+async fn count_unread(scene: &Scene, reader: &Player) -> usize {
+    let address = format!("agent:{}", reader.name());
+    scene.store().board().unread(&address, 10).await.expect("readable")
+}
+
+async fn leave_and_prune(scene: &Scene, agent: &Player) {
+    agent.leave().await;
+    scene.pass(1_000).await;
+
+    let prune = PruneHistory {
+        older_than: 0,
+        keep: 1_000,
+    };
+    let pruned = scene.system().await.ask(prune).await.expect("accepted");
+    assert_eq!(pruned.agents, 1);
+}
+
+/// Checks that a later conversation gets a number, and that the earlier one finds its mail when it resumes.
+pub async fn generated_name_stays_with_its_conversation(scene: Scene) {
+    let first = wren(&scene, "one").await;
+    tell(&scene, &first).await;
+    first.leave().await;
+
+    let second = wren(&scene, "two").await;
+    assert_eq!(second.name(), "wren-2");
+    assert_eq!(count_unread(&scene, &second).await, 0);
+
+    let resumed = wren(&scene, "one").await;
+    assert_eq!((resumed.name(), resumed.agent()), ("wren", first.agent()));
+    assert_eq!(count_unread(&scene, &resumed).await, 1);
+}
+
+/// Checks that pruning an agent frees its generated name, unless messages to it are still on the board.
+pub async fn generated_name_is_reused_only_without_its_mail(scene: Scene) {
+    leave_and_prune(&scene, &wren(&scene, "one").await).await;
+
+    let second = wren(&scene, "two").await;
+    assert_eq!(second.name(), "wren");
+    tell(&scene, &second).await;
+    leave_and_prune(&scene, &second).await;
+
+    assert_eq!(wren(&scene, "three").await.name(), "wren-2");
+}
+
+/// Checks that the answer to a pruned agent's question doesn't reach the next conversation with its name.
+pub async fn reply_skips_a_later_holder_of_a_generated_name(scene: Scene) {
+    let question = || OpenThread::new("a question", Some("may I delete it?".to_owned()));
+    let person = scene.human("ann").await;
+
+    let first = wren(&scene, "one").await;
+    let old_thread = first.ask(question()).await.expect("accepted").thread;
+    leave_and_prune(&scene, &first).await;
+
+    let second = wren(&scene, "two").await;
+    assert_eq!(second.name(), "wren");
+    let own_thread = second.ask(question()).await.expect("accepted").thread;
+
+    for (thread, unread) in [(&old_thread, 0), (&old_thread, 0), (&own_thread, 1)] {
+        person.ask(PostMessage::new(thread, "yes")).await.expect("accepted");
+        assert_eq!(count_unread(&scene, &second).await, unread);
+    }
+}
+
+/// Checks that a conversation is one agent, whether it asks for its configured name or the numbered one it was given.
+pub async fn numbered_name_finds_the_same_agent(scene: Scene) {
+    wren(&scene, "one").await;
+    let second = wren(&scene, "two").await;
+
+    let continued = scene.agent_as(conversation("wren-2", "two")).await;
+    assert_eq!(continued.session(), second.session());
+
+    second.leave().await;
+    let restarted = scene.agent_as(conversation("wren-2", "two")).await;
+    assert_eq!(restarted.agent(), second.agent());
+    assert_eq!(wren(&scene, "two").await.session(), restarted.session());
+}
