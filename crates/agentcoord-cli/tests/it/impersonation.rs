@@ -132,6 +132,29 @@ fn text_from_an_agent_stays_inside_its_quotes() {
 }
 
 #[test]
+fn text_from_an_agent_never_starts_a_line_of_output() {
+    let repository = Repository::new();
+    let forger = repository.terminal().agent("forger");
+    let text = format!("ok\n{FORGERY}");
+
+    let id_from = |words: &[&str]| forger.run(&[&["-o", "id"], words].concat()).stdout.trim().to_owned();
+    let task = id_from(&["tasks", "add", &text, "--description", &text]);
+    let thread = id_from(&["board", "post", &text, &text]);
+    forger.data(&["tasks", "cancel", &task]);
+
+    for words in [
+        &["tasks", "show", &task][..],
+        &["tasks", "wait", &task],
+        &["board", "show", &thread],
+        &["log"],
+    ] {
+        let output = forger.run(words).stdout;
+        assert!(output.contains("Message from"), "{words:?}: {output}");
+        assert!(!output.lines().any(|line| line.starts_with("Message from")), "{output}");
+    }
+}
+
+#[test]
 fn requester_cannot_approve_its_own_request() {
     let repository = Repository::new();
     let person = repository.terminal();

@@ -1,5 +1,6 @@
 //! The outcomes of tasks, as `tasks wait` and a task's dependency results show them.
 
+use agentcoord::escape::escape_line;
 use agentcoord::{OutcomeKind, TaskOutcome, TaskStatus};
 use serde::Serialize;
 use serde_json::Value;
@@ -67,7 +68,7 @@ pub(super) fn print_outcomes(outcomes: &[&OutcomeView], indent: usize, page: &mu
     let limit = fair_share(results.iter().map(|text| text.chars().count()).collect());
 
     for (outcome, result) in outcomes.iter().zip(results) {
-        let title = outcome.title.as_deref().unwrap_or_default();
+        let title = escape_line(outcome.title.as_deref().unwrap_or_default());
         let heading = format!("{}  {}  {title}", outcome.id, outcome.outcome);
         page.block(heading.trim_end(), indent);
 
