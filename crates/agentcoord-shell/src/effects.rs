@@ -7,6 +7,8 @@ use std::path::PathBuf;
 pub struct Effects {
     /// The files and directories that it writes or removes, sorted and without duplicates.
     pub files: Vec<PathBuf>,
+    /// The directories that it removes or moves, along with any checkouts inside them.
+    pub removed_dirs: Vec<PathBuf>,
     /// Commands that switch a checkout's branch or change files all over it, such as `git reset --hard`.
     pub tree_wide: Vec<RepoCommand>,
     /// Commands that apply or drop stash entries.
@@ -17,6 +19,17 @@ pub struct Effects {
     pub rewrites: Vec<HistoryRewrite>,
     /// Whether something keeps running after the command line returns.
     pub runs_in_background: bool,
+    /// Why the prediction may be incomplete. What it does list is still expected to change.
+    pub doubt: Option<Doubt>,
+}
+
+/// Why a command line may change more than predicted, from the mildest reason to the most serious.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Doubt {
+    /// It writes files whose names are only known once it runs, as in `rm $(cat list)`.
+    UnknownTargets,
+    /// It's too large or too deeply nested to follow completely.
+    TooComplex,
 }
 
 /// A command that acts on a checkout.

@@ -7,29 +7,34 @@ use std::path::Path;
 use agentcoord_system::files::open_followed;
 
 use crate::expansion::Scope;
-use crate::syntax::Command;
+use crate::syntax::word::UNKNOWN;
+use crate::syntax::{Command, Input};
 
 const MAX_FILE_BYTES: u64 = 1024 * 1024;
 
-/// Returns a command's stdin: its inline text, followed by the files that are redirected into it.
-pub(crate) fn read_stdin(command: &Command, scope: &Scope<'_>) -> String {
-    let files = scope.expand_to_paths(&command.input_files);
+/// What opening a file takes from the budget, in addition to its length.
+const OPEN_COST: usize = 256;
 
-    let mut stdin = command.input_text.clone();
-    stdin.extend(files.iter().filter_map(|file| read_text(file)));
-    stdin
+/// Returns a command's stdin.
+pub(crate) fn read_stdin(command: &Command, scope: &Scope<'_>) -> String {
+    let read = |input: &Input| match input {
+        Input::Text(text) => scope.expand_text(text),
+        Input::HereDocument(body) => body.get().map(|body| scope.expand_text(body)).unwrap_or_default(),
+        Input::File(word) => scope.expand(word).iter().map(|name| read_file(name, scope)).collect(),
+    };
+    command.inputs.iter().map(read).collect()
 }
 
-/// Reads a text file, unless it's unreadable, too large or not a regular file.
-pub(crate) fn read_text(path: &Path) -> Option<String> {
-    match read_regular_file(path) {
-        Ok(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
-        Err(error) => {
-            // This only makes the prediction less complete. An earlier command may not have created the file yet.
-            tracing::debug!(path = %path.display(), %error, "skipping a command's input file");
-            None
-        }
-    }
+/// Reads a text file. Its content is [`UNKNOWN`] if it's unreadable, too large or not a regular file.
+pub(crate) fn read_file(name: &str, scope: &Scope<'_>) -> String {
+    let path = scope.resolve_path(name).filter(|_| scope.budget().try_spend(OPEN_COST));
+
+    // An earlier command may not have created the file yet.
+    let Some(Ok(bytes)) = path.map(|path| read_regular_file(&path)) else {
+        return UNKNOWN.into();
+    };
+    scope.budget().spend(bytes.len());
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// Follows symlinks, but refuses pipes and devices because reading them could block.
@@ -57,14 +62,14 @@ mod tests {
     fn only_regular_files_within_the_limit_are_read() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("input");
-        assert_eq!(read_text(&path), None);
-        assert_eq!(read_text(dir.path()), None);
+        assert!(read_regular_file(&path).is_err());
+        assert!(read_regular_file(dir.path()).is_err());
 
         let file = File::create(&path).expect("a file");
         file.set_len(MAX_FILE_BYTES).expect("room for the file");
-        assert!(read_text(&path).is_some());
+        assert!(read_regular_file(&path).is_ok());
 
         file.set_len(MAX_FILE_BYTES + 1).expect("room for the file");
-        assert_eq!(read_text(&path), None);
+        assert!(read_regular_file(&path).is_err());
     }
 }

@@ -1,14 +1,25 @@
 //! Walks through a command line, tracking the shell's state and collecting the effects of each command.
 
-use crate::effects::{Effects, RepoCommand};
-use crate::expansion::{Scope, ShellEnv};
+use std::mem;
+use std::path::Path;
+use std::rc::Rc;
+
+use crate::builtins::{apply_assignments, apply_builtin, apply_declaration};
+use crate::effects::{Doubt, Effects};
+use crate::expansion::{Budget, Scope, ShellEnv};
 use crate::input::read_stdin;
-use crate::patch::patched_files;
-use crate::programs::arguments::Arguments;
+use crate::programs;
+use crate::programs::shells::{ScriptSource, find_script};
 use crate::programs::wrappers::{Call, find_call};
-use crate::programs::{git, writers};
-use crate::syntax::word::{Word, escape, split_assignment, unescape};
-use crate::syntax::{Command, Dialect, MAX_SCRIPT_DEPTH, Token};
+use crate::summary::summarize;
+use crate::syntax::word::{UNKNOWN, Word, split_assignment};
+use crate::syntax::{Command, Dialect, MAX_SCRIPT_DEPTH, Node};
+
+/// The most states that are tracked at once. Each branch that sets a variable or changes directory can double them.
+const MAX_SCOPES: usize = 16;
+
+/// The programs that commonly create a directory which the script then changes to.
+const DIR_MAKERS: &[&str] = &["git", "mkdir", "mktemp"];
 
 /// Predicts what a command line will change.
 ///
@@ -23,177 +34,205 @@ use crate::syntax::{Command, Dialect, MAX_SCRIPT_DEPTH, Token};
 /// assert_eq!(predicted.files, [Path::new("project/src/a.rs"), Path::new("project/src/b.rs")]);
 /// ```
 pub fn effects(command: &str, dialect: Dialect, env: &ShellEnv<'_>) -> Effects {
-    let mut effects = Effects::default();
+    let budget = Budget::new(env);
     let mut interpreter = Interpreter {
-        scope: Scope::new(env),
-        effects: &mut effects,
-        depth: 0,
+        budget: &budget,
+        effects: Effects::default(),
+        script_depth: 0,
+        has_run_program: false,
+        has_made_dirs: false,
     };
-    interpreter.visit_script(command, dialect);
+    interpreter.visit_script(command, dialect, Scope::new(env, &budget));
 
-    effects.files.sort();
-    effects.files.dedup();
+    let mut effects = interpreter.effects;
+    effects.doubt = budget.doubt();
+    summarize(&mut effects);
     effects
 }
 
-/// Stands in for one shell process.
+/// The states that the shell may be in, depending on which branches it has taken. The last one has taken them all.
+type Scopes<'a> = Vec<Scope<'a>>;
+
 struct Interpreter<'a> {
-    scope: Scope<'a>,
-    effects: &'a mut Effects,
+    budget: &'a Budget,
+    effects: Effects,
     /// How many levels of `sh -c` or `eval` surround the script.
-    depth: usize,
+    script_depth: usize,
+    /// Until a program has run, the file system is exactly as we see it.
+    has_run_program: bool,
+    has_made_dirs: bool,
 }
 
-impl Interpreter<'_> {
-    fn visit_script(&mut self, script: &str, dialect: Dialect) {
-        let mut outer_scopes = Vec::new();
+impl<'a> Interpreter<'a> {
+    fn visit_script(&mut self, text: &str, dialect: Dialect, scope: Scope<'a>) -> Scopes<'a> {
+        let mut scopes = vec![scope];
+        if self.script_depth > MAX_SCRIPT_DEPTH {
+            self.budget.raise_doubt(Doubt::TooComplex);
+            return scopes;
+        }
 
-        for token in dialect.tokenize(script) {
-            match token {
-                Token::Command(command) => self.visit_command(&command),
-                Token::Background => self.effects.runs_in_background = true,
-                Token::SubshellStart => outer_scopes.push(self.scope.clone()),
-                Token::SubshellEnd => {
-                    if let Some(outer) = outer_scopes.pop() {
-                        self.scope = outer;
-                    }
+        self.budget.spend(text.len());
+        let script = dialect.parse(text);
+        if script.is_flattened {
+            self.budget.raise_doubt(Doubt::TooComplex);
+        }
+
+        self.script_depth += 1;
+        self.visit_nodes(&script.nodes, &mut scopes);
+        self.script_depth -= 1;
+        scopes
+    }
+
+    fn visit_nodes(&mut self, nodes: &[Node], scopes: &mut Scopes<'a>) {
+        for node in nodes {
+            self.budget.spend(Budget::WORD_COST);
+
+            let before = mem::take(scopes);
+            let last = before.len() - 1;
+            for (index, scope) in before.into_iter().enumerate() {
+                if index == last || self.budget.try_spend(Budget::WORD_COST) {
+                    scopes.extend(self.visit_node(node, scope));
                 }
             }
+            self.merge_scopes(scopes);
         }
     }
 
-    /// Visits a script with a copy of the scope, so that its variables and directory changes don't leak out.
-    fn visit_nested_script(&mut self, script: &str, dialect: Dialect) {
-        if self.depth >= MAX_SCRIPT_DEPTH {
-            tracing::debug!("skipping a script that's nested too deeply");
-            return;
-        }
-
-        let mut nested = Interpreter {
-            scope: self.scope.clone(),
-            effects: self.effects,
-            depth: self.depth + 1,
-        };
-        nested.visit_script(script, dialect);
-    }
-
-    fn visit_command(&mut self, command: &Command) {
-        // Inside `[[ … ]]`, `>` is a comparison rather than a redirection.
-        if command.words.first().is_some_and(|word| word == "[[") {
-            return;
-        }
-
-        let redirected = self.scope.expand_to_paths(&command.output_files);
-        self.effects.files.extend(redirected);
-
-        let words = self.apply_assignments(&command.words);
-        if let Some(call) = find_call(words) {
-            self.visit_call(&call, command);
-        }
-    }
-
-    /// Applies the leading `NAME=value` words, and returns the words after them.
-    fn apply_assignments<'w>(&mut self, mut words: &'w [Word]) -> &'w [Word] {
-        while let Some((first, rest)) = words.split_first()
-            && let Some((name, value)) = split_assignment(first)
-        {
-            let values = self.scope.expand(value).iter().map(|value| escape(value)).collect();
-            self.scope.set_variable(name.to_owned(), values);
-            words = rest;
-        }
-        words
-    }
-
-    fn visit_call(&mut self, call: &Call<'_>, command: &Command) {
-        if let Some(dialect) = Dialect::for_shell(&call.program) {
-            // Without a script among its arguments, a shell runs its stdin, such as a here-document.
-            let script = dialect
-                .find_inline_script(call.arguments)
-                .unwrap_or_else(|| read_stdin(command, &self.scope));
-            self.visit_nested_script(&script, dialect);
-            return;
-        }
-
-        let arguments = Arguments::expand(call.arguments, &self.scope);
-        match call.program.as_str() {
-            "cd" => self.change_dir(&arguments),
-            "pushd" => {
-                self.scope.push_dir();
-                self.change_dir(&arguments);
+    fn merge_scopes(&self, scopes: &mut Scopes<'a>) {
+        for scope in mem::take(scopes).into_iter().rev() {
+            if scopes.contains(&scope) {
+                continue;
             }
-            "popd" => self.scope.pop_dir(),
-            "for" | "select" => self.bind_loop_variable(&arguments),
-            "read" => self.forget_variables(&arguments),
-            "eval" => self.visit_nested_script(&arguments.operand_values().join(" "), Dialect::Sh),
-            "git" => git::add_effects(&arguments, command, &self.scope, self.effects),
-            "gh" => self.visit_gh(&arguments),
-            "apply_patch" | "patch" => {
-                self.add_patched_files(&arguments, command);
-                self.add_written_files(&call.program, &arguments);
+            if scopes.len() == MAX_SCOPES {
+                self.budget.raise_doubt(Doubt::TooComplex);
+                break;
             }
-            program => self.add_written_files(program, &arguments),
+            scopes.push(scope);
         }
+        scopes.reverse();
     }
 
-    fn change_dir(&mut self, arguments: &Arguments) {
-        let operands = arguments.operands();
-        let target = operands.first().map_or("~", |operand| operand.word.as_str());
+    /// Returns the states that the shell may be in afterwards.
+    fn visit_node(&mut self, node: &Node, mut scope: Scope<'a>) -> Scopes<'a> {
+        match node {
+            Node::Command(command) => {
+                let known_files = self.effects.files.len();
+                let listings = Rc::clone(scope.listings());
+                let scopes = self.visit_command(command, scope);
 
-        let cwd = match self.scope.expand(target).as_slice() {
-            [dir] if dir != "-" => self.scope.resolve_path(dir),
-            _ => None,
-        };
-        if cwd.is_none() {
-            tracing::debug!("can't tell which directory the command changes to; ignoring relative paths after it");
+                for file in &self.effects.files[known_files..] {
+                    listings.record_write(file);
+                }
+                return scopes;
+            }
+            Node::For { variable, items, body } => return self.visit_for(variable, items, body, scope),
+            Node::Branch(body) => return self.visit_optional(body, 1, scope),
+            // The second round reveals the variables that change from one round to the next.
+            Node::While(body) => return self.visit_optional(body, 2, scope),
+            Node::Subshell(body) => self.visit_nodes(body, &mut vec![scope.clone()]),
+            Node::Array { name, items } => scope.set_variable(name, scope.expand_all(items)),
+            Node::Background => self.effects.runs_in_background = true,
         }
-        self.scope.set_cwd(cwd);
+        vec![scope]
     }
 
-    /// Gives the variable of `for NAME in WORDS` all of its values at once.
-    fn bind_loop_variable(&mut self, arguments: &Arguments) {
-        let operands = arguments.operands();
-        let Some((variable, rest)) = operands.split_first() else {
-            return;
-        };
+    /// Visits steps that run up to `rounds` times.
+    fn visit_optional(&mut self, body: &[Node], rounds: usize, scope: Scope<'a>) -> Scopes<'a> {
+        let mut outcomes = vec![scope.clone()];
+        let mut scopes = vec![scope];
 
-        // Skip the `in`.
-        let items = rest.iter().skip(1);
-        let values = items.flat_map(|item| &item.values).map(|value| escape(value)).collect();
-        self.scope.set_variable(unescape(&variable.word), values);
-    }
-
-    /// Marks the variables of `read NAME…` as unknown.
-    fn forget_variables(&mut self, arguments: &Arguments) {
-        for name in arguments.operands() {
-            self.scope.set_variable(unescape(&name.word), Vec::new());
+        for round in 0..rounds {
+            if round == 0 || self.budget.try_spend(Budget::WORD_COST) {
+                self.visit_nodes(body, &mut scopes);
+                outcomes.extend(scopes.iter().cloned());
+            }
         }
+        outcomes
     }
 
-    fn visit_gh(&mut self, arguments: &Arguments) {
-        let operands = arguments.operands();
-        let subcommand = operands.iter().take(2).flat_map(|operand| &operand.values);
+    fn visit_for(&mut self, variable: &str, items: &[Word], body: &[Node], scope: Scope<'a>) -> Scopes<'a> {
+        let items = scope.expand_all(items);
+        let mut scopes = vec![scope];
 
-        if subcommand.eq(["pr", "checkout"])
-            && let Some(dir) = self.scope.resolve_path(".")
-        {
-            let command = "gh pr checkout".to_owned();
-            self.effects.tree_wide.push(RepoCommand { dir, command });
+        for (round, item) in items.iter().enumerate() {
+            if round > 0 && !self.budget.try_spend(variable.len() + Budget::WORD_COST) {
+                break;
+            }
+
+            for scope in &mut scopes {
+                scope.set_variable(variable, vec![item.clone()]);
+            }
+            self.visit_nodes(body, &mut scopes);
         }
+        scopes
     }
 
-    /// Adds the files of a patch that's on stdin or in an argument, either literally or through a variable.
-    fn add_patched_files(&mut self, arguments: &Arguments, command: &Command) {
-        let mut patches = arguments.operand_values();
-        patches.extend(arguments.operands().iter().map(|operand| unescape(&operand.word)));
-        patches.push(read_stdin(command, &self.scope));
-
-        let files = patches.iter().flat_map(|patch| patched_files(patch));
-        let paths = files.filter_map(|file| self.scope.resolve_path(&file));
-        self.effects.files.extend(paths);
-    }
-
-    fn add_written_files(&mut self, program: &str, arguments: &Arguments) {
-        let files = writers::written_files(program, arguments, &self.scope);
+    fn visit_command(&mut self, command: &Command, mut scope: Scope<'a>) -> Scopes<'a> {
+        let redirected = scope.expand_all(&command.output_files);
+        let files = redirected.iter().filter_map(|name| scope.resolve_target(name));
         self.effects.files.extend(files);
+
+        let assignment_count = command.words.iter().map_while(|word| split_assignment(word)).count();
+        let (assignments, words) = command.words.split_at(assignment_count);
+        if words.is_empty() {
+            apply_assignments(assignments, &mut scope);
+            return vec![scope];
+        }
+        if apply_declaration(words, &mut scope) {
+            return vec![scope];
+        }
+
+        let Some(call) = find_call(&scope.expand_all(words)) else {
+            return vec![scope];
+        };
+        if call.program == "eval" {
+            return self.visit_script(&call.arguments.join(" "), Dialect::Sh, scope);
+        }
+
+        // After `cd DIR &&`, the rest only runs if it has succeeded.
+        let can_enter = |dir: &Path| command.is_checked || self.can_enter(dir);
+        if !apply_builtin(&call.program, &call.arguments, can_enter, &mut scope) {
+            // Assignments before a program only apply to that program, and not even to its arguments.
+            let mut program_scope = scope.clone();
+            apply_assignments(assignments, &mut program_scope);
+            self.visit_program(&call, command, program_scope);
+        }
+        vec![scope]
+    }
+
+    /// Predicts whether a directory will exist at this point. If it doesn't, the script carries on in the wrong one.
+    fn can_enter(&self, dir: &Path) -> bool {
+        let removed = &self.effects.removed_dirs;
+        let is_removed = self.budget.try_spend(removed.len()) && removed.iter().any(|gone| dir.starts_with(gone));
+        if self.has_made_dirs || (dir.is_dir() && !is_removed) {
+            return true;
+        }
+
+        if self.has_run_program {
+            self.budget.raise_doubt(Doubt::UnknownTargets);
+        }
+        self.has_run_program && !is_removed
+    }
+
+    fn visit_program(&mut self, call: &Call, command: &Command, mut scope: Scope<'a>) {
+        if let Some(dir) = &call.dir {
+            scope.set_cwd(scope.resolve_path(dir));
+        }
+        if call.program.contains(UNKNOWN) {
+            self.budget.raise_doubt(Doubt::UnknownTargets);
+        }
+
+        if let Some(dialect) = Dialect::for_shell(&call.program) {
+            let script = match find_script(dialect, &call.arguments) {
+                ScriptSource::Inline(script) => script,
+                ScriptSource::Stdin => read_stdin(command, &scope),
+                ScriptSource::File => String::new(),
+            };
+            self.visit_script(&script, dialect, scope);
+        } else {
+            programs::add_effects(call, command, &scope, &mut self.effects);
+        }
+        self.has_run_program = true;
+        self.has_made_dirs |= DIR_MAKERS.contains(&call.program.as_str());
     }
 }

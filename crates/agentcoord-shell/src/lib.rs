@@ -7,9 +7,11 @@
 //! - [`patched_files`] lists the files that a patch changes.
 //!
 //! This isn't a shell, and it never runs the command. It follows directory changes, variables, `for` loops, globs and
-//! braces, and it may read files and query git to do so. It accepts any input, and skips whatever it can't work out,
-//! including every program that isn't in its tables. The hook catches those changes by scanning after the command.
+//! braces, and it may read files and query git to do so. It accepts any input, and its work is bounded. Whenever it
+//! can't work out what a known program writes, it reports a [`Doubt`]. Programs that aren't in its tables are skipped:
+//! the hook catches their changes by scanning after the command.
 
+mod builtins;
 mod effects;
 mod expansion;
 mod heavy;
@@ -17,9 +19,10 @@ mod input;
 mod interpreter;
 mod patch;
 mod programs;
+mod summary;
 mod syntax;
 
-pub use self::effects::{Effects, HistoryRewrite, RepoCommand, StashEntries, StashUse};
+pub use self::effects::{Doubt, Effects, HistoryRewrite, RepoCommand, StashEntries, StashUse};
 pub use self::expansion::ShellEnv;
 pub use self::heavy::find_heavy_command;
 pub use self::interpreter::effects;

@@ -1,58 +1,132 @@
 //! Expands globs such as `src/*.rs` by looking at the file system.
+//!
+//! The `glob` crate only matches names here. Its own walk can't be stopped while it finds nothing.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use agentcoord_system::programs::path_in_sh;
-use glob::{MatchOptions, Pattern, glob_with};
+use glob::{MatchOptions, Pattern};
 
-use crate::syntax::word::{find_unescaped, unescape};
+use super::budget::Budget;
+use super::listings::Listings;
+use crate::syntax::word::{UNKNOWN, find_unescaped, unescape};
 
-/// The most matches that are listed individually. Beyond that, the directory that contains them stands in for them.
-const MAX_GLOB_MATCHES: usize = 512;
+/// A longer pattern can't be meant for a file name.
+const MAX_PATTERN_BYTES: usize = 1_024;
 
-/// As in a shell, `*` matches neither a slash nor the leading dot of a hidden file.
+/// As in a shell, `*` doesn't match the leading dot of a hidden file.
 const MATCH_OPTIONS: MatchOptions = MatchOptions {
     case_sensitive: true,
     require_literal_separator: true,
     require_literal_leading_dot: true,
 };
 
-/// Lists the files that a word matches, which may be none. Returns `None` if the word isn't a valid glob.
-pub(super) fn expand_glob(word: &str, cwd: Option<&Path>) -> Option<Vec<String>> {
-    let first_wildcard = find_unescaped(word, &['*', '?', '['])?;
-
-    // The working directory is literal, whatever characters its name contains.
-    let base = cwd
-        .map(|cwd| Pattern::escape(&cwd.to_string_lossy()))
-        .unwrap_or_default();
-    let pattern = PathBuf::from(base).join(path_in_sh(&to_glob_syntax(word)));
-
-    // Like a shell, treat a malformed pattern as plain text and skip directories that can't be read.
-    let matches: Vec<String> = glob_with(&pattern.to_string_lossy(), MATCH_OPTIONS)
-        .ok()?
-        .flatten()
-        .take(MAX_GLOB_MATCHES + 1)
-        .map(|path| path.to_string_lossy().into_owned())
-        .collect();
-
-    if matches.len() > MAX_GLOB_MATCHES {
-        tracing::debug!("a glob matches more than {MAX_GLOB_MATCHES} files; using their directory instead");
-        let dir = word[..first_wildcard].rfind('/').map_or(".", |slash| &word[..=slash]);
-        return Some(vec![unescape(dir)]);
+/// Lists the files that a word matches. As in a shell, a word that matches nothing stands for itself.
+pub(super) fn expand_glob(word: &str, cwd: Option<&Path>, listings: &Listings, budget: &Budget) -> Vec<String> {
+    let text = unescape(word);
+    let is_pattern = find_unescaped(word, &['*', '?', '[']).is_some() && word.len() <= MAX_PATTERN_BYTES;
+    if !is_pattern || text.contains(UNKNOWN) || (cwd.is_none() && !path_in_sh(&text).is_absolute()) {
+        return vec![text];
     }
-    Some(matches)
+
+    let walk = Walk {
+        cwd: cwd.unwrap_or(Path::new("")),
+        listings,
+        budget,
+    };
+    match walk.find_matches(word) {
+        None => vec![UNKNOWN.into()],
+        Some(matches) if matches.is_empty() => vec![text],
+        Some(matches) => matches,
+    }
 }
 
-/// Converts backslash escapes to the brackets that the `glob` crate uses.
-fn to_glob_syntax(word: &str) -> String {
-    let mut chars = word.chars();
-    let mut pattern = String::new();
+/// A search for matching files. Its methods return `None` if they have to give up.
+struct Walk<'a> {
+    cwd: &'a Path,
+    listings: &'a Listings,
+    budget: &'a Budget,
+}
 
+impl Walk<'_> {
+    fn find_matches(&self, word: &str) -> Option<Vec<String>> {
+        // The `glob` crate would misread a class such as `[[:digit:]]`.
+        if word.contains("[:") {
+            return None;
+        }
+
+        let mut paths = vec![String::new()];
+        let mut components = word.split('/').peekable();
+
+        while let Some(component) = components.next() {
+            let separator = if components.peek().is_some() { "/" } else { "" };
+
+            paths = if component == "**" && !separator.is_empty() {
+                self.add_subdirectories(paths)?
+            } else if let Some(pattern) = to_pattern(component) {
+                self.list_entries(&paths, &pattern, separator)?
+            } else {
+                let name = unescape(component);
+                self.budget.try_spend(paths.len() * word.len()).then_some(())?;
+                paths.iter().map(|dir| format!("{dir}{name}{separator}")).collect()
+            };
+        }
+
+        paths.retain(|path| self.listings.exists(&self.cwd.join(path_in_sh(path))));
+        paths.sort();
+        Some(paths)
+    }
+
+    /// Follows `**`, which is recursive in Zsh. In Bash, it matches a part of the same files.
+    fn add_subdirectories(&self, mut dirs: Vec<String>) -> Option<Vec<String>> {
+        let any_name = to_pattern("*")?;
+        let mut all = Vec::new();
+
+        while !dirs.is_empty() {
+            let mut children = self.list_entries(&dirs, &any_name, "")?;
+            children.retain(|child| {
+                let metadata = self.cwd.join(path_in_sh(child)).symlink_metadata();
+                metadata.is_ok_and(|metadata| metadata.is_dir())
+            });
+
+            all.append(&mut dirs);
+            dirs.extend(children.into_iter().map(|child| child + "/"));
+        }
+        Some(all)
+    }
+
+    fn list_entries(&self, dirs: &[String], pattern: &Pattern, suffix: &str) -> Option<Vec<String>> {
+        let mut matches = Vec::new();
+
+        for dir in dirs {
+            for name in self.listings.list(&self.cwd.join(path_in_sh(dir)), self.budget)? {
+                self.budget.spend(dir.len() + pattern.as_str().len());
+
+                let name = name.to_string_lossy();
+                if pattern.matches_with(&name, MATCH_OPTIONS) {
+                    matches.push(format!("{dir}{name}{suffix}"));
+                }
+            }
+        }
+        Some(matches)
+    }
+}
+
+/// Converts one component of a path to the syntax of the `glob` crate. Returns `None` if it's plain text.
+fn to_pattern(component: &str) -> Option<Pattern> {
+    find_unescaped(component, &['*', '?', '['])?;
+
+    let mut chars = component.chars();
+    let mut pattern = String::new();
     while let Some(c) = chars.next() {
         match c {
             '\\' => pattern.extend(chars.next().map(|escaped| Pattern::escape(&escaped.to_string()))),
+            '*' if pattern.ends_with('*') => {}
+            '^' if pattern.ends_with('[') => pattern.push('!'),
             c => pattern.push(c),
         }
     }
-    pattern
+
+    // Like a shell, treat a malformed pattern as plain text.
+    Pattern::new(&pattern).ok()
 }

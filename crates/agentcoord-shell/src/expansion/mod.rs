@@ -1,12 +1,13 @@
-//! Expands a word as a shell would: first variables, then braces, then globs.
+//! Expands a word as a shell would: first braces, then variables, then globs.
 
 mod braces;
+mod budget;
 mod env;
 mod globs;
+mod listings;
 mod scope;
+mod variables;
 
+pub(crate) use self::budget::Budget;
 pub use self::env::ShellEnv;
 pub(crate) use self::scope::Scope;
-
-/// The most words that one word can expand to.
-const MAX_WORDS: usize = 4_096;

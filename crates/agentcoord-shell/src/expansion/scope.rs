@@ -1,146 +1,179 @@
 //! The shell's working directory and variables at one point in a command line.
 
-use std::collections::HashMap;
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use agentcoord_system::machine::HOME;
 use agentcoord_system::programs::path_in_sh;
 
-use super::MAX_WORDS;
 use super::braces::expand_braces;
+use super::budget::Budget;
 use super::env::ShellEnv;
 use super::globs::expand_glob;
-use crate::syntax::word::{Word, escape, find_unescaped, is_variable_name, unescape};
+use super::listings::Listings;
+use super::variables::{Splitting, Value, expand_variables};
+use crate::effects::Doubt;
+use crate::syntax::word::{UNKNOWN, Word, unescape};
 
-/// The state that determines what a word expands to.
+/// No system accepts a longer path.
+const MAX_PATH_BYTES: usize = 4_096;
+
+/// The state that determines what a word expands to. It's cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Scope<'a> {
     env: ShellEnv<'a>,
-    /// The working directory, or `None` if it's unknown.
-    cwd: Option<PathBuf>,
+    budget: &'a Budget,
+    /// All scopes share this, because a subshell's writes outlive it.
+    listings: Rc<Listings>,
+    state: Rc<State>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct State {
+    /// `None` if it's unknown.
+    cwd: Option<Rc<Path>>,
     /// The directories that `popd` returns to.
-    dir_stack: Vec<Option<PathBuf>>,
-    /// The possible values of each variable that the command line has set.
-    variables: HashMap<String, Vec<Word>>,
+    dir_stack: Vec<Option<Rc<Path>>>,
+    /// The variables that the command line has set.
+    variables: BTreeMap<Rc<str>, Value>,
+}
+
+impl PartialEq for Scope<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        self.state == other.state
+    }
 }
 
 impl<'a> Scope<'a> {
-    pub(crate) fn new(env: &ShellEnv<'a>) -> Self {
+    pub(crate) fn new(env: &ShellEnv<'a>, budget: &'a Budget) -> Self {
+        let state = Rc::new(State {
+            cwd: Some(env.cwd.into()),
+            ..State::default()
+        });
         Self {
             env: *env,
-            cwd: Some(env.cwd.to_owned()),
-            dir_stack: Vec::new(),
-            variables: HashMap::new(),
+            budget,
+            listings: Rc::default(),
+            state,
         }
+    }
+
+    pub(crate) fn budget(&self) -> &'a Budget {
+        self.budget
+    }
+
+    pub(crate) fn listings(&self) -> &Rc<Listings> {
+        &self.listings
     }
 
     /// Changes the working directory. `None` means that it's unknown from now on.
     pub(crate) fn set_cwd(&mut self, cwd: Option<PathBuf>) {
-        self.cwd = cwd;
+        self.state_mut().cwd = cwd.map(Rc::from);
     }
 
     /// Saves the working directory for [`pop_dir`](Self::pop_dir).
     pub(crate) fn push_dir(&mut self) {
-        self.dir_stack.push(self.cwd.clone());
+        let state = self.state_mut();
+        state.dir_stack.push(state.cwd.clone());
     }
 
     /// Returns to the last saved directory. If there's none, the working directory becomes unknown.
     pub(crate) fn pop_dir(&mut self) {
-        self.cwd = self.dir_stack.pop().flatten();
+        let state = self.state_mut();
+        state.cwd = state.dir_stack.pop().flatten();
     }
 
-    /// Sets a variable's possible values. A loop variable has several, and an unknown one has none.
-    pub(crate) fn set_variable(&mut self, name: String, values: Vec<Word>) {
-        self.variables.insert(name, values);
+    /// Sets a variable. Only an array has other than one item.
+    pub(crate) fn set_variable(&mut self, name: &str, items: Vec<String>) {
+        self.state_mut().variables.insert(name.into(), items.into());
     }
 
-    /// Returns the path that a program would open, or `None` if that depends on an unknown working directory.
+    pub(crate) fn forget_variable(&mut self, name: &str) {
+        self.set_variable(name, vec![UNKNOWN.into()]);
+    }
+
+    /// Copies the state if another scope shares it. If that's too expensive, only the directory is kept.
+    fn state_mut(&mut self) -> &mut State {
+        let entries = self.state.variables.len() + self.state.dir_stack.len();
+        let is_shared = Rc::strong_count(&self.state) > 1;
+
+        if is_shared && !self.budget.try_spend(entries * Budget::WORD_COST) {
+            self.state = Rc::new(State {
+                cwd: self.state.cwd.clone(),
+                ..State::default()
+            });
+        }
+        Rc::make_mut(&mut self.state)
+    }
+
+    /// Returns the path that a program would open, or `None` if the name or the working directory is unknown.
     pub(crate) fn resolve_path(&self, name: &str) -> Option<PathBuf> {
-        let path = path_in_sh(name);
-
-        match &self.cwd {
-            Some(cwd) => Some(cwd.join(path)),
-            None if path.is_absolute() => Some(path),
-            None => None,
+        if name.contains(UNKNOWN) {
+            return None;
         }
+
+        let path = match (&self.state.cwd, path_in_sh(name)) {
+            (Some(cwd), path) => cwd.join(path),
+            (None, path) if path.is_absolute() => path,
+            (None, _) => return None,
+        };
+        self.budget.spend(path.as_os_str().len());
+        (path.as_os_str().len() <= MAX_PATH_BYTES).then_some(path)
     }
 
-    /// Expands words, and resolves each result as a path.
-    pub(crate) fn expand_to_paths(&self, words: &[Word]) -> Vec<PathBuf> {
-        words
-            .iter()
-            .flat_map(|word| self.expand(word))
-            .filter_map(|name| self.resolve_path(&name))
-            .collect()
+    /// Resolves a path that's about to be written. If it's unknown, the prediction is in doubt.
+    pub(crate) fn resolve_target(&self, name: &str) -> Option<PathBuf> {
+        // This isn't the working directory: no file has an empty name.
+        if name.is_empty() {
+            return None;
+        }
+
+        let path = self.resolve_path(name);
+        if path.is_none() {
+            self.budget.raise_doubt(Doubt::UnknownTargets);
+        }
+        path
     }
 
-    /// Returns the arguments that a program gets for a word. There are none if they can't be worked out.
+    /// Returns the arguments that a program gets for a word. Parts of them may be [`UNKNOWN`].
     pub(crate) fn expand(&self, word: &str) -> Vec<String> {
-        self.expand_variables(word)
+        self.budget.spend(word.len() + Budget::WORD_COST);
+
+        let splitting = if self.state.variables.contains_key("IFS") {
+            Splitting::Unknown
+        } else {
+            Splitting::AtWhitespace
+        };
+
+        expand_braces(word, self.budget)
             .iter()
-            .flat_map(|word| expand_braces(word))
-            .take(MAX_WORDS)
-            .flat_map(|word| self.expand_pathname(&word))
-            .take(MAX_WORDS)
+            .flat_map(|word| expand_variables(word, splitting, |name| self.lookup(name)))
+            .flat_map(|word| expand_glob(&word, self.state.cwd.as_deref(), &self.listings, self.budget))
             .collect()
     }
 
-    /// Expands variables and a leading `~`, giving one word for each combination of values.
-    fn expand_variables(&self, word: &str) -> Vec<Word> {
-        let (mut prefixes, mut rest) = match word.strip_prefix('~') {
-            Some(rest) if rest.is_empty() || rest.starts_with('/') => (self.variable_values("HOME"), rest),
-            // This is another user's home directory.
-            Some(_) => return Vec::new(),
-            None => (vec![Word::new()], word),
-        };
-
-        while let Some(start) = find_unescaped(rest, &['$', '`']) {
-            let (literal, expansion) = rest.split_at(start);
-            // Command substitutions and forms like `${NAME:-default}` have unknown values.
-            let Some((name, after)) = split_leading_variable(expansion) else {
-                return Vec::new();
-            };
-
-            let values = self.variable_values(name);
-            prefixes = prefixes
-                .iter()
-                .flat_map(|prefix| values.iter().map(move |value| format!("{prefix}{literal}{value}")))
-                .take(MAX_WORDS)
-                .collect();
-            rest = after;
-        }
-
-        prefixes.iter().map(|prefix| format!("{prefix}{rest}")).collect()
+    pub(crate) fn expand_all(&self, words: &[Word]) -> Vec<String> {
+        words.iter().flat_map(|word| self.expand(word)).collect()
     }
 
-    fn variable_values(&self, name: &str) -> Vec<Word> {
-        if let Some(values) = self.variables.get(name) {
-            return values.clone();
-        }
+    /// Expands only the variables in a word, as in an assignment or a here-document.
+    pub(crate) fn expand_text(&self, word: &str) -> String {
+        self.budget.spend(word.len() + Budget::WORD_COST);
 
-        let inherited = match name {
-            "PWD" => self.cwd.as_ref().map(|cwd| cwd.to_string_lossy().into_owned()),
+        unescape(&expand_variables(word, Splitting::Never, |name| self.lookup(name)).join(" "))
+    }
+
+    fn lookup(&self, name: &str) -> Option<Value> {
+        let value = match (self.state.variables.get(name), name) {
+            (Some(value), _) => Rc::clone(value),
+            (None, "PWD") => Rc::from([self.state.cwd.as_ref()?.to_string_lossy().into_owned()]),
             // Windows has another name for this variable.
-            "HOME" => (self.env.lookup_variable)(HOME),
-            _ => (self.env.lookup_variable)(name),
+            (None, "HOME") => Rc::from([(self.env.lookup_variable)(HOME)?]),
+            (None, _) => Rc::from([(self.env.lookup_variable)(name)?]),
         };
-        inherited.iter().map(|value| escape(value)).collect()
+
+        let pay = |item: &String| self.budget.try_spend(item.len() + Budget::WORD_COST);
+        value.iter().all(pay).then_some(value)
     }
-
-    /// Expands a word as a glob, unless it's relative to an unknown directory.
-    fn expand_pathname(&self, word: &str) -> Vec<String> {
-        let text = unescape(word);
-        if self.cwd.is_none() && !path_in_sh(&text).is_absolute() {
-            return vec![text];
-        }
-
-        expand_glob(word, self.cwd.as_deref()).unwrap_or_else(|| vec![text])
-    }
-}
-
-/// Splits `${NAME}rest` into the name and the rest.
-fn split_leading_variable(text: &str) -> Option<(&str, &str)> {
-    text.strip_prefix("${")?
-        .split_once('}')
-        .filter(|(name, _)| is_variable_name(name))
 }

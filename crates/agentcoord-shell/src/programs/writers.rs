@@ -1,220 +1,197 @@
-//! Programs that write the files named in their arguments, such as `rm`, `sed -i` and formatters.
+//! Programs that write the files named in their arguments, such as `rm`, `cp` and `sed -i`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use super::arguments::{Argument, Arguments};
+use super::copying::Transfer;
+use super::options::{Arguments, Syntax};
+use crate::effects::Effects;
 use crate::expansion::Scope;
 
-type Words = &'static [&'static str];
-
-/// A group of programs that write some of their operands.
+/// A group of programs that treat their arguments alike.
 struct Writer {
-    names: Words,
-    /// They only write if one of these options is given. If this is empty, they always do.
-    enabled_by: Words,
-    writes: Operands,
+    names: &'static [&'static str],
+    syntax: Syntax,
+    action: Action,
 }
 
-/// Which operands a program writes.
+/// What a program does with its arguments.
 #[derive(Clone, Copy)]
-enum Operands {
-    All,
-    /// Those that exist, because it removes them.
-    Removed,
-    /// Those before the last one that exist, because it moves them.
-    Sources,
-    /// The last one. If that's a directory, the files in it that are named like the other operands.
-    Destination,
-    /// Those after the scripts. There's one script, or one for each `-e`.
-    AfterScripts,
+enum Action {
+    /// Writes each operand.
+    Write,
+    Remove,
+    /// Copies or links the operands to the last one.
+    Copy,
+    Move,
+    Rsync,
+    /// Rewrites the operands if it's given `in_place`. Unless it's given `script`, the first one is its script.
+    Edit {
+        in_place: &'static str,
+        script: &'static str,
+    },
+    /// Rewrites the operands if it's given `-i inplace`.
+    Awk,
+    /// Writes the values of these options.
+    Output(&'static str),
+    /// Writes the operand that starts with `of=`.
+    Dd,
 }
 
+const fn writer(names: &'static [&'static str], action: Action, short: &'static str, long: &'static str) -> Writer {
+    let syntax = Syntax::new(short, long);
+    Writer { names, syntax, action }
+}
+
+/// No file name is longer than this.
+const MAX_SUFFIX_BYTES: usize = 255;
+
+const COPY_OPTIONS: &str = "target-directory= no-target-directory suffix= mode= owner= group=";
+
+#[rustfmt::skip]
 const WRITERS: &[Writer] = &[
-    Writer {
-        names: &["rm", "unlink", "shred"],
-        enabled_by: &[],
-        writes: Operands::Removed,
-    },
-    Writer {
-        names: &["tee", "touch", "truncate", "sponge", "ed", "ex"],
-        enabled_by: &[],
-        writes: Operands::All,
-    },
-    Writer {
-        names: &["mv"],
-        enabled_by: &[],
-        writes: Operands::Sources,
-    },
-    Writer {
-        names: &["mv", "cp", "install", "ln", "rsync"],
-        enabled_by: &[],
-        writes: Operands::Destination,
-    },
-    Writer {
-        names: &["sed", "gsed"],
-        enabled_by: &["-i", "--in-place"],
-        writes: Operands::AfterScripts,
-    },
-    Writer {
-        names: &["perl", "ruby"],
-        enabled_by: &["-i"],
-        writes: Operands::AfterScripts,
-    },
+    writer(&["rm", "unlink", "rimraf", "trash"], Action::Remove, "", ""),
+    writer(&["shred"], Action::Remove, "n:s:", "iterations= size="),
+    writer(&["tee", "sponge", "dos2unix", "unix2dos"], Action::Write, "", ""),
+    writer(&["ed", "ex"], Action::Write, "c:p:", ""),
+    writer(&["touch"], Action::Write, "d:r:t:", "date= reference= time="),
+    writer(&["truncate"], Action::Write, "r:s:", "reference= size="),
+    writer(&["cp", "ln"], Action::Copy, "S:t:", COPY_OPTIONS),
+    writer(&["install"], Action::Copy, "g:m:o:S:t:", COPY_OPTIONS),
+    writer(&["mv"], Action::Move, "S:t:", COPY_OPTIONS),
+    writer(&["rsync"], Action::Rsync, "e:f:", "exclude= exclude-from= include= files-from= filter= rsh= chmod="),
+    // The value of `-I` is separate, but only macOS has it. There, so is the value of `-i`, which is nearly always empty.
+    writer(
+        &["sed", "gsed"],
+        Action::Edit { in_place: "-i -I --in-place", script: "-e -f --expression --file" },
+        "e:f:i::I:l:",
+        "expression= file= in-place line-length=",
+    ),
+    writer(&["perl"], Action::Edit { in_place: "-i", script: "-e -E" }, "+0#l#e:E:I:i::C::D::F::m::M::V::x::", ""),
+    writer(&["ruby"], Action::Edit { in_place: "-i", script: "-e" }, "+0#e:r:C:E:I:i::F::W::x::", ""),
+    writer(&["yq"], Action::Edit { in_place: "-i --inplace --in-place", script: "" }, "I:o:p:", ""),
+    writer(&["awk", "gawk"], Action::Awk, "+e:f:F:i:v:", "assign= field-separator= file= include= source="),
+    writer(&["sort"], Action::Output("-o --output"), "k:o:S:t:T:", "output="),
+    writer(&["curl"], Action::Output("-o --output"), "A:b:c:d:e:F:H:m:o:T:u:w:x:X:", "output="),
+    writer(&["wget"], Action::Output("-O --output-document"), "o:O:P:t:T:U:", "output-document="),
+    writer(&["dd"], Action::Dd, "", ""),
 ];
 
-/// A group of programs that rewrite the operands that are files. The files that they find on their own, such as those in
-/// a directory, aren't predicted.
-struct Formatter {
-    names: Words,
-    /// They only write if one of these arguments is given. If this is empty, they write by default.
-    enabled_by: Words,
-    /// They don't write if one of these options is given.
-    disabled_by: Words,
-}
-
-const FORMATTERS: &[Formatter] = &[
-    Formatter {
-        names: &["rustfmt", "black", "isort", "stylua", "swiftformat"],
-        enabled_by: &[],
-        disabled_by: &["--check", "--diff", "-c"],
-    },
-    Formatter {
-        names: &["gofmt", "goimports", "gofumpt", "shfmt"],
-        enabled_by: &["-w"],
-        disabled_by: &[],
-    },
-    Formatter {
-        names: &["prettier"],
-        enabled_by: &["-w", "--write"],
-        disabled_by: &[],
-    },
-    Formatter {
-        names: &["eslint", "stylelint", "oxlint", "rubocop"],
-        enabled_by: &["--fix", "-a", "-A"],
-        disabled_by: &["--fix-dry-run"],
-    },
-    Formatter {
-        names: &["biome"],
-        enabled_by: &["--write", "--fix", "--apply"],
-        disabled_by: &[],
-    },
-    Formatter {
-        names: &["ruff"],
-        enabled_by: &["--fix", "format"],
-        disabled_by: &["--check", "--diff"],
-    },
-    Formatter {
-        names: &["clang-format", "autopep8", "yapf"],
-        enabled_by: &["-i", "--in-place"],
-        disabled_by: &[],
-    },
-    Formatter {
-        names: &["dart", "terraform", "taplo"],
-        enabled_by: &["fmt", "format"],
-        disabled_by: &["-check", "--check"],
-    },
-    Formatter {
-        names: &["patch"],
-        enabled_by: &[],
-        disabled_by: &["--dry-run"],
-    },
-];
-
-pub(super) fn is_writer(program: &str) -> bool {
-    WRITERS.iter().any(|writer| writer.names.contains(&program))
-}
-
-pub(super) fn is_formatter(program: &str) -> bool {
-    FORMATTERS.iter().any(|formatter| formatter.names.contains(&program))
-}
-
-/// Lists the files that a call writes. The list is empty if the program isn't in the tables.
-pub(crate) fn written_files(program: &str, arguments: &Arguments, scope: &Scope<'_>) -> Vec<PathBuf> {
-    let is_enabled = |options: Words| options.is_empty() || arguments.has_any_option(options);
-
-    let formats_files = FORMATTERS.iter().any(|formatter| {
-        formatter.names.contains(&program)
-            && is_enabled(formatter.enabled_by)
-            && !arguments.has_any_option(formatter.disabled_by)
-    });
-    if formats_files {
-        let mut files = resolve_paths(&arguments.operands(), scope);
-        files.retain(|path| path.is_file());
-        return files;
-    }
-
-    WRITERS
-        .iter()
-        .filter(|writer| writer.names.contains(&program) && is_enabled(writer.enabled_by))
-        .flat_map(|writer| select_files(writer.writes, arguments, scope))
-        .collect()
-}
-
-fn select_files(selection: Operands, arguments: &Arguments, scope: &Scope<'_>) -> Vec<PathBuf> {
-    let operands = arguments.operands();
-
-    match selection {
-        Operands::All => resolve_paths(&operands, scope),
-        Operands::Removed => existing_paths(&operands, scope),
-        Operands::Sources => existing_paths(&operands[..operands.len().saturating_sub(1)], scope),
-        Operands::Destination => destination_files(&operands, scope),
-        Operands::AfterScripts => resolve_paths(operands.get(count_scripts(arguments)..).unwrap_or_default(), scope),
-    }
-}
-
-/// Lists the files that copying or moving to the last operand creates.
-pub(super) fn destination_files(operands: &[&Argument], scope: &Scope<'_>) -> Vec<PathBuf> {
-    let [sources @ .., destination] = operands else {
-        return Vec::new();
+/// Adds what a call writes and removes, if the program is in the table.
+pub(super) fn add_effects(program: &str, words: &[String], scope: &Scope<'_>, effects: &mut Effects) {
+    let Some(writer) = WRITERS.iter().find(|writer| writer.names.contains(&program)) else {
+        return;
     };
-    if sources.is_empty() {
-        return Vec::new();
-    }
+    let arguments = Arguments::parse(words, &writer.syntax);
+    let operands = arguments.operands.iter().copied();
 
-    let source_names = sources
-        .iter()
-        .flat_map(|source| &source.values)
-        .filter_map(|source| Path::new(source).file_name());
+    match writer.action {
+        Action::Write => effects.files.extend(resolve(operands, scope)),
+        Action::Remove => add_removed(&arguments.operands, scope, effects),
+        // `install -d` only creates directories.
+        Action::Copy if program == "install" && arguments.has("-d --directory") => {}
+        Action::Copy | Action::Move => {
+            let links_here = program == "ln" && arguments.operands.len() == 1;
+            let target_dir = arguments.value("-t --target-directory").or(links_here.then_some("."));
+            let Some(mut transfer) = Transfer::new(&arguments.operands, target_dir) else {
+                return;
+            };
 
-    // Inside a loop, the destination can have several values.
-    let mut files = Vec::new();
-    for path in resolve_paths(&[destination], scope) {
-        if path.is_dir() {
-            files.extend(source_names.clone().map(|name| path.join(name)));
-        } else {
-            files.push(path);
+            if arguments.has("-T --no-target-directory") {
+                transfer.copies_entries = |_| true;
+            }
+            if matches!(writer.action, Action::Move) {
+                add_removed(transfer.sources, scope, effects);
+            }
+            effects.files.extend(transfer.written_paths(scope));
+        }
+        Action::Rsync => add_rsync_effects(&arguments, scope, effects),
+        Action::Edit { in_place, script } if arguments.has(in_place) => {
+            let files = edited_files(&arguments, script, scope);
+            effects
+                .files
+                .extend(existing_backups(&files, arguments.value(in_place)));
+            effects.files.extend(files);
+        }
+        Action::Awk if arguments.values("-i --include").any(|library| library == "inplace") => {
+            effects
+                .files
+                .extend(edited_files(&arguments, "-e -f --file --source", scope));
+        }
+        Action::Edit { .. } | Action::Awk => {}
+        Action::Output(options) => {
+            let files = arguments.values(options).filter(|name| *name != "-");
+            effects.files.extend(resolve(files, scope));
+        }
+        Action::Dd => {
+            let files = operands.filter_map(|operand| operand.strip_prefix("of="));
+            effects.files.extend(resolve(files, scope));
         }
     }
+}
+
+/// Adds paths that are removed or moved away.
+///
+/// Those that don't exist are left out. `rm -f` often names them, and locking them would only get in others' way.
+pub(super) fn add_removed(names: &[&str], scope: &Scope<'_>, effects: &mut Effects) {
+    for path in resolve(names.iter().copied(), scope) {
+        let Ok(metadata) = path.symlink_metadata() else {
+            continue;
+        };
+
+        if metadata.is_dir() {
+            effects.removed_dirs.push(path.clone());
+        }
+        effects.files.push(path);
+    }
+}
+
+fn add_rsync_effects(arguments: &Arguments<'_>, scope: &Scope<'_>, effects: &mut Effects) {
+    let Some(mut transfer) = Transfer::new(&arguments.operands, None) else {
+        return;
+    };
+    // On Windows, a single letter before the colon is a drive.
+    let is_remote = transfer
+        .destination
+        .split_once(':')
+        .is_some_and(|(host, _)| host.len() > 1 && !host.contains('/'));
+    if is_remote || arguments.has("-n --dry-run") {
+        return;
+    }
+
+    transfer.copies_entries = |source| source == "." || source.ends_with("/.") || source.ends_with('/');
+    effects.files.extend(transfer.written_paths(scope));
+
+    let deletes = arguments.has("--del --delete --delete-after --delete-before --delete-during --delete-excluded");
+    if deletes && transfer.sources.iter().any(|source| (transfer.copies_entries)(source)) {
+        add_removed(&[transfer.destination], scope, effects);
+    }
+}
+
+/// Lists the files that an in-place editor rewrites.
+fn edited_files(arguments: &Arguments<'_>, script_options: &str, scope: &Scope<'_>) -> Vec<PathBuf> {
+    let script_count = usize::from(!arguments.has(script_options));
+    let names = arguments.operands.iter().copied().filter(|name| !name.is_empty());
+
+    // An operand that looks like a path into a missing directory is really a script, such as `s/a/b/`.
+    let mut files = resolve(names.skip(script_count), scope);
+    files.retain(|file| file.parent().is_some_and(|dir| dir.is_dir()) && !file.is_dir());
     files
 }
 
-/// Counts the operands of `sed` or `perl` that are scripts rather than files.
-///
-/// The value of each `-e` or `-f` looks like an operand. Without such an option, the first operand is the script.
-fn count_scripts(arguments: &Arguments) -> usize {
-    let script_options = arguments
-        .iter()
-        .filter(|argument| argument.is_option() && argument.word.ends_with(['e', 'f']))
-        .count();
+/// Lists the backups that `-i.bak` overwrites. A new backup isn't anyone's work, so it isn't worth a lock.
+fn existing_backups(files: &[PathBuf], suffix: Option<&str>) -> Vec<PathBuf> {
+    let Some(suffix) = suffix.filter(|suffix| (1..=MAX_SUFFIX_BYTES).contains(&suffix.len())) else {
+        return Vec::new();
+    };
 
-    if arguments.has_any_option(&["--expression", "--file"]) {
-        script_options
-    } else {
-        script_options.max(1)
-    }
+    let backups = files.iter().map(|file| {
+        let mut backup = file.clone();
+        backup.as_mut_os_string().push(suffix);
+        backup
+    });
+    backups.filter(|backup| backup.exists()).collect()
 }
 
-/// Leaves out files that don't exist. `rm -f` often names them, and locking them would only get in others' way.
-fn existing_paths(operands: &[&Argument], scope: &Scope<'_>) -> Vec<PathBuf> {
-    let mut paths = resolve_paths(operands, scope);
-    paths.retain(|path| path.symlink_metadata().is_ok());
-    paths
-}
-
-fn resolve_paths(operands: &[&Argument], scope: &Scope<'_>) -> Vec<PathBuf> {
-    operands
-        .iter()
-        .flat_map(|operand| &operand.values)
-        .filter_map(|name| scope.resolve_path(name))
-        .collect()
+fn resolve<'a>(names: impl Iterator<Item = &'a str>, scope: &Scope<'_>) -> Vec<PathBuf> {
+    names.filter_map(|name| scope.resolve_target(name)).collect()
 }

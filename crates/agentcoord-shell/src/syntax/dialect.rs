@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::token::Token;
-use super::word::{Word, unescape};
+use super::tree::Script;
 use super::{powershell, sh};
 
 /// How many levels of scripts within scripts are followed, as in `sh -c 'sh -c …'`.
@@ -29,31 +28,11 @@ impl Dialect {
         }
     }
 
-    pub(crate) fn tokenize(self, script: &str) -> Vec<Token> {
+    pub(crate) fn parse(self, script: &str) -> Script {
         match self {
-            Self::Sh => sh::tokenize(script),
+            Self::Sh => sh::parse(script),
             // On Windows, a coding agent may be using Git Bash without its events saying so.
-            Self::PowerShell => powershell::tokenize(script).unwrap_or_else(|| sh::tokenize(script)),
-        }
-    }
-
-    /// Finds the script among a shell's arguments, as in `bash -c SCRIPT`.
-    pub(crate) fn find_inline_script(self, arguments: &[Word]) -> Option<String> {
-        let mut words = arguments.iter().map(|word| unescape(word));
-
-        match self {
-            Self::Sh => {
-                // `-c` may be grouped with other options, as in `bash -lc`.
-                words.find(|word| word.starts_with('-') && !word.starts_with("--") && word.contains('c'))?;
-                words.find(|word| !word.starts_with('-'))
-            }
-            Self::PowerShell => {
-                // PowerShell 5 doesn't need `-Command` if the script is the only argument.
-                if arguments.len() != 1 {
-                    words.find(|word| word.len() > 1 && "-command".starts_with(&word.to_lowercase()))?;
-                }
-                Some(words.collect::<Vec<_>>().join(" "))
-            }
+            Self::PowerShell => powershell::parse(script).unwrap_or_else(|| sh::parse(script)),
         }
     }
 }

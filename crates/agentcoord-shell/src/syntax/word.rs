@@ -2,10 +2,16 @@
 
 /// A word with its quotes removed. Each special character that was quoted has a backslash before it, so that expansion
 /// can still tell `'*'` from `*`.
+///
+/// A variable is written `${NAME}`, or `${=NAME}` if it was unquoted, so that its value is split and used as a glob.
 pub(crate) type Word = String;
 
+/// Stands for text that's only known once the command runs, in a word or in what it expands to. No real argument can
+/// contain this character.
+pub(crate) const UNKNOWN: char = '\0';
+
 /// Characters that have a meaning in a word unless they're quoted or escaped.
-const SPECIAL_CHARS: &str = "\\$`*?[]{},~";
+const SPECIAL_CHARS: &str = "\\$*?[]{},~";
 
 /// Turns text into a word that expands to exactly that text.
 pub(crate) fn escape(text: &str) -> Word {
@@ -17,7 +23,7 @@ pub(crate) fn escape(text: &str) -> Word {
 }
 
 /// Appends a character that expansion will leave alone.
-pub(super) fn push_escaped(word: &mut Word, c: char) {
+pub(crate) fn push_escaped(word: &mut Word, c: char) {
     if SPECIAL_CHARS.contains(c) {
         word.push('\\');
     }
@@ -58,16 +64,21 @@ pub(crate) fn find_unescaped(word: &str, needles: &[char]) -> Option<usize> {
         .map(|(index, _)| index)
 }
 
-/// Splits `NAME=value` into the name and the value.
-pub(crate) fn split_assignment(word: &str) -> Option<(&str, &str)> {
-    word.split_once('=').filter(|(name, _)| is_variable_name(name))
+/// Splits `NAME=value` into the name and the value. `NAME+=value` is treated as `NAME=${NAME}value`.
+pub(crate) fn split_assignment(word: &str) -> Option<(&str, Word)> {
+    let (target, value) = word.split_once('=')?;
+
+    match target.strip_suffix('+') {
+        Some(name) => is_variable_name(name).then(|| (name, format!("${{{name}}}{value}"))),
+        None => is_variable_name(target).then(|| (target, value.to_owned())),
+    }
 }
 
 pub(crate) fn is_variable_name(text: &str) -> bool {
     !text.is_empty() && text.chars().all(is_variable_char)
 }
 
-pub(super) fn is_variable_char(c: char) -> bool {
+pub(crate) fn is_variable_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }
 

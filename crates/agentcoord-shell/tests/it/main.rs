@@ -1,8 +1,9 @@
-//! Tables of command lines and what's predicted for them.
+//! Tables of command lines and what's predicted for them, and randomized tests.
 
+mod differential;
+mod fuzz;
 mod git;
 mod heavy;
-mod malformed;
 mod powershell;
 mod project;
 mod sh;

@@ -63,6 +63,10 @@ fn written_files_are_predicted() {
             "foreach ($f in @('a.rs',\n 'b.rs')) { Set-Content $f x }",
             "a.rs | b.rs",
         ),
+        (
+            "foreach ($f in 'a.rs', 'b.rs')\n{ Copy-Item $f \"$f.bak\" }",
+            "a.rs.bak | b.rs.bak",
+        ),
         ("Push-Location src; del a.rs; Pop-Location; del b.rs", "b.rs | src/a.rs"),
         (
             "[string]$p = (Resolve-Path a.rs).Path; del $p; $p += '.bak'; ni $p",

@@ -1,6 +1,6 @@
 //! What `sh` command lines write.
 
-use agentcoord_shell::Dialect;
+use agentcoord_shell::{Dialect, Doubt, ShellEnv, effects};
 
 use crate::project::Project;
 
@@ -13,6 +13,8 @@ fn written_files_are_predicted() {
         ("echo x > new.txt", "new.txt"),
         ("echo 'a > b' >>'c d'; cat <e >&2 2>/dev/null", "/dev/null | c d"),
         ("make &> log && make 2>err >| out", "err | log | out"),
+        ("echo x >! a.rs; echo x >>! b.rs; echo x >& log", "a.rs | b.rs | log"),
+        ("{ cd src; echo x; } > a.rs", "a.rs"),
         ("[[ a > b ]] && echo yes", ""),
         ("echo \\> a 'unfinished", ""),
         ("diff <(sort a.rs) b.rs > d", "d"),
@@ -21,6 +23,15 @@ fn written_files_are_predicted() {
         ("sed -i.bak -e 's/a/b/' a.rs", "a.rs"),
         ("sed -i --expression='s/a/b/' a.rs", "a.rs"),
         ("sed -i \"$script\" a.rs", "a.rs"),
+        ("sed -Ei s/a/b/ a.rs; sed -I '' s/a/b/ b.rs", "a.rs | b.rs"),
+        ("sed -i '' -e s/a/b/ a.rs; sed -i .bak s/a/b/ b.rs", "a.rs | b.rs"),
+        ("perl -0pi -e s/a/b/ a.rs; ruby -Ilib -pi -e 1 b.rs", "a.rs | b.rs"),
+        ("perl -Ilib script.pl -i a.rs", ""),
+        ("gawk -i inplace -v x=1 1 a.rs; awk 1 b.rs", "a.rs"),
+        ("curl -sSLo a.rs localhost; touch -r b.rs new", "a.rs | new"),
+        ("cp -t src a.rs", "src/a.rs"),
+        ("touch n.md; cp *.md src", "n.md | src/n.md"),
+        ("rsync -a --exclude b.rs src/deep/ .", "c.rs"),
         ("sed 's/i/b/' a.rs", ""),
         ("perl -pi -e 's/a/b/' a.rs", "a.rs"),
         ("perl -MFile::Find -e 'print' a.rs", ""),
@@ -51,6 +62,14 @@ fn written_files_are_predicted() {
         ("git stash push a.rs", "a.rs"),
         ("rm *.none", ""),
         ("git stash push -- a.rs", "a.rs"),
+        ("git stash -- a.rs", "a.rs"),
+        ("git stash push -m b.rs a.rs", "a.rs"),
+        ("git restore -s b.rs a.rs", "a.rs"),
+        ("cat x.diff | git apply", "src/a.rs"),
+        (
+            "apply_patch \"$(cat <<'E'\n*** Begin Patch\n*** Delete File: a.rs\nE\n)\"",
+            "a.rs",
+        ),
         ("git worktree remove --force src", "src"),
         // Wrappers
         ("sudo FOO=1 mv a.rs x", "a.rs | x"),
@@ -73,6 +92,10 @@ fn written_files_are_predicted() {
         ("cat > new <<'EOF'\nrm a.rs\nEOF\nrm b.rs", "b.rs | new"),
         // Directories
         ("cd src && rm a.rs", "src/a.rs"),
+        ("cd missing; rm a.rs", "a.rs"),
+        ("cd missing && rm a.rs", ""),
+        ("mkdir new; cd new; touch a.rs", "new/a.rs"),
+        ("cd src; cd -; rm a.rs", "a.rs"),
         ("(cd src && rm a.rs); rm b.rs", "b.rs | src/a.rs"),
         ("cd \"$UNKNOWN_DIRECTORY\" && echo x > README.md; echo x > /w/a", "/w/a"),
         ("pushd src; rm a.rs; popd; rm b.rs; popd; rm a.rs", "b.rs | src/a.rs"),
@@ -88,7 +111,13 @@ fn written_files_are_predicted() {
         ),
         ("touch src/{} src/{a}", "src/{a} | src/{}"),
         ("touch \\[id\\].tsx '[id].tsx'", "[id].tsx"),
-        ("touch -r s*", "src"),
+        ("touch s*", "src"),
+        ("rm [id].tsx", "[id].tsx"),
+        ("rm **/c.rs", "src/deep/c.rs"),
+        ("export F=a.rs; rm $F", "a.rs"),
+        ("F='a.rs b.rs'; rm $F", "a.rs | b.rs"),
+        ("F='a.rs b.rs'; rm \"$F\"", ""),
+        ("if [ -d x ]; then F=a.rs; else F=b.rs; fi; rm $F", "a.rs | b.rs"),
         ("F=a.rs; touch $F \"${F}\"", "a.rs"),
         (
             "for f in a.rs src/?.rs; do sed -i 's/a/b/' \"$f\"; done",
@@ -143,4 +172,64 @@ fn background_commands_are_noticed() {
     ] {
         assert_eq!(project.effects(command).runs_in_background, expected, "{command}");
     }
+}
+
+#[test]
+fn text_of_a_here_document_is_never_mistaken_for_commands() {
+    let project = Project::new(Dialect::Sh);
+
+    for text in [
+        "1) run `git checkout main`",
+        "Handle '(' in names",
+        "it's \"",
+        "$(git stash) EOF",
+    ] {
+        let commit = format!("git commit -m \"$(cat <<'EOF'\n{text}\nEOF\n)\"");
+        assert_eq!(project.effects(&commit).tree_wide, [], "{text}");
+
+        let effects = project.effects(&format!("{commit} && git reset --hard"));
+        assert_eq!((effects.tree_wide.len(), effects.doubt), (1, None), "{text}");
+    }
+}
+
+#[test]
+fn only_unknown_targets_of_writes_raise_a_doubt() {
+    let project = Project::new(Dialect::Sh);
+
+    for command in [
+        "rm $(cat list)",
+        "echo x > $UNSET",
+        "cd $UNSET && rm a.rs",
+        "ls | xargs -I{} sed -i 1d {}",
+        "find . -name '*.rs' -exec rm {} +",
+        "git diff | git apply",
+        "git restore $(git diff --name-only)",
+        "curl localhost | sh",
+        "rm !(a.rs)",
+        "IFS=,; F=a.rs,b.rs; rm $F",
+    ] {
+        assert_eq!(project.effects(command).doubt, Some(Doubt::UnknownTargets), "{command}");
+    }
+
+    for command in [
+        "cat $(ls) | xargs grep x",
+        "cd $UNSET && git log",
+        "sed -i \"s/a/$UNSET/\" a.rs",
+        "t=$(mktemp); echo x > $t",
+        "find . -exec grep x {} +",
+        "git commit -m \"$(date)\"",
+    ] {
+        assert_eq!(project.effects(command).doubt, None, "{command}");
+    }
+}
+
+#[test]
+fn literal_prediction_expands_nothing() {
+    let project = Project::new(Dialect::Sh);
+    let env = ShellEnv::new(project.root(), &|_| None).literal_only();
+
+    let predicted = effects("rm *.rs; cd src && rm a.rs", Dialect::Sh, &env);
+
+    assert_eq!(predicted.files, [project.root().join("src/a.rs")]);
+    assert_eq!(predicted.doubt, Some(Doubt::TooComplex));
 }

@@ -1,92 +1,105 @@
-//! Parses a git command line into its directory, subcommand and operands.
+//! Parses a git command line into its directory, subcommand and arguments.
 
-use std::path::{Path, PathBuf};
-
-use super::queries::tracked_files;
-use crate::effects::RepoCommand;
+use super::queries::Repository;
+use crate::effects::{Doubt, RepoCommand};
 use crate::expansion::Scope;
-use crate::programs::arguments::Arguments;
+use crate::programs::options::{Arguments, Syntax};
+use crate::syntax::word::UNKNOWN;
 
-/// Options before the subcommand that take a separate value.
-const GLOBAL_OPTIONS_WITH_VALUE: &[&str] = &["-c", "--git-dir", "--work-tree", "--namespace", "--exec-path"];
+/// The options before the subcommand.
+const GLOBAL_SYNTAX: Syntax = Syntax::new("+C:c:", "git-dir= work-tree= namespace= config-env=");
+
+/// The subcommands that change something we care about, and their options.
+#[rustfmt::skip]
+const SUBCOMMANDS: &[(&[&str], Syntax)] = &[
+    (&["am", "bisect", "mv", "read-tree", "checkout-index", "update-index"], Syntax::FLAGS),
+    (&["apply"], Syntax::new("p:C:", "directory= exclude= include= whitespace=")),
+    (&["checkout"], Syntax::new("b:B:", "orphan= conflict= detach force pathspec-from-file=")),
+    (&["cherry-pick", "revert"], Syntax::new("m:X:S::", "mainline= strategy=")),
+    (&["clean"], Syntax::new("e:", "exclude= dry-run force")),
+    (&["commit"], Syntax::new("c:C:F:m:t:S::u::", "amend author= date= file= fixup= message= no-verify squash= trailer=")),
+    (&["merge", "pull"], Syntax::new("F:m:s:X:S::", "autostash file= message= strategy= strategy-option=")),
+    (&["rebase"], Syntax::new("s:x:X:S::", "autostash exec= interactive onto= strategy= strategy-option=")),
+    (&["reset"], Syntax::new("", "hard keep merge pathspec-from-file=")),
+    (&["restore"], Syntax::new("s:", "source= staged worktree conflict= pathspec-from-file=")),
+    (&["rm"], Syntax::new("", "dry-run pathspec-from-file=")),
+    (&["stash"], Syntax::new("m:", "message= pathspec-from-file=")),
+    (&["switch"], Syntax::new("c:C:", "create= force force-create= orphan= conflict= detach")),
+    (&["symbolic-ref", "update-ref"], Syntax::new("m:", "")),
+    (&["worktree"], Syntax::new("b:B:", "reason=")),
+];
 
 /// Pathspecs that match every file.
 const MATCH_ALL_PATHSPECS: &[&str] = &[".", "./", ":/", ":/.", "*"];
 
-/// Subcommands that change the files matched by their pathspecs.
-const PATHSPEC_SUBCOMMANDS: &[&str] = &["checkout", "mv", "restore", "rm", "stash", "update-index"];
-
 /// One call to git.
-pub(super) struct GitCall {
-    /// The directory that git runs in, after any `-C`.
-    pub(super) dir: PathBuf,
-    pub(super) subcommand: String,
+pub(super) struct GitCall<'a> {
+    pub(super) repository: Repository<'a>,
+    /// The shell's state, with the directory that git runs in after any `-C`.
+    pub(super) scope: Scope<'a>,
+    pub(super) subcommand: &'a str,
     /// The arguments after the subcommand.
-    pub(super) arguments: Arguments,
-    /// The values of its operands, with pathspec patterns replaced by the files that they match.
-    pub(super) operands: Vec<String>,
+    pub(super) arguments: Arguments<'a>,
 }
 
-impl GitCall {
-    /// Returns `None` if there's no subcommand, or if the directory is unknown.
-    pub(super) fn parse(arguments: &Arguments, scope: &Scope<'_>) -> Option<Self> {
-        let mut dir = scope.resolve_path(".");
-        let mut remaining = arguments.iter();
+impl<'a> GitCall<'a> {
+    /// Returns `None` if the subcommand changes nothing, or if it or the directory is unknown.
+    pub(super) fn parse(words: &'a [String], scope: &Scope<'a>) -> Option<Self> {
+        let global = Arguments::parse(words, &GLOBAL_SYNTAX);
+        let (subcommand, rest) = words[words.len() - global.operands.len()..].split_first()?;
+        if subcommand.contains(UNKNOWN) {
+            scope.budget().raise_doubt(Doubt::UnknownTargets);
+        }
+        let (_, syntax) = SUBCOMMANDS
+            .iter()
+            .find(|(names, _)| names.contains(&subcommand.as_str()))?;
 
-        let subcommand = loop {
-            let argument = remaining.next()?;
-            match argument.word.as_str() {
-                "-C" => {
-                    dir = match (dir, remaining.next()?.values.first()) {
-                        (Some(dir), Some(target)) => Some(dir.join(target)),
-                        (None, Some(target)) => scope.resolve_path(target),
-                        (_, None) => None,
-                    };
-                }
-                option if GLOBAL_OPTIONS_WITH_VALUE.contains(&option) => {
-                    remaining.next();
-                }
-                _ if argument.is_option() => {}
-                subcommand => break subcommand,
-            }
-        };
-
-        let dir = dir?;
-        let arguments: Arguments = remaining.cloned().collect();
-        let mut operands = arguments.operand_values();
-        if PATHSPEC_SUBCOMMANDS.contains(&subcommand) {
-            operands = operands
-                .into_iter()
-                .flat_map(|operand| expand_pathspec(&dir, operand))
-                .collect();
+        let mut scope = scope.clone();
+        for dir in global.values("-C").chain(global.value("--work-tree")) {
+            scope.set_cwd(scope.resolve_path(dir));
         }
 
         Some(Self {
-            dir,
-            subcommand: subcommand.to_owned(),
-            arguments,
-            operands,
+            repository: Repository {
+                dir: scope.resolve_target(".")?,
+                budget: scope.budget(),
+            },
+            scope,
+            subcommand,
+            arguments: Arguments::parse(rest, syntax),
         })
     }
 
-    pub(super) fn first_operand(&self) -> Option<&str> {
-        self.operands.first().map(String::as_str)
-    }
-
-    /// Returns whether an operand such as `.` matches every file.
-    pub(super) fn matches_all_files(&self) -> bool {
-        self.operands
-            .iter()
-            .any(|operand| MATCH_ALL_PATHSPECS.contains(&operand.as_str()))
+    pub(super) fn first_operand(&self) -> Option<&'a str> {
+        self.arguments.operands.first().copied()
     }
 
     /// Returns whether an operand names a file, possibly a deleted one, rather than a revision.
     pub(super) fn is_path(&self, operand: &str) -> bool {
-        self.dir.join(operand).exists() || !tracked_files(&self.dir, operand).is_empty()
+        let path = self.scope.resolve_target(operand);
+        path.is_some_and(|path| path.exists() || !self.repository.tracked_files(operand).is_empty())
     }
 
-    pub(super) fn resolve_paths(&self, names: impl IntoIterator<Item = impl AsRef<Path>>) -> Vec<PathBuf> {
-        names.into_iter().map(|name| self.dir.join(name)).collect()
+    /// Lists the files that pathspecs match. Returns `None` if they match every file.
+    pub(super) fn match_pathspecs(&self, pathspecs: &[&str]) -> Option<Vec<String>> {
+        if pathspecs.iter().any(|pathspec| MATCH_ALL_PATHSPECS.contains(pathspec)) {
+            return None;
+        }
+
+        let mut files = Vec::new();
+        if self.arguments.has("--pathspec-from-file") {
+            files.push(UNKNOWN.into());
+        }
+
+        for &pathspec in pathspecs {
+            let is_pattern = pathspec.starts_with(':') || pathspec.contains(['*', '?', '[']);
+            if is_pattern && self.scope.resolve_path(pathspec).is_some_and(|path| !path.exists()) {
+                files.extend(self.repository.tracked_files(pathspec));
+            } else {
+                files.push(pathspec.to_owned());
+            }
+        }
+        Some(files)
     }
 
     /// Describes the call by its subcommand and, optionally, the argument that makes it notable.
@@ -97,22 +110,8 @@ impl GitCall {
         };
 
         RepoCommand {
-            dir: self.dir.clone(),
+            dir: self.repository.dir.clone(),
             command,
         }
-    }
-}
-
-/// Expands a pattern that the shell passed on for git to match. Anything else is returned as it is.
-fn expand_pathspec(dir: &Path, operand: String) -> Vec<String> {
-    if MATCH_ALL_PATHSPECS.contains(&operand.as_str()) {
-        return vec![operand];
-    }
-
-    let is_pattern = operand.starts_with(':') || (operand.contains(['*', '?', '[']) && !dir.join(&operand).exists());
-    if is_pattern {
-        tracked_files(dir, &operand)
-    } else {
-        vec![operand]
     }
 }

@@ -3,23 +3,22 @@
 mod call;
 mod queries;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use self::call::GitCall;
-use self::queries::{is_setting_enabled, stashed_files};
-use super::arguments::Arguments;
-use super::writers::destination_files;
+use super::copying::Transfer;
+use super::patching::resolve_patched_files;
+use super::writers::add_removed;
 use crate::effects::{Effects, HistoryRewrite, RepoCommand, StashEntries, StashUse};
 use crate::expansion::Scope;
-use crate::input::{read_stdin, read_text};
-use crate::patch::patched_files;
+use crate::input::{read_file, read_stdin};
 use crate::syntax::Command;
 
 /// Subcommands that make commits, and so would become part of an operation that's in progress.
 const COMMITTING_SUBCOMMANDS: &[&str] = &["am", "cherry-pick", "commit", "merge", "pull", "rebase", "revert"];
 
 /// Options with which `git apply` leaves the working tree alone.
-const READ_ONLY_APPLY_OPTIONS: &[&str] = &["--check", "--stat", "--numstat", "--summary", "--cached"];
+const READ_ONLY_APPLY_OPTIONS: &str = "--check --stat --numstat --summary --cached";
 
 /// How much of a checkout a call changes.
 enum CheckoutChange {
@@ -28,38 +27,53 @@ enum CheckoutChange {
     TreeWide(RepoCommand),
 }
 
-/// Adds the effects of calling git with `arguments`.
-pub(crate) fn add_effects(arguments: &Arguments, command: &Command, scope: &Scope<'_>, effects: &mut Effects) {
-    let Some(call) = GitCall::parse(arguments, scope) else {
+/// Adds the effects of calling git with `words`.
+pub(super) fn add_effects(words: &[String], command: &Command, scope: &Scope<'_>, effects: &mut Effects) {
+    let Some(call) = GitCall::parse(words, scope) else {
         return;
     };
 
     // These aren't exclusive. For example, `git reset --hard HEAD^` changes both the history and the files.
-    if COMMITTING_SUBCOMMANDS.contains(&call.subcommand.as_str()) {
+    if COMMITTING_SUBCOMMANDS.contains(&call.subcommand) {
         effects.commits.push(call.describe(None));
     }
     effects.rewrites.extend(find_history_rewrite(&call));
     effects.stash_uses.extend(find_stash_use(&call));
+    add_removals(&call, effects);
 
-    let mut git_scope = scope.clone();
-    git_scope.set_cwd(Some(call.dir.clone()));
-    match predict_change(&call, command, &git_scope) {
+    match predict_change(&call, || read_stdin(command, scope)) {
         CheckoutChange::Nothing => {}
         CheckoutChange::Files(files) => effects.files.extend(files),
         CheckoutChange::TreeWide(command) => effects.tree_wide.push(command),
     }
 }
 
-fn find_history_rewrite(call: &GitCall) -> Option<HistoryRewrite> {
-    let (RepoCommand { dir, command }, base) = match call.subcommand.as_str() {
-        "reset" => {
+/// Adds the effects of calling GitHub's CLI with `words`.
+pub(super) fn add_gh_effects(words: &[String], scope: &Scope<'_>, effects: &mut Effects) {
+    let subcommand = words.iter().filter(|word| !word.starts_with('-')).take(2);
+
+    if subcommand.eq(["pr", "checkout"])
+        && let Some(dir) = scope.resolve_target(".")
+    {
+        let command = "gh pr checkout".to_owned();
+        effects.tree_wide.push(RepoCommand { dir, command });
+    }
+}
+
+fn find_history_rewrite(call: &GitCall<'_>) -> Option<HistoryRewrite> {
+    let arguments = &call.arguments;
+
+    let (RepoCommand { dir, command }, base) = match call.subcommand {
+        // With paths, it only changes the index.
+        "reset" if arguments.operands.len() == 1 && arguments.operands_before_dashes != Some(0) => {
             let revision = call.first_operand().filter(|operand| !call.is_path(operand))?;
             (call.describe(None), revision)
         }
-        "commit" if call.arguments.has_option("--amend") => (call.describe(Some("--amend")), "HEAD^"),
+        "commit" if arguments.has("--amend") => (call.describe(Some("--amend")), "HEAD^"),
         // These kinds of rebase can leave commits out.
-        "rebase" if call.arguments.has_any_option(&["--onto", "-i", "--interactive"]) => {
-            (call.describe(None), call.first_operand().unwrap_or("@{upstream}"))
+        "rebase" if arguments.has("--onto -i --interactive") => {
+            let base = arguments.value("--onto").or(call.first_operand());
+            (call.describe(None), base.unwrap_or("@{upstream}"))
         }
         _ => return None,
     };
@@ -68,14 +82,22 @@ fn find_history_rewrite(call: &GitCall) -> Option<HistoryRewrite> {
     Some(HistoryRewrite { dir, command, base })
 }
 
-fn find_stash_use(call: &GitCall) -> Option<StashUse> {
+/// Splits the operands of `git stash` into its action and the rest. Without an action, it pushes.
+fn split_stash_action<'c>(call: &'c GitCall<'_>) -> (&'c str, &'c [&'c str]) {
+    match call.arguments.operands.split_first() {
+        Some((action, rest)) if call.arguments.operands_before_dashes != Some(0) => (action, rest),
+        _ => ("push", &call.arguments.operands),
+    }
+}
+
+fn find_stash_use(call: &GitCall<'_>) -> Option<StashUse> {
     if call.subcommand != "stash" {
         return None;
     }
 
-    let action = call.first_operand()?;
+    let (action, operands) = split_stash_action(call);
     let entries = match action {
-        "pop" | "apply" | "branch" | "drop" => StashEntries::One(find_stash_index(call)),
+        "pop" | "apply" | "branch" | "drop" => StashEntries::One(find_stash_index(operands)),
         "clear" => StashEntries::All,
         _ => return None,
     };
@@ -84,119 +106,138 @@ fn find_stash_use(call: &GitCall) -> Option<StashUse> {
     Some(StashUse { dir, command, entries })
 }
 
-/// Returns the index of the stash entry that a call names as `2` or `stash@{2}`. The default is the newest one.
-fn find_stash_index(call: &GitCall) -> usize {
-    let parse_index = |operand: &String| {
+/// Returns the index of the stash entry that's named as `2` or `stash@{2}`. The default is the newest one.
+fn find_stash_index(operands: &[&str]) -> usize {
+    let parse_index = |operand: &&str| {
         let in_braces = operand.strip_prefix("stash@{").and_then(|rest| rest.strip_suffix('}'));
         in_braces.unwrap_or(operand).parse().ok()
     };
-    call.operands.iter().skip(1).find_map(parse_index).unwrap_or(0)
+    operands.iter().find_map(parse_index).unwrap_or(0)
 }
 
-fn predict_change(call: &GitCall, command: &Command, scope: &Scope<'_>) -> CheckoutChange {
+/// Adds what a call removes or moves as a whole, which may include other checkouts.
+fn add_removals(call: &GitCall<'_>, effects: &mut Effects) {
+    let GitCall { arguments, scope, .. } = call;
+
+    match (call.subcommand, arguments.operands.as_slice()) {
+        ("mv", [sources @ .., _]) => add_removed(sources, scope, effects),
+        ("worktree", ["remove" | "move", name, ..]) => {
+            let named = || scope.resolve_target(name);
+            let dir = call.repository.find_worktree(Path::new(name)).or_else(named);
+
+            effects.files.extend(dir.clone());
+            effects.removed_dirs.extend(dir);
+        }
+        // Git only removes other checkouts if it's forced twice.
+        ("clean", pathspecs) if arguments.count("-f --force") > 1 && !arguments.has("-n --dry-run") => {
+            let options: &[&str] = if arguments.has("-x") {
+                &["--directory"]
+            } else if arguments.has("-X") {
+                &["--directory", "--ignored", "--exclude-standard"]
+            } else {
+                // This lists each checkout by itself, rather than a directory that may also contain ignored ones.
+                &["--exclude-standard"]
+            };
+            effects
+                .removed_dirs
+                .extend(call.repository.untracked_dirs(options, pathspecs));
+        }
+        _ => {}
+    }
+}
+
+fn predict_change(call: &GitCall<'_>, read_stdin: impl FnOnce() -> String) -> CheckoutChange {
     use CheckoutChange::{Files, Nothing, TreeWide};
 
-    let GitCall {
-        arguments, operands, ..
-    } = call;
+    let GitCall { arguments, scope, .. } = call;
+    let operands = arguments.operands.as_slice();
     let action = call.first_operand();
 
-    match call.subcommand.as_str() {
-        "checkout" | "switch" if arguments.has_option("--detach") => TreeWide(call.describe(Some("--detach"))),
+    match call.subcommand {
+        "checkout" | "switch" if arguments.has("-d --detach") => TreeWide(call.describe(Some("--detach"))),
+        "checkout" | "switch" if arguments.has("-b -B -c -C --create --force-create --orphan") => {
+            TreeWide(call.describe(None))
+        }
         "checkout" => predict_checkout(call),
         "switch" if !operands.is_empty() => TreeWide(call.describe(None)),
         "symbolic-ref" if operands.len() > 1 => TreeWide(call.describe(None)),
         "update-ref" => TreeWide(call.describe(None)),
-        "restore" if arguments.has_option("--staged") && !arguments.has_option("--worktree") => Nothing,
-        "restore" if call.matches_all_files() => TreeWide(call.describe(None)),
-        "update-index" if arguments.has_option("--stdin") => TreeWide(call.describe(None)),
-        "restore" | "update-index" | "rm" => Files(call.resolve_paths(operands)),
-        "reset" if arguments.has_any_option(&["--hard", "--merge", "--keep"]) => TreeWide(call.describe(None)),
+        "read-tree" if arguments.has("-u") => TreeWide(call.describe(None)),
+        "checkout-index" | "update-index" if arguments.has("-a --all --stdin") => TreeWide(call.describe(None)),
+        "restore" if arguments.has("-S --staged") && !arguments.has("-W --worktree") => Nothing,
+        "rm" if arguments.has("-n --dry-run") => Nothing,
+        "restore" | "checkout-index" | "update-index" | "rm" => change_matching_files(call, operands, None),
+        "reset" if arguments.has("--hard --merge --keep") => TreeWide(call.describe(None)),
         // Without the pre-commit hook, the commit could include other agents' unfinished work.
-        "commit" if arguments.has_any_option(&["-n", "--no-verify"]) => TreeWide(call.describe(Some("--no-verify"))),
+        "commit" if arguments.has("-n --no-verify") => TreeWide(call.describe(Some("--no-verify"))),
         "pull" | "rebase" | "merge" if uses_autostash(call) => TreeWide(call.describe(Some("--autostash"))),
-        "clean" if !arguments.has_any_option(&["-n", "--dry-run"]) => TreeWide(call.describe(None)),
+        "clean" if !arguments.has("-n --dry-run") => TreeWide(call.describe(None)),
         "bisect" if !matches!(action, Some("log" | "view" | "visualize" | "terms")) => TreeWide(call.describe(None)),
         "stash" => predict_stash(call),
-        "mv" => Files(moved_files(call, scope)),
-        // What changes is the worktree's own directory.
-        "worktree" if matches!(action, Some("remove" | "move")) => Files(call.resolve_paths(operands.get(1))),
-        "apply" if !arguments.has_any_option(READ_ONLY_APPLY_OPTIONS) => Files(applied_files(call, command, scope)),
+        "mv" => Transfer::new(operands, None).map_or(Nothing, |transfer| Files(transfer.written_paths(scope))),
+        "apply" if arguments.has("--apply") || !arguments.has(READ_ONLY_APPLY_OPTIONS) => {
+            let patch = match operands {
+                [] | ["-"] => read_stdin(),
+                files => files.iter().map(|file| read_file(file, scope)).collect(),
+            };
+            Files(resolve_patched_files(&patch, scope))
+        }
         _ => Nothing,
     }
 }
 
-/// Tells `git checkout BRANCH` from `git checkout [REVISION] [--] FILE…`.
-fn predict_checkout(call: &GitCall) -> CheckoutChange {
-    let revision_count = match call.arguments.split_at_double_dash() {
-        Some((before, _)) => before.iter().filter(|argument| !argument.is_option()).count(),
-        None if call.first_operand().is_some_and(|operand| call.is_path(operand)) => 0,
-        None => 1,
-    };
-    let files = call.operands.get(revision_count..).unwrap_or_default();
-
-    let switches_branch = files.is_empty() && !call.operands.is_empty();
-    let creates_branch = call
-        .arguments
-        .iter()
-        .any(|argument| matches!(argument.word.as_str(), "-b" | "-B" | "--orphan"));
-
-    if switches_branch || creates_branch || call.matches_all_files() {
-        CheckoutChange::TreeWide(call.describe(None))
-    } else {
-        CheckoutChange::Files(call.resolve_paths(files))
+/// Returns a change to the files that match `pathspecs`. `action` describes the call if that's all of them.
+fn change_matching_files(call: &GitCall<'_>, pathspecs: &[&str], action: Option<&str>) -> CheckoutChange {
+    match call.match_pathspecs(pathspecs) {
+        Some(files) => CheckoutChange::Files(
+            files
+                .iter()
+                .filter_map(|file| call.scope.resolve_target(file))
+                .collect(),
+        ),
+        None => CheckoutChange::TreeWide(call.describe(action)),
     }
 }
 
-fn predict_stash(call: &GitCall) -> CheckoutChange {
-    match call.first_operand().unwrap_or("push") {
-        "push" => {
-            let paths = call.operands.iter().skip(1).filter(|operand| call.is_path(operand));
-            let files = call.resolve_paths(paths);
+/// Tells `git checkout BRANCH` from `git checkout [REVISION] [--] FILE…`.
+fn predict_checkout(call: &GitCall<'_>) -> CheckoutChange {
+    let arguments = &call.arguments;
+    let revision_count = match (arguments.operands_before_dashes, call.first_operand()) {
+        (Some(count), _) => count,
+        (None, Some(first)) if !call.is_path(first) => 1,
+        (None, _) => 0,
+    };
+    let pathspecs = &arguments.operands[revision_count..];
 
-            if files.is_empty() {
-                CheckoutChange::TreeWide(call.describe(Some("push")))
-            } else {
-                CheckoutChange::Files(files)
-            }
-        }
-        "pop" | "apply" => CheckoutChange::Files(stashed_files(&call.dir, find_stash_index(call))),
-        "list" | "show" | "drop" | "clear" | "create" | "store" => CheckoutChange::Nothing,
-        action => CheckoutChange::TreeWide(call.describe(Some(action))),
+    // Even without a branch, these options discard changes all over the checkout.
+    if pathspecs.is_empty() && (revision_count > 0 || arguments.has("-f --force -p --patch")) {
+        CheckoutChange::TreeWide(call.describe(None))
+    } else {
+        change_matching_files(call, pathspecs, None)
+    }
+}
+
+fn predict_stash(call: &GitCall<'_>) -> CheckoutChange {
+    match split_stash_action(call) {
+        ("push", pathspecs) if !pathspecs.is_empty() => change_matching_files(call, pathspecs, Some("push")),
+        ("pop" | "apply", operands) => CheckoutChange::Files(call.repository.stashed_files(find_stash_index(operands))),
+        ("list" | "show" | "drop" | "clear" | "create" | "store", _) => CheckoutChange::Nothing,
+        (action @ ("push" | "save" | "branch"), _) => CheckoutChange::TreeWide(call.describe(Some(action))),
+        _ => CheckoutChange::TreeWide(call.describe(None)),
     }
 }
 
 /// Returns whether a call stashes all changes while it runs, because of an option or the user's settings.
-fn uses_autostash(call: &GitCall) -> bool {
-    if call.arguments.has_option("--no-autostash") {
+fn uses_autostash(call: &GitCall<'_>) -> bool {
+    if call.arguments.has("--no-autostash") {
         return false;
     }
 
-    let is_rebase = call.subcommand == "rebase" || call.arguments.has_any_option(&["-r", "--rebase"]);
+    let is_rebase = call.subcommand == "rebase" || call.arguments.has("-r --rebase");
     let setting = if is_rebase {
         "rebase.autoStash"
     } else {
         "merge.autoStash"
     };
-    call.arguments.has_option("--autostash") || is_setting_enabled(&call.dir, setting)
-}
-
-/// Lists both the old and the new paths of `git mv`.
-fn moved_files(call: &GitCall, scope: &Scope<'_>) -> Vec<PathBuf> {
-    let sources = call.operands.iter().rev().skip(1);
-
-    let mut files = call.resolve_paths(sources);
-    files.extend(destination_files(&call.arguments.operands(), scope));
-    files
-}
-
-/// Lists the files that `git apply` changes, whether its patches are in files or on stdin.
-fn applied_files(call: &GitCall, command: &Command, scope: &Scope<'_>) -> Vec<PathBuf> {
-    let patch_files = call.resolve_paths(&call.operands);
-    let patches = patch_files
-        .iter()
-        .filter_map(|file| read_text(file))
-        .chain([read_stdin(command, scope)]);
-
-    call.resolve_paths(patches.flat_map(|patch| patched_files(&patch)))
+    call.arguments.has("--autostash") || call.repository.is_setting_enabled(setting)
 }

@@ -5,30 +5,64 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord_git::{Git, GitError};
+use agentcoord_git::{Checkout, Git, GitError};
 
-/// Lists the tracked files that match a pathspec, including deleted ones.
-pub(super) fn tracked_files(dir: &Path, pathspec: &str) -> Vec<String> {
-    let files = Git::at(dir)
-        .match_tracked_files(pathspec)
-        .unwrap_or_else(log_and_default);
-    files.iter().map(ToString::to_string).collect()
+use crate::expansion::Budget;
+
+/// What starting git takes from the budget.
+const QUERY_COST: usize = 100_000;
+
+/// The repository that a call acts on.
+pub(super) struct Repository<'a> {
+    /// The directory that git runs in.
+    pub(super) dir: PathBuf,
+    pub(super) budget: &'a Budget,
 }
 
-/// Lists the files that applying a stash entry would write.
-pub(super) fn stashed_files(dir: &Path, index: usize) -> Vec<PathBuf> {
-    let git = Git::at(dir);
-    let root = git.toplevel().unwrap_or_else(|_| dir.to_owned());
+impl Repository<'_> {
+    /// Lists the tracked files that match a pathspec, including deleted ones.
+    pub(super) fn tracked_files(&self, pathspec: &str) -> Vec<String> {
+        let files = self.query(|git| git.match_tracked_files(pathspec));
+        files.iter().map(ToString::to_string).collect()
+    }
 
-    let files = git.stashed_paths(index).unwrap_or_else(log_and_default);
-    files.iter().map(|file| file.under(&root)).collect()
-}
+    /// Lists the directories among the untracked paths that `git ls-files` finds with these options.
+    pub(super) fn untracked_dirs(&self, options: &[&str], pathspecs: &[&str]) -> Vec<PathBuf> {
+        let arguments = [&["ls-files", "-z", "--others"], options, &["--"], pathspecs].concat();
+        let paths = self.query(|git| git.command(arguments).list_paths());
 
-pub(super) fn is_setting_enabled(dir: &Path, setting: &str) -> bool {
-    Git::at(dir).is_enabled(setting).unwrap_or_else(log_and_default)
-}
+        let paths = paths.iter().map(|path| path.under(&self.dir));
+        paths.filter(|path| path.is_dir() && !path.is_symlink()).collect()
+    }
 
-fn log_and_default<T: Default>(error: GitError) -> T {
-    tracing::debug!(%error, "predicting a git command without querying its repository");
-    T::default()
+    /// Lists the files that applying a stash entry would write.
+    pub(super) fn stashed_files(&self, index: usize) -> Vec<PathBuf> {
+        self.query(|git| {
+            let root = git.toplevel()?;
+            Ok(git.stashed_paths(index)?.iter().map(|file| file.under(&root)).collect())
+        })
+    }
+
+    /// Finds a worktree by the last components of its path, as `git worktree` does.
+    pub(super) fn find_worktree(&self, suffix: &Path) -> Option<PathBuf> {
+        let worktrees = self.query(|_| Checkout::discover(&self.dir)?.worktrees());
+        worktrees
+            .into_iter()
+            .map(|worktree| worktree.root)
+            .find(|root| root.ends_with(suffix))
+    }
+
+    pub(super) fn is_setting_enabled(&self, setting: &str) -> bool {
+        self.query(|git| git.is_enabled(setting))
+    }
+
+    fn query<T: Default>(&self, query: impl FnOnce(&Git) -> Result<T, GitError>) -> T {
+        if !self.budget.try_spend(QUERY_COST) {
+            return T::default();
+        }
+
+        query(&Git::at(&self.dir))
+            .inspect_err(|error| tracing::debug!(%error, "predicting a git command without querying its repository"))
+            .unwrap_or_default()
+    }
 }

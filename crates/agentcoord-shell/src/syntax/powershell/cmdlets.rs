@@ -155,11 +155,18 @@ pub(super) fn translate_to_sh(arguments: &[List]) -> Vec<Word> {
         _ => return arguments.concat(),
     };
 
-    // With a filter, the path covers more than what actually changes.
-    if cmdlet.is_dry_run || cmdlet.named.contains_key(&Parameter::Filter) {
+    if cmdlet.is_dry_run {
         return Vec::new();
     }
-    [program.to_owned()].into_iter().chain(operands).collect()
+
+    let mut words = vec![program.to_owned(), "--".to_owned()];
+    if cmdlet.named.contains_key(&Parameter::Filter) {
+        // The path covers more than what actually changes.
+        words.extend(operands.iter().map(|_| UNKNOWN_WORD.to_owned()));
+    } else {
+        words.extend(operands);
+    }
+    words
 }
 
 /// Returns the file that a command such as `Get-Content` sends down a pipeline.

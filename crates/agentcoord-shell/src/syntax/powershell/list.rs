@@ -5,8 +5,8 @@ use crate::syntax::word::Word;
 /// One argument or value, which may consist of several comma-separated items.
 pub(super) type List = Vec<Word>;
 
-/// A word whose value can't be worked out. It looks like a command substitution, so it expands to nothing.
-pub(super) const UNKNOWN_WORD: &str = "`";
+/// A word that consists of nothing but [`UNKNOWN`](crate::syntax::word::UNKNOWN).
+pub(super) const UNKNOWN_WORD: &str = "\0";
 
 /// Joins items into a word that brace expansion will split again: `a, b` becomes `{a,b}`.
 pub(super) fn join_items(items: &[Word]) -> Word {

@@ -1,4 +1,4 @@
-//! The lexer for PowerShell, which produces the tokens of an equivalent `sh` command line.
+//! The parser for PowerShell, which produces the tree of an equivalent `sh` command line.
 //!
 //! Backslashes become slashes, because the only words that matter are paths.
 
@@ -6,23 +6,32 @@ mod cmdlets;
 mod list;
 mod statement;
 
-use std::collections::HashMap;
+use std::iter::Peekable;
 use std::{iter, mem};
 
 use self::list::{List, UNKNOWN_WORD, join_items};
 use self::statement::{Mode, Statement};
-use super::token::{Chars, Command, MAX_SUBSTITUTION_DEPTH, Token, skip_line_comment};
+use super::tree::{Input, MAX_NESTING, Node, Script};
 use super::word::{Word, escape, push_escaped, unescape};
+
+/// The text that hasn't been read yet.
+type Chars<'a> = Peekable<std::str::Chars<'a>>;
 
 /// Parts of the names of .NET methods that change the file in their first argument.
 const WRITING_METHODS: [&str; 3] = ["file]::write", "file]::append", "file]::delete"];
 
-/// Returns `None` if the script uses the `<` operator, which PowerShell rejects.
-pub(super) fn tokenize(script: &str) -> Option<Vec<Token>> {
-    let mut lexer = Lexer::default();
-    lexer.read_statements(&mut script.chars().peekable());
+/// A longer word isn't the name of a method.
+const MAX_METHOD_BYTES: usize = 64;
 
-    if lexer.has_sh_syntax { None } else { Some(lexer.tokens) }
+/// Returns `None` if the script uses the `<` operator, which PowerShell rejects.
+pub(super) fn parse(script: &str) -> Option<Script> {
+    let mut lexer = Lexer::default();
+    lexer.read_statements(&mut script.chars().peekable(), None);
+
+    (!lexer.has_sh_syntax).then_some(Script {
+        nodes: lexer.nodes,
+        is_flattened: lexer.is_flattened,
+    })
 }
 
 /// What the next word will be used as.
@@ -37,9 +46,10 @@ enum WordRole {
 
 #[derive(Default)]
 struct Lexer {
-    /// How many parentheses surround the text.
+    /// How many parentheses and braces surround the text.
     depth: usize,
-    tokens: Vec<Token>,
+    is_flattened: bool,
+    nodes: Vec<Node>,
     /// The statement being read.
     statement: Statement,
     /// The word being read, or `None` between words.
@@ -47,21 +57,47 @@ struct Lexer {
     word_role: WordRole,
     /// The values of the statements so far.
     output: List,
-    /// The text of each variable by its `${NAME}`, in case it's piped into a command.
-    variable_texts: HashMap<Word, Word>,
+    /// Whether this is the `$x in …` of a `foreach` loop.
+    is_loop_header: bool,
+    /// Whether the last node is the assignment of a loop's items to its variable, so that the next block is its body.
+    expects_loop_body: bool,
     has_sh_syntax: bool,
 }
 
 impl Lexer {
-    /// Reads to the end of the text, or to the parenthesis that closes the group.
-    fn read_statements(&mut self, chars: &mut Chars<'_>) {
-        while let Some(c) = chars.next() {
-            if c == ')' && self.depth > 0 {
-                break;
-            }
+    /// Reads to the end of the text, or to the character that closes the group or block.
+    fn read_statements(&mut self, chars: &mut Chars<'_>, closer: Option<char>) {
+        while let Some(c) = chars.next().filter(|c| Some(*c) != closer) {
             self.read_char(c, chars);
         }
         self.end_statement();
+    }
+
+    /// Reads a group or block. If that would be too deep, nothing is read, so its statements count as our own.
+    fn read_nested(&mut self, chars: &mut Chars<'_>, closer: char) -> Self {
+        let mut nested = Self {
+            depth: self.depth + 1,
+            ..Self::default()
+        };
+        if self.depth < MAX_NESTING {
+            nested.read_statements(chars, Some(closer));
+        }
+
+        self.is_flattened |= nested.is_flattened || self.depth >= MAX_NESTING;
+        self.has_sh_syntax |= nested.has_sh_syntax;
+        nested
+    }
+
+    /// Reads what follows a `{`.
+    fn read_block(&mut self, chars: &mut Chars<'_>) {
+        let header = self.nodes.pop_if(|_| mem::take(&mut self.expects_loop_body));
+        self.end_statement();
+        let body = self.read_nested(chars, '}').nodes;
+
+        match header {
+            Some(Node::Array { name: variable, items }) => self.nodes.push(Node::For { variable, items, body }),
+            other => self.nodes.extend(other.into_iter().chain(body)),
+        }
     }
 
     fn read_char(&mut self, c: char, chars: &mut Chars<'_>) {
@@ -79,7 +115,7 @@ impl Lexer {
             },
             '$' => self.read_variable(chars),
             '(' => self.read_group(chars),
-            '#' if starts_word => skip_line_comment(chars),
+            '#' if starts_word => while chars.next_if(|c| *c != '\n').is_some() {},
             '<' if chars.next_if_eq(&'#').is_some() => {
                 read_until("#>", chars);
             }
@@ -98,10 +134,12 @@ impl Lexer {
             '&' => {
                 self.end_statement();
                 if chars.next_if_eq(&'&').is_none() {
-                    self.tokens.push(Token::Background);
+                    self.nodes.push(Node::Background);
                 }
             }
-            ';' | '\n' | '{' | '}' | ')' => self.end_statement(),
+            '{' => self.read_block(chars),
+            '\n' if self.expects_loop_body => {}
+            ';' | '\n' | '}' | ')' => self.end_statement(),
             ' ' | '\t' | '\r' => self.end_word(),
             '~' if starts_word => self.word = Some(c.into()),
             c => self.push_char(c),
@@ -161,21 +199,16 @@ impl Lexer {
 
     /// Reads what follows a `(`. The group's commands run, and its value becomes part of the current word.
     fn read_group(&mut self, chars: &mut Chars<'_>) {
-        let mut group = Self {
-            depth: self.depth + 1,
-            ..Self::default()
-        };
-        if self.depth < MAX_SUBSTITUTION_DEPTH {
-            group.read_statements(chars);
-        }
-        self.tokens.append(&mut group.tokens);
+        let mut group = self.read_nested(chars, ')');
+        self.nodes.append(&mut group.nodes);
+        self.expects_loop_body = group.is_loop_header;
 
         let is_member_access = self.word.is_none() && starts_member_access(chars);
         let word = self.word.get_or_insert_default();
 
-        let method = unescape(word).to_lowercase();
-        if WRITING_METHODS.iter().any(|name| method.contains(name)) {
-            self.statement.output_files.extend(group.output.first().cloned());
+        if is_writing_method(word) {
+            let file = group.output.first().map_or(UNKNOWN_WORD, String::as_str);
+            self.statement.output_files.push(file.to_owned());
         }
 
         if is_member_access {
@@ -222,16 +255,15 @@ impl Lexer {
 
         // An assignment gets the value of the pipeline's last stage.
         let variable = self.statement.variable.take();
-        let input_file = cmdlets::piped_file(&self.statement.arguments);
+        let piped_file = cmdlets::piped_file(&self.statement.arguments);
 
         let output_start = self.output.len();
         self.end_statement();
-        let piped = self.output.split_off(output_start).concat();
+        let piped_text = join_items(&self.output.split_off(output_start));
 
         self.statement = Statement {
             variable,
-            input_file,
-            input_text: unescape(self.variable_texts.get(&piped).unwrap_or(&piped)),
+            input: Some(piped_file.map_or(Input::Text(piped_text), Input::File)),
             ..Statement::default()
         };
     }
@@ -251,9 +283,13 @@ impl Lexer {
         let is_foreach_keyword = word == "in" && self.statement.is_expression();
 
         match (mem::take(&mut self.word_role), self.statement.arguments.last_mut()) {
+            (WordRole::OutputFile, _) if word == to_sh_variable("null") => {}
             (WordRole::OutputFile, _) => self.statement.output_files.push(word),
             (WordRole::ListItem, Some(list)) => list.push(word),
-            (_, Some(_)) if is_foreach_keyword => self.start_assignment(),
+            (_, Some(_)) if is_foreach_keyword => {
+                self.is_loop_header = true;
+                self.start_assignment();
+            }
             _ => self.statement.arguments.push(vec![word]),
         }
     }
@@ -271,21 +307,26 @@ impl Lexer {
         let mut statement = mem::take(&mut self.statement);
         let variable = statement.variable.take();
         let value = statement.evaluate();
-        self.tokens.push(Token::Command(statement.into_command()));
+        self.nodes.push(Node::Command(statement.into_command()));
 
-        if let Some(variable) = variable {
-            self.push_assignment(&variable, &value);
+        match variable {
+            Some(name) if value.is_empty() => self.nodes.push(Node::Array {
+                name,
+                items: vec![UNKNOWN_WORD.to_owned()],
+            }),
+            Some(name) => self.nodes.push(Node::Array { name, items: value }),
+            None => self.output.extend(value),
         }
-        self.output.extend(value);
+    }
+}
+
+fn is_writing_method(word: &str) -> bool {
+    if word.len() > MAX_METHOD_BYTES {
+        return false;
     }
 
-    fn push_assignment(&mut self, variable: &str, value: &[Word]) {
-        self.tokens.push(Token::Command(Command {
-            words: vec![format!("{variable}={}", join_items(value))],
-            ..Command::default()
-        }));
-        self.variable_texts.insert(format!("${{{variable}}}"), value.concat());
-    }
+    let method = unescape(word).to_lowercase();
+    WRITING_METHODS.iter().any(|name| method.contains(name))
 }
 
 /// Returns the `${NAME}` that stands for a PowerShell variable.

@@ -2,7 +2,7 @@
 
 use super::cmdlets;
 use super::list::List;
-use crate::syntax::token::Command;
+use crate::syntax::tree::{Command, Input};
 use crate::syntax::word::Word;
 
 /// How PowerShell parses a statement, which depends on its first character.
@@ -31,10 +31,8 @@ pub(super) struct Statement {
     pub(super) arguments: Vec<List>,
     /// The files that it writes through redirections or .NET methods.
     pub(super) output_files: Vec<Word>,
-    /// The file that's piped into it.
-    pub(super) input_file: Option<Word>,
-    /// The text that's piped into it.
-    pub(super) input_text: String,
+    /// What's piped into it.
+    pub(super) input: Option<Input>,
 }
 
 impl Statement {
@@ -71,8 +69,8 @@ impl Statement {
         Command {
             words,
             output_files: self.output_files,
-            input_files: Vec::from_iter(self.input_file),
-            input_text: self.input_text,
+            inputs: Vec::from_iter(self.input),
+            is_checked: false,
         }
     }
 }

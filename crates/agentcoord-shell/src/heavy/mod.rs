@@ -1,0 +1,183 @@
+//! Recognizes commands that load the whole machine: builds and test runs.
+//!
+//! Servers and watch modes don't count. Names can't reveal all of those, so the build queue also watches what a command
+//! really does.
+
+mod task_names;
+mod tools;
+
+use self::task_names::{TaskKind, classify_task};
+use self::tools::{BUILD_TOOLS, BuildTool, LIGHT_OPTIONS, Tasks};
+use crate::programs::options::Arguments;
+use crate::programs::shells::{ScriptSource, find_script};
+use crate::programs::wrappers::{Call, list_calls};
+use crate::syntax::word::{UNKNOWN, Word, split_assignment, unescape};
+use crate::syntax::{Dialect, MAX_SCRIPT_DEPTH, Node};
+
+/// Finds the first build or test run in a command line, and returns the words that identify its process, such as
+/// `cargo test`.
+///
+/// A command that starts with one of `custom_commands` counts as heavy too.
+pub fn find_heavy_command(command: &str, dialect: Dialect, custom_commands: &[String]) -> Option<String> {
+    let search = Search {
+        custom_commands,
+        depth: 0,
+    };
+    search.in_nodes(&dialect.parse(command).nodes)
+}
+
+#[derive(Clone, Copy)]
+struct Search<'a> {
+    custom_commands: &'a [String],
+    /// How many levels of `sh -c` surround the script.
+    depth: usize,
+}
+
+impl Search<'_> {
+    fn in_nodes(self, nodes: &[Node]) -> Option<String> {
+        nodes.iter().find_map(|node| match node {
+            Node::Command(command) => self.in_command(&command.words),
+            Node::Subshell(body) | Node::Branch(body) | Node::While(body) | Node::For { body, .. } => {
+                self.in_nodes(body)
+            }
+            Node::Array { .. } | Node::Background => None,
+        })
+    }
+
+    fn in_command(self, words: &[Word]) -> Option<String> {
+        let words = words.iter().skip_while(|word| split_assignment(word).is_some());
+        let words: Vec<String> = words.map(|word| unescape(word)).collect();
+        if let Some(custom) = match_custom_command(&words.join(" "), self.custom_commands) {
+            return Some(custom.to_owned());
+        }
+
+        let calls: Vec<Call> = list_calls(&words).collect();
+        // `watch` repeats its command forever.
+        if calls.iter().any(|call| call.program == "watch") {
+            return None;
+        }
+
+        let call = calls.last()?;
+        let Some(dialect) = Dialect::for_shell(&call.program) else {
+            return match_build_tool(call);
+        };
+
+        match find_script(dialect, &call.arguments) {
+            ScriptSource::Inline(script) if self.depth < MAX_SCRIPT_DEPTH => {
+                let depth = self.depth + 1;
+                Self { depth, ..self }.in_nodes(&dialect.parse(&script).nodes)
+            }
+            // This may be a wrapper script, as in `sh gradlew test`.
+            ScriptSource::File => match_build_tool(&Call::from_words(&call.arguments)?),
+            _ => None,
+        }
+    }
+}
+
+/// Returns the custom command whose words `command` starts with.
+fn match_custom_command<'a>(command: &str, custom_commands: &'a [String]) -> Option<&'a str> {
+    custom_commands
+        .iter()
+        .map(String::as_str)
+        .filter(|custom| !custom.trim().is_empty())
+        .find(|custom| {
+            command
+                .strip_prefix(custom)
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+        })
+}
+
+fn find_tool(program: &str) -> Option<&'static BuildTool> {
+    // A package runner accepts a version, as in `npx jest@29`.
+    let name = program.split('@').next()?;
+    BUILD_TOOLS.iter().find(|tool| tool.names.contains(&name))
+}
+
+/// Returns the program and its task if the call is a heavy one.
+fn match_build_tool(call: &Call) -> Option<String> {
+    let tool = find_tool(&call.program)?;
+    let program = call.program.split('@').next()?;
+
+    let arguments = Arguments::parse(&call.arguments, &tool.syntax);
+    if is_light_by_option(tool, &call.arguments, &arguments) {
+        return None;
+    }
+
+    // What follows `--` goes to another program. `cargo test -- --list` still has to build it.
+    let own_operands = &arguments.operands[..arguments.operands_before_dashes.unwrap_or(arguments.operands.len())];
+    let mut operands = own_operands
+        .iter()
+        .copied()
+        .filter(|word| !word.starts_with('+') && !word.contains('='));
+
+    let task = match tool.tasks {
+        Tasks::Always { except } => {
+            let is_light = operands.next().is_some_and(|first| except.contains(&first));
+            return (!is_light).then(|| program.to_owned());
+        }
+        Tasks::Option(option) => call.arguments.iter().find(|word| *word == option)?,
+        Tasks::Subcommand { prefixes, heavy } => operands
+            .find(|word| !prefixes.contains(word))
+            .filter(|word| heavy.contains(word))?,
+        Tasks::Targets => {
+            let kinds: Vec<TaskKind> = operands.map(classify_task).collect();
+            let is_light = kinds.contains(&TaskKind::Endless)
+                || (!kinds.is_empty() && kinds.iter().all(|kind| *kind == TaskKind::Quick));
+            return (!is_light).then(|| program.to_owned());
+        }
+        Tasks::Named { options } => {
+            let selected = arguments.values(options).flat_map(|list| list.split(','));
+            // In `turbo run build`, `run` isn't a task.
+            let mut operands = operands.peekable();
+            operands.next_if(|first| matches!(*first, "run" | "run-many"));
+
+            let tasks: Vec<&str> = operands.chain(selected).collect();
+            if tasks.iter().any(|task| classify_task(task) == TaskKind::Endless) {
+                return None;
+            }
+            tasks.into_iter().find(|task| classify_task(task) == TaskKind::Heavy)?
+        }
+        Tasks::Script => {
+            let script = find_script_name(operands)?;
+            if find_tool(script).is_some_and(|tool| !matches!(tool.tasks, Tasks::Script)) && program != "npm" {
+                // These package managers also run installed tools, as in `yarn jest`.
+                let start = call.arguments.iter().position(|word| word == script)?;
+                return match_build_tool(&Call::from_words(&call.arguments[start..])?);
+            }
+            // As a subcommand, `install` only downloads packages.
+            Some(script).filter(|script| *script != "install" && classify_task(script) == TaskKind::Heavy)?
+        }
+    };
+
+    // The process is recognized by these words, so they have to be literal.
+    if task.contains(['$', UNKNOWN]) {
+        return Some(program.to_owned());
+    }
+    Some(format!("{program} {task}"))
+}
+
+/// Returns whether an option makes the tool finish immediately, or never.
+fn is_light_by_option(tool: &BuildTool, words: &[String], arguments: &Arguments<'_>) -> bool {
+    // Only a package manager passes these on to another tool, as in `npm test -- --watch`.
+    let passes_options_on = matches!(tool.tasks, Tasks::Script);
+    let mut words = words.iter().take_while(|word| passes_options_on || *word != "--");
+
+    let is_light = |word: &String| {
+        let option = word.strip_suffix("=true").unwrap_or(word);
+        LIGHT_OPTIONS.contains(&option) || tool.light_words.contains(&option)
+    };
+    words.any(is_light) || arguments.has(tool.light_flags)
+}
+
+/// Looks past the extra words in `npm run test` and `yarn workspace web test`.
+fn find_script_name<'a>(mut operands: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    loop {
+        match operands.next()? {
+            "workspace" => {
+                operands.next();
+            }
+            "run" | "run-script" | "workspaces" | "foreach" | "recursive" | "task" => {}
+            script => return Some(script),
+        }
+    }
+}
