@@ -33,6 +33,6 @@ pub use self::event::parse::EventError;
 pub use self::guard::trial_merge::{TRIAL_MERGE_FLAG, run_trial_merge};
 pub use self::handler::error::HookError;
 pub use self::handler::options::{Cancellation, HookOptions};
-pub use self::pipeline::handle::handle_event;
+pub use self::pipeline::handle::{handle_event, response_if_abandoned};
 pub use self::pipeline::watchdog::Watchdog;
 pub use self::state::call_log::{CallLog, CallProblem, CallSource};

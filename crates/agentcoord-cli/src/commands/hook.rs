@@ -16,7 +16,7 @@ use agentcoord_build_queue::MAX_HOOK_WAIT;
 use agentcoord_hooks::integrations::{EventKind, HookCall, Integration, Response};
 use agentcoord_hooks::{
     CallLog, CallSource, Cancellation, Event, EventError, HookOptions, TRIAL_MERGE_FLAG, Watchdog, handle_event,
-    run_trial_merge,
+    response_if_abandoned, run_trial_merge,
 };
 use agentcoord_system::signals::leave_terminal;
 
@@ -94,25 +94,35 @@ pub(crate) fn run_hook(args: &Args) -> Exit {
     };
 
     let call = args.hook_call();
-    let problem = match handle_stdin_with_time_limit(integration, call) {
-        Some(Ok(Some(response))) => return write_response(response),
-        Some(Ok(None)) => return Exit::Done,
-        Some(Err(error)) => error.to_string(),
-        None => format!(
-            "a hook had no answer within {} s, or has failed",
-            HOOK_TIMEOUT.as_secs()
-        ),
-    };
+    let source = CallSource::from_call(call, integration);
 
-    log_unhandled_event(CallSource::from_call(call, integration), problem);
-    Exit::Done
+    let response = match handle_stdin_with_time_limit(integration, call) {
+        Handling::Finished(Ok(response)) => response,
+        Handling::Finished(Err(error)) => {
+            log_unhandled_event(source, error.to_string());
+            None
+        }
+        Handling::Abandoned(fallback) => {
+            let seconds = HOOK_TIMEOUT.as_secs();
+            log_unhandled_event(
+                source,
+                format!("a hook had no answer within {seconds} s, or has failed"),
+            );
+            fallback
+        }
+    };
+    response.map_or(Exit::Done, write_response)
 }
 
-/// Reads the event and handles it. Returns `None` if that hangs or panics.
-fn handle_stdin_with_time_limit(
-    integration: &'static Integration,
-    call: HookCall,
-) -> Option<Result<Option<Response>, EventError>> {
+/// How the attempt to handle an event has ended.
+enum Handling {
+    Finished(Result<Option<Response>, EventError>),
+    /// It hung or panicked. The response tells the model so.
+    Abandoned(Option<Response>),
+}
+
+/// Reads the event and handles it.
+fn handle_stdin_with_time_limit(integration: &'static Integration, call: HookCall) -> Handling {
     let deadline = Instant::now() + HOOK_TIMEOUT;
     let (kind_sender, kind_receiver) = mpsc::channel();
 
@@ -121,7 +131,9 @@ fn handle_stdin_with_time_limit(
             return Ok(None);
         };
         // Sending only fails if the main thread has already given up.
-        kind_sender.send(event.kind()).unwrap_or_default();
+        kind_sender
+            .send((event.kind(), response_if_abandoned(&event)))
+            .unwrap_or_default();
 
         let options = HookOptions {
             environment: Environment::process(),
@@ -133,12 +145,17 @@ fn handle_stdin_with_time_limit(
     });
 
     // Some events are allowed to wait, but we only know which kind this is once it's been read.
-    let extra_time = match kind_receiver.recv_timeout(HOOK_TIMEOUT) {
-        Ok(EventKind::PermissionRequest) => MAX_PROMPT_WAIT,
-        Ok(EventKind::PreToolUse) if call == HookCall::BeforeShell => MAX_HOOK_WAIT + HOOK_TIMEOUT,
+    let (kind, fallback) = kind_receiver.recv_timeout(HOOK_TIMEOUT).ok().unzip();
+    let extra_time = match kind {
+        Some(EventKind::PermissionRequest) => MAX_PROMPT_WAIT,
+        Some(EventKind::PreToolUse) if call == HookCall::BeforeShell => MAX_HOOK_WAIT + HOOK_TIMEOUT,
         _ => Duration::ZERO,
     };
-    watchdog.wait(deadline.saturating_duration_since(Instant::now()) + extra_time)
+
+    match watchdog.wait(deadline.saturating_duration_since(Instant::now()) + extra_time) {
+        Some(result) => Handling::Finished(result),
+        None => Handling::Abandoned(fallback.flatten()),
+    }
 }
 
 /// A coding agent cancels a hook by sending it a signal, or by closing its stdout.

@@ -26,10 +26,11 @@ impl EventHandler {
         let objections = [self.check_tree_wide(&agent).await?, self.check_git_ownership()];
         for objection in objections.into_iter().flatten() {
             if !self.is_warn_mode() {
-                return Ok(Reply::BlockTool(objection));
+                return Ok(Reply::BlockTool(objection.to_refusal()));
             }
-            warnings.push(objection);
+            warnings.push(objection.to_warning());
         }
+        warnings.extend(self.warn_of_doubt(&agent).await?);
 
         let outcome = self.lock_changed_files(&agent, &mut warnings).await?;
         match outcome {

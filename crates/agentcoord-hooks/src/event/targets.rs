@@ -10,12 +10,14 @@ use agentcoord::Workspace;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::redact;
 use agentcoord::environment::Environment;
-use agentcoord_shell::{Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse};
+use agentcoord_git::checkout_roots;
+use agentcoord_shell::{Doubt, Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse};
 use agentcoord_system::files::real;
 use indexmap::IndexMap;
 
 use super::Event;
 use super::change::{Change, ShellCommand};
+use super::nested_checkouts::search_for_checkouts;
 use crate::integrations::EventKind;
 
 /// What an event changes in one repository, or in a directory that isn't in one.
@@ -30,6 +32,16 @@ pub(crate) struct RepoChanges {
     pub(crate) rewrites: Vec<HistoryRewrite>,
     /// Whether a command may still be running when its tool returns.
     pub(crate) runs_in_background: bool,
+    /// Why a command may change more than this. It's only set for the conversation's own repository.
+    pub(crate) doubt: Option<Doubt>,
+}
+
+/// How much work goes into predicting a command.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Effort {
+    Full,
+    /// Only what it spells out counts, because there's no time for more.
+    LiteralOnly,
 }
 
 /// What an event changes in one checkout.
@@ -41,7 +53,12 @@ pub(crate) struct CheckoutChanges {
 }
 
 /// Splits an event's changes by repository. There's always at least one entry. `home` is the conversation's workspace.
-pub(crate) fn group_by_repo(event: &Event, home: Option<Workspace>, environment: &Environment) -> Vec<RepoChanges> {
+pub(crate) fn group_by_repo(
+    event: &Event,
+    home: Option<Workspace>,
+    environment: &Environment,
+    effort: Effort,
+) -> Vec<RepoChanges> {
     let mut grouper = Grouper::new(&event.cwd, home);
 
     match &event.change {
@@ -58,7 +75,14 @@ pub(crate) fn group_by_repo(event: &Event, home: Option<Workspace>, environment:
             let directory = event.tool_dir();
             let shell_env = ShellEnv::new(&directory, &lookup_variable);
 
-            let effects = agentcoord_shell::effects(&shell.command, shell.dialect, &shell_env);
+            let predict = |env| agentcoord_shell::effects(&shell.command, shell.dialect, &env);
+            let effects = match effort {
+                Effort::Full => predict(shell_env),
+                Effort::LiteralOnly => Effects {
+                    doubt: Some(Doubt::TooComplex),
+                    ..predict(shell_env.literal_only())
+                },
+            };
             grouper.add_command(shell, effects, &event.cwd);
         }
         Change::Nothing | Change::UnknownFiles => {}
@@ -102,12 +126,15 @@ impl Grouper {
 
     fn add_command(&mut self, shell: &ShellCommand, effects: Effects, cwd: &Path) {
         // The conversation's own repository comes first, and tracks the command even if it changes nothing there.
-        self.repo_changes(cwd).runs_in_background = effects.runs_in_background || shell.runs_in_background;
+        let own_repo = self.repo_changes(cwd);
+        own_repo.runs_in_background = effects.runs_in_background || shell.runs_in_background;
+        own_repo.doubt = effects.doubt;
 
         let command = redact::command(&shell.command);
         for file in &effects.files {
             self.add_path(file, &command);
         }
+        self.add_removed_checkouts(&effects.removed_dirs, &command);
 
         for tree_wide in effects.tree_wide {
             if let Some(workspace) = self.find_workspace(&tree_wide.dir) {
@@ -150,6 +177,33 @@ impl Grouper {
             if let Some(lock_path) = to_lock_path(&workspace.root, candidate) {
                 self.checkout_changes(&workspace).paths.insert(lock_path);
                 return;
+            }
+        }
+    }
+
+    /// Adds every checkout inside the directories that a command removes or moves.
+    fn add_removed_checkouts(&mut self, dirs: &[PathBuf], cause: &str) {
+        if dirs.is_empty() {
+            return;
+        }
+        // A directory that can't be resolved can't be removed either.
+        let dirs: Vec<PathBuf> = dirs.iter().filter_map(|dir| real(dir).ok()).collect();
+
+        // The search is limited, but git lists the worktrees of the repositories involved however deep they are.
+        let involved = self.workspace_cache.values().flatten().chain(&self.home);
+        let git_dirs: BTreeSet<&PathBuf> = involved.filter_map(|workspace| workspace.git_dir.as_ref()).collect();
+        let mut roots: BTreeSet<PathBuf> = git_dirs.into_iter().flat_map(|dir| checkout_roots(dir)).collect();
+        roots.retain(|root| dirs.iter().any(|dir| root.starts_with(dir)));
+        roots.extend(search_for_checkouts(&dirs));
+
+        for root in roots {
+            // Nobody holds anything in a repository without state, such as a dependency that a build has cloned.
+            if let Some(workspace) = self
+                .find_workspace(&root)
+                .filter(|workspace| workspace.state_dir.exists())
+            {
+                let changes = self.checkout_changes(&workspace);
+                changes.tree_wide_commands.push(cause.to_owned());
             }
         }
     }

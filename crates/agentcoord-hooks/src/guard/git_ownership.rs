@@ -12,6 +12,7 @@ use agentcoord_git::{Checkout, CommitId, DatedCommit, Git, Operation};
 use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};
 use serde::{Deserialize, Serialize};
 
+use super::objection::Objection;
 use crate::handler::EventHandler;
 use crate::handler::agent::Agent;
 
@@ -42,7 +43,7 @@ struct Author {
 
 impl EventHandler {
     /// Returns an objection if the event's command would take over another agent's commit, stash entry or operation.
-    pub(crate) fn check_git_ownership(&self) -> Option<String> {
+    pub(crate) fn check_git_ownership(&self) -> Option<Objection> {
         let changes = &self.changes;
         if changes.rewrites.is_empty() && changes.stash_uses.is_empty() && changes.commits.is_empty() {
             return None;
@@ -102,7 +103,7 @@ impl EventHandler {
 }
 
 impl Ownership {
-    fn check_rewrite(&self, rewrite: &HistoryRewrite, conversation: &str) -> Option<String> {
+    fn check_rewrite(&self, rewrite: &HistoryRewrite, conversation: &str) -> Option<Objection> {
         // If git can't resolve the revision, the command will fail anyway.
         let git = Git::at(&rewrite.dir);
         let replaced = git.commits_after(&rewrite.base, MAX_EXAMINED_COMMITS).ok()?;
@@ -113,15 +114,17 @@ impl Ownership {
             .find(|(commit, author)| replaced.contains(commit) && author.conversation != conversation)?;
 
         let short_id = &commit.as_str()[..SHORT_ID_DIGITS];
-        Some(format!(
-            "`{}` replaces the commit {short_id}, which {} has made. It was not run. To undo it by a new commit: git \
-             revert {short_id}",
-            rewrite.command,
-            mention(&author.name)
-        ))
+        Some(Objection {
+            problem: format!(
+                "`{}` replaces the commit {short_id}, which {} has made.",
+                rewrite.command,
+                mention(&author.name)
+            ),
+            advice: format!("To undo it with a new commit: git revert {short_id}"),
+        })
     }
 
-    fn check_stash_use(&self, stash_use: &StashUse, conversation: &str) -> Option<String> {
+    fn check_stash_use(&self, stash_use: &StashUse, conversation: &str) -> Option<Objection> {
         let authors: Vec<Option<&Author>> = list_stash(&stash_use.dir)
             .iter()
             .map(|entry| self.stashes.get(&entry.id))
@@ -134,32 +137,38 @@ impl Ownership {
             .find_map(|(_, author)| author.filter(|author| author.conversation != conversation))?;
 
         // Entries move down as others stash, so the agent may not know where its own is now.
-        let hint = authors
+        let own_index = authors
             .iter()
-            .position(|author| author.is_some_and(|author| author.conversation == conversation))
-            .map(|index| format!(" Yours is stash@{{{index}}}."))
-            .unwrap_or_default();
+            .position(|author| author.is_some_and(|author| author.conversation == conversation));
 
-        Some(format!(
-            "`{}` takes changes that {} has stashed: all worktrees share one stash.{hint} It was not run.",
-            stash_use.command,
-            mention(&other.name)
-        ))
+        Some(Objection {
+            problem: format!(
+                "`{}` takes changes that {} has stashed: all worktrees share one stash.",
+                stash_use.command,
+                mention(&other.name)
+            ),
+            advice: match own_index {
+                Some(index) => format!("Yours is stash@{{{index}}}."),
+                None => "To see the entries: git stash list".to_owned(),
+            },
+        })
     }
 
-    fn check_commit(&self, commit: &RepoCommand, conversation: &str) -> Option<String> {
+    fn check_commit(&self, commit: &RepoCommand, conversation: &str) -> Option<Objection> {
         let RunningOperation { root, operation } = find_operation(&commit.dir)?;
         let author = self.operations.get(&root)?;
         if author.conversation == conversation {
             return None;
         }
 
-        Some(format!(
-            "`{}` would become a part of the {operation} that {} has under way in this checkout. It was not run. Wait \
-             until that is done, or use a worktree of your own: git worktree add",
-            commit.command,
-            mention(&author.name)
-        ))
+        Some(Objection {
+            problem: format!(
+                "`{}` would become a part of the {operation} that {} has under way in this checkout.",
+                commit.command,
+                mention(&author.name)
+            ),
+            advice: "Wait until that's done, or use a worktree of your own: git worktree add".to_owned(),
+        })
     }
 
     fn record_commits(&mut self, commits: &[DatedCommit], started_at: u64, author: &Author) {

@@ -2,7 +2,8 @@
 //!
 //! Before a tool runs:
 //!
-//! - [`tree_wide`] refuses commands such as `git reset --hard` while others are editing the checkout;
+//! - [`tree_wide`] refuses commands such as `git reset --hard` while others are editing the checkout, and warns about
+//!   commands whose effects are in doubt;
 //! - [`git_ownership`] refuses commands that would take over another agent's stash entry, commit or rebase;
 //! - [`locking`] locks the files that the tool will change, or refuses it if another agent holds one;
 //! - [`overlaps`] notices when a file is also being changed in another checkout.
@@ -21,6 +22,7 @@ mod command_changes;
 mod foreign_changes;
 mod git_ownership;
 mod locking;
+mod objection;
 mod overlaps;
 mod refused_files;
 mod renewal;

@@ -1,11 +1,17 @@
 //! Refuses commands that affect a whole checkout, such as `git reset --hard`, while other agents are editing it.
+//!
+//! A command whose effects are in doubt could change any file too, but that only earns a warning.
+
+use std::path::Path;
 
 use agentcoord::Store;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::Lock;
 use agentcoord::core::store::Backend;
 use agentcoord::escape::mention;
+use agentcoord_shell::Doubt;
 
+use super::objection::Objection;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
 use crate::handler::{EventHandler, is_file_path, is_in_other_checkout};
@@ -14,32 +20,66 @@ const MAX_LISTED_FILES: usize = 5;
 
 impl EventHandler {
     /// Returns an objection if the event's command affects a whole checkout in which others hold files.
-    pub(crate) async fn check_tree_wide(&self, agent: &Agent) -> Result<Option<String>> {
+    pub(crate) async fn check_tree_wide(&self, agent: &Agent) -> Result<Option<Objection>> {
         for (root, changes) in &self.changes.checkouts {
             let Some(command) = changes.tree_wide_commands.first() else {
                 continue;
             };
 
-            let checkout = self.checkout_id(root)?;
-            let store = self.store().await?;
-            let own_path = agent.owner_path(&store).await?;
-            let files = list_endangered_files(&store, &own_path, &checkout).await?;
+            let files = self.find_endangered_files(agent, root).await?;
             if files.is_empty() {
                 continue;
             }
             tracing::debug!(root = %root.display(), "a tree-wide command would affect other agents' files");
 
-            let advice = if self.is_warn_mode() {
-                ""
+            let place = if *root == self.settings().root {
+                String::new()
             } else {
-                " It was not run. Name single files, or use a worktree of your own: git worktree add"
+                format!(" ({})", root.display())
             };
-            return Ok(Some(format!(
-                "`{command}` concerns a whole checkout in which other agents are editing files: {}.{advice}",
-                join_first_few(&files)
-            )));
+            return Ok(Some(Objection {
+                problem: format!(
+                    "`{command}` concerns a whole checkout{place} in which other agents are editing files: {}.",
+                    join_first_few(&files)
+                ),
+                advice: "Name individual files, or use a worktree of your own: git worktree add".to_owned(),
+            }));
         }
         Ok(None)
+    }
+
+    /// Returns a warning if the event's command may change more than we could check.
+    pub(crate) async fn warn_of_doubt(&self, agent: &Agent) -> Result<Option<String>> {
+        let Some(doubt) = self.changes.doubt else {
+            return Ok(None);
+        };
+        let files = self.find_endangered_files(agent, &self.settings().root).await?;
+
+        let problem = match doubt {
+            // This is common, so it's only worth mentioning if there's something to lose.
+            Doubt::UnknownTargets if files.is_empty() => return Ok(None),
+            Doubt::UnknownTargets => {
+                "AgentCoord can't tell which files this command changes, so it wasn't fully checked."
+            }
+            Doubt::TooComplex => "This command is too large or complex for AgentCoord, so it wasn't fully checked.",
+        };
+        if files.is_empty() {
+            return Ok(Some(format!(
+                "{problem} The files that it changes may not be locked for you."
+            )));
+        }
+        Ok(Some(format!(
+            "{problem} Make sure that it leaves other agents' files alone: {}.",
+            join_first_few(&files)
+        )))
+    }
+
+    async fn find_endangered_files(&self, agent: &Agent, root: &Path) -> Result<Vec<String>> {
+        let checkout = self.checkout_id(root)?;
+        let store = self.store().await?;
+        let own_path = agent.owner_path(&store).await?;
+
+        list_endangered_files(&store, &own_path, &checkout).await
     }
 }
 

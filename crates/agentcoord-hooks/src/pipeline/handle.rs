@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use agentcoord::Workspace;
 use agentcoord::core::boxed;
+use agentcoord::environment::Environment;
 use agentcoord::settings::{HookMode, Overrides, Settings};
 use agentcoord_caller::Conversation;
 
@@ -14,7 +15,7 @@ use super::outage::{Failure, reply_without_settings};
 use super::watchdog::Watchdog;
 use crate::build_slot::find_heavy_command;
 use crate::event::Event;
-use crate::event::targets::{RepoChanges, group_by_repo};
+use crate::event::targets::{Effort, RepoChanges, group_by_repo};
 use crate::handler::error::{HookError, Result};
 use crate::handler::options::HookOptions;
 use crate::handler::{EventHandler, new_runtime};
@@ -24,6 +25,9 @@ use crate::state::subagent_links::link_subagent;
 
 /// How long a hook waits for the backend.
 const STORE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// How long a hook spends on working out what a command changes. That can involve git and a slow file system.
+const PREDICTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// At the end of a session, Claude Code kills the hook after 1.5 seconds.
 const SESSION_END_TIMEOUT: Duration = Duration::from_millis(1_200);
@@ -46,7 +50,7 @@ pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response>
     let conversation = Conversation::from_hook_event(event.sender, &event.session_id, environment);
 
     // Each repository locks its own files. If one refuses, the locks in the others stay until they expire.
-    let mut reply = group_by_repo(&event, home_workspace, environment)
+    let mut reply = predict_changes(&event, home_workspace, environment)
         .into_iter()
         .filter_map(|changes| handle_in_repo(&event, changes, &conversation, options))
         .reduce(combine_replies)?;
@@ -61,6 +65,35 @@ pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response>
     }
 
     event.integration.encode_reply(&event.name, reply)
+}
+
+/// Returns the response to give if [`handle_event`] hangs or panics, so that a tool never runs unchecked in silence.
+#[must_use]
+pub fn response_if_abandoned(event: &Event) -> Option<Response> {
+    if event.kind != EventKind::PreToolUse || !event.response_reaches_model() {
+        return None;
+    }
+
+    let warning = "AgentCoord couldn't check this tool call in time, so it may change files that other agents hold. \
+                   To see those: agentcoord locks";
+    event
+        .integration
+        .encode_reply(&event.name, Reply::from_line(warning.to_owned()))
+}
+
+/// Works out what an event changes. If that takes too long for a command, what the command spells out still counts.
+fn predict_changes(event: &Event, home: Option<Workspace>, environment: &Environment) -> Vec<RepoChanges> {
+    if event.change.as_shell().is_none() {
+        return group_by_repo(event, home, environment, Effort::Full);
+    }
+
+    let watchdog = {
+        let (event, home, environment) = (event.clone(), home.clone(), environment.clone());
+        Watchdog::spawn(move || group_by_repo(&event, home, &environment, Effort::Full))
+    };
+    watchdog
+        .wait(PREDICTION_TIMEOUT)
+        .unwrap_or_else(|| group_by_repo(event, home, environment, Effort::LiteralOnly))
 }
 
 /// Handles the part of an event that concerns one repository. Returns `None` if hooks are off there, or if they failed

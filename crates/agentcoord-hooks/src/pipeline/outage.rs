@@ -85,8 +85,7 @@ impl EventHandler {
         let Failure { error, known_lock } = failure;
         tracing::debug!(code = error.stored_code(), "could not handle the event");
 
-        let is_before_edit = self.event.kind == EventKind::PreToolUse && self.event.change.is_edit();
-        if is_before_edit && error.is_outage() && !self.is_warn_mode() {
+        if self.event.kind == EventKind::PreToolUse && error.is_outage() && !self.is_warn_mode() {
             let cause = error.full_message();
 
             if let Some(lock) = known_lock.or_else(|| self.find_lock_in_state_files()) {
@@ -94,7 +93,8 @@ impl EventHandler {
                     "{lock} ({cause}). Nothing was changed. Work on something else for now."
                 )));
             }
-            if self.settings().hooks_fail_closed() {
+            // The agent may need a command to fix the outage.
+            if self.settings().hooks_fail_closed() && self.event.change.is_edit() {
                 return Some(Reply::BlockTool(format!(
                     "AgentCoord's store is unavailable ({cause}), and hooks.on_error is `closed`. Nothing was changed."
                 )));

@@ -11,22 +11,22 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// A new git repository, and hooks that see nothing of the test's own environment.
-struct Repo {
-    root: PathBuf,
+pub(crate) struct Repo {
+    pub(crate) root: PathBuf,
     options: HookOptions,
     _dir: TempDir,
 }
 
 /// What a response means to Claude Code.
 #[derive(Debug, PartialEq, Eq)]
-enum Outcome {
+pub(crate) enum Outcome {
     Silent,
     Context(String),
     Denied(String),
 }
 
 impl Repo {
-    fn new(variables: &[(&str, &str)]) -> Self {
+    pub(crate) fn new(variables: &[(&str, &str)]) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let root = dir.path().join("repo");
         fs::create_dir(&root).expect("a directory for the repository");
@@ -55,12 +55,12 @@ impl Repo {
         }
     }
 
-    fn edit(&self, session_id: &str, file: &str) -> Outcome {
+    pub(crate) fn edit(&self, session_id: &str, file: &str) -> Outcome {
         let call = json!({"tool_name": "Edit", "tool_input": {"file_path": file}});
         self.send(session_id, "PreToolUse", call)
     }
 
-    fn run(&self, session_id: &str, command: &str) -> Outcome {
+    pub(crate) fn run(&self, session_id: &str, command: &str) -> Outcome {
         let call = json!({"tool_name": "Bash", "tool_input": {"command": command}});
         self.send(session_id, "PreToolUse", call)
     }
@@ -80,7 +80,7 @@ impl Outcome {
     }
 
     #[track_caller]
-    fn assert_denied(&self, expected: &str) {
+    pub(crate) fn assert_denied(&self, expected: &str) {
         assert!(
             matches!(self, Self::Denied(text) if text.contains(expected)),
             "{self:?}"
@@ -88,7 +88,7 @@ impl Outcome {
     }
 
     #[track_caller]
-    fn assert_context(&self, expected: &str) {
+    pub(crate) fn assert_context(&self, expected: &str) {
         assert!(
             matches!(self, Self::Context(text) if text.contains(expected)),
             "{self:?}"
