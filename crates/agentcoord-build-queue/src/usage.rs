@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use agentcoord::core::boxed;
+use agentcoord::core::ids::Token;
 use agentcoord::core::store::Backend;
 use agentcoord::duration::format_ago;
 use agentcoord::escape::quote;
@@ -13,6 +15,8 @@ use crate::error::BuildQueueError;
 use crate::names::SLOT_PREFIX;
 use crate::queue::BuildQueue;
 use crate::workspace::MachineWorkspace;
+
+const LOSS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A slot that a command is using.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +92,29 @@ impl BuildQueue<'_> {
             })
             .collect()
     }
+
+    /// Waits until the slot with this token is no longer held, because it was revoked or its keeper was killed.
+    pub async fn wait_for_loss(self, token: Token) {
+        let workspace = MachineWorkspace::new(self);
+
+        loop {
+            tokio::time::sleep(LOSS_POLL_INTERVAL).await;
+
+            // If the machine's workspace can't be read, nobody else can take the slot either.
+            if let Ok(false) = is_held(&workspace, token).await {
+                return;
+            }
+        }
+    }
+}
+
+#[boxed]
+async fn is_held(workspace: &MachineWorkspace<'_>, token: Token) -> Result<bool, BuildQueueError> {
+    let locks = workspace.store().await?.locks().list().await?;
+    Ok(locks
+        .into_iter()
+        .flat_map(|(_, state)| state.holders)
+        .any(|lock| lock.token == token))
 }
 
 /// Reads who is using and waiting for the slots called `name`. It doesn't fill in how many slots there are.

@@ -4,7 +4,7 @@
 //! keeper process holds the slot for as long as the command runs.
 
 use std::pin::pin;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::UpdateAgent;
@@ -54,18 +54,32 @@ impl EventHandler {
         };
         let keeper = BuildQueue::new(self.settings()).start_keeper(executable, request)?;
 
-        match self.wait_for_keeper(keeper, &agent, &command).await? {
+        let wait_started = Instant::now();
+        let (reply, status_update) = match self.wait_for_keeper(keeper, &agent, &command).await? {
             KeeperReply::Granted(slot) => {
                 let reply = describe_wait(&slot).map_or(Reply::Silence, Reply::from_line);
                 slot.hold_for(&upcoming_command(command))?;
-                Ok(reply)
+
+                if wait_started.elapsed() < NOTICEABLE_WAIT {
+                    return Ok(reply);
+                }
+                (reply, self.mark_agent_busy(&agent).await)
             }
-            KeeperReply::Busy(Busy { running, waiting }) => Ok(Reply::BlockTool(format!(
-                "This machine is busy: {}, and {waiting} more commands wait. Do something else, and run the same \
-                 command again later.",
-                describe_busy_slots(&running)
-            ))),
+            KeeperReply::Busy(Busy { running, waiting }) => {
+                let refusal = format!(
+                    "This machine is busy: {}, and {waiting} more commands are waiting. Do something else, and run the \
+                     same command again later.",
+                    describe_busy_slots(&running)
+                );
+                (Reply::BlockTool(refusal), self.mark_command_finished(&agent).await)
+            }
+        };
+
+        // The agent's next event corrects its status anyway.
+        if let Err(error) = status_update {
+            tracing::debug!(%error, "could not show that an agent has stopped waiting");
         }
+        Ok(reply)
     }
 
     /// Frees the slot of the event's command, which may have finished before its keeper ever saw it running.
@@ -120,6 +134,6 @@ fn describe_wait(slot: &KeptSlot) -> Option<String> {
     let seconds = slot.waited.as_secs();
 
     Some(format!(
-        "This command waited {seconds} s for its turn on this machine, because {reason}."
+        "This command waited {seconds} s for a build slot, because {reason}."
     ))
 }

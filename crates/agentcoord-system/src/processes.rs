@@ -1,6 +1,6 @@
 //! Which processes live.
 
-pub use crate::system::processes::{End, command_line, command_lines, end_of, ended, ends_within, is_gone};
+pub use crate::system::processes::{End, command_line, command_lines, cpu_time, end_of, ended, ends_within, is_gone};
 
 /// The state of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -22,8 +22,18 @@ const LIMITS: &str = "
 -core/src/redact/prose.rs MAX_PROSE_CHARS;
 /// Shortest time between two trial merges of two worktrees.
 -hooks/src/guard/trial_merge.rs MERGE_INTERVAL_MS; // ms
-/// Most files of a pattern in a shell command; for more, their directory is locked.
--shell/src/expansion/globs.rs MAX_GLOB_MATCHES;
+/// Most files in one directory that a shell command locks individually; beyond that, it locks the directory.
+-shell/src/summary.rs MAX_FILES_PER_DIR;
+/// Most files that are checked for one shell command.
+-shell/src/summary.rs MAX_FILES;
+/// Deepest nesting of substitutions, groups and loops that's followed in a shell command.
+-shell/src/syntax/tree.rs MAX_NESTING;
+/// Most text that a shell command's variables, globs and loops are expanded to.
+-shell/src/expansion/env.rs MAX_WORK; // bytes
+/// Time that a hook spends on working out what a shell command changes.
+-hooks/src/pipeline/handle.rs PREDICTION_TIMEOUT; // ms
+/// Most directories that are searched for checkouts when a command removes a directory.
+-hooks/src/event/nested_checkouts.rs MAX_SEARCHED_DIRS;
 /// Longest wait of an MCP tool, in seconds.
 -mcp/src/tools.rs WAIT;
 /// Characters of other tasks' results in the response of one tool, or the text output of one command.
@@ -38,6 +48,10 @@ const LIMITS: &str = "
 -build-queue/src/keeper/client.rs MAX_HOOK_WAIT; // ms
 /// Time in which a command must begin to keep its slot.
 -build-queue/src/keeper/watch.rs START_GRACE_PERIOD; // ms
+/// Time after which an agent's idle command gives its slot up.
+-build-queue/src/keeper/idle.rs IDLE_PERIOD; // ms
+/// The same, if it's waiting for a build daemon.
+-build-queue/src/keeper/idle.rs DAEMON_CLIENT_IDLE_PERIOD; // ms
 /// Most branches that one check lands.
 -land/src/batch/stack.rs MAX_BATCH;
 /// Longest wait of a check for a build slot, after which it runs without one.

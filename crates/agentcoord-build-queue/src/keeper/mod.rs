@@ -5,6 +5,7 @@
 //! other.
 
 mod client;
+mod idle;
 mod last_slot;
 mod protocol;
 mod registry;

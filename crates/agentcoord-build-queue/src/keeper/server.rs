@@ -130,8 +130,8 @@ async fn hold_until_exit(
 
         match state {
             CommandState::Finished => return Ok(()),
-            // A person may answer the permission prompt much later, so others get the slot in the meantime.
-            CommandState::Delayed => held = None,
+            // That may last for hours, so others get the slot in the meantime.
+            CommandState::Idle => held = None,
             // The command runs whether or not a slot is free. If one is, taking it shows others that it's in use.
             CommandState::Active if held.is_none() => {
                 if let Ok(permit) = reacquire.clone().await {

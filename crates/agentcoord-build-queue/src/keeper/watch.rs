@@ -9,6 +9,8 @@ use agentcoord::process::{self, Running};
 use agentcoord_system::programs;
 use serde::{Deserialize, Serialize};
 
+use super::idle::{IdleDetector, Sample};
+
 const POLL_INTERVAL_BEFORE_START: Duration = Duration::from_millis(100);
 const POLL_INTERVAL_AFTER_START: Duration = Duration::from_millis(500);
 /// How long one poll waits for a known process to exit.
@@ -56,8 +58,8 @@ impl WatchedCommand {
 pub(super) enum CommandState {
     /// It's running, or is expected to start at any moment.
     Active,
-    /// It still hasn't started, and may be waiting for a person's permission.
-    Delayed,
+    /// It isn't using the machine: it's a server that has started up, or it's still waiting for a person's permission.
+    Idle,
     /// It has exited, or will never start.
     Finished,
 }
@@ -80,6 +82,7 @@ pub(super) struct Watcher {
     pids: BTreeSet<u32>,
     watching_since: Instant,
     has_started: bool,
+    idle_detector: IdleDetector,
 }
 
 impl Watcher {
@@ -90,6 +93,7 @@ impl Watcher {
             pids: BTreeSet::new(),
             watching_since: Instant::now(),
             has_started: false,
+            idle_detector: IdleDetector::default(),
         }
     }
 
@@ -133,6 +137,11 @@ impl Watcher {
 
         if !self.pids.is_empty() {
             self.has_started = true;
+
+            let sample = Sample::take(&with_descendants(&self.pids, &processes));
+            if self.idle_detector.is_idle_after(sample) {
+                return CommandState::Idle;
+            }
             return CommandState::Active;
         }
 
@@ -140,11 +149,23 @@ impl Watcher {
         if self.has_started || reported_finished || !ancestor_is_alive || waited > START_TIMEOUT {
             CommandState::Finished
         } else if waited > START_GRACE_PERIOD {
-            CommandState::Delayed
+            CommandState::Idle
         } else {
             CommandState::Active
         }
     }
+}
+
+/// Selects the processes with these ids, and everything that they've started.
+fn with_descendants<'a>(pids: &BTreeSet<u32>, processes: &'a [Running]) -> Vec<&'a Running> {
+    let (mut family, mut others): (Vec<_>, Vec<_>) = processes.iter().partition(|process| pids.contains(&process.pid));
+
+    let mut visited = 0;
+    while let Some(parent) = family.get(visited).map(|process| process.pid) {
+        family.extend(others.extract_if(.., |process| process.parent == parent));
+        visited += 1;
+    }
+    family
 }
 
 /// Whether a process with this command line is running the command with these words. Our own keepers and hooks only
@@ -192,6 +213,19 @@ mod tests {
             let command_line: Vec<String> = command_line.iter().map(ToString::to_string).collect();
             assert_eq!(runs_command(&command_line, "cargo test"), expected, "{command_line:?}");
         }
+    }
+
+    #[test]
+    fn work_of_grandchildren_belongs_to_the_command() {
+        let processes = [(1, 0), (4, 3), (2, 1), (3, 2), (5, 1)].map(|(pid, parent)| Running {
+            pid,
+            parent,
+            command: Vec::new(),
+        });
+
+        let family = with_descendants(&BTreeSet::from([2]), &processes);
+
+        assert_eq!(family.iter().map(|process| process.pid).collect::<Vec<_>>(), [2, 3, 4]);
     }
 
     #[test]

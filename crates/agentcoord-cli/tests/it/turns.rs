@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
 use rustix::process::Signal;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::terminal::{Repository, Running, Terminal, hook};
 
@@ -217,6 +217,10 @@ fn heavy_commands_of_coding_agents_wait_in_the_hook_until_the_one_before_has_end
     let answer = std::thread::scope(|scope| {
         let waits = scope.spawn(|| ask(&other, "second", "cd src && make check"));
         one.until(&["status"], |status| status["machine"][0]["waiting"] == 1);
+        other.until(&["status"], |status| {
+            has_agent(status, "waiting_for", "a build slot: make")
+        });
+        assert!(has_agent(&other.data(&["status"]), "state", "waiting"));
         assert_eq!(ask(&other, "third", "ls"), "", "light commands do not wait");
         assert_eq!(
             other
@@ -230,6 +234,67 @@ fn heavy_commands_of_coding_agents_wait_in_the_hook_until_the_one_before_has_end
         waits.join().unwrap()
     });
     assert!(!answer.contains("deny"), "{answer}");
+    assert!(!has_agent(&other.data(&["status"]), "state", "waiting"));
+}
+
+fn has_agent(status: &Value, field: &str, value: &str) -> bool {
+    status["agents"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .any(|agent| agent[field] == value)
+}
+
+#[test]
+fn server_gives_its_slot_up_whatever_it_is_called() {
+    let (repositories, [one, other]) = two();
+    let make = repositories[0].neighbour("bin").join("make");
+    std::fs::write(&make, "#!/bin/sh\nread line\n").unwrap();
+    std::fs::set_permissions(&make, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+
+    assert_eq!(ask(&one, "first", "make app"), "");
+    let mut server = one.program(&make).arg("app").stdin(Stdio::piped()).spawn().unwrap();
+    let build = other.run(&["locks", "run", "@machine/build", "--wait", "1m", "--", "true"]);
+
+    assert_eq!(build.exit, 0, "{}", build.stderr);
+    assert!(server.try_wait().unwrap().is_none());
+    drop(server.stdin.take());
+    server.wait().unwrap();
+}
+
+#[test]
+fn command_that_loses_its_slot_is_killed_on_request() {
+    let (_repositories, [one, other]) = two();
+    let running = one.start(&[
+        "locks",
+        "run",
+        "@machine/build",
+        "--on-loss",
+        "kill",
+        "--",
+        "sleep",
+        "600",
+    ]);
+    other.until(&["status"], |status| status["machine"][0]["running"][0].is_object());
+
+    other.data(&["locks", "revoke", "@machine/build/1", "-m", "it hangs"]);
+
+    let said = running.finish();
+    assert_eq!(said.exit, 143, "{}", said.stderr);
+    assert!(said.stderr.contains("lost its slot"), "{}", said.stderr);
+}
+
+#[test]
+fn slot_cannot_be_shared() {
+    let (_repositories, [one, _]) = two();
+
+    let said = one.run(&["locks", "run", "@machine/build", "--shared", "--", "true"]);
+
+    assert!(
+        said.exit == 2 && said.stderr.contains("machine.build"),
+        "{}",
+        said.stderr
+    );
 }
 
 #[test]

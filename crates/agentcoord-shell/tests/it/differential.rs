@@ -202,7 +202,7 @@ fn every_change_by_bash_is_predicted_or_in_doubt() {
         false_alarms += u64::from(!comparison.false_alarms.is_empty());
     }
 
-    // Doubting or predicting everything would pass too. Most false alarms come from commands that fail.
+    // Doubting or predicting everything would pass too. False alarms come from untaken branches and failing commands.
     assert!(doubts * 100 <= cases * 20, "{doubts} of {cases} commands are in doubt");
     assert!(
         false_alarms * 100 <= cases * 10,

@@ -14,7 +14,7 @@ use tokio::io::unix::AsyncFd;
 #[cfg_attr(any(target_os = "macos", feature = "portable"), path = "processes_portable.rs")]
 mod kernel;
 
-pub use self::kernel::{command_line, end_of};
+pub use self::kernel::{command_line, cpu_time, end_of};
 
 /// Returns all processes that this one may see, with the words of their command lines.
 #[must_use]

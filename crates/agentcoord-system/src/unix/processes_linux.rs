@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{ErrorKind, Read, Result};
+use std::time::Duration;
 
 use rustix::io::Errno;
 use rustix::process::{PidfdFlags, pidfd_open};
@@ -9,6 +10,9 @@ use rustix::process::{PidfdFlags, pidfd_open};
 use super::End;
 use crate::processes::Stat;
 use crate::signals::number;
+
+/// The unit of the times in /proc. `USER_HZ` is 100 on every architecture that Rust supports.
+const CLOCK_TICK: Duration = Duration::from_millis(10);
 
 impl Stat {
     /// Reads the state of a process; none when it has ended or is hidden.
@@ -65,6 +69,19 @@ pub fn command_line(pid: u32) -> Vec<String> {
         .collect()
 }
 
+/// Returns the CPU time that a process has used, including the time of the children it has waited for.
+#[must_use]
+pub fn cpu_time(pid: u32) -> Option<Duration> {
+    parse_cpu_time(&String::from_utf8_lossy(&about(pid, "stat")?))
+}
+
+/// Adds up `utime`, `stime`, `cutime` and `cstime`.
+fn parse_cpu_time(stat: &str) -> Option<Duration> {
+    let (_, fields) = stat.rsplit_once(')')?;
+    let times = fields.split_ascii_whitespace().skip(11).take(4);
+    times.map(|ticks| Some(CLOCK_TICK * ticks.parse().ok()?)).sum()
+}
+
 /// Watches a process for its end.
 ///
 /// # Errors
@@ -84,6 +101,8 @@ mod tests {
     #[test]
     fn command_with_parentheses_does_not_shift_the_fields() {
         let stat = "7 (a) b (c) S 1 7 7 0 -1 4194304 1 2 3 4 5 6 7 8 20 0 1 0 424242 10 20";
+        assert_eq!(parse_cpu_time(stat), Some(CLOCK_TICK * (5 + 6 + 7 + 8)));
+
         let stat = Stat::parse(stat).expect("a stat line");
         assert_eq!((stat.started, stat.ended), (424_242, false));
     }

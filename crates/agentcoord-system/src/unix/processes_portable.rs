@@ -1,5 +1,7 @@
 //! What a library says about processes, on macOS. On Linux, the feature `portable` selects it for tests.
 
+use std::time::Duration;
+
 use sysinfo::{Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 
 use super::End;
@@ -42,6 +44,13 @@ pub fn command_line(pid: u32) -> Vec<String> {
             .collect()
     };
     process(pid, command, words).unwrap_or_default()
+}
+
+/// Returns the CPU time that a process has used.
+#[must_use]
+pub fn cpu_time(pid: u32) -> Option<Duration> {
+    let kind = ProcessRefreshKind::nothing().with_cpu();
+    process(pid, kind, Process::accumulated_cpu_time).map(Duration::from_millis)
 }
 
 fn process<T>(pid: u32, kind: ProcessRefreshKind, read: impl FnOnce(&Process) -> T) -> Option<T> {

@@ -69,6 +69,17 @@ fn read(wanted: ProcessesToUpdate<'_>) -> Vec<(u32, Vec<String>)> {
         .collect()
 }
 
+/// Returns the CPU time that a process has used.
+#[must_use]
+pub fn cpu_time(pid: u32) -> Option<Duration> {
+    let pid = Pid::from_u32(pid);
+    let kind = ProcessRefreshKind::nothing().with_cpu();
+
+    let mut system = System::new();
+    system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), true, kind);
+    Some(Duration::from_millis(system.process(pid)?.accumulated_cpu_time()))
+}
+
 /// Returns whether no process has a number.
 #[must_use]
 pub fn is_gone(pid: u32) -> bool {

@@ -55,7 +55,11 @@ impl AgentView {
     pub(crate) fn new(agent: Agent, stuck_after: Duration) -> Self {
         let agent = agent.stuck_after(duration::millis(stuck_after));
         // An agent that waits for its person cannot go on, so it makes no progress.
-        let asks = WaitingFor::from_agent(&agent);
+        let asks = WaitingFor::from_agent(&agent).map(|asks| match asks {
+            WaitingFor::Answer(what) => format!("you: {what}"),
+            WaitingFor::NextPrompt => "you".to_owned(),
+        });
+        let waits_for = asks.or_else(|| describe_slot_wait(&agent));
         let place = AgentLocation::from_agent(&agent);
         let (ended_at, ended_because) = agent.ended.map(|(at, why)| (Stamp(at), why)).unzip();
         Self {
@@ -63,7 +67,7 @@ impl AgentView {
             name: agent.name,
             role: agent.role,
             status: agent.status,
-            state: if asks.is_some() {
+            state: if waits_for.is_some() {
                 AgentState::Waiting
             } else {
                 agent.state
@@ -82,10 +86,7 @@ impl AgentView {
             directory: place.map(|place| place.directory.display().to_string()),
             locks: agent.locks.iter().map(ToString::to_string).collect(),
             tasks: agent.tasks,
-            waiting_for: agent.waiting_for.or(asks.map(|asks| match asks {
-                WaitingFor::Answer(what) => format!("you: {what}"),
-                WaitingFor::NextPrompt => "you".to_owned(),
-            })),
+            waiting_for: agent.waiting_for.or(waits_for),
             capabilities: agent.capabilities,
             busy_for_s: agent.busy_for.map(|ms| ms / 1_000),
             ended_at,
@@ -96,11 +97,7 @@ impl AgentView {
     /// Returns what it does: the command that runs and for how long, and its work.
     fn does(&self) -> String {
         let command = self.status.as_ref().filter(|status| {
-            self.state == AgentState::Busy
-                && matches!(
-                    Activity::from_status(status),
-                    Some(Activity::Running(_) | Activity::WaitingForSlot(_))
-                )
+            self.state == AgentState::Busy && matches!(Activity::from_status(status), Some(Activity::Running(_)))
         });
         let runs = command.map(|command| match Stamp::now().0.saturating_sub(self.last_progress.0) {
             ms if ms < 60_000 => command.clone(),
@@ -111,6 +108,16 @@ impl AgentView {
             (Some(runs), None) => runs,
             (None, doing) => doing.as_ref().or(self.status.as_ref()).cloned().unwrap_or_default(),
         }
+    }
+}
+
+/// Says which command is waiting for a build slot. If its hook was killed, the agent soon stops counting as busy.
+fn describe_slot_wait(agent: &Agent) -> Option<String> {
+    match Activity::from_agent(agent)? {
+        Activity::WaitingForSlot(command) if agent.state == AgentState::Busy => {
+            Some(format!("a build slot: {command}"))
+        }
+        _ => None,
     }
 }
 

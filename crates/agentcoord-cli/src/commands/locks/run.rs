@@ -50,12 +50,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         check_semaphore_name(&args.paths)?;
     }
     if let Some(slot_name) = find_slot_name(&args.paths)? {
+        if args.shared {
+            return Err(CliError::invalid(format!(
+                "--shared doesn't apply to {SLOT_PREFIX}{slot_name}, because each command gets a slot of its own. To \
+                 let more commands run at once, raise the setting machine.{slot_name}"
+            )));
+        }
+
         let queued = QueuedCommand {
             slot_name,
             words: &args.command,
             intent: args.intent.as_deref(),
             max_wait: args.wait,
             conflict_exit,
+            on_loss: args.on_loss,
         };
         return run_in_slot(context, queued).await;
     }

@@ -18,6 +18,8 @@ use tokio::process::Command;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::locks::guard::OnLoss;
+use crate::output;
 use crate::process::{self, Signals};
 
 /// A keeper needs a time limit, so this stands in for none.
@@ -34,6 +36,7 @@ pub(super) struct QueuedCommand<'a> {
     pub(super) max_wait: Option<Duration>,
     /// The exit code if no slot becomes free in time.
     pub(super) conflict_exit: Exit,
+    pub(super) on_loss: OnLoss,
 }
 
 /// The slot that a command gets to run in.
@@ -63,6 +66,14 @@ pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) ->
         Admission::Kept(slot) => export_slot(&mut command, queue, slot.number, slot.token),
     }
 
+    // A slot that we run inside is monitored by the command that took it.
+    let token = match &admission {
+        Admission::WithoutSlot | Admission::Enclosing(_) => None,
+        Admission::Borrowed(slot) => Some(slot.token),
+        Admission::Kept(slot) => slot.token,
+    };
+    let stop = monitor_slot(queue, token, &queued);
+
     let tell_keeper = |pid| {
         if let Admission::Kept(slot) = admission
             && let Some(process) = agentcoord::process::of(pid)
@@ -71,7 +82,21 @@ pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) ->
             drop(slot.hold_for(&WatchedCommand::Process(process)));
         }
     };
-    Ok(process::supervise_with_pid(command, &mut signals, pending(), tell_keeper).await)
+    Ok(process::supervise_with_pid(command, &mut signals, stop, tell_keeper).await)
+}
+
+/// Warns if the slot is lost. It only resolves if the command should be stopped.
+async fn monitor_slot(queue: BuildQueue<'_>, token: Option<Token>, queued: &QueuedCommand<'_>) {
+    let Some(token) = token else { return pending().await };
+    queue.wait_for_loss(token).await;
+
+    output::complain(&format!(
+        "warning: the command has lost its slot of {SLOT_PREFIX}{}, so another one may be using it\n",
+        queued.slot_name
+    ));
+    if queued.on_loss != OnLoss::Kill {
+        pending::<()>().await;
+    }
 }
 
 async fn wait_for_admission(
