@@ -43,7 +43,7 @@ pub fn quote(text: &str) -> String {
     format!("\"{}\"", escape_line(&inner))
 }
 
-/// Formats a name or a path for use in a sentence. It's quoted if it could be read as more than one word, or as a person.
+/// Formats a name or a path for a sentence. It's quoted if it could be read as several words, or as a person.
 #[must_use]
 pub fn mention(name: impl Display) -> String {
     let name = name.to_string();
@@ -56,7 +56,7 @@ pub fn mention(name: impl Display) -> String {
     }
 }
 
-/// Formats an author such as `agent:NAME` or `human:NAME`. Agents choose their own names, so those are [mentioned](mention).
+/// Formats an author such as `agent:NAME` or `human:NAME`. An agent's name is [mentioned](mention), since it chose it.
 #[must_use]
 pub fn mention_author(author: &str) -> String {
     match author.strip_prefix("agent:") {

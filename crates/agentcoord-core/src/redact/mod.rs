@@ -1,7 +1,7 @@
 //! Keeps secrets out of text that we capture in passing: commands, prompts and URLs.
 //!
-//! Nobody chose to publish such text, so it's reduced to a [`Redacted`] summary before it's stored or shown. Text that's
-//! handed over on purpose, such as payloads, results, messages and audit entries, is never altered.
+//! Nobody chose to publish such text, so it's reduced to a [`Redacted`] summary before it's stored or shown. Text
+//! that's handed over on purpose, such as payloads, results, messages and audit entries, is never altered.
 //!
 //! Hooks call this for every command and prompt, so it looks at a bounded prefix and uses no regular expressions.
 

@@ -43,7 +43,7 @@ pub fn prose(text: &str) -> Redacted {
         let is_masked = shown != word;
         kept.push(shown);
 
-        // A secret that opens a quotation or a key block may go on for any number of words.
+        // A secret that opens a quotation or a key block may continue for any number of words.
         if is_masked && (word.starts_with("-----") || word.matches(['"', '\'', '`']).count() % 2 == 1) {
             break;
         }

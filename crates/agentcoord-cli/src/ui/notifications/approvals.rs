@@ -24,7 +24,7 @@ pub(super) struct ApprovalButtons {
     approvable_types: Vec<String>,
     /// The votes for pending approvals, by code.
     active: HashMap<String, Vote>,
-    /// The codes and votes for recently decided approvals, oldest first. They're kept so that a late press gets a response.
+    /// The codes and votes for recently decided approvals, oldest first. They let a late press get a response.
     expired: VecDeque<(String, Vote)>,
 }
 
