@@ -26,6 +26,9 @@ pub enum PlanError {
     #[error("{file} has no check box, and {guess} are {count}; nothing was written")]
     TooManyGuessedItems { file: String, guess: Guess, count: usize },
 
+    #[error("{file} has lists that are nested more than {max_depth} levels deep; nothing was written")]
+    TooDeep { file: String, max_depth: usize },
+
     #[error("{file}: {reason}; nothing was written")]
     InvalidTrackerEntry { file: String, reason: String },
 

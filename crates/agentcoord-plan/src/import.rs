@@ -1,15 +1,19 @@
 //! The first step of an import: detecting a source's format and parsing it, without touching the workspace.
 
 use agentcoord::core::op::sha256;
+use serde_json::Value;
 
 use crate::diff::{Issues, Plan};
 use crate::error::PlanError;
-use crate::formats::{Content, detect_content, issues, markdown, trackers, unsupported};
-use crate::item::Item;
+use crate::formats::markdown::{Document, TooDeep};
+use crate::formats::trackers::TaskList;
+use crate::formats::{Content, backlog, detect_content, issues, markdown, trackers, unsupported};
+use crate::item::{Item, ItemState};
+use crate::order::{MAX_DEPTH, Phases, find_cycles, resolve_conflicts, set_aside_cycles};
 use crate::reporter::Reporter;
 use crate::source::Source;
 use crate::stream::JsonLines;
-use crate::warning::Warning;
+use crate::warning::{SkipReason, Warning};
 
 /// The most tasks that are taken from a text without checkboxes. In a longer text, most lists aren't a plan.
 const MAX_GUESSED_ITEMS: usize = 100;
@@ -30,184 +34,159 @@ impl Import {
     ///
     /// Later imports recognise a plan by its `path`, which should therefore be relative to the worktree root. Without a
     /// path, a plan counts as new unless its text is unchanged or all its items have ids.
-    pub fn read(mut source: Source, path: Option<&str>, reporter: &dyn Reporter) -> Result<Self, PlanError> {
+    pub fn read(
+        mut source: Source,
+        path: Option<&str>,
+        phases: Phases,
+        reporter: &dyn Reporter,
+    ) -> Result<Self, PlanError> {
         let file = source.name().to_owned();
+        let reader = PlanReader {
+            file: &file,
+            path,
+            phases,
+            reporter,
+        };
 
-        let (items, text) = match detect_content(&mut source)? {
+        match detect_content(&mut source, reporter)? {
             Content::JsonLines => {
                 tracing::debug!(file, "importing JSON lines");
-                return Ok(Self::JsonLines(JsonLines::new(source)));
+                Ok(Self::JsonLines(JsonLines::new(source)))
             }
             Content::Issues(values) => {
                 tracing::debug!(file, "importing GitHub issues");
                 let export = issues::parse_export(&file, values)?;
-                return Ok(Self::Issues(Issues::new(file, export)));
+                Ok(Self::Issues(Issues::new(file, export)))
             }
             Content::Tracker(lists) => {
                 tracing::debug!(file, "importing the tasks of another tracker");
-                (read_tracker_items(&file, lists, reporter)?, source.read_all()?)
+                let items = reader.read_tracker(lists)?;
+                Ok(Self::Plan(reader.build_plan(items, &source.read_all()?)))
             }
             Content::Text(text) => {
                 tracing::debug!(file, "importing Markdown");
-                (read_markdown_items(&file, &text, reporter)?, text.into_bytes())
-            }
-        };
-
-        let plan = match path {
-            Some(path) => Plan::at_path(path, items)?,
-            None if items.iter().all(|item| item.id.is_some()) => Plan::without_path(file.clone(), file, items)?,
-            None => Plan::without_path(sha256(&text), file, items)?,
-        };
-        Ok(Self::Plan(plan))
-    }
-}
-
-fn read_tracker_items(
-    file: &str,
-    lists: Vec<trackers::TaskList>,
-    reporter: &dyn Reporter,
-) -> Result<Vec<Item>, PlanError> {
-    let export = trackers::parse_export(lists).map_err(|error| PlanError::InvalidTrackerEntry {
-        file: file.to_owned(),
-        reason: error.to_string(),
-    })?;
-
-    for warning in &export.warnings {
-        reporter.warn(warning);
-    }
-    Ok(export.items)
-}
-
-/// Parses a Markdown plan, and says what was taken for its tasks if that isn't obvious.
-fn read_markdown_items(file: &str, text: &str, reporter: &dyn Reporter) -> Result<Vec<Item>, PlanError> {
-    let file = file.to_owned();
-    let document = markdown::parse_document(text);
-
-    // Naming the format is more helpful than listing the lines that were skipped, so this comes first.
-    if let Some(format) = unsupported::detect_text_format(text, &document) {
-        return Err(PlanError::UnsupportedFormat { file, format });
-    }
-
-    for warning in &document.warnings {
-        reporter.warn(warning);
-    }
-
-    let count = document.items.len();
-    match document.guess {
-        Some(_) if count == 0 => reporter.warn(&Warning::NoItems { file }),
-        Some(guess) if count > MAX_GUESSED_ITEMS => return Err(PlanError::TooManyGuessedItems { file, guess, count }),
-        Some(guess) => reporter.warn(&Warning::GuessedItems { file, guess }),
-        None if !document.items.iter().any(Item::is_open) => reporter.warn(&Warning::NoOpenItems { file }),
-        None => {}
-    }
-    Ok(document.items)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Mutex;
-
-    use agentcoord::core::op::Actor;
-    use agentcoord::{Config, Connection, Style};
-    use tempfile::TempDir;
-
-    use super::*;
-    use crate::report::Report;
-    use crate::reporter::{ProgressBar, Stage};
-    use crate::stream::TaskIds;
-
-    /// A scratch workspace on SQLite, which collects the warnings of its imports.
-    struct Workspace {
-        root: TempDir,
-        connection: Connection,
-        warnings: Mutex<Vec<String>>,
-    }
-
-    impl Reporter for Workspace {
-        fn warn(&self, warning: &Warning) {
-            self.warnings.lock().expect("not poisoned").push(warning.to_string());
-        }
-
-        fn start_stage(&self, _: Stage, _: u64) -> Box<dyn ProgressBar> {
-            Box::new(())
-        }
-    }
-
-    impl Workspace {
-        async fn new() -> Self {
-            let root = tempfile::tempdir().expect("a directory");
-            let config = Config::new(root.path(), root.path().join("state"));
-            let connection = Connection::open(config, Style::OneShot).await.expect("a connection");
-            Self {
-                root,
-                connection,
-                warnings: Mutex::default(),
+                reader.read_markdown(&text).map(Self::Plan)
             }
         }
+    }
+}
 
-        async fn import(&self, text: &str) -> Result<Report, PlanError> {
-            let source = Source::from_reader("plan", text.as_bytes())?;
-            let store = self.connection.store().await?;
-            let actor = Actor::Human("ann".to_owned());
+/// Reads the formats that become a [`Plan`].
+struct PlanReader<'a> {
+    file: &'a str,
+    path: Option<&'a str>,
+    phases: Phases,
+    reporter: &'a dyn Reporter,
+}
 
-            let diff = match Import::read(source, Some("plan"), self)? {
-                Import::Plan(plan) => plan.diff(&store, self).await?,
-                Import::Issues(issues) => issues.diff(&store, self).await?,
-                Import::JsonLines(lines) => {
-                    let open_store = async || Ok::<_, PlanError>(self.connection.store().await?);
-                    let lines = lines.validate(self.root.path(), open_store, self).await?;
-                    return lines.apply(&self.connection, &actor, TaskIds::Collect, self).await;
-                }
-            };
-            diff.apply(&self.connection, &actor).await
+impl PlanReader<'_> {
+    fn read_tracker(&self, lists: Vec<TaskList>) -> Result<Vec<Item>, PlanError> {
+        let export = trackers::parse_export(lists, self.phases).map_err(|error| self.invalid_entry(error))?;
+        self.warn(export.warnings);
+
+        let mut items = export.items;
+        self.resolve_conflicts(&mut items);
+
+        // Ids leave no room for misunderstanding, so a cycle is a mistake in the file.
+        match find_cycles(&items).first() {
+            None => Ok(items),
+            Some(cycle) => {
+                let members = cycle.iter().map(|&index| &items[index]).filter(|item| !item.is_group());
+                Err(PlanError::DependencyCycle {
+                    file: self.file.to_owned(),
+                    titles: members.map(|item| item.title.clone()).collect(),
+                })
+            }
+        }
+    }
+
+    fn read_markdown(&self, text: &str) -> Result<Plan, PlanError> {
+        let file = self.file.to_owned();
+        let document = markdown::parse_document(text, self.phases).map_err(|TooDeep| PlanError::TooDeep {
+            file: file.clone(),
+            max_depth: MAX_DEPTH,
+        })?;
+
+        if let Some(task) = backlog::parse_task(text, &document).map_err(|error| self.invalid_entry(error))? {
+            return self.read_task_file(task);
+        }
+        // Naming the format is more helpful than listing the lines that were skipped, so this comes first.
+        if let Some(format) = unsupported::detect_text_format(&file, text, &document) {
+            return Err(PlanError::UnsupportedFormat { file, format });
         }
 
-        /// Imports `text`, and counts the created, updated, closed and unchanged tasks.
-        async fn import_and_count(&self, text: &str) -> [usize; 4] {
-            let report = self.import(text).await.expect("an import");
-            [report.created, report.updated, report.closed, report.duplicates]
+        let explanation = self.explain_selection(&document)?;
+        self.warn(document.warnings.into_iter().chain(explanation));
+
+        let mut items = document.items;
+        self.resolve_conflicts(&mut items);
+        self.warn(Warning::skipped(SkipReason::Cycle, set_aside_cycles(&mut items)));
+        Ok(self.build_plan(items, text.as_bytes()))
+    }
+
+    /// Says what was taken for a Markdown plan's tasks, if that isn't obvious.
+    fn explain_selection(&self, document: &Document) -> Result<Option<Warning>, PlanError> {
+        let file = self.file.to_owned();
+        let count = document.tasks().count();
+
+        Ok(match document.guess {
+            Some(_) if count == 0 => Some(Warning::NoItems { file }),
+            Some(guess) if count > MAX_GUESSED_ITEMS => {
+                return Err(PlanError::TooManyGuessedItems { file, guess, count });
+            }
+            Some(guess) => Some(Warning::GuessedItems { file, guess }),
+            None if !document.tasks().any(Item::is_open) => Some(Warning::NoOpenItems { file }),
+            None => None,
+        })
+    }
+
+    /// Reads a file that holds one task. Its dependencies are other files, so they all count as one plan.
+    fn read_task_file(&self, task: Value) -> Result<Plan, PlanError> {
+        let entries = backlog::with_dependencies(task);
+        let export = trackers::parse_export(vec![TaskList::unnamed(entries)], self.phases);
+        let items = export.map_err(|error| self.invalid_entry(error))?.items;
+
+        let file = self.path.unwrap_or(self.file).to_owned();
+        let title = items[0].title.clone();
+        let unknown = (items[0].state == ItemState::Unknown).then(|| title.clone());
+        self.warn([Warning::SingleTask {
+            file: file.clone(),
+            title,
+        }]);
+        self.warn(Warning::skipped(SkipReason::OtherStatus, Vec::from_iter(unknown)));
+
+        Ok(Plan::new(backlog::PLAN_KEY.to_owned(), file, self.path, items))
+    }
+
+    fn resolve_conflicts(&self, items: &mut [Item]) {
+        let moved = resolve_conflicts(items)
+            .into_iter()
+            .map(|index| items[index].title.clone());
+        self.warn(Warning::skipped(SkipReason::PhaseConflict, moved.collect()));
+    }
+
+    fn build_plan(&self, items: Vec<Item>, text: &[u8]) -> Plan {
+        let file = self.path.unwrap_or(self.file).to_owned();
+
+        let has_ids = items.iter().all(|item| item.id.is_some() || item.is_group());
+        let key = if self.path.is_some() || has_ids {
+            file.clone()
+        } else {
+            sha256(text)
+        };
+        Plan::new(key, file, self.path, items)
+    }
+
+    fn warn(&self, warnings: impl IntoIterator<Item = Warning>) {
+        for warning in warnings {
+            self.reporter.warn(&warning);
         }
     }
 
-    #[tokio::test]
-    async fn the_queue_follows_an_edited_plan() {
-        let workspace = Workspace::new().await;
-        let plan = "- [ ] Add a reader\n- [ ] Fix the lgoin\n- [ ] Write the docs\n- [ ] Drop the cache\n";
-        assert_eq!(workspace.import_and_count(plan).await, [4, 0, 0, 0]);
-
-        let saved_on_windows = format!("\u{feff}{}", plan.replace('\n', "\r\n"));
-        assert_eq!(workspace.import_and_count(&saved_on_windows).await, [0, 0, 0, 4]);
-
-        let edited = "- [x] Add a reader\n- [ ] Fix the login\n- [ ] Write the docs\n- [ ] Release version 2 today\n";
-        assert_eq!(workspace.import_and_count(edited).await, [1, 1, 1, 1]);
-
-        let warnings = workspace.warnings.lock().expect("not poisoned");
-        assert_eq!(warnings.len(), 1);
-        assert!(warnings[0].starts_with("in the queue, but not in plan any more: Drop the cache ("));
-    }
-
-    #[tokio::test]
-    async fn a_task_follows_its_issue() {
-        let workspace = Workspace::new().await;
-        let issue = |state: &str| format!(r#"[{{"number": 7, "title": "Fix it", "state": "{state}"}}]"#);
-
-        assert_eq!(workspace.import_and_count(&issue("CLOSED")).await, [0, 0, 0, 0]);
-        assert_eq!(workspace.import_and_count(&issue("OPEN")).await, [1, 0, 0, 0]);
-        assert_eq!(workspace.import_and_count(&issue("OPEN")).await, [0, 0, 0, 1]);
-        assert_eq!(workspace.import_and_count(&issue("CLOSED")).await, [0, 0, 1, 0]);
-        assert_eq!(workspace.import_and_count(&issue("OPEN")).await, [0, 1, 0, 0]);
-    }
-
-    #[tokio::test]
-    async fn json_lines_are_written_once_and_only_if_all_are_valid() {
-        let workspace = Workspace::new().await;
-        let lines = "{\"title\": \"a\", \"key\": \"first\"}\n{\"title\": \"b\", \"depends_on\": [\"first\"]}\n";
-
-        let with_repeated_key = format!("{lines}{{\"title\": \"c\", \"key\": \"first\"}}");
-        let error = workspace.import(&with_repeated_key).await.expect_err("a repeated key");
-        assert_eq!(error.to_string(), "plan: 1 line is invalid; nothing was written");
-
-        assert_eq!(workspace.import_and_count(lines).await, [2, 0, 0, 0]);
-        assert_eq!(workspace.import_and_count(lines).await, [0, 0, 0, 2]);
+    fn invalid_entry(&self, reason: impl ToString) -> PlanError {
+        PlanError::InvalidTrackerEntry {
+            file: self.file.to_owned(),
+            reason: reason.to_string(),
+        }
     }
 }

@@ -1,6 +1,8 @@
 //! An item of a plan, in a form that's independent of the plan's format.
 
 /// An item of a plan. Each open item gets a task.
+///
+/// Items refer to each other by their indices in the plan.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Item {
     /// Its id in the tool that it comes from. Markdown items have none.
@@ -12,8 +14,12 @@ pub(crate) struct Item {
     pub(crate) description: Option<String>,
     pub(crate) priority: Option<u8>,
     pub(crate) tags: Vec<String>,
-    /// The indices of the items that it waits for.
+    /// What the plan says it depends on. It can't start without these, even if they're cancelled or deferred.
     pub(crate) dependencies: Vec<usize>,
+    /// What it consists of. It waits for these, unless they're cancelled or deferred.
+    pub(crate) parts: Vec<usize>,
+    /// The phases or steps before it. It waits for these as it does for its parts, unless a dependency says otherwise.
+    pub(crate) predecessors: Vec<usize>,
 }
 
 /// An item's state according to the plan.
@@ -21,9 +27,100 @@ pub(crate) struct Item {
 pub(crate) enum ItemState {
     #[default]
     Open,
+    /// Open, but someone has begun.
+    Started,
     Done,
-    /// Anything else, such as deferred. Its task is left as it is.
-    Other,
+    Cancelled,
+    /// Postponed. The rest of the plan goes ahead without it.
+    Deferred,
+    /// Waiting for something outside the plan.
+    Blocked,
+    /// Anything else, such as "in review". It gets no task, and a task that it already has is left alone.
+    Unknown,
+    /// Not work in its own right, but a name for everything that it waits for, such as a phase. Groups keep the number
+    /// of references linear when many items wait for many others.
+    Group,
+}
+
+/// What trackers and people call each state, in lowercase.
+const STATUS_WORDS: &[(ItemState, &[&str])] = &[
+    (
+        ItemState::Open,
+        &[
+            "",
+            "open",
+            "pending",
+            "todo",
+            "to do",
+            "not started",
+            "ready",
+            "new",
+            "backlog",
+            "planned",
+        ],
+    ),
+    (
+        ItemState::Started,
+        &["in progress", "inprogress", "started", "doing", "wip"],
+    ),
+    (
+        ItemState::Done,
+        &[
+            "done",
+            "completed",
+            "complete",
+            "finished",
+            "closed",
+            "resolved",
+            "tombstone",
+        ],
+    ),
+    (
+        ItemState::Cancelled,
+        &[
+            "cancelled",
+            "canceled",
+            "dropped",
+            "skipped",
+            "abandoned",
+            "obsolete",
+            "wontfix",
+            "won't fix",
+            "won't do",
+            "not planned",
+            "out of scope",
+        ],
+    ),
+    (
+        ItemState::Deferred,
+        &["deferred", "postponed", "on hold", "paused", "icebox", "someday"],
+    ),
+    (ItemState::Blocked, &["blocked"]),
+];
+
+impl ItemState {
+    /// Interprets a status such as `In_Progress`.
+    pub(crate) fn from_status(status: &str) -> Self {
+        let status = status.trim().to_lowercase().replace(['_', '-'], " ").replace('’', "'");
+
+        STATUS_WORDS
+            .iter()
+            .find(|(_, words)| words.contains(&status.as_str()))
+            .map_or(Self::Unknown, |&(state, _)| state)
+    }
+
+    /// What notes call it.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Open | Self::Group => "open",
+            Self::Started => "in progress",
+            Self::Done => "done",
+            Self::Cancelled => "cancelled",
+            Self::Deferred => "deferred",
+            Self::Blocked => "blocked",
+            Self::Unknown => "status unknown",
+        }
+    }
 }
 
 impl Item {
@@ -35,7 +132,26 @@ impl Item {
         }
     }
 
+    /// Creates a group that stands for `parts`.
+    pub(crate) fn group(parts: Vec<usize>) -> Self {
+        Self {
+            state: ItemState::Group,
+            parts,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn is_open(&self) -> bool {
-        self.state == ItemState::Open
+        matches!(self.state, ItemState::Open | ItemState::Started)
+    }
+
+    pub(crate) fn is_group(&self) -> bool {
+        self.state == ItemState::Group
+    }
+
+    /// Everything that it waits for, whatever the reason.
+    pub(crate) fn prerequisites(&self) -> impl Iterator<Item = usize> {
+        let lists = [&self.dependencies, &self.parts, &self.predecessors];
+        lists.into_iter().flatten().copied()
     }
 }

@@ -18,10 +18,14 @@ mod import;
 mod invalid_entries;
 mod item;
 mod matching;
+mod order;
+mod progress;
 mod report;
 mod reporter;
 mod source;
 mod stream;
+#[cfg(test)]
+mod tests;
 mod validation;
 mod warning;
 
@@ -29,6 +33,7 @@ pub use self::diff::{Diff, Issues, Plan};
 pub use self::error::PlanError;
 pub use self::import::Import;
 pub use self::invalid_entries::{EntryKind, InvalidEntries, InvalidEntry};
+pub use self::order::Phases;
 pub use self::report::{Action, PlannedChange, Preview, Report};
 pub use self::reporter::{ProgressBar, Reporter, Stage};
 pub use self::source::Source;

@@ -93,6 +93,6 @@ pub enum Action {
     Update,
     /// Completes it, because its item is done.
     Complete,
-    /// Cancels it, because its issue was closed.
+    /// Cancels it, because its issue was closed or its item can't be worked on.
     Cancel,
 }

@@ -2,8 +2,12 @@
 
 use std::fmt;
 
+use agentcoord::core::limits;
+
 /// The most items or tasks that one warning names.
 const MAX_NAMED_ITEMS: usize = 5;
+/// The most characters of a line or title that a warning quotes.
+const MAX_EXCERPT_CHARS: usize = 100;
 
 /// Something that the user should hear about. In each variant, `file` is the name of the source.
 #[derive(Debug, PartialEq, Eq)]
@@ -23,6 +27,12 @@ pub enum Warning {
         mismatch: Mismatch,
         tasks: Vec<String>,
     },
+    /// New tasks wait for the earlier phases, waves or steps of their plan.
+    PhasesInOrder,
+    /// The plan's items are numbered, but that doesn't put them in order.
+    NumbersIgnored,
+    /// The file is one task, rather than a list of them.
+    SingleTask { file: String, title: String },
     /// An issue was reopened after its task had been completed.
     IssueReopened { number: u32, task_id: String },
     /// An issue was closed while an agent is working on its task.
@@ -49,8 +59,20 @@ pub enum SkipReason {
     NotInList,
     /// The numbered step has no checkbox, although other items do.
     StepWithoutCheckbox,
-    /// The tracker's status is neither open nor done, as with `deferred`.
-    UnknownStatus,
+    /// The item is neither open nor done, as with `deferred`.
+    OtherStatus,
+    /// The item isn't ticked, but the text says that the item is done.
+    DoneInWords,
+    /// The item waits for another one that has no task.
+    Postponed,
+    /// The items wait for each other.
+    Cycle,
+    /// The text states an order that couldn't be followed.
+    UnclearOrder,
+    /// The item's dependencies contradict the order of the phases.
+    PhaseConflict,
+    /// The JSON document has more lists than the one with its tasks.
+    OtherList,
     /// The dependency refers to an id that isn't in the file.
     MissingDependency,
 }
@@ -62,12 +84,22 @@ pub enum Mismatch {
     OpenButFinished,
     /// The item was edited after an agent had started or finished its task.
     EditedButStarted,
-    /// The item is done, but an agent is still working on its task.
-    DoneButClaimed,
+    /// The item isn't open any more, but an agent is still working on its task.
+    ClosedButClaimed,
+    /// Someone has begun the item, but its new task is there for any agent to claim.
+    StartedButQueued,
+    /// The item was cancelled, but its task had to be completed to release other tasks.
+    CancelledButAwaited,
+    /// The item can't be worked on for now, so its task is cancelled until a later import requeues it.
+    Suspended,
+    /// The task waits for more than its item does, so that others stay within the limit on dependencies.
+    Bridged,
     /// The task is still queued, but its item is gone.
     Removed,
-    /// The item now waits for new items. A task's dependencies are fixed when it's created.
+    /// The item waits for something that its task doesn't. A task's dependencies are fixed when it's created.
     NewDependencies,
+    /// The item waits for nothing, but its task does.
+    RemovedDependencies,
 }
 
 impl Warning {
@@ -87,6 +119,13 @@ impl fmt::Display for Warning {
             Self::OutOfSync { file, mismatch, tasks } => {
                 write!(f, "{}: {}", mismatch.describe(file), abbreviate_list(tasks))
             }
+            Self::PhasesInOrder => f.write_str(
+                "new tasks wait for the plan's earlier phases, waves and steps; --no-phases creates them without that order",
+            ),
+            Self::NumbersIgnored => f.write_str(
+                "numbers alone don't order tasks, so these can run at once; to order them, write `Step 2` or `(depends on 1)`",
+            ),
+            Self::SingleTask { file, title } => write!(f, "{file} describes a single task: {title}"),
             Self::IssueReopened { number, task_id } => write!(
                 f,
                 "#{number} was opened again, but its task {task_id} is done; add another task for the rest"
@@ -115,7 +154,13 @@ impl SkipReason {
             Self::UnknownMark => "items with other marks than [ ] and [x]",
             Self::NotInList => "items in code, quotes and comments",
             Self::StepWithoutCheckbox => "numbered steps without a check box",
-            Self::UnknownStatus => "items with another status",
+            Self::OtherStatus => "items with another status",
+            Self::DoneInWords => "items that are described as done",
+            Self::Postponed => "items that can't start yet (import the plan again when they can)",
+            Self::Cycle => "items that depend on each other",
+            Self::UnclearOrder => "dependencies that couldn't be matched to tasks, so nothing waits for them",
+            Self::PhaseConflict => "the order of the phases where a dependency contradicts it",
+            Self::OtherList => "other lists in the file",
             Self::MissingDependency => "dependencies that are not there",
         }
     }
@@ -126,10 +171,30 @@ impl Mismatch {
         match self {
             Self::OpenButFinished => format!("open in {file}, but their tasks have ended"),
             Self::EditedButStarted => format!("changed in {file}, but an agent has begun or finished them"),
-            Self::DoneButClaimed => format!("done in {file}, but an agent works on them"),
+            Self::ClosedButClaimed => format!("not open in {file}, but an agent is working on them"),
+            Self::StartedButQueued => format!("in progress in {file}, but any agent can claim their tasks"),
+            Self::CancelledButAwaited => format!("cancelled in {file}, but completed so that later tasks can start"),
+            Self::Suspended => format!("cancelled until an import of {file} finds that they can start"),
+            Self::Bridged => format!(
+                "a task can have at most {} dependencies, so these wait for part of their phase on behalf of later tasks",
+                limits::DEPENDENCIES
+            ),
+            Self::RemovedDependencies => {
+                format!("free to start in {file}, but their tasks keep the dependencies they were created with")
+            }
             Self::Removed => format!("in the queue, but not in {file} any more"),
-            Self::NewDependencies => "should wait for new items, but are older than those".to_owned(),
+            Self::NewDependencies => {
+                format!("already in the queue, so they won't wait for these items as {file} says they should")
+            }
         }
+    }
+}
+
+/// Shortens a text so that a warning can quote it.
+pub(crate) fn excerpt(text: &str) -> String {
+    match text.char_indices().nth(MAX_EXCERPT_CHARS) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
     }
 }
 

@@ -68,6 +68,10 @@ const LIMITS: &str = "
 -cli/src/process/child.rs KILL_GRACE_PERIOD; // ms
 /// Largest plan for `tasks import`; JSON lines have no limit.
 -plan/src/source/mod.rs MAX_TEXT_BYTES; // bytes
+/// Deepest nesting of the items in a plan.
+-plan/src/order/nesting.rs MAX_DEPTH;
+/// Most items in a range such as `T001-T020` in a plan.
+-plan/src/formats/prose/reference.rs MAX_RANGE_LABELS;
 /// Pages that one call of `tasks` reads.
 -cli/src/commands/tasks/listing.rs MAX_PAGES;
 /// Pages that one call of `board search` reads.

@@ -17,6 +17,7 @@ impl From<PlanError> for CliError {
         match error {
             PlanError::Unreadable { .. }
             | PlanError::TooLarge { .. }
+            | PlanError::TooDeep { .. }
             | PlanError::InvalidJson { .. }
             | PlanError::InvalidTrackerEntry { .. }
             | PlanError::DependencyCycle { .. }

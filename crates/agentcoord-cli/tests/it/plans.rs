@@ -488,3 +488,20 @@ fn the_same_steps_at_the_end_of_the_next_plan_are_new_tasks() {
     write(&repository, "PLAN.md", "# Billing\n- [ ] Write tests\n");
     assert_eq!(counts(&ann.data(&["tasks", "import", "PLAN.md"])), [1, 0, 0, 0]);
 }
+
+#[test]
+fn phases_order_new_tasks_unless_that_is_turned_off() {
+    for (flags, status) in [(&[][..], "blocked"), (&["--no-phases"], "pending")] {
+        let repository = Repository::new();
+        let terminal = repository.terminal();
+        write(
+            &repository,
+            "PLAN.md",
+            "## Phase 1\n- [ ] Build\n## Phase 2\n- [ ] Deploy\n",
+        );
+
+        let said = terminal.run(&[&["tasks", "import", "PLAN.md"], flags].concat());
+        assert_eq!(said.stderr.contains("--no-phases"), flags.is_empty(), "{}", said.stderr);
+        assert_eq!(task(&terminal, "Deploy")["status"], status);
+    }
+}

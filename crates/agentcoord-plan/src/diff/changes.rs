@@ -1,33 +1,37 @@
 //! The changes that an import makes to the queue, and how they're previewed and applied.
 
+use std::cmp::Reverse;
+use std::collections::VecDeque;
+
 use agentcoord::Connection;
 use agentcoord::core::boxed;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{CancelTask, CreateTasks, NewTask, RedriveTask, SettleTask, UpdateTask};
+use agentcoord::core::task::{CancelTask, CreateTasks, EditTask, NewTask, RedriveTask, SettleTask};
 
 use crate::error::PlanError;
 use crate::report::{Action, PlannedChange, Preview, Report};
 
 /// Everything that an import would change. Nothing has been written yet.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Diff {
-    pub(super) changes: Vec<Change>,
+    pub(super) existing: Vec<ExistingTask>,
+    /// Each comes after those that it waits for.
+    pub(super) new: Vec<PlannedTask>,
 }
 
-/// What happens to the task of one item or issue.
+/// A task that has to be created.
 #[derive(Debug)]
-pub(super) enum Change {
-    Create {
-        task: Box<NewTask>,
-        dependency_titles: Vec<String>,
-    },
-    Existing(ExistingTask),
+pub(super) struct PlannedTask {
+    pub(super) task: NewTask,
+    pub(super) dependency_titles: Vec<String>,
 }
 
 /// A task from an earlier import, and the edits that bring it up to date.
 #[derive(Debug)]
 pub(super) struct ExistingTask {
     pub(super) short_id: String,
+    /// Its place in the order of creation. A task can only wait for earlier ones.
+    pub(super) seq: u64,
     pub(super) current_title: String,
     pub(super) new_title: String,
     /// This is empty if the task stays as it is.
@@ -38,7 +42,7 @@ pub(super) struct ExistingTask {
 #[derive(Debug)]
 pub(super) enum Edit {
     Requeue(RedriveTask),
-    Update(UpdateTask),
+    Update(EditTask),
     Complete(SettleTask),
     Cancel(CancelTask),
 }
@@ -48,30 +52,36 @@ impl Diff {
     pub fn preview(self) -> Preview {
         let mut preview = Preview::default();
 
-        for change in self.changes {
-            match change {
-                Change::Create {
-                    task,
-                    dependency_titles,
-                } => preview.add(PlannedChange::create(task.title, dependency_titles)),
-                Change::Existing(task) => task.add_to_preview(&mut preview),
-            }
+        for planned in self.new {
+            preview.add(PlannedChange::create(planned.task.title, planned.dependency_titles));
+        }
+        for task in self.existing {
+            task.add_to_preview(&mut preview);
         }
         preview
     }
 
-    /// Makes the changes on behalf of `actor`. Existing tasks are edited first, and then the new ones are created.
-    pub async fn apply(self, connection: &Connection, actor: &Actor) -> Result<Report, PlanError> {
+    /// Makes the changes on behalf of `actor`.
+    ///
+    /// Their order keeps every task from starting early, even for a moment or if the import is interrupted.
+    pub async fn apply(mut self, connection: &Connection, actor: &Actor) -> Result<Report, PlanError> {
         let mut report = Report::default();
-        let mut new_tasks = Vec::new();
-
-        for change in self.changes {
-            match change {
-                Change::Create { task, .. } => new_tasks.push(*task),
-                Change::Existing(task) => task.apply(connection, actor, &mut report).await?,
+        for task in &self.existing {
+            match task.action() {
+                Some(action) => report.count_action(action),
+                None => report.duplicates += 1,
             }
+            report.task_ids.push(task.short_id.clone());
         }
 
+        // Completing a task releases those that wait for it, so they have to be dealt with first.
+        self.existing
+            .sort_by_key(|task| (task.action() == Some(Action::Complete), Reverse(task.seq)));
+        for task in self.existing {
+            task.apply(connection, actor).await?;
+        }
+
+        let new_tasks = self.new.into_iter().map(|planned| planned.task).collect();
         create_tasks(connection, actor, new_tasks, &mut report).await?;
         Ok(report)
     }
@@ -106,13 +116,7 @@ impl ExistingTask {
     }
 
     #[boxed]
-    async fn apply(self, connection: &Connection, actor: &Actor, report: &mut Report) -> agentcoord::Result<()> {
-        match self.action() {
-            Some(action) => report.count_action(action),
-            None => report.duplicates += 1,
-        }
-        report.task_ids.push(self.short_id);
-
+    async fn apply(self, connection: &Connection, actor: &Actor) -> agentcoord::Result<()> {
         for edit in self.edits {
             match edit {
                 Edit::Requeue(request) => drop(connection.run(actor, request).await?),
@@ -130,7 +134,7 @@ impl ExistingTask {
 async fn create_tasks(
     connection: &Connection,
     actor: &Actor,
-    mut tasks: Vec<NewTask>,
+    mut tasks: VecDeque<NewTask>,
     report: &mut Report,
 ) -> agentcoord::Result<()> {
     while !tasks.is_empty() {

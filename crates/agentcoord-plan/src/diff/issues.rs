@@ -1,15 +1,23 @@
 //! Compares GitHub issues with the queue. Each issue has one task, which later imports update, cancel or requeue.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use agentcoord::Store;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Keyed;
-use agentcoord::core::task::{CancelTask, Issue, RedriveTask, TaskStatus, UpdateTask};
+use agentcoord::core::task::{CancelTask, EditTask, Issue, RedriveTask, TaskStatus};
 
-use super::changes::{Change, Diff, Edit, ExistingTask};
+use super::builder::DiffBuilder;
+use super::changes::{Diff, Edit};
+use super::queue::load_slots;
+use super::schedule::{Decision, schedule};
 use crate::error::PlanError;
 use crate::formats::issues::{IssueExport, ParsedIssue};
+use crate::item::{Item, ItemState};
+use crate::order::{set_aside_cycles, sort_topologically};
+use crate::progress::Progress;
 use crate::reporter::Reporter;
-use crate::warning::Warning;
+use crate::warning::{SkipReason, Warning};
 
 /// An export of GitHub issues.
 #[derive(Debug)]
@@ -40,25 +48,18 @@ impl Issues {
     pub async fn diff(self, store: &Store, reporter: &dyn Reporter) -> Result<Diff, PlanError> {
         let IssueExport { issues, mut invalid } = self.export;
 
-        let numbers: Vec<u32> = issues.keys().copied().collect();
+        // An issue may depend on one that only an earlier import contained.
+        let mentioned = issues.values().flat_map(|parsed| &parsed.dependencies);
+        let absent = BTreeSet::from_iter(mentioned.filter(|number| !issues.contains_key(number)));
+        let numbers: Vec<u32> = issues.keys().chain(absent).copied().collect();
         let tasks = store.tasks_of_issues(&numbers).await?;
 
-        let mut imported = Vec::new();
-        let mut creations = Vec::new();
-        for (mut parsed, task) in issues.into_values().zip(tasks) {
-            match task {
-                Some(task) => match inherit_repository(&mut parsed.issue, &task) {
-                    Ok(()) => imported.push((parsed, task)),
-                    Err(conflict) => invalid.add(parsed.issue.number as usize, conflict),
-                },
-                None if parsed.issue.closed => {}
-                None => creations.push(Change::Create {
-                    task: Box::new(parsed.into_task()),
-                    dependency_titles: Vec::new(),
-                }),
+        let mut issues = Vec::from_iter(issues.into_values());
+        for (parsed, task) in issues.iter_mut().zip(&tasks) {
+            if let Some(Err(conflict)) = task.as_ref().map(|task| inherit_repository(&mut parsed.issue, task)) {
+                invalid.add(parsed.issue.number as usize, conflict);
             }
         }
-
         if !invalid.is_empty() {
             return Err(PlanError::InvalidEntries {
                 file: self.file,
@@ -66,13 +67,84 @@ impl Issues {
             });
         }
 
-        let changes = imported
-            .into_iter()
-            .map(|(parsed, task)| Change::Existing(sync_task(parsed, &task, reporter)))
-            .chain(creations)
-            .collect();
-        Ok(Diff { changes })
+        let items = build_items(&issues, &numbers, &tasks, reporter);
+        let order = sort_topologically(&items);
+        let records = Vec::from_iter(tasks.iter().map(Option::as_ref));
+        let schedule = schedule(&items, &order, load_slots(store, &records).await?);
+
+        let mut builder = DiffBuilder::new(&self.file, &items, &schedule);
+        for index in order {
+            let (Some(parsed), Some(task)) = (issues.get(index), &tasks[index]) else {
+                continue;
+            };
+            let mut edits = sync_content(parsed, task, reporter);
+
+            // The task of a closed issue is cancelled, unless that would leave others blocked forever.
+            let is_awaited = schedule.is_awaited[index] && schedule.decisions[index] == Decision::Complete;
+            if !parsed.issue.closed || is_awaited {
+                edits.extend(builder.follow_decision(index, task));
+            } else if !task.status.is_final() {
+                edits.extend(handle_closed_issue(parsed.issue.number, task, reporter));
+            }
+            builder.add_existing(task, &parsed.task.title, edits);
+        }
+
+        builder.add_new_tasks(|index| issues[index].to_task());
+        builder.finish(store, reporter).await
     }
+}
+
+/// Returns an item for each of `numbers`, which lists `issues` and then the ones that aren't in the export.
+fn build_items(
+    issues: &[ParsedIssue],
+    numbers: &[u32],
+    tasks: &[Option<Keyed<TaskRecord>>],
+    reporter: &dyn Reporter,
+) -> Vec<Item> {
+    let index_by_number: BTreeMap<u32, usize> = numbers.iter().copied().zip(0..).collect();
+    let mut items = Vec::new();
+    let mut missing = Vec::new();
+
+    for parsed in issues {
+        let mut item = Item::titled(&parsed.task.title);
+        if parsed.issue.closed {
+            item.state = ItemState::Done;
+            items.push(item);
+            continue;
+        }
+
+        let mut unknown = parsed.unclear_dependencies.clone();
+        for number in &parsed.dependencies {
+            let index = index_by_number[number];
+            let is_open = |task: &Keyed<TaskRecord>| task.issue.as_ref().is_some_and(|issue| !issue.closed);
+
+            if index < issues.len() || tasks[index].as_ref().is_some_and(is_open) {
+                item.dependencies.push(index);
+            } else if tasks[index].is_none() {
+                unknown.push(format!("#{number}"));
+            }
+        }
+        missing.extend(
+            unknown
+                .iter()
+                .map(|other| format!("#{} ({other})", parsed.issue.number)),
+        );
+        items.push(item);
+    }
+
+    items.extend(numbers[issues.len()..].iter().map(|number| Item {
+        state: ItemState::Unknown,
+        ..Item::titled(&format!("#{number}"))
+    }));
+
+    let warnings = [
+        Warning::skipped(SkipReason::MissingDependency, missing),
+        Warning::skipped(SkipReason::Cycle, set_aside_cycles(&mut items)),
+    ];
+    for warning in warnings.iter().flatten() {
+        reporter.warn(warning);
+    }
+    items
 }
 
 /// Gives the issue the repository that an earlier import recorded, unless it names a different one.
@@ -94,32 +166,34 @@ fn inherit_repository(issue: &mut Issue, task: &Keyed<TaskRecord>) -> Result<(),
     })
 }
 
-/// Decides on the edits that bring a task in line with its issue.
-fn sync_task(parsed: ParsedIssue, task: &Keyed<TaskRecord>, reporter: &dyn Reporter) -> ExistingTask {
+/// Returns the edits that give a task the text of its issue, and that requeue it if the issue was reopened.
+fn sync_content(parsed: &ParsedIssue, task: &Keyed<TaskRecord>, reporter: &dyn Reporter) -> Vec<Edit> {
     let Issue { number, closed, .. } = parsed.issue;
-    let new_title = parsed.title().to_owned();
     let mut edits = Vec::new();
 
     // A task that a person cancelled stays cancelled, because its issue was never closed.
     let was_closed = task.issue.as_ref().is_some_and(|issue| issue.closed);
-    if was_closed && !closed {
+    if was_closed && !closed && Progress::from_record(task) != Progress::Suspended {
         edits.extend(handle_reopened_issue(number, task, reporter));
     }
 
     if task.issue.as_ref() != Some(&parsed.issue) {
-        edits.push(Edit::Update(UpdateTask::new(task.key.clone(), parsed.into_task())));
-    }
+        let mut edit = EditTask::new(task.id.clone());
+        if task
+            .issue
+            .as_ref()
+            .is_none_or(|issue| issue.digest != parsed.issue.digest)
+        {
+            edit = edit
+                .title(&parsed.task.title)
+                .tags(parsed.task.tags.clone())
+                .description(parsed.task.description.clone());
+        }
 
-    if closed && !task.status.is_final() {
-        edits.extend(handle_closed_issue(number, task, reporter));
+        edit.issue = Some(parsed.issue.clone());
+        edits.push(Edit::Update(edit));
     }
-
-    ExistingTask {
-        short_id: task.key.clone(),
-        current_title: task.title.clone(),
-        new_title,
-        edits,
-    }
+    edits
 }
 
 fn handle_reopened_issue(number: u32, task: &Keyed<TaskRecord>, reporter: &dyn Reporter) -> Option<Edit> {

@@ -1,9 +1,16 @@
 //! Compares a plan or a list of issues with the queue, and previews or applies the difference.
+//!
+//! Both are lists of items. Their tasks are read from the [`queue`], the [`schedule`] decides what happens to each, and
+//! the [`builder`] turns that into [`changes`].
 
+mod builder;
 mod changes;
+mod graph;
 mod issues;
-mod order;
+mod keys;
 mod plan;
+mod queue;
+mod schedule;
 
 pub use self::changes::Diff;
 pub use self::issues::Issues;

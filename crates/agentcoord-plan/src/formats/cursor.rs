@@ -1,46 +1,17 @@
 //! Cursor's `.plan.md` files, which list their tasks in YAML front matter. The text below that only has details.
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
-/// Reads the `todos` list in the front matter as JSON objects, or returns `None` if this isn't a Cursor plan.
-///
-/// This only understands YAML with one field per line, which is what Cursor writes.
-pub(super) fn parse_todos(text: &str) -> Option<Vec<Value>> {
-    let (front_matter, _) = text.strip_prefix("---\n")?.split_once("\n---")?;
-    let (_, list) = front_matter.split_once("\ntodos:\n")?;
+use super::front_matter::{self, FrontMatterError};
 
-    let mut todos: Vec<Map<String, Value>> = Vec::new();
-    for line in list.lines().take_while(|line| line.starts_with([' ', '-'])) {
-        let field = line.trim_start();
-        if field.starts_with("- ") {
-            todos.push(Map::new());
-        }
+/// Reads the `todos` list in the front matter, or returns `None` if there's no such list.
+pub(super) fn parse_todos(text: &str) -> Result<Option<Vec<Value>>, FrontMatterError> {
+    let Some((fields, _)) = front_matter::split(text) else {
+        return Ok(None);
+    };
 
-        let (name, value) = field.trim_start_matches("- ").split_once(": ")?;
-        todos.last_mut()?.insert(name.to_owned(), unquote(value).into());
-    }
-
-    (!todos.is_empty()).then(|| todos.into_iter().map(Value::Object).collect())
-}
-
-/// Reads a YAML string. Double quotes work as in JSON, and the only escape within single quotes is `''`.
-fn unquote(value: &str) -> String {
-    serde_json::from_str(value).unwrap_or_else(|_| value.trim_matches('\'').replace("''", "'"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn values_are_strings_however_they_are_quoted() {
-        for (yaml, value) in [
-            ("a b", "a b"),
-            ("12", "12"),
-            ("'it''s'", "it's"),
-            (r#""a: \"b\"""#, "a: \"b\""),
-        ] {
-            assert_eq!(unquote(yaml), value);
-        }
-    }
+    Ok(match front_matter::parse_field(fields, "todos")? {
+        Value::Array(todos) if !todos.is_empty() => Some(todos),
+        _ => None,
+    })
 }

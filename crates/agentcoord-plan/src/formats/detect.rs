@@ -6,7 +6,9 @@ use super::json::{self, ObjectKind};
 use super::trackers::TaskList;
 use super::{cursor, unsupported};
 use crate::error::PlanError;
+use crate::reporter::Reporter;
 use crate::source::{Source, text};
+use crate::warning::{SkipReason, Warning};
 
 /// What a source contains.
 #[derive(Debug)]
@@ -25,14 +27,14 @@ pub(crate) enum Content {
 ///
 /// This converts the source where necessary: UTF-16 becomes UTF-8, a code fence is unwrapped, and a JSON array of
 /// tasks becomes JSON lines.
-pub(crate) fn detect_content(source: &mut Source) -> Result<Content, PlanError> {
+pub(crate) fn detect_content(source: &mut Source, reporter: &dyn Reporter) -> Result<Content, PlanError> {
     let head = source.read_head()?;
 
     // UTF-16 contains zero bytes, so it has to be converted before the check for binary files.
     if text::is_utf16(&head) {
         let decoded = text::decode_utf16(&source.read_all()?);
         source.replace_content(&decoded)?;
-        return detect_content(source);
+        return detect_content(source, reporter);
     }
     if let Some(format) = unsupported::detect_binary_format(&head) {
         return Err(unsupported_format(source, format));
@@ -45,13 +47,13 @@ pub(crate) fn detect_content(source: &mut Source) -> Result<Content, PlanError> 
         && let Some(json) = unwrap_fenced_json(&String::from_utf8_lossy(&source.read_all()?))
     {
         source.replace_content(json)?;
-        return detect_content(source);
+        return detect_content(source, reporter);
     }
 
     if looks_like_json_lines(head) {
-        detect_json_lines(source)
+        detect_json_lines(source, reporter)
     } else if looks_like_json_document(head) {
-        detect_json_document(source)
+        detect_json_document(source, reporter)
     } else {
         detect_text(source)
     }
@@ -73,16 +75,17 @@ fn looks_like_json_lines(head: &str) -> bool {
 }
 
 fn looks_like_json_document(head: &str) -> bool {
-    // Markdown can start with a bracket too, as in `[x] title` and `[name](address)`.
+    // Markdown can start with a bracket too, as in `[ ] title` and `[name](address)`.
     let is_array = head
         .strip_prefix('[')
-        .is_some_and(|rest| rest.trim_start().starts_with(['{', '"', ']']));
+        .map(str::trim_start)
+        .is_some_and(|rest| rest.starts_with(['{', '"']) || rest.trim_end() == "]");
 
     is_array || ["{", "//", "/*"].iter().any(|start| head.starts_with(start))
 }
 
 /// Only other tools' formats are read into memory. A file in our own format may have a million lines.
-fn detect_json_lines(source: &mut Source) -> Result<Content, PlanError> {
+fn detect_json_lines(source: &mut Source, reporter: &dyn Reporter) -> Result<Content, PlanError> {
     let Some(Value::Object(first)) = parse_first_line(source)? else {
         return Ok(Content::JsonLines);
     };
@@ -90,7 +93,7 @@ fn detect_json_lines(source: &mut Source) -> Result<Content, PlanError> {
     if json::classify_object(&first) == ObjectKind::Task && json::find_task_lists(&first).is_empty() {
         Ok(Content::JsonLines)
     } else {
-        detect_json_document(source)
+        detect_json_document(source, reporter)
     }
 }
 
@@ -108,12 +111,16 @@ fn parse_first_line(source: &mut Source) -> Result<Option<Value>, PlanError> {
 }
 
 /// Handles JSON that's read into memory: a sequence of objects, an array of them, or an object with lists of them.
-fn detect_json_document(source: &mut Source) -> Result<Content, PlanError> {
+fn detect_json_document(source: &mut Source, reporter: &dyn Reporter) -> Result<Content, PlanError> {
     let json = text::normalize_json_whitespace(&String::from_utf8_lossy(&source.read_all()?));
     let values = json::parse_values(&json).map_err(|cause| PlanError::InvalidJson {
         file: source.name().to_owned(),
         cause,
     })?;
+
+    if let Some(warning) = Warning::skipped(SkipReason::OtherList, json::name_ignored_lists(&values)) {
+        reporter.warn(&warning);
+    }
 
     let lists = json::group_into_lists(values);
     if lists.is_empty() {
@@ -148,7 +155,11 @@ fn detect_text(source: &mut Source) -> Result<Content, PlanError> {
     };
     let text = text::normalize_text(&text);
 
-    Ok(match cursor::parse_todos(&text) {
+    let todos = cursor::parse_todos(&text).map_err(|error| PlanError::InvalidTrackerEntry {
+        file: source.name().to_owned(),
+        reason: error.to_string(),
+    })?;
+    Ok(match todos {
         Some(todos) => Content::Tracker(vec![TaskList::unnamed(todos)]),
         None => Content::Text(text),
     })
@@ -164,10 +175,11 @@ fn unsupported_format(source: &Source, format: &'static str) -> PlanError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tests::Notes;
 
     fn detect(bytes: &[u8]) -> &'static str {
         let mut source = Source::from_reader("file", bytes).expect("a source");
-        match detect_content(&mut source) {
+        match detect_content(&mut source, &Notes::default()) {
             Ok(Content::JsonLines) => "lines",
             Ok(Content::Issues(_)) => "issues",
             Ok(Content::Tracker(_)) => "tracker",
@@ -182,6 +194,8 @@ mod tests {
         let cases: &[(&[u8], &str)] = &[
             (b"- [ ] a", "text"),
             (b"[x] a", "text"),
+            (b"[ ] a", "text"),
+            (b"[ ]\n", "lines"),
             (b"[name](address)", "text"),
             (b"\xff\xfe-\0 \0a\0", "text"),
             (b"{\"title\": \"a\"}\n{\"title\": \"b\"}", "lines"),

@@ -1,6 +1,6 @@
 //! GitHub issues, as `gh issue list --json` prints them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord::core::invisible::is_invisible;
 use agentcoord::core::limits;
@@ -8,9 +8,11 @@ use agentcoord::core::task::{Issue, NewTask};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::prose::{Label, Reference, Relation, find_statements, join_lines, parse_label, parse_references};
 use crate::error::PlanError;
 use crate::invalid_entries::{EntryKind, InvalidEntries};
 use crate::validation::seal_and_validate;
+use crate::warning::excerpt;
 
 /// The issues of an export.
 #[derive(Debug)]
@@ -24,20 +26,67 @@ pub(crate) struct IssueExport {
 #[derive(Debug)]
 pub(crate) struct ParsedIssue {
     pub(crate) issue: Issue,
-    task: NewTask,
+    pub(crate) task: NewTask,
+    /// The numbers of the issues that it waits for.
+    pub(crate) dependencies: BTreeSet<u32>,
+    /// Anything else that it says it waits for, such as an issue in another repository.
+    pub(crate) unclear_dependencies: Vec<String>,
 }
 
 impl ParsedIssue {
-    pub(crate) fn title(&self) -> &str {
-        &self.task.title
+    /// Returns the task, linked to its issue.
+    pub(crate) fn to_task(&self) -> NewTask {
+        NewTask {
+            issue: Some(self.issue.clone()),
+            ..self.task.clone()
+        }
     }
 
-    /// Returns the task, linked to its issue.
-    pub(crate) fn into_task(self) -> NewTask {
-        NewTask {
-            issue: Some(self.issue),
-            ..self.task
+    /// Reads statements such as `Depends on #12`, and task lists of other issues.
+    fn read_dependencies(&mut self) {
+        let body = self.task.description.clone().unwrap_or_default();
+        let prose = body.split("```").step_by(2).flat_map(str::lines);
+
+        for line in join_lines((0..).zip(prose)) {
+            let listed = line.text.strip_prefix("[ ] ").filter(|entry| entry.starts_with('#'));
+            let mut lists = Vec::from_iter(listed.map(|entry| (entry, false)));
+
+            for statement in find_statements(&line.text) {
+                // In running text, `after #12` more often says when a bug appeared.
+                let is_order = statement.relation == Relation::After && statement.lead.trim().is_empty();
+                if statement.is_unambiguous() || (is_order && !line.text.starts_with("After")) {
+                    lists.push((
+                        statement.object,
+                        statement.is_unambiguous() && statement.is_annotation(),
+                    ));
+                }
+            }
+
+            for (list, is_field) in lists {
+                for reference in parse_references(list) {
+                    self.add_dependency(&reference, is_field);
+                }
+            }
         }
+    }
+
+    fn add_dependency(&mut self, reference: &Reference<'_>, is_field: bool) {
+        let labels = reference.labels.iter().filter(|label| label.kind == Label::ISSUE);
+        let mut numbers = Vec::from_iter(labels.map(|label| label.number[0]));
+
+        let own_issues = self
+            .issue
+            .repository
+            .as_ref()
+            .map(|repository| format!("{repository}/issues/"));
+        let linked = own_issues.and_then(|address| parse_label(reference.text.split_once(&address)?.1));
+        numbers.extend(linked.map(|(label, _)| label.number[0]));
+
+        if numbers.is_empty() && (is_field || reference.text.contains('#') || reference.text.contains("/issues/")) {
+            self.unclear_dependencies.push(excerpt(reference.text));
+        }
+        self.dependencies
+            .extend(numbers.into_iter().filter(|&number| number != self.issue.number));
     }
 }
 
@@ -49,13 +98,15 @@ struct Line {
     number: u32,
     title: String,
     body: Option<String>,
-    labels: Option<Vec<Label>>,
+    labels: Option<Vec<IssueLabel>>,
     state: Option<String>,
     url: Option<String>,
+    #[serde(default, rename = "blockedBy")]
+    blocked_by: Value,
 }
 
 #[derive(Debug, Deserialize)]
-struct Label {
+struct IssueLabel {
     name: String,
 }
 
@@ -135,11 +186,34 @@ fn parse_issue(fields: Line) -> Result<ParsedIssue, IssueError> {
         closed,
         digest: task.digest.clone(),
     };
-    Ok(ParsedIssue { issue, task })
+    let mut parsed = ParsedIssue {
+        issue,
+        task,
+        dependencies: BTreeSet::new(),
+        unclear_dependencies: Vec::new(),
+    };
+    parsed.read_dependencies();
+
+    let blockers = fields.blocked_by.get("nodes").unwrap_or(&fields.blocked_by);
+    for blocker in blockers
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|blocker| blocker["state"] != "CLOSED")
+    {
+        let reference = match (blocker["url"].as_str(), &parsed.issue.repository) {
+            (Some(url), Some(_)) => url.to_owned(),
+            _ => format!("#{}", blocker.get("number").unwrap_or(blocker)),
+        };
+        for reference in parse_references(&reference) {
+            parsed.add_dependency(&reference, true);
+        }
+    }
+    Ok(parsed)
 }
 
 /// Some emoji consist of several that are joined by an invisible character, and tags can't contain those.
-fn label_to_tag(label: &Label) -> String {
+fn label_to_tag(label: &IssueLabel) -> String {
     label.name.replace(is_invisible, "").trim().to_owned()
 }
 
@@ -167,7 +241,7 @@ mod tests {
         let parsed = export.issues.remove(&42).expect("the issue");
         assert_eq!(parsed.issue.repository.as_deref(), Some("github.com/ann/shop"));
 
-        let task = parsed.into_task();
+        let task = parsed.to_task();
         assert_eq!(task.key.as_deref(), Some("import/issue/42"));
         assert_eq!(task.description.as_deref(), Some("a\nb"));
         assert_eq!(task.tags, ["bug"]);

@@ -1,11 +1,15 @@
 //! Finds the lists of tasks in a JSON document, and works out which tool wrote them.
 
-use std::mem;
+use std::{mem, ptr};
 
 use jsonc_parser::ParseOptions;
 use serde_json::{Deserializer, Map, Value};
 
 use super::trackers::{TaskList, find_title};
+use crate::item::ItemState;
+
+/// Fields next to a list of tasks that describe their order.
+const ORDER_FIELDS: &[&str] = &["waves", "phases", "dependencies", "edges", "order"];
 
 /// What a JSON object represents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,13 +62,41 @@ pub(super) fn find_task_lists(object: &Map<String, Value>) -> Vec<TaskList> {
         .collect()
 }
 
+/// Names the lists that [`group_into_lists`] passes over, although they could hold tasks or their order.
+pub(super) fn name_ignored_lists(values: &[Value]) -> Vec<String> {
+    let [Value::Object(object)] = values else {
+        return Vec::new();
+    };
+    let Some(chosen) = find_task_array(object).filter(|_| !object.contains_key("title")) else {
+        return Vec::new();
+    };
+
+    let is_ignored = |name: &str, value: &Value| {
+        let is_other_list = as_task_array(value).is_some_and(|entries| !ptr::eq(entries, chosen));
+        is_other_list || (ORDER_FIELDS.contains(&name) && as_task_array(value).is_none())
+    };
+    let ignored = object.iter().filter(|(name, value)| is_ignored(name, value));
+    ignored.map(|(name, _)| format!("`{name}`")).collect()
+}
+
+/// Finds the first list of tasks, other than one with a name such as `done`.
 fn find_task_array(object: &Map<String, Value>) -> Option<&Vec<Value>> {
-    let has_title = |entry: &Value| entry.as_object().and_then(find_title).is_some();
+    let is_wanted = |name: &str| {
+        matches!(
+            ItemState::from_status(name),
+            ItemState::Open | ItemState::Started | ItemState::Unknown
+        )
+    };
 
     object
-        .values()
-        .filter_map(Value::as_array)
-        .find(|entries| entries.iter().any(has_title))
+        .iter()
+        .filter(|(name, _)| is_wanted(name))
+        .find_map(|(_, value)| as_task_array(value))
+}
+
+fn as_task_array(value: &Value) -> Option<&Vec<Value>> {
+    let has_title = |entry: &Value| entry.as_object().and_then(find_title).is_some();
+    value.as_array().filter(|entries| entries.iter().any(has_title))
 }
 
 /// Classifies lists by their first entry that isn't in our own format. If that entry isn't an object at all, the lists

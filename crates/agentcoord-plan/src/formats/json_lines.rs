@@ -14,7 +14,7 @@ use crate::source::Line;
 use crate::source::text::{is_blank, normalize_json_whitespace};
 
 /// The prefix of the idempotency keys that are generated for lines without their own.
-pub(crate) const GENERATED_KEY_PREFIX: &str = "import/";
+const GENERATED_KEY_PREFIX: &str = "import/";
 
 /// The task on one line.
 #[derive(Debug)]
@@ -23,6 +23,8 @@ pub(crate) struct ParsedLine {
     pub(crate) task: NewTask,
     /// The keys and ids that it depends on. They can only be resolved once every line has been read.
     pub(crate) references: Vec<String>,
+    /// Whether the task's key comes from the line, rather than being generated.
+    pub(crate) has_own_key: bool,
 }
 
 /// Why a line isn't a valid task.
@@ -107,6 +109,7 @@ pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLin
     };
 
     let mut task = build_task(root, fields)?;
+    let has_own_key = task.key.is_some();
     task.key.get_or_insert_with(|| generate_key(text, line.number));
 
     task.depends_on.sort();
@@ -114,7 +117,11 @@ pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLin
     let references = task.depends_on.clone();
 
     let task = seal_with_placeholders(task).map_err(LineError::InvalidTask)?;
-    Ok(Some(ParsedLine { task, references }))
+    Ok(Some(ParsedLine {
+        task,
+        references,
+        has_own_key,
+    }))
 }
 
 /// The key is stored with the task, so its form must not change.
@@ -240,7 +247,7 @@ mod tests {
         let text = r#"{"title": "a", "priority": "high", "max_attempts": 4.0, "lease": "2m", "payload": null,
             "not_before": "1970-01-01T00:00:01Z", "depends_on": ["z", "y", "z"], "key": "k"}"#;
 
-        let ParsedLine { task, references } = parse(text).expect("valid").expect("a task");
+        let ParsedLine { task, references, .. } = parse(text).expect("valid").expect("a task");
         assert_eq!(task.priority, 5);
         assert_eq!(task.max_attempts, 4);
         assert_eq!(task.lease, Some(120_000));

@@ -1,6 +1,10 @@
 //! Recognises formats that can't be imported, so that the error can name the format instead of listing bad lines.
 
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use super::markdown::Document;
+use super::prose::strip_list_marker;
 
 /// The first bytes of common binary formats, and what to call each format.
 const MAGIC_NUMBERS: &[(&[u8], &str)] = &[
@@ -13,6 +17,24 @@ const MAGIC_NUMBERS: &[(&[u8], &str)] = &[
     (b"{\\rtf", "an RTF document"),
     (b"\x1f\x8b", "a gzip file"),
     (b"SQLite format 3\0", "an SQLite database"),
+];
+
+const TABLE: &str = "a table, such as CSV";
+
+/// The extensions of text formats that could pass for Markdown, and what to call each format.
+const EXTENSIONS: &[(&[&str], &str)] = &[
+    (&["csv", "tsv"], TABLE),
+    (&["yaml", "yml"], "YAML"),
+    (&["toml"], "TOML"),
+    (&["ini"], "an INI file"),
+    (&["xml", "opml"], "XML"),
+    (&["html", "htm"], "an HTML page"),
+    (&["org"], "an Org file"),
+    (&["rst"], "reStructuredText"),
+    (&["adoc", "asciidoc"], "AsciiDoc"),
+    (&["tex"], "LaTeX"),
+    (&["ics"], "an iCalendar file"),
+    (&["taskpaper"], "a TaskPaper file"),
 ];
 
 /// How many lines are inspected to recognise a text format.
@@ -28,14 +50,9 @@ pub(super) fn detect_binary_format(head: &[u8]) -> Option<&'static str> {
 }
 
 /// Names the format of a text that isn't Markdown, even though parsing it as a `document` may have found list items.
-pub(crate) fn detect_text_format(text: &str, document: &Document) -> Option<&'static str> {
+pub(crate) fn detect_text_format(file: &str, text: &str, document: &Document) -> Option<&'static str> {
     if is_org(text) {
         return Some("an Org file");
-    }
-
-    // A text with checkboxes is a plan, whatever else it looks like.
-    if document.has_checkboxes() {
-        return None;
     }
 
     let lines: Vec<&str> = text
@@ -44,6 +61,24 @@ pub(crate) fn detect_text_format(text: &str, document: &Document) -> Option<&'st
         .take(SAMPLE_LINES)
         .collect();
     let first_line = lines.first()?.trim();
+
+    // The cells of a table and the long strings of YAML can contain Markdown, checkboxes included.
+    let has_tasks = document.tasks().next().is_some();
+    if has_tasks && is_table(text, has_tasks) {
+        return Some(TABLE);
+    }
+    let has_long_string =
+        |line: &&str| yaml_field_value(line).is_some_and(|value| value.trim().starts_with(['|', '>']));
+    if yaml_field_value(first_line).is_some() && lines.iter().any(has_long_string) {
+        return Some("YAML");
+    }
+
+    // Otherwise a text with checkboxes is a plan, whatever else it looks like.
+    let starts_as_plan = text.trim_start().starts_with(['#', '[']) || strip_list_marker(first_line).is_some();
+    let by_extension = name_by_extension(file);
+    if document.has_checkboxes() {
+        return by_extension.filter(|_| !starts_as_plan);
+    }
 
     if starts_with_any_tag(first_line, &["<!doctype html", "<html", "<head", "<body"]) {
         Some("an HTML page")
@@ -55,11 +90,21 @@ pub(crate) fn detect_text_format(text: &str, document: &Document) -> Option<&'st
         Some("YAML")
     } else if is_toml_header(first_line) && lines.iter().any(|line| line.contains(" = ")) {
         Some("TOML")
-    } else if document.items.is_empty() && is_table(&lines) {
-        Some("a table, such as CSV")
+    } else if !has_tasks && is_table(text, has_tasks) {
+        Some(TABLE)
+    } else if first_line == "BEGIN:VCALENDAR" {
+        Some("an iCalendar file")
     } else {
-        None
+        by_extension
     }
+}
+
+fn name_by_extension(file: &str) -> Option<&'static str> {
+    let extension = Path::new(file).extension()?.to_str()?.to_ascii_lowercase();
+    let (_, format) = EXTENSIONS
+        .iter()
+        .find(|(extensions, _)| extensions.contains(&extension.as_str()))?;
+    Some(format)
 }
 
 /// Org mode's headings look like Markdown list items.
@@ -103,24 +148,74 @@ fn yaml_field_value(line: &str) -> Option<&str> {
     (!key.contains(' ') && (value.is_empty() || value.starts_with(' '))).then_some(value)
 }
 
-/// Whether at least 80% of the lines have as many columns as the first.
-fn is_table(lines: &[&str]) -> bool {
-    let [header, _, ..] = lines else { return false };
-
+/// Whether most rows have the same number of cells, and anything that looks like a task is inside a quoted cell.
+fn is_table(text: &str, has_tasks: bool) -> bool {
     [',', ';', '\t'].into_iter().any(|delimiter| {
-        let delimiter_count = header.matches(delimiter).count();
-        let full_rows = lines
-            .iter()
-            .filter(|line| line.matches(delimiter).count() >= delimiter_count)
-            .count();
-        delimiter_count > 0 && full_rows * 10 >= lines.len() * 8
+        let rows = split_rows(text, delimiter);
+
+        let is_markdown = |row: &Row<'_>| strip_list_marker(row.text).is_some() || row.text.starts_with("##");
+        let has_long_cells = rows.iter().any(|row| row.text.trim_end().contains('\n'));
+        if has_tasks && (!has_long_cells || rows.iter().any(is_markdown)) {
+            return false;
+        }
+
+        // A title or a remark above the header has no cells.
+        let mut rows_by_width: BTreeMap<usize, usize> = BTreeMap::new();
+        for row in rows.iter().filter(|row| row.delimiters > 0) {
+            *rows_by_width.entry(row.delimiters).or_default() += 1;
+        }
+        rows_by_width
+            .into_values()
+            .any(|count| count > 1 && count * 2 >= rows.len())
     })
+}
+
+/// A row of a table, which may span several lines.
+struct Row<'a> {
+    text: &'a str,
+    delimiters: usize,
+}
+
+/// Splits a text into rows that aren't blank, as CSV would.
+fn split_rows(text: &str, delimiter: char) -> Vec<Row<'_>> {
+    let mut rows = Vec::new();
+    let mut start = 0;
+    let mut delimiters = 0;
+    let mut is_quoted = false;
+
+    for (offset, c) in text.char_indices().chain([(text.len(), '\n')]) {
+        match c {
+            // A quote only opens a cell at its start. `""` within a cell closes and reopens it.
+            '"' => {
+                is_quoted =
+                    !is_quoted && (offset == start || text[..offset].trim_end_matches(' ').ends_with([delimiter, '"']));
+            }
+            _ if is_quoted => {}
+            '\n' => {
+                rows.push(Row {
+                    text: &text[start..offset],
+                    delimiters,
+                });
+                start = offset + 1;
+                delimiters = 0;
+            }
+            _ => delimiters += usize::from(c == delimiter),
+        }
+    }
+
+    rows.retain(|row| !row.text.trim().is_empty());
+    rows
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::formats::markdown::parse_document;
+    use crate::order::Phases;
+
+    fn detect(file: &str, text: &str) -> Option<&'static str> {
+        detect_text_format(file, text, &parse_document(text, Phases::InOrder).expect("a document"))
+    }
 
     #[test]
     fn other_text_formats_are_told_apart_from_plans() {
@@ -136,11 +231,27 @@ mod tests {
             ("<?xml version=\"1.0\"?>", Some("XML")),
             ("Here you go\n[{\"title\": 1}]", Some("JSON with other text around it")),
             ("[task]\ntitle = \"a\"", Some("TOML")),
-            ("title,priority\nLogin,1", Some("a table, such as CSV")),
+            ("title,priority\nLogin,1", Some(TABLE)),
+            (
+                "Export\n\na;b\nLogin;\"Steps:\n- [ ] open \"\"it\"\"\n\n## More\"\nBills;",
+                Some(TABLE),
+            ),
+            ("Read this, \"and\nthat\"\n- [ ] One, two\n- [ ] Three, four", None),
+            (
+                "tasks:\n  - title: Login\n    body: |\n      - [ ] Fix it",
+                Some("YAML"),
+            ),
         ];
 
         for (text, format) in cases {
-            assert_eq!(detect_text_format(text, &parse_document(text)), format, "{text}");
+            assert_eq!(detect("file", text), format, "{text}");
         }
+    }
+
+    #[test]
+    fn the_extension_decides_unless_the_text_is_clearly_a_plan() {
+        assert_eq!(detect("a.CSV", "Summary\n- Login"), Some(TABLE));
+        assert_eq!(detect("a.yml", "tasks:\n- Login"), Some("YAML"));
+        assert_eq!(detect("a.csv", "- [ ] Login"), None);
     }
 }

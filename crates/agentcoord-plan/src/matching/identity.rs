@@ -2,6 +2,8 @@
 //!
 //! All of these are stored, and shared with other versions of AgentCoord, so they must never change.
 
+use std::collections::BTreeSet;
+
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::core::record::TaskRecord;
@@ -19,6 +21,9 @@ const DESCRIPTION_NAME_PREFIX: &str = "plan-";
 pub(super) struct Fingerprint {
     pub(super) context_hash: String,
     pub(super) text_hash: String,
+    /// This is empty if the item had no tags.
+    pub(super) tags_hash: String,
+    pub(super) priority: Option<u8>,
 }
 
 impl Fingerprint {
@@ -26,6 +31,8 @@ impl Fingerprint {
         Self {
             context_hash: hash_context(item),
             text_hash: hash_text(item),
+            tags_hash: hash_tags(item),
+            priority: item.priority,
         }
     }
 
@@ -35,28 +42,67 @@ impl Fingerprint {
         let from_update = task
             .text
             .as_ref()
-            .and_then(|name| name.strip_prefix(DESCRIPTION_NAME_PREFIX));
-        let from_creation = task.key.as_ref().and_then(|key| key.rsplit('/').next());
+            .and_then(|name| name.strip_prefix(DESCRIPTION_NAME_PREFIX))
+            .map(|hashes| hashes.split_once('-').unwrap_or((hashes, "")));
+        let from_creation = task.key.as_ref().and_then(|key| {
+            let mut segments = key.rsplit('/');
+            Some((segments.next()?, segments.next()?))
+        });
+        let (hashes, fields) = from_update.or(from_creation).unwrap_or_default();
 
-        let (context_hash, text_hash) = from_update
-            .or(from_creation)
-            .and_then(|hashes| hashes.split_at_checked(HASH_DIGITS))
+        let (context_hash, text_hash) = hashes.split_at_checked(HASH_DIGITS).unwrap_or_default();
+        let (priority, tags_hash) = fields
+            .strip_prefix('p')
+            .and_then(|fields| fields.split_once('t'))
             .unwrap_or_default();
         Self {
             context_hash: context_hash.to_owned(),
             text_hash: text_hash.to_owned(),
+            tags_hash: tags_hash.to_owned(),
+            // It's empty if the item had no priority.
+            priority: priority.parse().ok(),
         }
     }
 
-    /// Stores the fingerprint in a new task's idempotency key.
+    /// Stores the fingerprint in a new task's idempotency key. Earlier releases only read the last segment.
     fn to_key(&self, id: &Id) -> String {
-        format!("import/{id}/{}{}", self.context_hash, self.text_hash)
+        let fields = self.encode_fields().map(|fields| fields + "/").unwrap_or_default();
+        format!("import/{id}/{fields}{}{}", self.context_hash, self.text_hash)
     }
 
     /// Stores the fingerprint in the name of an updated description.
     pub(super) fn to_description_name(&self) -> String {
-        format!("{DESCRIPTION_NAME_PREFIX}{}{}", self.context_hash, self.text_hash)
+        let fields = self
+            .encode_fields()
+            .map(|fields| format!("-{fields}"))
+            .unwrap_or_default();
+        format!(
+            "{DESCRIPTION_NAME_PREFIX}{}{}{fields}",
+            self.context_hash, self.text_hash
+        )
     }
+
+    fn encode_fields(&self) -> Option<String> {
+        match self.priority {
+            Some(priority) => Some(format!("p{priority}t{}", self.tags_hash)),
+            None => (!self.tags_hash.is_empty()).then(|| format!("pt{}", self.tags_hash)),
+        }
+    }
+}
+
+/// Whether a task's description was last changed by something other than an import.
+pub(super) fn has_edited_description(task: &TaskRecord) -> bool {
+    task.text
+        .as_ref()
+        .is_some_and(|name| !name.starts_with(DESCRIPTION_NAME_PREFIX))
+}
+
+fn hash_tags(item: &Item) -> String {
+    let tags = BTreeSet::from_iter(item.tags.iter().map(String::as_str));
+    if tags.is_empty() {
+        return String::new();
+    }
+    short_hash(&Vec::from_iter(tags).join("\n"))
 }
 
 /// Hashes the headings and items that enclose an item.
@@ -84,6 +130,11 @@ pub(super) fn derive_task_id(plan_key: &str, item_id: &str) -> Id {
 /// Derives the task id for an item that only has a sequence number.
 pub(super) fn derive_numbered_task_id(plan_key: &str, number: usize) -> Id {
     derive_task_id(plan_key, &format!("#{number}"))
+}
+
+/// Derives the id of a checkpoint from the ids of the tasks that it waits for.
+pub(crate) fn derive_checkpoint_id(depends_on: &[String]) -> Id {
+    derive_task_id("checkpoint", &depends_on.join(","))
 }
 
 /// What identifies a new task.

@@ -2,13 +2,14 @@
 
 use std::fmt;
 
-use agentcoord::core::ids::Id;
+use agentcoord::core::limits;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Keyed;
-use agentcoord::core::task::{NewTask, TaskStatus, UpdateTask};
+use agentcoord::core::task::EditTask;
 
-use super::identity::{Fingerprint, hash_text};
+use super::identity::{Fingerprint, has_edited_description};
 use crate::item::Item;
+use crate::progress::Progress;
 
 /// The largest edit distance that still counts as a typo.
 const MAX_TYPO_DISTANCE: usize = 2;
@@ -16,63 +17,71 @@ const MAX_TYPO_DISTANCE: usize = 2;
 /// A task that an earlier import created.
 #[derive(Debug)]
 pub(crate) struct ImportedTask {
-    pub(super) id: Id,
-    pub(crate) short_id: String,
-    pub(crate) title: String,
-    pub(crate) status: TaskStatus,
+    pub(crate) record: Keyed<TaskRecord>,
     /// Its item, as the last import saw it.
     pub(super) fingerprint: Fingerprint,
 }
 
 impl From<Keyed<TaskRecord>> for ImportedTask {
-    fn from(Keyed { key, record }: Keyed<TaskRecord>) -> Self {
+    fn from(record: Keyed<TaskRecord>) -> Self {
         Self {
             fingerprint: Fingerprint::from_task(&record),
-            id: record.id,
-            short_id: key,
-            title: record.title,
-            status: record.status,
+            record,
         }
     }
 }
 
 impl ImportedTask {
-    /// Whether it's still waiting for an agent.
-    pub(crate) fn is_queued(&self) -> bool {
-        matches!(
-            self.status,
-            TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending
-        )
+    pub(crate) fn progress(&self) -> Progress {
+        Progress::from_record(&self.record)
     }
 
-    /// Whether the item's text is the same as at the last import.
-    pub(crate) fn is_up_to_date(&self, item: &Item) -> bool {
-        self.fingerprint.text_hash == hash_text(item)
+    /// Whether it's still waiting for an agent, or for an import to requeue it.
+    pub(crate) fn is_waiting(&self) -> bool {
+        matches!(self.progress(), Progress::Queued | Progress::Suspended)
     }
 
-    /// Builds the request that turns this task into `desired`, and that records the item's new fingerprint.
-    pub(crate) fn build_update(&self, item: &Item, desired: NewTask) -> UpdateTask {
-        let id = self.id.clone();
-        let mut update = UpdateTask::new(self.short_id.clone(), NewTask { id, ..desired });
+    /// Builds the request that passes on what has changed in the item since the last import, if anything has. Whatever
+    /// people have done to the other fields stays.
+    pub(crate) fn build_edit(&self, item: &Item) -> Option<EditTask> {
+        let (before, now) = (&self.fingerprint, Fingerprint::from_item(item));
+        let mut edit = EditTask::new(self.record.id.clone());
 
-        if let Some(description_name) = &mut update.text {
-            *description_name = Fingerprint::from_item(item).to_description_name();
+        let has_new_text = before.text_hash != now.text_hash;
+        if has_new_text {
+            edit = edit.title(&item.title);
         }
-        update
+        if before.tags_hash != now.tags_hash {
+            edit = edit.tags(item.tags.clone());
+            edit.tags.take_if(|tags| *tags == self.record.tags);
+        }
+        if before.priority != now.priority {
+            edit.priority = Some(item.priority.unwrap_or(limits::PRIORITY)).filter(|&new| new != self.record.priority);
+        }
+        if !has_new_text && edit.tags.is_none() && edit.priority.is_none() {
+            return None;
+        }
+
+        // The new fingerprint is stored with the description, but that's no reason to replace one that a person wrote.
+        if has_new_text || !has_edited_description(&self.record) {
+            edit = edit.description(item.description.clone());
+            edit.text = edit.text.take().map(|_| now.to_description_name());
+        }
+        Some(edit)
     }
 
     /// The edit distance between this task's title and the item's, or `None` if they can't mean the same work.
     pub(super) fn title_distance(&self, item: &Item) -> Option<usize> {
         // People append a note when they tick off an item, so its title can only have grown.
         if !item.is_open() {
-            return item.title.contains(&self.title).then_some(0);
+            return item.title.contains(&self.record.title).then_some(0);
         }
 
         let item_length = item.title.chars().count();
-        let task_length = self.title.chars().count();
-        let max_distance = if !self.status.is_final() {
+        let task_length = self.record.title.chars().count();
+        let max_distance = if self.is_waiting() || self.progress() == Progress::Claimed {
             item_length.max(task_length) / 2
-        } else if digits(&item.title).eq(digits(&self.title)) {
+        } else if digits(&item.title).eq(digits(&self.record.title)) {
             // A finished task keeps its meaning, so only a typo can have been corrected.
             MAX_TYPO_DISTANCE
         } else {
@@ -84,7 +93,7 @@ impl ImportedTask {
             return None;
         }
 
-        let distance = strsim::levenshtein(&item.title, &self.title);
+        let distance = strsim::levenshtein(&item.title, &self.record.title);
         (distance <= max_distance).then_some(distance)
     }
 }
@@ -92,7 +101,7 @@ impl ImportedTask {
 /// Names the task as warnings do.
 impl fmt::Display for ImportedTask {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.title, self.short_id)
+        write!(f, "{} ({})", self.record.title, self.record.key)
     }
 }
 

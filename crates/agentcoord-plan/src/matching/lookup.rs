@@ -31,7 +31,8 @@ pub(crate) async fn find_imported_tasks(
     let matched_by_id = load_tasks_by_item_id(store, plan_key, items).await?;
 
     // An empty plan is searched too, because its earlier items may have left tasks behind.
-    let numbered = if items.is_empty() || items.iter().any(|item| item.id.is_none()) {
+    let is_numbered = |item: &Item| item.id.is_none() && !item.is_group();
+    let numbered = if items.iter().all(Item::is_group) || items.iter().any(is_numbered) {
         load_numbered_tasks(store, plan_key, items.len()).await?
     } else {
         NumberedTasks::default()

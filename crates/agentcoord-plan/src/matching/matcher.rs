@@ -24,7 +24,7 @@ pub(super) fn match_by_text(
     matched_by_id: Vec<Option<ImportedTask>>,
     candidates: Vec<ImportedTask>,
 ) -> Matches {
-    let queued_count = candidates.iter().filter(|task| task.is_queued()).count();
+    let queued_count = candidates.iter().filter(|task| task.is_waiting()).count();
     let mut matcher = TaskMatcher {
         items,
         matched: matched_by_id,
@@ -42,7 +42,12 @@ pub(super) fn match_by_text(
 
     // If most of the queued tasks have lost their items, the file now holds a different plan, and items that merely
     // resemble the old ones are new.
-    let matched_count = matches.by_item.iter().flatten().filter(|task| task.is_queued()).count();
+    let matched_count = matches
+        .by_item
+        .iter()
+        .flatten()
+        .filter(|task| task.is_waiting())
+        .count();
     if matched_count * 2 < queued_count {
         tracing::debug!(
             matched_count,
@@ -75,7 +80,7 @@ impl TaskMatcher<'_> {
     fn match_edited_descriptions(&mut self) {
         self.match_by_key(
             |item| Some((item.title.clone(), hash_context(item))),
-            |task| Some((task.title.clone(), task.fingerprint.context_hash.clone())),
+            |task| Some((task.record.title.clone(), task.fingerprint.context_hash.clone())),
         );
     }
 
@@ -84,27 +89,27 @@ impl TaskMatcher<'_> {
     fn match_moved_items(&mut self) {
         self.match_by_key(
             |item| item.is_open().then(|| item.title.clone()),
-            |task| task.is_queued().then(|| task.title.clone()),
+            |task| task.is_waiting().then(|| task.record.title.clone()),
         );
     }
 
     /// Matches each item with the most similar title in the same context.
     fn match_edited_titles(&mut self) {
-        let by_context = self.group_candidates(|task| Some(task.fingerprint.context_hash.clone()));
+        let mut by_context = self.group_candidates(|task| Some(task.fingerprint.context_hash.clone()));
 
         for index in self.unmatched_indices() {
             let item = &self.items[index];
-            let Some(neighbours) = by_context.get(&hash_context(item)) else {
+            let Some(neighbours) = by_context.get_mut(&hash_context(item)) else {
                 continue;
             };
 
-            let closest = neighbours
-                .iter()
-                .filter_map(|&candidate| Some((candidate, self.candidates[candidate].as_ref()?)))
-                .take(MAX_COMPARED_TASKS)
-                .filter_map(|(candidate, task)| Some((task.title_distance(item)?, candidate)))
+            let closest = (0..neighbours.len().min(MAX_COMPARED_TASKS))
+                .filter_map(|position| {
+                    let task = self.candidates[neighbours[position]].as_ref()?;
+                    Some((task.title_distance(item)?, position))
+                })
                 .min();
-            if let Some((_, candidate)) = closest {
+            if let Some(candidate) = closest.and_then(|(_, position)| neighbours.remove(position)) {
                 self.matched[index] = self.candidates[candidate].take();
             }
         }
@@ -142,6 +147,7 @@ impl TaskMatcher<'_> {
     /// The indices of the items that have neither an id nor a task.
     fn unmatched_indices(&self) -> Vec<usize> {
         (0..self.items.len())
+            .filter(|&index| !self.items[index].is_group())
             .filter(|&index| self.items[index].id.is_none() && self.matched[index].is_none())
             .collect()
     }
@@ -156,30 +162,39 @@ impl TaskMatcher<'_> {
 
 #[cfg(test)]
 mod tests {
-    use agentcoord::core::ids::Id;
+    use agentcoord::core::record::TaskRecord;
+    use agentcoord::core::table::Keyed;
     use agentcoord::core::task::TaskStatus;
 
     use super::*;
     use crate::formats::markdown::parse_document;
     use crate::matching::identity::Fingerprint;
+    use crate::order::Phases;
 
     /// Matches the items of `after` with tasks that were imported from `before` and now have `status`. For each item,
     /// the result has the position of its task in `before`, or `-` if it's new.
     fn match_plans(before: &str, status: TaskStatus, after: &str) -> String {
         let import = |(position, item): (usize, &Item)| ImportedTask {
-            id: Id::random(),
-            short_id: position.to_string(),
-            title: item.title.clone(),
-            status,
+            record: Keyed {
+                key: position.to_string(),
+                record: TaskRecord {
+                    title: item.title.clone(),
+                    status,
+                    ..TaskRecord::default()
+                },
+            },
             fingerprint: Fingerprint::from_item(item),
         };
-        let tasks = parse_document(before).items.iter().enumerate().map(import).collect();
+        let parse = |text| Vec::from_iter(parse_document(text, Phases::InOrder).expect("a plan").tasks().cloned());
+        let tasks = parse(before).iter().enumerate().map(import).collect();
 
-        let items = parse_document(after).items;
+        let items = parse(after);
         let matches = match_by_text(&items, items.iter().map(|_| None).collect(), tasks);
 
         let positions = matches.by_item.iter().map(Option::as_ref);
-        positions.map(|task| task.map_or("-", |task| &task.short_id)).collect()
+        positions
+            .map(|task| task.map_or("-", |task| &task.record.key))
+            .collect()
     }
 
     #[test]

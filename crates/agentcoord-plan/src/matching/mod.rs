@@ -10,7 +10,7 @@ mod imported_task;
 mod lookup;
 mod matcher;
 
-pub(crate) use self::identity::IdAllocator;
+pub(crate) use self::identity::derive_checkpoint_id;
 pub(crate) use self::imported_task::ImportedTask;
 pub(crate) use self::lookup::find_imported_tasks;
 pub(crate) use self::matcher::Matches;

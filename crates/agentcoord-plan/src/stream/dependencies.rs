@@ -149,7 +149,9 @@ impl DependencyResolver {
 
     /// Resolves a line's references, and remembers its task for later lines. Lines must be passed in order.
     pub(super) fn resolve(&mut self, line: ParsedLine) -> Result<ResolvedTask, ReferenceError> {
-        let ParsedLine { mut task, references } = line;
+        let ParsedLine {
+            mut task, references, ..
+        } = line;
 
         let depends_on_earlier_line = references.iter().any(|reference| self.task_ids.contains_key(reference));
         task.depends_on = references

@@ -54,7 +54,7 @@ impl JsonLines {
             match parse_line(root, line) {
                 Ok(Some(parsed)) => {
                     task_count += 1;
-                    keys.add(line.number, &parsed.task);
+                    keys.add(line.number, &parsed);
                     references.add(line.number, parsed.references);
                 }
                 Ok(None) => {}

@@ -7,10 +7,9 @@ use std::mem;
 use agentcoord::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::op::sha256;
-use agentcoord::core::task::NewTask;
 
 use crate::error::PlanError;
-use crate::formats::json_lines::GENERATED_KEY_PREFIX;
+use crate::formats::json_lines::ParsedLine;
 use crate::invalid_entries::InvalidEntries;
 
 /// The number of keys in one lookup.
@@ -42,13 +41,11 @@ pub(super) struct KeyCollector {
 }
 
 impl KeyCollector {
-    pub(super) fn add(&mut self, line: usize, task: &NewTask) {
-        let Some(key) = &task.key else { return };
-
+    pub(super) fn add(&mut self, line: usize, parsed: &ParsedLine) {
         // A generated key contains its line number, so it can't be repeated.
-        if key.starts_with(GENERATED_KEY_PREFIX) {
+        let Some(key) = parsed.task.key.as_ref().filter(|_| parsed.has_own_key) else {
             return;
-        }
+        };
 
         self.uses.push(KeyUse {
             hash: hash_key(key),
@@ -57,7 +54,7 @@ impl KeyCollector {
         self.unchecked.push(UncheckedKey {
             key: key.clone(),
             line,
-            task_digest: task.digest.clone(),
+            task_digest: parsed.task.digest.clone(),
         });
     }
 

@@ -9,6 +9,26 @@ use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 
 use super::checkbox::{self, Mark};
 use super::title::TitleBuilder;
+use crate::order::MAX_DEPTH;
+
+/// The structure of a text.
+#[derive(Debug)]
+pub(super) struct Blocks {
+    /// In document order.
+    pub(super) blocks: Vec<Block>,
+    /// The byte ranges of its code blocks and its front matter, in document order.
+    pub(super) code: Vec<Range<usize>>,
+}
+
+impl Blocks {
+    pub(super) fn headings(&self) -> impl Iterator<Item = &Block> {
+        self.blocks.iter().filter(|block| block.is_heading())
+    }
+}
+
+/// A text's lists are nested more than [`MAX_DEPTH`] deep.
+#[derive(Debug)]
+pub(crate) struct TooDeep;
 
 /// A list item, or a heading with its section.
 #[derive(Debug)]
@@ -18,6 +38,7 @@ pub(super) struct Block {
     /// The index of the item or heading that encloses it.
     pub(super) parent: Option<usize>,
     pub(super) title: String,
+    pub(super) is_struck_out: bool,
     /// The byte offset of its description. That's after the title, unless the title had to leave something out.
     pub(super) description_start: usize,
     pub(super) range: Range<usize>,
@@ -41,21 +62,31 @@ impl Block {
     }
 }
 
-/// Returns the blocks of a text, in document order.
-pub(super) fn parse_blocks(text: &str) -> Vec<Block> {
+pub(super) fn parse_blocks(text: &str) -> Result<Blocks, TooDeep> {
     let options = Options::ENABLE_STRIKETHROUGH | Options::ENABLE_TABLES | Options::ENABLE_YAML_STYLE_METADATA_BLOCKS;
     let mut parser = BlockParser {
         text,
         ..BlockParser::default()
     };
 
+    let mut code = Vec::new();
     for (event, range) in Parser::new_ext(text, options).into_offset_iter() {
+        if matches!(event, Event::Start(Tag::CodeBlock(_) | Tag::MetadataBlock(_))) {
+            code.push(range.clone());
+        }
+
         parser.handle_event(event, range);
+        if parser.open_items.len() > MAX_DEPTH {
+            return Err(TooDeep);
+        }
     }
 
     // The last sections run to the end of the text.
     parser.close_sections(HeadingLevel::H1, text.len());
-    parser.blocks
+    Ok(Blocks {
+        blocks: parser.blocks,
+        code,
+    })
 }
 
 #[derive(Default)]
@@ -130,6 +161,7 @@ impl BlockParser<'_> {
             mark: None,
             parent: self.open_items.last().or(self.open_headings.last()).copied(),
             title: String::new(),
+            is_struck_out: false,
             description_start: range.start,
             range,
         };
@@ -171,10 +203,7 @@ impl BlockParser<'_> {
             return;
         };
 
-        // Striking out an item is a way of dropping it.
-        if title.builder.is_struck_out() && block.mark.is_some() {
-            block.mark = Some(Mark::Done);
-        }
+        block.is_struck_out = title.builder.is_struck_out();
 
         let title = title.builder.finish(title.start.unwrap_or(end)..end);
         block.title = title.text;

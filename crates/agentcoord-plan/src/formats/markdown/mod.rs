@@ -2,28 +2,40 @@
 //!
 //! The text is split into [`blocks`], which are its headings and list items. [`selection`] decides which of those are
 //! tasks, normally the ones with a [`checkbox`]. The blocks that enclose a task become its context, so that an agent
-//! knows what "write tests" refers to.
+//! knows what "write tests" refers to. The tasks and their sections form an [`outline`], from which their [`status`] and
+//! [`order`] are read.
 
 mod blocks;
 mod checkbox;
+mod dependencies;
 mod description;
 mod headings;
+mod names;
+mod order;
+mod outline;
+mod phases;
 #[cfg(test)]
 mod samples;
 mod selection;
 mod skipped;
 mod spec_kit;
+mod status;
 mod title;
+mod waves;
 
+pub(crate) use self::blocks::TooDeep;
 use self::blocks::{Block, BlockKind};
 use self::checkbox::Mark;
+use self::outline::Outline;
 use self::selection::Selection;
 use crate::item::{Item, ItemState};
-use crate::warning::{Guess, Warning};
+use crate::order::Phases;
+use crate::warning::{Guess, SkipReason, Warning};
 
 /// The items of a Markdown text.
 #[derive(Debug)]
 pub(crate) struct Document {
+    /// The tasks in document order, followed by groups.
     pub(crate) items: Vec<Item>,
     /// What was treated as tasks, if the text has no checkboxes.
     pub(crate) guess: Option<Guess>,
@@ -34,38 +46,43 @@ impl Document {
     pub(crate) fn has_checkboxes(&self) -> bool {
         self.guess.is_none()
     }
+
+    pub(crate) fn tasks(&self) -> impl Iterator<Item = &Item> {
+        self.items.iter().filter(|item| !item.is_group())
+    }
 }
 
 /// Finds the items in a text whose line endings have been normalised.
-pub(crate) fn parse_document(text: &str) -> Document {
+pub(crate) fn parse_document(text: &str, phases: Phases) -> Result<Document, TooDeep> {
     let text = checkbox::normalize_list_items(text);
-    let blocks = blocks::parse_blocks(&text);
-    let selection = selection::select_tasks(&blocks);
+    let parsed = blocks::parse_blocks(&text)?;
+    let selection = selection::select_tasks(&parsed.blocks);
+    let outline = Outline::new(&text, &parsed, &selection.tasks);
 
-    let mut items = build_items(&text, &blocks, &selection);
-    spec_kit::add_dependencies(&mut items);
+    let mut items = build_items(&text, &parsed.blocks, &selection);
+    items.resize(outline.nodes.len(), Item::group(Vec::new()));
 
-    Document {
+    let unticked = status::apply_stated_states(&mut items, &outline, selection.guess.is_none());
+    let unticked = unticked.into_iter().map(|task| items[task].title.clone()).collect();
+
+    let mut warnings = skipped::warn_about_skipped_items(&text, &parsed.blocks, &selection, &items);
+    warnings.extend(Warning::skipped(SkipReason::DoneInWords, unticked));
+    warnings.extend(order::link_items(&mut items, &text, &parsed, &outline, phases));
+
+    Ok(Document {
         items,
         guess: selection.guess,
-        warnings: skipped::warn_about_skipped_items(&text, &blocks, &selection),
-    }
+        warnings,
+    })
 }
 
 fn build_items(text: &str, blocks: &[Block], selection: &Selection) -> Vec<Item> {
     let tasks = &selection.tasks;
+    let is_kiro = text.contains("_Requirements:") || text.contains("\"waves\"");
     let mut items: Vec<Item> = Vec::with_capacity(tasks.len());
 
     for (index, &block_index) in tasks.iter().enumerate() {
         let block = &blocks[block_index];
-
-        // A task waits for the tasks that are nested in it. They're in document order, which allows a binary search.
-        let parent = block
-            .ancestors(blocks)
-            .find_map(|ancestor| tasks[..index].binary_search(&ancestor).ok());
-        if let Some(parent) = parent {
-            items[parent].dependencies.push(index);
-        }
 
         let nested_tasks = tasks[index + 1..]
             .iter()
@@ -73,7 +90,7 @@ fn build_items(text: &str, blocks: &[Block], selection: &Selection) -> Vec<Item>
             .take_while(|later| later.range.start < block.range.end);
 
         items.push(Item {
-            state: item_state(block),
+            state: item_state(block, is_kiro),
             context: item_context(block, blocks),
             description: description::extract_description(text, block, nested_tasks),
             ..Item::titled(item_title(block))
@@ -82,11 +99,15 @@ fn build_items(text: &str, blocks: &[Block], selection: &Selection) -> Vec<Item>
     items
 }
 
-fn item_state(block: &Block) -> ItemState {
+fn item_state(block: &Block, is_kiro: bool) -> ItemState {
     match block.mark {
-        Some(Mark::Open) | None => ItemState::Open,
         Some(Mark::Done) => ItemState::Done,
-        Some(Mark::Other(_)) => ItemState::Other,
+        _ if block.is_struck_out => ItemState::Cancelled,
+        Some(Mark::Open) | None => ItemState::Open,
+        // Kiro uses `[-]` for a task that it's working on.
+        Some(Mark::Other('-')) if !is_kiro => ItemState::Cancelled,
+        Some(Mark::Other('>')) => ItemState::Deferred,
+        Some(Mark::Other(_)) => ItemState::Unknown,
     }
 }
 

@@ -1,10 +1,11 @@
 //! Tests the parser against the many ways in which people write plans.
 
-use super::parse_document;
+use super::Document;
 use crate::item::Item;
+use crate::order::Phases;
 use crate::warning::{SkipReason, Warning};
 
-/// Each text with its open tasks, written as `title | description < dependencies`.
+/// Each text with its open tasks, written as `title | description < parts`.
 const SAMPLES: &[(&str, &[&str])] = &[
     // Checkboxes as GitHub renders them.
     ("- [ ] Fix the login", &["Fix the login"]),
@@ -215,6 +216,10 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ("", &[]),
 ];
 
+fn parse_document(text: &str) -> Document {
+    super::parse_document(text, Phases::Ignored).expect("a document")
+}
+
 fn open_tasks(text: &str) -> Vec<String> {
     let items = parse_document(text).items;
     let open_items = items.iter().filter(|item| item.is_open());
@@ -228,7 +233,7 @@ fn summarize_item(item: &Item, items: &[Item]) -> String {
     }
 
     let dependencies: Vec<&str> = item
-        .dependencies
+        .parts
         .iter()
         .map(|&index| &items[index])
         .filter(|dependency| dependency.is_open())
@@ -251,26 +256,6 @@ fn each_plan_yields_the_tasks_that_its_author_meant() {
     }
 
     assert!(failures.is_empty(), "{}", failures.join("\n"));
-}
-
-#[test]
-fn spec_kit_phases_and_stories_become_dependencies() {
-    let plan = "## Setup\n- [ ] T1 a\n- [ ] T2 [P] b\n- [ ] T3 c\n## Stories\n- [ ] T4 [P] [US1] d\n- [ ] T5 [US1] e\n\
-                ### Second\n- [ ] T6 [US2] f\n- [ ] T7 [US2] g\n## Polish\n- [ ] T8 h\n- [ ] T9 [P] i\n## Notes\n- [P] means beside others\n- [ ] It works";
-    let expected = [
-        "T1 a",
-        "T2 [P] b",
-        "T3 c < T1 a, T2 [P] b",
-        "T4 [P] [US1] d < T3 c",
-        "T5 [US1] e < T4 [P] [US1] d",
-        "T6 [US2] f < T3 c",
-        "T7 [US2] g < T6 [US2] f",
-        "T8 h < T5 [US1] e, T7 [US2] g",
-        "T9 [P] i < T5 [US1] e, T7 [US2] g",
-        "It works",
-    ];
-
-    assert_eq!(open_tasks(plan), expected);
 }
 
 #[test]
@@ -300,20 +285,20 @@ fn a_long_paragraph_gets_a_short_title_and_loses_nothing() {
 #[test]
 fn headings_and_items_around_a_task_are_its_context() {
     let items = parse_document("# Shop\n## Login\n- [ ] Reset\n  - notes\n    - [ ] Test\n# Blog\n- [ ] Test").items;
-    let contexts: Vec<&str> = items.iter().map(|item| item.context.as_str()).collect();
+    let contexts: Vec<&str> = items[..3].iter().map(|item| item.context.as_str()).collect();
     assert_eq!(contexts, ["Shop > Login", "Shop > Login > Reset > notes", "Blog"]);
 }
 
 #[test]
 fn skipped_items_are_reported_with_their_lines() {
-    let text = "- [-] Old\n- [ ] Open\n\n1. Build\n\n```\n- [ ] example\n```\n> - [ ] quoted";
+    let text = "- [?] Old\n- [ ] Open\n\n1. Build\n\n```\n- [ ] example\n```\n> - [ ] quoted";
     let skipped = |reason, items: &[&str]| Warning::Skipped {
         reason,
         items: items.iter().map(ToString::to_string).collect(),
     };
 
     let expected = [
-        skipped(SkipReason::UnknownMark, &["line 1: [-] Old"]),
+        skipped(SkipReason::UnknownMark, &["line 1: [?] Old"]),
         skipped(
             SkipReason::NotInList,
             &["line 7: - [ ] example", "line 9: > - [ ] quoted"],

@@ -3,13 +3,20 @@
 use super::blocks::{Block, BlockKind};
 use super::checkbox::{self, Mark};
 use super::selection::Selection;
+use crate::item::{Item, ItemState};
 use crate::warning::{SkipReason, Warning};
 
-pub(super) fn warn_about_skipped_items(text: &str, blocks: &[Block], selection: &Selection) -> Vec<Warning> {
+/// `items` starts with an element for each selected task.
+pub(super) fn warn_about_skipped_items(
+    text: &str,
+    blocks: &[Block],
+    selection: &Selection,
+    items: &[Item],
+) -> Vec<Warning> {
     let lines = find_start_lines(text, blocks);
 
     let mut warnings = Vec::new();
-    warnings.extend(find_unknown_marks(blocks, &lines, selection));
+    warnings.extend(find_unknown_marks(blocks, &lines, selection, items));
     warnings.extend(find_checkboxes_outside_lists(text, &lines));
     if selection.guess.is_none() {
         warnings.extend(find_steps_without_checkbox(blocks, &lines));
@@ -27,8 +34,13 @@ fn find_start_lines(text: &str, blocks: &[Block]) -> Vec<usize> {
         .collect()
 }
 
-fn find_unknown_marks(blocks: &[Block], lines: &[usize], selection: &Selection) -> Option<Warning> {
-    let items = selection.tasks.iter().filter_map(|&index| match blocks[index].mark {
+fn find_unknown_marks(blocks: &[Block], lines: &[usize], selection: &Selection, items: &[Item]) -> Option<Warning> {
+    let unknown = selection
+        .tasks
+        .iter()
+        .zip(items)
+        .filter(|(_, item)| item.state == ItemState::Unknown);
+    let items = unknown.filter_map(|(&index, _)| match blocks[index].mark {
         Some(Mark::Other(symbol)) => Some(format!("line {}: [{symbol}] {}", lines[index], blocks[index].title)),
         _ => None,
     });

@@ -1,4 +1,4 @@
-//! Derives the dependencies that Spec Kit's task lists imply.
+//! Derives the order that Spec Kit's task lists imply.
 //!
 //! `T014 [US1] Add a reader` waits for whatever precedes it in its phase or user story. `T005 [P] Add a page` can run in
 //! parallel, so it only waits for the previous phase. User stories run side by side.
@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::mem;
 
 use crate::item::Item;
+use crate::order::add_group;
 
 /// A group of tasks that only starts when the previous group is done.
 #[derive(Debug, PartialEq, Eq)]
@@ -17,43 +18,51 @@ enum Phase {
     UserStories,
 }
 
-/// Adds the implied dependencies if this is a Spec Kit plan. Other plans are left alone.
-pub(super) fn add_dependencies(items: &mut [Item]) {
-    let is_spec_kit = items
+pub(super) fn is_spec_kit(items: &[Item]) -> bool {
+    let has_marker = |title: &str| is_parallel(title) || find_story_label(title).is_some();
+    items
         .iter()
-        .any(|item| has_task_number(&item.title) && is_parallel(&item.title));
-    if !is_spec_kit {
-        return;
-    }
+        .any(|item| has_task_number(&item.title) && has_marker(&item.title))
+}
 
+/// Makes each task wait for the earlier phases and steps.
+pub(super) fn order_tasks(items: &mut Vec<Item>) {
     let mut current_phase = None;
-    // The last tasks of the previous phase, which the current one waits for.
-    let mut previous_phase_tasks = Vec::new();
-    // The latest tasks of each user story in the current phase. `None` holds those outside any story.
-    let mut latest_by_story: BTreeMap<Option<String>, Vec<usize>> = BTreeMap::new();
+    // The group for all earlier phases.
+    let mut earlier_phases = None;
+    // What has come so far in each user story of the current phase. `None` holds the tasks outside any story.
+    let mut earlier_by_story: BTreeMap<Option<String>, Vec<usize>> = BTreeMap::new();
 
-    for (index, item) in items.iter_mut().enumerate() {
+    for index in 0..items.len() {
+        let item = &items[index];
         if !has_task_number(&item.title) {
             continue;
         }
 
+        let is_parallel = is_parallel(&item.title);
         let story = find_story_label(&item.title).map(ToOwned::to_owned);
         let phase = match story {
             Some(_) => Phase::UserStories,
             None => Phase::Section(item.context.clone()),
         };
-        if current_phase.as_ref() != Some(&phase) {
-            previous_phase_tasks = mem::take(&mut latest_by_story).into_values().flatten().collect();
-            current_phase = Some(phase);
-        }
 
-        let latest = latest_by_story.entry(story).or_default();
-        if is_parallel(&item.title) || latest.is_empty() {
-            item.dependencies.extend(&previous_phase_tasks);
-        } else {
-            item.dependencies.append(latest);
+        if current_phase.as_ref().is_some_and(|current| *current != phase) {
+            let tasks = mem::take(&mut earlier_by_story).into_values().flatten().collect();
+            earlier_phases = Some(add_group(items, tasks));
         }
-        latest.push(index);
+        current_phase = Some(phase);
+
+        let earlier = earlier_by_story
+            .entry(story)
+            .or_insert_with(|| Vec::from_iter(earlier_phases));
+        if is_parallel || earlier.is_empty() {
+            items[index].predecessors.extend(earlier_phases);
+        } else {
+            let group = add_group(items, mem::take(earlier));
+            items[index].predecessors.push(group);
+            earlier.push(group);
+        }
+        earlier.push(index);
     }
 }
 

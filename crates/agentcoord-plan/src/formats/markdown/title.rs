@@ -27,8 +27,8 @@ pub(super) struct TitleBuilder {
     is_lossy: bool,
     /// The byte offset of the first line that isn't part of the title.
     end: Option<usize>,
-    /// The length of the bold text at the start, or 0 if there is none.
-    bold_prefix_length: usize,
+    /// The length of the bold text at the start, or 0 if there is none. It's known once some bold text has ended.
+    bold_prefix_length: Option<usize>,
     strikethrough_depth: usize,
     has_unstruck_text: bool,
 }
@@ -59,8 +59,9 @@ impl TitleBuilder {
             Event::End(TagEnd::Emphasis) => self.close_emphasis(),
             Event::End(TagEnd::Strong) => {
                 self.close_emphasis();
-                if self.bold_prefix_length == 0 && source[title_start..].trim_start().starts_with("**") {
-                    self.bold_prefix_length = self.text.len();
+                if self.bold_prefix_length.is_none() {
+                    let starts_bold = source[title_start..].trim_start().starts_with("**");
+                    self.bold_prefix_length = Some(if starts_bold { self.text.len() } else { 0 });
                 }
             }
 
@@ -106,7 +107,10 @@ impl TitleBuilder {
 
     /// Shortens a long paragraph to its bold opening words, its first sentence, or as many words as fit.
     fn shorten(&self, paragraph: &str) -> String {
-        let bold_prefix = self.text.get(..self.bold_prefix_length).unwrap_or_default();
+        let bold_prefix = self
+            .text
+            .get(..self.bold_prefix_length.unwrap_or(0))
+            .unwrap_or_default();
         let bold_prefix = bold_prefix.trim().trim_end_matches([':', '.']);
         if bold_prefix.contains(' ') && fits_in_title(bold_prefix) {
             return bold_prefix.to_owned();
@@ -123,7 +127,7 @@ impl TitleBuilder {
     }
 
     fn is_short(&self) -> bool {
-        self.text.chars().count() < MIN_WRAPPED_LINE_CHARS
+        self.text.chars().nth(MIN_WRAPPED_LINE_CHARS - 1).is_none()
     }
 
     /// Appends text, unless the title has already ended.
@@ -160,10 +164,12 @@ fn starts_sentence(line: &str) -> bool {
 
 /// Returns the delimiter if the author didn't mean it as emphasis, as in `__init__.py` and `**/*.rs`, or else `""`.
 fn literal_delimiter(emphasis: &str) -> &'static str {
-    let content = emphasis.trim_start_matches(['*', '_']);
+    // Only the innermost of a long run of delimiters can belong to a name.
+    let run = emphasis.bytes().take(8).take_while(|byte| b"*_".contains(byte)).count();
+    let content = &emphasis[run..];
     let is_path = content.starts_with(['/', '.']);
 
-    match emphasis.len() - content.len() {
+    match run {
         2.. if emphasis.starts_with("__") => "__",
         2.. if is_path => "**",
         1 if is_path => "*",
@@ -174,6 +180,7 @@ fn literal_delimiter(emphasis: &str) -> &'static str {
 /// Returns the first sentence with its punctuation, if another one follows it.
 fn first_sentence(text: &str) -> Option<&str> {
     text.match_indices(['.', '!', '?', ';'])
+        .take(MAX_TITLE_CHARS)
         .map(|(offset, punctuation)| text.split_at(offset + punctuation.len()))
         .find(|(before, after)| is_sentence_boundary(before, after))
         .map(|(sentence, _)| sentence)

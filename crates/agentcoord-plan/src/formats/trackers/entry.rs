@@ -1,8 +1,10 @@
 //! Reads one task of a tracker, under whichever names that tracker gives its fields.
 
 use agentcoord::priority::{self, PriorityError};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
+use super::fields::{Object, elements, find_fields, scalar_to_string};
+use crate::formats::prose::{Label, parse_label, parse_title_label};
 use crate::item::{Item, ItemState};
 
 /// The fields that can hold the title, in order of preference.
@@ -17,36 +19,41 @@ const DESCRIPTION_FIELDS: &[(&str, &str)] = &[
     ("acceptanceCriteria", "Acceptance criteria:\n"),
     ("testStrategy", "Test strategy:\n"),
 ];
-const DEPENDENCY_FIELDS: &[&str] = &["dependencies", "depends_on", "blockedBy"];
+const DEPENDENCY_FIELDS: &[&str] = &[
+    "dependencies",
+    "dependson",
+    "depends",
+    "deps",
+    "blockedby",
+    "blockers",
+    "prerequisites",
+    "after",
+    "needs",
+];
+const PARENT_FIELDS: &[&str] = &["parent", "parentid", "parenttaskid"];
+const SUBTASK_FIELDS: &[&str] = &["subtasks", "tasks", "children"];
+const PHASE_FIELDS: &[&str] = &["wave", "phase", "stage", "step"];
 const TAG_FIELDS: &[&str] = &["labels", "tags"];
 /// Boolean fields that stand in for a status.
-const DONE_FIELDS: &[&str] = &["done", "completed"];
-
-const OPEN_STATUSES: &[&str] = &[
-    "",
-    "open",
-    "pending",
-    "todo",
-    "to do",
-    "in progress",
-    "blocked",
-    "not started",
-    "ready",
-    "new",
-    "backlog",
-];
-const DONE_STATUSES: &[&str] = &[
-    "done",
-    "completed",
-    "complete",
-    "closed",
-    "cancelled",
-    "canceled",
-    "resolved",
-    "tombstone",
+const STATUS_FLAGS: &[(&str, &[&str])] = &[
+    (
+        "done",
+        &[
+            "done",
+            "completed",
+            "complete",
+            "checked",
+            "passes",
+            "isdone",
+            "iscompleted",
+        ],
+    ),
+    ("cancelled", &["cancelled", "canceled"]),
+    ("blocked", &["blocked"]),
 ];
 
-type Object = Map<String, Value>;
+/// The longest id. Those of subtasks repeat their parent's.
+const MAX_ID_BYTES: usize = 1_024;
 
 /// An item whose references to other items haven't been resolved yet.
 #[derive(Debug)]
@@ -55,15 +62,11 @@ pub(super) struct Entry {
     pub(super) references: References,
     /// What precedes the ids in its list, if the file has several lists.
     pub(super) id_prefix: String,
-    /// The tracker's own status, in lowercase words.
+    /// The tracker's own status.
     pub(super) status: String,
-}
-
-impl Entry {
-    /// Whether its own status is neither open nor done, regardless of its parent's.
-    pub(super) fn has_unknown_status(&self) -> bool {
-        state_for_status(&self.status) == ItemState::Other
-    }
+    /// The index of the entry that lists it among its subtasks.
+    pub(super) nested_in: Option<usize>,
+    pub(super) phase: Option<Label>,
 }
 
 /// The ids that an entry refers to.
@@ -72,12 +75,15 @@ pub(super) struct References {
     pub(super) parent: Option<String>,
     /// A subtask's dependencies may be relative to its parent.
     pub(super) dependencies: Vec<String>,
+    /// The tasks that it blocks.
+    pub(super) dependents: Vec<String>,
 }
 
 /// The task that a subtask is nested in.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Parent<'a> {
-    id: &'a str,
+    index: usize,
+    id: Option<&'a str>,
     state: ItemState,
 }
 
@@ -90,8 +96,8 @@ pub(crate) enum EntryError {
     #[error("an entry has no title: {0}")]
     NoTitle(Value),
 
-    #[error("`{title}`: `{reference}` is no id of a task")]
-    InvalidReference { title: String, reference: Value },
+    #[error("`{0}`: an id is longer than {MAX_ID_BYTES} bytes")]
+    LongId(String),
 
     #[error("`{title}`: priority: {cause}")]
     InvalidPriority { title: String, cause: PriorityError },
@@ -115,12 +121,20 @@ pub(super) fn add_entry_and_subtasks(
 ) -> Result<(), EntryError> {
     let entry = parse_entry(value, id_prefix, parent)?;
     let id = entry.item.id.clone();
-    let state = entry.item.state;
+    let parent = Parent {
+        index: entries.len(),
+        id: id.as_deref(),
+        state: entry.item.state,
+    };
     entries.push(entry);
 
-    let parent = id.as_deref().map(|id| Parent { id, state });
-    for subtask in value["subtasks"].as_array().into_iter().flatten() {
-        add_entry_and_subtasks(entries, subtask, id_prefix, parent)?;
+    let lists = value
+        .as_object()
+        .into_iter()
+        .flat_map(|object| find_fields(object, SUBTASK_FIELDS));
+    // Some trackers only list the ids of their subtasks here.
+    for subtask in lists.flat_map(elements).filter(|subtask| subtask.is_object()) {
+        add_entry_and_subtasks(entries, subtask, id_prefix, Some(parent))?;
     }
     Ok(())
 }
@@ -131,21 +145,31 @@ fn parse_entry(value: &Value, id_prefix: &str, parent: Option<Parent<'_>>) -> Re
         .ok_or_else(|| EntryError::NotAnObject(value.clone()))?;
     let title = find_title(object).ok_or_else(|| EntryError::NoTitle(value.clone()))?;
 
-    let references = read_references(object, title, parent)?;
+    let references = read_references(object, parent);
     let priority = read_priority(object).map_err(|cause| EntryError::InvalidPriority {
         title: title.to_owned(),
         cause,
     })?;
 
     let status = read_status(object);
-    let state = match (state_for_status(&status), parent) {
-        // When a task ends, so does whatever is left of it.
-        (ItemState::Open, Some(parent)) => parent.state,
+    let state = match (ItemState::from_status(&status), parent.map(|parent| parent.state)) {
+        // When a task ends or is put off, so is whatever is left of it.
+        (
+            ItemState::Open | ItemState::Started,
+            Some(state @ (ItemState::Done | ItemState::Cancelled | ItemState::Deferred | ItemState::Unknown)),
+        ) => state,
+        (ItemState::Open, Some(ItemState::Blocked)) => ItemState::Blocked,
         (state, _) => state,
     };
 
+    let id = read_id(object, id_prefix, parent);
+    let prefixes = [id.as_deref(), references.parent.as_deref(), Some(id_prefix)];
+    if prefixes.into_iter().flatten().any(|prefix| prefix.len() > MAX_ID_BYTES) {
+        return Err(EntryError::LongId(title.to_owned()));
+    }
+
     let item = Item {
-        id: read_id(object, id_prefix, parent),
+        id,
         state,
         description: read_description(object),
         priority,
@@ -157,6 +181,8 @@ fn parse_entry(value: &Value, id_prefix: &str, parent: Option<Parent<'_>>) -> Re
         references,
         id_prefix: id_prefix.to_owned(),
         status,
+        nested_in: parent.map(|parent| parent.index),
+        phase: read_phase(object, title),
     })
 }
 
@@ -164,57 +190,78 @@ fn read_id(object: &Object, id_prefix: &str, parent: Option<Parent<'_>>) -> Opti
     let local_id = scalar_to_string(object.get("id")?)?;
     let id = format!("{id_prefix}{local_id}");
 
-    match parent {
+    match parent.and_then(|parent| parent.id) {
         // Subtasks are often numbered within their parent.
-        Some(parent) if !id.starts_with(&format!("{}.", parent.id)) => Some(format!("{}.{local_id}", parent.id)),
+        Some(parent_id) if !id.starts_with(&format!("{parent_id}.")) => Some(format!("{parent_id}.{local_id}")),
         _ => Some(id),
     }
 }
 
-fn read_references(object: &Object, title: &str, parent: Option<Parent<'_>>) -> Result<References, EntryError> {
+fn read_references(object: &Object, parent: Option<Parent<'_>>) -> References {
+    let stated_parent = || find_fields(object, PARENT_FIELDS).find_map(scalar_to_string);
+    let dependents = find_fields(object, &["blocks"]).flat_map(elements);
     let mut references = References {
-        parent: parent.map(|parent| parent.id.to_owned()),
+        parent: parent
+            .and_then(|parent| parent.id)
+            .map(ToOwned::to_owned)
+            .or_else(stated_parent),
         dependencies: Vec::new(),
+        dependents: dependents.filter_map(scalar_to_string).collect(),
     };
 
-    for reference in array_elements(object, DEPENDENCY_FIELDS) {
-        if let Some(id) = scalar_to_string(reference) {
-            references.dependencies.push(id);
+    for field in find_fields(object, DEPENDENCY_FIELDS) {
+        if let Value::String(list) = field {
+            let ids = list
+                .split(',')
+                .map(str::trim)
+                .filter(|id| !id.is_empty() && !id.eq_ignore_ascii_case("none"));
+            references.dependencies.extend(ids.map(ToOwned::to_owned));
             continue;
         }
 
-        // Beads writes each relation as an object with a type.
-        let id = scalar_to_string(&reference["depends_on_id"]).ok_or_else(|| EntryError::InvalidReference {
-            title: title.to_owned(),
-            reference: reference.clone(),
-        })?;
-        match reference["type"].as_str() {
-            Some("parent-child") => references.parent = Some(id),
-            Some("blocks") | None => references.dependencies.push(id),
-            Some(_) => {}
+        for reference in elements(field) {
+            // Beads writes each relation as an object with a type.
+            let id = [reference, &reference["depends_on_id"], &reference["id"]]
+                .into_iter()
+                .find_map(scalar_to_string);
+            match (id, reference["type"].as_str()) {
+                (Some(id), Some("parent-child")) => references.parent = Some(id),
+                (Some(id), Some("blocks" | "waits-for" | "conditional-blocks") | None) => {
+                    references.dependencies.push(id);
+                }
+                (Some(_), Some(_)) => {}
+                // It's reported as a dependency that isn't in the file.
+                (None, _) => references.dependencies.push(reference.to_string()),
+            }
         }
     }
-    Ok(references)
+    references
 }
 
 fn read_status(object: &Object) -> String {
-    let is_true = |field: &&str| object.get(*field) == Some(&Value::Bool(true));
+    let is_set = |value: &Value| *value == true || *value == 1 || *value == "true" || *value == "yes";
+    let stated = find_fields(object, &["status", "state"]).next().map(|status| {
+        let status = status.get("name").unwrap_or(status);
+        scalar_to_string(status).unwrap_or_else(|| status.to_string())
+    });
+    let flagged = STATUS_FLAGS
+        .iter()
+        .find(|(_, names)| find_fields(object, names).any(is_set));
 
-    match object.get("status").and_then(scalar_to_string) {
-        Some(status) => status.trim().to_lowercase().replace(['_', '-'], " "),
-        None if DONE_FIELDS.iter().any(is_true) => "done".to_owned(),
-        None => String::new(),
-    }
+    stated
+        .or_else(|| flagged.map(|&(status, _)| status.to_owned()))
+        .unwrap_or_default()
 }
 
-fn state_for_status(status: &str) -> ItemState {
-    if OPEN_STATUSES.contains(&status) {
-        ItemState::Open
-    } else if DONE_STATUSES.contains(&status) {
-        ItemState::Done
-    } else {
-        ItemState::Other
-    }
+/// Reads a field such as `"wave": 2`, or a title such as `Phase 2: Login`.
+fn read_phase(object: &Object, title: &str) -> Option<Label> {
+    let in_field = PHASE_FIELDS.iter().find_map(|&name| {
+        let value = find_fields(object, &[name]).find_map(scalar_to_string)?;
+        let (label, _) = parse_label(&value)?;
+        Some(label.with_kind(name))
+    });
+
+    in_field.or_else(|| Some(parse_title_label(title)?.0).filter(Label::is_phase))
 }
 
 fn read_priority(object: &Object) -> Result<Option<u8>, PriorityError> {
@@ -228,7 +275,9 @@ fn read_priority(object: &Object) -> Result<Option<u8>, PriorityError> {
 }
 
 fn read_tags(object: &Object) -> Vec<String> {
-    array_elements(object, TAG_FIELDS)
+    find_fields(object, TAG_FIELDS)
+        .filter_map(Value::as_array)
+        .flatten()
         .filter_map(|tag| tag.as_str().or_else(|| tag["name"].as_str()))
         .map(ToOwned::to_owned)
         .collect()
@@ -255,21 +304,4 @@ fn render_section(value: &Value) -> Option<String> {
     };
 
     (!text.is_empty()).then_some(text)
-}
-
-/// Iterates over the elements of those `fields` that are arrays.
-fn array_elements<'a>(object: &'a Object, fields: &'a [&str]) -> impl Iterator<Item = &'a Value> {
-    fields
-        .iter()
-        .filter_map(|field| object.get(*field)?.as_array())
-        .flatten()
-}
-
-/// Ids and statuses can be strings or numbers.
-fn scalar_to_string(value: &Value) -> Option<String> {
-    match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Number(number) => Some(number.to_string()),
-        _ => None,
-    }
 }

@@ -6,7 +6,7 @@ mod view;
 use agentcoord::core::boxed;
 use agentcoord::core::op::Actor;
 use agentcoord_caller::IfUnknown;
-use agentcoord_plan::{Import, JsonLines, PlanError, Source, TaskIds};
+use agentcoord_plan::{Import, JsonLines, Phases, PlanError, Source, TaskIds};
 
 use self::reporter::ImportReporter;
 use self::view::View;
@@ -16,26 +16,25 @@ use crate::output::Format;
 
 /// Explains the formats and their fields.
 const HELP: &str = "\
-The content tells the format, not the name of the file.
+The format is detected from the content. Anything that's left out or can't be followed is reported in a note.
 
-Markdown: each item with an open check box is a task, such as `- [ ] title`. Its first sentence is the title, all else is \
-the description, with the headings and items around it. A task waits for the open items within it. \
-The tasks of Spec Kit also wait for earlier phases and steps, as `[P]` and `[US1]` say. Items in code, quotes \
-and comments are no tasks. Without any check box, the tasks are the numbered headings, such as `### 2. Add a reader`, \
-else the items of numbered lists, else those of all lists; a note says which. If some headings name the plan, such as \
-`Next steps`, only what is below them counts.
+Markdown: each item with an empty checkbox, such as `- [ ] title`, is a task. Its first sentence is the title, and the \
+rest is the description. Items in code, quotes and comments don't count, nor do those marked as cancelled, deferred or \
+blocked. Without any checkboxes, the tasks are the numbered headings, such as `### 2. Add a reader`, or else the list items.
 
-After a change of the file, import it again: that creates the tasks of new items, updates those of changed ones, and \
-completes those of items that are done by now. It changes no task that an agent has begun or finished, and names those that \
-differ. It recognises a plan by its path, so text from stdin is a new plan, unless it is the same or its tasks have ids. Finished tasks \
-are deleted after 7 days, so mark their items as done.
+A task waits for the items nested in it, for those it names, as in `(depends on T2)`, and for earlier phases, waves and \
+steps. Dependencies are fixed when a task is created, so check them with --dry-run first.
 
-The tasks of Task Master (`.taskmaster/tasks/tasks.json`), Beads (`.beads/issues.jsonl`), Cursor (`.plan.md`) and similar \
-tools are read in the same way, with their priorities and dependencies.
+Import a plan again after changing it: new items get tasks, changed ones are updated, and those that are no longer open \
+are closed. Tasks that an agent has started are left alone. A plan is recognised by its path, so text from stdin is a new \
+plan unless it's unchanged or its items have ids. Finished tasks are deleted after 7 days, so tick off their items.
 
-Issues of GitHub: `gh issue list --state all --limit 1000 --json number,title,body,labels,state,url | agentcoord tasks \
-import -`. Each issue has one task, which commands also know by its number, such as '#42'. A later import updates the \
-task. It cancels the task of a closed issue, unless an agent works on it.
+Task Master (`.taskmaster/tasks/tasks.json`), Beads (`.beads/issues.jsonl`), Cursor (`.plan.md`), Backlog.md and similar \
+tools work the same way, with their priorities and dependencies.
+
+GitHub issues: `gh issue list --state all --limit 1000 --json number,title,body,labels,state,url | agentcoord tasks \
+import -`. Each issue has one task, which you can refer to by number, as in '#42'. It waits for the issues that it names, \
+as in `Depends on #41`. A later import updates the task, or closes it with its issue unless an agent is working on it.
 
 JSON lines, or an array: each object is a task, with these fields:
 
@@ -58,17 +57,20 @@ command again within a day: it continues and creates no duplicates.";
 #[derive(Debug, clap::Args)]
 #[command(after_help = HELP)]
 pub(crate) struct Args {
-    /// A Markdown plan, issues of GitHub, or tasks as JSON; - reads stdin
+    /// A Markdown plan, GitHub issues, or tasks as JSON; - reads stdin
     file: String,
     /// Show what would be created, updated and closed, and change nothing
     #[arg(long)]
     dry_run: bool,
+    /// Don't make new tasks wait for earlier phases, waves and steps; stated dependencies still apply
+    #[arg(long)]
+    no_phases: bool,
 }
 
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let reporter = ImportReporter(context);
 
-    let diff = match read_import(context, &args.file)? {
+    let diff = match read_import(context, &args)? {
         Import::Plan(plan) => plan.diff(&context.store().await?, &reporter).await?,
         Import::Issues(issues) => issues.diff(&context.store().await?, &reporter).await?,
         Import::JsonLines(lines) => return import_lines(context, lines, &args).await,
@@ -82,12 +84,18 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     Ok(report.into())
 }
 
-fn read_import(context: &Context, file: &str) -> Result<Import, PlanError> {
+fn read_import(context: &Context, args: &Args) -> Result<Import, PlanError> {
     let reporter = ImportReporter(context);
+    let file = args.file.as_str();
+    let phases = if args.no_phases {
+        Phases::Ignored
+    } else {
+        Phases::InOrder
+    };
 
     if file == "-" {
         let source = Source::from_reader("stdin", std::io::stdin().lock())?;
-        return Import::read(source, None, &reporter);
+        return Import::read(source, None, phases, &reporter);
     }
 
     let source = Source::open(&context.settings().cwd, file)?;
@@ -95,7 +103,7 @@ fn read_import(context: &Context, file: &str) -> Result<Import, PlanError> {
     let path = context
         .lock_path(file)
         .map_or_else(|_| file.to_owned(), |path| path.to_string());
-    Import::read(source, Some(&path), &reporter)
+    Import::read(source, Some(&path), phases, &reporter)
 }
 
 #[boxed(?Send)]

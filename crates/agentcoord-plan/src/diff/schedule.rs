@@ -1,0 +1,279 @@
+//! Decides what happens to each item's task, so that an import never lets a task start ahead of what it waits for.
+//!
+//! A task's dependencies are fixed when it's created. Where they can't express what the plan says, a new task is left
+//! for a later import, and an existing one is suspended rather than released.
+
+use std::collections::{BTreeSet, btree_set};
+use std::{iter, mem};
+
+use agentcoord::core::limits;
+
+use super::graph::TaskGraph;
+use super::queue::Slot;
+use crate::item::{Item, ItemState};
+use crate::progress::Progress;
+
+/// What happens to an item's task. Where a variant has an index, it's an item that the task should wait for, but can't.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Decision {
+    /// The task, or the lack of one, stays as it is.
+    Keep,
+    Create,
+    /// No task is created for now.
+    Postpone(usize),
+    /// The task stays in the queue, although it may start too early.
+    KeepUnordered(usize),
+    /// The task keeps waiting, although its item has nothing to wait for.
+    KeepBlocked,
+    /// The task is suspended, or stays that way.
+    Suspend(Option<usize>),
+    /// The suspended task is requeued.
+    Resume,
+    Complete,
+}
+
+/// The outcome for a whole plan.
+#[derive(Debug)]
+pub(super) struct Schedule {
+    /// One for each item.
+    pub(super) decisions: Vec<Decision>,
+    pub(super) graph: TaskGraph,
+    /// For each slot, whether a task that the plan still wants waits for it.
+    pub(super) is_awaited: Vec<bool>,
+    /// Whether a new task waits for an earlier phase.
+    pub(super) follows_phases: bool,
+}
+
+/// What it takes to wait for an item.
+#[derive(Clone, Debug, Default)]
+struct Wait {
+    /// The slots of tasks, and of any groups that are too large to copy.
+    slots: BTreeSet<usize>,
+    /// An item that has to be finished first, but has no task.
+    obstacle: Option<usize>,
+}
+
+/// Decides on every item. `order` has each item after those that it waits for.
+pub(super) fn schedule(items: &[Item], order: &[usize], slots: Vec<Slot>) -> Schedule {
+    let mut scheduler = Scheduler {
+        items,
+        group_waits: vec![Wait::default(); items.len()],
+        schedule: Schedule {
+            decisions: vec![Decision::Keep; items.len()],
+            is_awaited: find_awaited(items, &slots),
+            graph: TaskGraph::new(slots),
+            follows_phases: false,
+        },
+    };
+
+    scheduler.close_items();
+    let released = scheduler.drop_completed_dependencies();
+
+    for &index in order {
+        if items[index].is_group() {
+            scheduler.add_group(index);
+        } else if items[index].is_open() {
+            scheduler.schedule.decisions[index] = scheduler.decide_open_item(index, released.contains(&index));
+        }
+    }
+    scheduler.schedule
+}
+
+fn find_awaited(items: &[Item], slots: &[Slot]) -> Vec<bool> {
+    let is_closed = |item: &Item| matches!(item.state, ItemState::Done | ItemState::Cancelled);
+    let mut is_awaited = vec![false; slots.len()];
+
+    for (_, slot) in slots
+        .iter()
+        .enumerate()
+        .filter(|&(index, _)| !items.get(index).is_some_and(is_closed))
+    {
+        for &dependency in &slot.waits_for {
+            is_awaited[dependency] = true;
+        }
+    }
+    is_awaited
+}
+
+struct Scheduler<'a> {
+    items: &'a [Item],
+    /// By the index of the group.
+    group_waits: Vec<Wait>,
+    schedule: Schedule,
+}
+
+impl Scheduler<'_> {
+    /// Decides on the items that aren't open.
+    fn close_items(&mut self) {
+        let waiting = self.items.iter().filter(|item| item.is_open() || item.is_group());
+        let needed: BTreeSet<usize> = waiting.flat_map(|item| &item.dependencies).copied().collect();
+
+        for (index, item) in self.items.iter().enumerate() {
+            let progress = match self.schedule.graph.slots[index].progress() {
+                None | Some(Progress::Claimed | Progress::Completed) => continue,
+                Some(progress) => progress,
+            };
+            let is_queued = progress == Progress::Queued;
+            let is_awaited = self.schedule.is_awaited[index];
+
+            self.schedule.decisions[index] = match item.state {
+                ItemState::Done if is_queued || is_awaited => Decision::Complete,
+                // Only completion releases its parent or the next phase, neither of which needs it any more.
+                ItemState::Cancelled if is_awaited && !needed.contains(&index) => Decision::Complete,
+                ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked if is_queued => Decision::Suspend(None),
+                _ => Decision::Keep,
+            };
+        }
+    }
+
+    /// Applies the completions to the slots. Returns the tasks that this releases, or cuts off from unfinished tasks
+    /// that they waited for indirectly.
+    fn drop_completed_dependencies(&mut self) -> BTreeSet<usize> {
+        let decisions = &self.schedule.decisions;
+        let slots = &mut self.schedule.graph.slots;
+        let is_completed = |slot: &usize| decisions.get(*slot) == Some(&Decision::Complete);
+        let is_blocked = Vec::from_iter(slots.iter().map(|slot| !slot.waits_for.iter().all(is_completed)));
+
+        let mut released = BTreeSet::new();
+        for (index, slot) in slots.iter_mut().enumerate() {
+            let (completed, remaining): (BTreeSet<_>, _) =
+                mem::take(&mut slot.waits_for).into_iter().partition(is_completed);
+            slot.waits_for = remaining;
+
+            if completed.iter().any(|&other| !is_blocked[index] || is_blocked[other]) {
+                released.insert(index);
+            }
+        }
+        released
+    }
+
+    fn add_group(&mut self, index: usize) {
+        let mut wait = self.wait_for_prerequisites(index);
+        self.schedule.graph.drop_redundant(&mut wait.slots);
+        self.group_waits[index] = wait;
+    }
+
+    fn decide_open_item(&mut self, index: usize, is_released: bool) -> Decision {
+        let progress = self.schedule.graph.slots[index].progress();
+        if !matches!(progress, None | Some(Progress::Queued | Progress::Suspended)) {
+            return Decision::Keep;
+        }
+
+        let wait = self.wait_for_prerequisites(index);
+        let Some(progress) = progress else {
+            return wait
+                .obstacle
+                .map_or_else(|| self.create(index, wait.slots), Decision::Postpone);
+        };
+
+        // In a larger plan, the task may be a bridge.
+        let is_needlessly_blocked = wait.slots.is_empty()
+            && !self.schedule.graph.slots[index].waits_for.is_empty()
+            && self.items.len() <= limits::DEPENDENCIES;
+
+        match (
+            progress,
+            wait.obstacle.or_else(|| self.find_unawaited(index, wait.slots)),
+        ) {
+            (Progress::Queued, None) if is_needlessly_blocked => Decision::KeepBlocked,
+            (Progress::Queued, None) => Decision::Keep,
+            (Progress::Queued, Some(other)) if !is_released => Decision::KeepUnordered(other),
+            (_, None) => Decision::Resume,
+            (_, other) => Decision::Suspend(other),
+        }
+    }
+
+    fn create(&mut self, index: usize, slots: BTreeSet<usize>) -> Decision {
+        let has_tasks = |&group: &usize| !self.group_waits[group].slots.is_empty();
+        self.schedule.follows_phases |= self.items[index].predecessors.iter().any(has_tasks);
+
+        let mut tasks = BTreeSet::new();
+        for slot in slots {
+            if self.is_group(slot) {
+                // Keep the result, so that everything that waits for this group shares its bridges.
+                let members = mem::take(&mut self.group_waits[slot].slots);
+                let mut members = self.expand(members).collect();
+                self.schedule.graph.drop_redundant(&mut members);
+                self.group_waits[slot].slots = self.schedule.graph.bridge(members);
+                tasks.extend(&self.group_waits[slot].slots);
+            } else {
+                tasks.insert(slot);
+            }
+        }
+
+        self.schedule.graph.create(index, tasks);
+        Decision::Create
+    }
+
+    fn is_group(&self, slot: usize) -> bool {
+        self.items.get(slot).is_some_and(Item::is_group)
+    }
+
+    fn wait_for_prerequisites(&self, index: usize) -> Wait {
+        let item = &self.items[index];
+        let is_skipped = |&other: &usize| matches!(self.items[other].state, ItemState::Cancelled | ItemState::Deferred);
+        let implied = item
+            .parts
+            .iter()
+            .chain(&item.predecessors)
+            .filter(|other| !is_skipped(other));
+
+        let mut wait = Wait::default();
+        for &other in item.dependencies.iter().chain(implied) {
+            let group = &self.group_waits[other];
+            wait.obstacle = wait.obstacle.or(group.obstacle);
+
+            match (self.items[other].state, self.schedule.graph.slots[other].progress()) {
+                (ItemState::Done, _) | (_, Some(Progress::Completed)) => {}
+                (ItemState::Group, _) if group.slots.len() <= limits::DEPENDENCIES => wait.slots.extend(&group.slots),
+                (state, None) if state != ItemState::Group && !self.schedule.graph.is_new(other) => {
+                    // Name the cause, rather than another item that it holds up.
+                    let cause = match self.schedule.decisions[other] {
+                        Decision::Postpone(cause) => cause,
+                        _ => other,
+                    };
+                    wait.obstacle.get_or_insert(cause);
+                }
+                _ => wait.slots.extend([other]),
+            }
+        }
+        wait
+    }
+
+    /// Iterates over the tasks in `slots`, including those in its groups.
+    fn expand(&self, slots: BTreeSet<usize>) -> impl Iterator<Item = usize> {
+        let mut seen_groups = BTreeSet::new();
+        let mut own = slots.into_iter();
+        let mut nested: Vec<btree_set::Iter<'_, usize>> = Vec::new();
+
+        iter::from_fn(move || {
+            loop {
+                let slot = match nested.last_mut().map(Iterator::next) {
+                    Some(Some(&slot)) => slot,
+                    Some(None) => {
+                        nested.pop();
+                        continue;
+                    }
+                    None => own.next()?,
+                };
+
+                if !self.is_group(slot) {
+                    return Some(slot);
+                }
+                if seen_groups.insert(slot) {
+                    nested.push(self.group_waits[slot].slots.iter());
+                }
+            }
+        })
+    }
+
+    /// Finds one of `wanted` that an existing task doesn't wait for, either directly or through a bridge.
+    fn find_unawaited(&self, index: usize, wanted: BTreeSet<usize>) -> Option<usize> {
+        let slots = &self.schedule.graph.slots;
+        let direct = &slots[index].waits_for;
+        let is_awaited =
+            |task: &usize| direct.contains(task) || direct.iter().any(|&b| slots[b].waits_for.contains(task));
+
+        self.expand(wanted).find(|task| !is_awaited(task))
+    }
+}

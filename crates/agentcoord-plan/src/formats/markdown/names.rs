@@ -1,0 +1,106 @@
+//! Looks up tasks and sections by the labels and titles with which a plan refers to them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
+
+use super::outline::Outline;
+use crate::formats::prose::{Label, find_labels, parse_title_label};
+
+/// Kinds of label that people use interchangeably, as in `depends on task 2` for an item that's numbered `2.`.
+const INTERCHANGEABLE_KINDS: [&str; 4] = ["", Label::TASK, "step", Label::ISSUE];
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Name {
+    Label(Label),
+    Title(String),
+}
+
+#[derive(Debug)]
+pub(super) struct Names<'a> {
+    outline: &'a Outline,
+    /// For each name, the node that has it within each section, or `None` if several do.
+    nodes: BTreeMap<Name, BTreeMap<usize, Option<usize>>>,
+}
+
+impl<'a> Names<'a> {
+    pub(super) fn new(outline: &'a Outline) -> Self {
+        let mut nodes: BTreeMap<Name, BTreeMap<usize, Option<usize>>> = BTreeMap::new();
+
+        for node in outline.in_document_order() {
+            for name in names_of(outline, node) {
+                let by_section = nodes.entry(name).or_default();
+                for section in outline.ancestors(node) {
+                    let found = by_section.entry(section).or_insert(Some(node));
+                    // `Tests for User Story 1` doesn't compete with the story that it's part of.
+                    *found =
+                        found.filter(|&first| first == node || outline.ancestors(node).any(|outer| outer == first));
+                }
+            }
+        }
+        Self { outline, nodes }
+    }
+
+    /// Finds what `label` means in the text of the node `from`.
+    pub(super) fn find_label(&self, label: &Label, from: usize) -> Option<usize> {
+        let is_interchangeable = INTERCHANGEABLE_KINDS.contains(&label.kind.as_str());
+        let other_kinds = INTERCHANGEABLE_KINDS.into_iter().filter(|_| is_interchangeable);
+
+        iter::once(label.kind.as_str())
+            .chain(other_kinds)
+            .find_map(|kind| self.find(&Name::Label(label.with_kind(kind)), from))?
+    }
+
+    /// Finds what `title` means in the text of the node `from`.
+    pub(super) fn find_title(&self, title: &str, from: usize) -> Option<usize> {
+        let title = normalize_title(title);
+        let without_noun = title.strip_suffix(" phase").or_else(|| title.strip_suffix(" task"));
+
+        iter::once(title.as_str())
+            .chain(without_noun)
+            .find_map(|title| self.find(&Name::Title(title.to_owned()), from))?
+    }
+
+    /// Numbers often restart in each section, so the closest section that has the name decides.
+    fn find(&self, name: &Name, from: usize) -> Option<Option<usize>> {
+        let by_section = self.nodes.get(name)?;
+        let own_section = (!self.outline.is_task(from)).then_some(from);
+
+        let mut sections = own_section.into_iter().chain(self.outline.ancestors(from));
+        sections.find_map(|section| by_section.get(&section).copied())
+    }
+}
+
+fn names_of(outline: &Outline, index: usize) -> BTreeSet<Name> {
+    let node = &outline.nodes[index];
+    let mut labels = Vec::from_iter(node.label.iter().chain(&node.list_number).cloned());
+
+    // Spec Kit has headings such as `Phase 3: User Story 1`.
+    if !outline.is_task(index) {
+        labels.extend(
+            find_labels(&node.title)
+                .into_iter()
+                .filter(|label| label.kind == Label::STORY),
+        );
+    }
+
+    let unlabelled = parse_title_label(&node.title).map(|(_, rest)| rest);
+    // An id such as `auth-api` or `TASK-M0-45` is only recognisable by its position.
+    let id = node.title.split_once(": ").map(|(id, _)| id);
+    let titles = [Some(node.title.as_str()), unlabelled, id].into_iter().flatten();
+
+    let titles = titles.map(normalize_title).filter(|title| !title.is_empty());
+    labels
+        .into_iter()
+        .map(Name::Label)
+        .chain(titles.map(Name::Title))
+        .collect()
+}
+
+/// Drops case, punctuation and any remark in parentheses.
+fn normalize_title(title: &str) -> String {
+    let title = title.split(" (").next().unwrap_or(title).to_lowercase();
+    let words = title.split(|c: char| !c.is_alphanumeric());
+
+    let words: Vec<&str> = words.filter(|word| !word.is_empty() && *word != "the").collect();
+    words.join(" ")
+}

@@ -1,0 +1,116 @@
+//! Works out what each item of a Markdown plan waits for, and reports any order that the plan states in another way.
+
+use std::ops::Range;
+
+use super::blocks::Blocks;
+use super::dependencies::{Leftovers, add_stated_dependencies};
+use super::names::Names;
+use super::outline::Outline;
+use super::phases::find_series;
+use super::spec_kit;
+use super::waves::Waves;
+use crate::formats::prose::find_labels;
+use crate::item::{Item, ItemState};
+use crate::order::{Phases, link_nested_items, open_waiting_items, order_phases};
+use crate::warning::{SkipReason, Warning};
+
+/// What marks a code block as a diagram.
+const DIAGRAM_SIGNS: &[&str] = &["-->", "->", "→", "─", "│", "↓", "\"waves\""];
+
+/// Links `items`, which has an element for each node of the outline.
+pub(super) fn link_items(
+    items: &mut Vec<Item>,
+    text: &str,
+    parsed: &Blocks,
+    outline: &Outline,
+    phases: Phases,
+) -> Vec<Warning> {
+    let names = Names::new(outline);
+    let Leftovers {
+        mut unresolved,
+        blocked,
+    } = add_stated_dependencies(items, outline, &names);
+
+    let mut waves = Waves::find(text, &parsed.code, outline, &names);
+    if waves.is_empty() {
+        unresolved.extend(find_diagrams(text, parsed, outline, &names));
+    }
+
+    if phases == Phases::InOrder {
+        unresolved.append(&mut waves.unresolved);
+
+        // Waves and Spec Kit's markers say which phases may overlap, so they take the place of the headings.
+        if !waves.is_empty() {
+            waves.order(items, outline);
+        } else if spec_kit::is_spec_kit(items) {
+            spec_kit::order_tasks(items);
+        } else {
+            for series in find_series(outline) {
+                order_phases(items, series.into_values());
+            }
+        }
+    }
+
+    let mut warnings = Vec::from_iter(Warning::skipped(SkipReason::UnclearOrder, unresolved));
+    if phases == Phases::InOrder && has_only_numbers(items, outline) {
+        warnings.push(Warning::NumbersIgnored);
+    }
+
+    link_nested_items(items, &outline.parents);
+    open_waiting_items(items);
+
+    for (task, item) in items[..outline.task_count].iter_mut().enumerate() {
+        let is_blocked = blocked.contains(&task) || outline.ancestors(task).any(|outer| blocked.contains(&outer));
+        if is_blocked && item.is_open() {
+            item.state = ItemState::Blocked;
+        }
+    }
+    warnings
+}
+
+/// Whether several open tasks or their sections are numbered, but nothing else puts them in order.
+fn has_only_numbers(items: &[Item], outline: &Outline) -> bool {
+    let is_numbered = |&node: &usize| outline.nodes[node].label.is_some() || outline.nodes[node].list_number.is_some();
+    let numbered_tasks = (0..outline.task_count)
+        .filter(|&task| items[task].is_open())
+        .filter(is_numbered);
+    let numbered_sections = outline
+        .in_document_order()
+        .into_iter()
+        .filter(|&node| !outline.is_task(node));
+
+    let is_unordered = items.iter().all(|item| item.prerequisites().next().is_none());
+    is_unordered && (numbered_tasks.count() > 1 || numbered_sections.filter(is_numbered).count() > 1)
+}
+
+/// Describes the code blocks that seem to draw the order of the tasks.
+fn find_diagrams(text: &str, parsed: &Blocks, outline: &Outline, names: &Names<'_>) -> Vec<String> {
+    let headings = Vec::from_iter(parsed.headings());
+    let is_under_order_heading = |code: &Range<usize>| {
+        let above = &headings[..headings.partition_point(|heading| heading.range.start < code.start)];
+        let title = above.last().map(|heading| heading.title.to_lowercase());
+        title.is_some_and(|title| title.contains("dependenc") || title.contains("order"))
+    };
+    let names_tasks = |code: &str| {
+        let labels = find_labels(code).into_iter().filter(|label| !label.is_bare());
+        labels
+            .filter_map(|label| names.find_label(&label, outline.root))
+            .nth(1)
+            .is_some()
+    };
+
+    let mut diagrams = Vec::new();
+    let mut line = 1;
+    let mut counted = 0;
+    for range in &parsed.code {
+        line += text[counted..range.start].matches('\n').count();
+        counted = range.start;
+
+        let code = &text[range.clone()];
+        let is_diagram = DIAGRAM_SIGNS.iter().any(|sign| code.contains(sign));
+        if is_diagram && (is_under_order_heading(range) || names_tasks(code)) {
+            diagrams.push(format!("line {line}: a diagram"));
+        }
+    }
+    diagrams
+}

@@ -1,0 +1,119 @@
+//! Reads the states that a Markdown plan gives in words, as in `(deferred)`, `Status: done` or a `Cancelled` heading.
+
+use super::outline::{Node, NodeKind, Outline};
+use crate::item::{Item, ItemState};
+
+const SYMBOLS: &[(char, ItemState)] = &[
+    ('✅', ItemState::Done),
+    ('✔', ItemState::Done),
+    ('✓', ItemState::Done),
+    ('🚧', ItemState::Started),
+    ('⏸', ItemState::Deferred),
+];
+/// What separates a status from the explanation that follows it.
+const EXPLANATIONS: &[&str] = &[":", ",", ";", "(", " - ", "—", " until ", " to ", " for "];
+
+/// Refines the state that each task has from its checkbox. Returns the tasks that are done without being
+/// ticked.
+pub(super) fn apply_stated_states(items: &mut [Item], outline: &Outline, has_checkboxes: bool) -> Vec<usize> {
+    let stated: Vec<Option<ItemState>> = (0..outline.nodes.len())
+        .map(|node| find_state(&outline.nodes[node], outline.is_task(node)))
+        .collect();
+    let mut unticked = Vec::new();
+
+    for task in 0..outline.task_count {
+        // An empty checkbox is better evidence than a heading that says its phase is done or has begun.
+        let is_inherited = |state: &ItemState| match state {
+            ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked => true,
+            ItemState::Done => !has_checkboxes,
+            _ => false,
+        };
+        let state_of = |outer: usize| {
+            if outline.is_task(outer) {
+                Some(items[outer].state)
+            } else {
+                stated[outer]
+            }
+        };
+        let inherited = outline.ancestors(task).filter_map(state_of).find(is_inherited);
+
+        let item = &mut items[task];
+        match (item.state, stated[task].or(inherited)) {
+            (ItemState::Open, Some(ItemState::Done)) => {
+                item.state = ItemState::Done;
+                unticked.push(task);
+            }
+            (ItemState::Open | ItemState::Unknown, Some(state)) => item.state = state,
+            _ => {}
+        }
+    }
+    unticked
+}
+
+fn find_state(node: &Node, is_task: bool) -> Option<ItemState> {
+    // The status of a whole document says whether the plan is approved, not what to do with its tasks.
+    if node.kind == NodeKind::Document && node.label.is_none() && !is_task {
+        return None;
+    }
+
+    let title = node.title.as_str();
+    let field = node.lines.iter().find_map(|line| {
+        let (name, value) = line.text.split_once(':')?;
+        name.trim_matches('_').eq_ignore_ascii_case("status").then_some(value)
+    });
+    let last_part = [" - ", " – ", "—"]
+        .iter()
+        .find_map(|dash| Some(title.rsplit_once(dash)?.1));
+    let first_part = title
+        .split_once(':')
+        .map(|(first, _)| first)
+        .filter(|first| !first.contains(char::is_lowercase));
+    let whole_title = (!is_task).then_some(title);
+
+    let candidates = field
+        .into_iter()
+        .chain(bracketed(title))
+        .chain(last_part)
+        .chain(first_part);
+    let in_words = candidates.chain(whole_title).find_map(parse_status);
+    in_words
+        .or_else(|| find_symbol(title, node.kind))
+        .or_else(|| find_symbol(field?, NodeKind::Heading))
+}
+
+/// Parses a status that isn't simply "open".
+fn parse_status(text: &str) -> Option<ItemState> {
+    let text = text
+        .trim_start()
+        .trim_start_matches("[x]")
+        .trim_start_matches("Status:");
+    let end = EXPLANATIONS.iter().filter_map(|separator| text.find(separator)).min();
+    let status = text[..end.unwrap_or(text.len())].trim_matches(|c: char| !c.is_alphanumeric());
+
+    match ItemState::from_status(status) {
+        ItemState::Open | ItemState::Unknown => None,
+        state => Some(state),
+    }
+}
+
+/// In a list item, a symbol only counts at either end, since the task may be about that symbol.
+fn find_symbol(title: &str, kind: NodeKind) -> Option<ItemState> {
+    let title = title.trim_end_matches('\u{fe0f}');
+    let is_marked = |symbol: char| match kind {
+        NodeKind::ListItem => title.starts_with(symbol) || title.ends_with(symbol),
+        NodeKind::Heading | NodeKind::Document => title.contains(symbol),
+    };
+
+    SYMBOLS
+        .iter()
+        .find(|&&(symbol, _)| is_marked(symbol))
+        .map(|&(_, state)| state)
+}
+
+/// Iterates over the texts in parentheses or square brackets, except those attached to a word, as in `set(done)`.
+pub(super) fn bracketed(title: &str) -> impl Iterator<Item = &str> {
+    title
+        .match_indices(['(', '['])
+        .filter(|&(offset, _)| offset == 0 || title[..offset].ends_with([' ', ']']))
+        .filter_map(|(offset, _)| Some(title[offset + 1..].split_once([')', ']'])?.0))
+}

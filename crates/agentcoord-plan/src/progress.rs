@@ -1,0 +1,33 @@
+//! How far a task has come, as far as an import cares.
+
+use agentcoord::core::record::TaskRecord;
+use agentcoord::core::task::TaskStatus;
+
+/// Ends the reason of a cancellation that a later import may undo. It's stored, so it must never change.
+pub(crate) const SUSPENDED_MARK: &str = "[an import may requeue it]";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Progress {
+    /// No agent has it.
+    Queued,
+    Claimed,
+    Completed,
+    /// An import cancelled it, because its item can't be worked on for now.
+    Suspended,
+    /// It failed, or someone else cancelled it.
+    Abandoned,
+}
+
+impl Progress {
+    pub(crate) fn from_record(task: &TaskRecord) -> Self {
+        let has_mark = task.error.as_ref().is_some_and(|error| error.ends_with(SUSPENDED_MARK));
+
+        match task.status {
+            TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending => Self::Queued,
+            TaskStatus::Claimed | TaskStatus::InProgress => Self::Claimed,
+            TaskStatus::Completed => Self::Completed,
+            TaskStatus::Cancelled if has_mark => Self::Suspended,
+            TaskStatus::Cancelled | TaskStatus::Failed | TaskStatus::Dead => Self::Abandoned,
+        }
+    }
+}
