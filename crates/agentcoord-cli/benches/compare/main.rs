@@ -10,8 +10,10 @@
 
 mod failover;
 mod flow;
+mod library;
 mod locks;
 mod page;
+mod peers;
 mod place;
 mod process;
 mod programs;
@@ -43,7 +45,7 @@ struct Options {
     /// Short rounds and small stores, to see whether every row works
     #[arg(long)]
     quick: bool,
-    /// Also measure the rows that install other queues with npm
+    /// Also measure the rows that install other queues with npm and pip
     #[arg(long)]
     all: bool,
     /// Another `agentcoord` for the other side of the rows `flow`, such as an older build; its absolute path
@@ -52,6 +54,9 @@ struct Options {
     /// The `agentcoord` for the rows `program`, such as a published one; its absolute path
     #[arg(long, value_parser = absolute, default_value = env!("CARGO_BIN_EXE_agentcoord"))]
     program: PathBuf,
+    /// A Python that has `agentcoord` and `bullmq` installed, which saves building a wheel; its absolute path
+    #[arg(long, value_name = "PROGRAM", value_parser = absolute)]
+    python: Option<PathBuf>,
     /// Write docs/performance.md
     #[arg(long, requires = "all", conflicts_with_all = ["rows", "quick", "against"])]
     write_docs: bool,
@@ -69,6 +74,8 @@ enum Part {
     Hold { dir: PathBuf },
     /// Completes tasks, as many as each line on stdin says.
     Work { dir: PathBuf, redis_url: String },
+    /// Waits for as many tasks as stdin says, and reports the memory that took.
+    Wait { dir: PathBuf, redis_url: String },
 }
 
 /// Cargo starts this program in another directory than that of the caller, so a relative path would mean another file.
@@ -366,6 +373,8 @@ async fn measure(bench: &mut Bench) {
         bench.row("queue-memory", memory, tasks::memory).await;
     }
 
+    library::measure(bench).await;
+
     let pause = row(
         "longest pause of an agent, Redis is killed",
         "detection time",
@@ -407,6 +416,7 @@ async fn run(options: Options) -> Outcome<()> {
     match options.part {
         Some(Part::Hold { dir }) => return locks::hold(dir).await,
         Some(Part::Work { dir, redis_url }) => return tasks::work_on_order(dir, redis_url).await,
+        Some(Part::Wait { dir, redis_url }) => return library::waits::wait_on_order(dir, redis_url).await,
         None => {}
     }
     let write_docs = options.write_docs;

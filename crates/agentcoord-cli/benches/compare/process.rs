@@ -34,6 +34,12 @@ impl Process {
         Ok(writeln!(self.orders, "{verb} {tasks}")?)
     }
 
+    /// Gives an order, and waits until it's done.
+    pub(crate) fn ask(&mut self, verb: &str, tasks: usize) -> Outcome<()> {
+        self.order(verb, tasks)?;
+        self.answer().map(drop)
+    }
+
     /// Waits for the next line.
     pub(crate) fn answer(&mut self) -> Outcome<String> {
         Ok(self.answers.next().ok_or("a process has ended too early")??)

@@ -1,7 +1,6 @@
 //! Rows about tasks, also beside other projects' queues.
 
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use agentcoord::{BackendChoice, CoordinationClient, NewTask};
@@ -9,6 +8,7 @@ use futures_util::future::try_join_all;
 use redis::{Client, InfoDict};
 
 use crate::locks::Messages;
+use crate::peers::start_many_nodes;
 use crate::place::{Place, reaction, session, start_redis, timed};
 use crate::process::Process;
 use crate::{Outcome, Rounds};
@@ -24,7 +24,7 @@ const ON_HOSTS: usize = 20;
 const TASKS: usize = 8_000;
 
 /// Creates tasks with all priorities.
-async fn create(client: &CoordinationClient, number: usize) -> Outcome<()> {
+pub(crate) async fn create(client: &CoordinationClient, number: usize) -> Outcome<()> {
     let priorities = (1..=5).cycle().take(number);
     let task = |priority| NewTask::titled("Add an endpoint").priority(priority);
     client.create_tasks(priorities.map(task).collect()).await?;
@@ -89,7 +89,7 @@ async fn work(client: &CoordinationClient, tasks: usize) -> Outcome<()> {
 }
 
 /// Completes tasks with one worker. Its handlers do nothing.
-async fn work_in_slots(client: &CoordinationClient, slots: usize, tasks: usize) -> Outcome<()> {
+pub(crate) async fn work_in_slots(client: &CoordinationClient, slots: usize, tasks: usize) -> Outcome<()> {
     let worked = client
         .worker([])
         .concurrency(slots)
@@ -165,8 +165,7 @@ async fn beside(
 ) -> Outcome<Rounds> {
     let add = async |peers: &mut [Process], tasks: usize| {
         create(lead, tasks).await?;
-        peers[0].order("add", tasks)?;
-        peers[0].answer().map(drop)
+        peers[0].ask("add", tasks)
     };
     add(&mut peers, waiting).await?;
     let tasks = place.times(TASKS);
@@ -178,31 +177,6 @@ async fn beside(
         rounds.push([ours, rate(timed(async { work_together(&mut peers, tasks) }).await?)]);
     }
     Ok(rounds.split_off(1))
-}
-
-/// Starts processes of another project's queue, which npm installs below `target/`.
-fn peers(number: usize, script: &str, words: &[&str]) -> Outcome<Vec<Process>> {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("peers");
-    std::fs::create_dir_all(&dir)?;
-    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/benches/peers"))? {
-        let entry = entry?;
-        std::fs::copy(entry.path(), dir.join(entry.file_name()))?;
-    }
-    let mut npm = Command::new("npm");
-    npm.args([
-        "install",
-        "--no-audit",
-        "--no-fund",
-        "--no-package-lock",
-        "--loglevel",
-        "error",
-    ]);
-    if !npm.current_dir(&dir).stdout(Stdio::null()).status()?.success() {
-        return Err("npm cannot install the other queues".into());
-    }
-    (0..number)
-        .map(|_| Process::start(Command::new("node").arg(script).args(words).current_dir(&dir)))
-        .collect()
 }
 
 /// Compares the memory of a waiting task with that of a waiting job of BullMQ.
@@ -217,9 +191,8 @@ pub(crate) async fn memory(place: &Place) -> Outcome<Rounds> {
     let empty = used().await?;
     create(&client, place.many()).await?;
     let with_tasks = used().await?;
-    let mut peers = peers(1, "bullmq.mjs", &[&server.url(), "1"])?;
-    peers[0].order("add", place.many())?;
-    peers[0].answer()?;
+    let mut peers = start_many_nodes(1, "bullmq.mjs", &[&server.url(), "1"])?;
+    peers[0].ask("add", place.many())?;
     Ok(vec![[with_tasks - empty, used().await? - with_tasks]])
 }
 
@@ -227,7 +200,7 @@ pub(crate) async fn memory(place: &Place) -> Outcome<Rounds> {
 pub(crate) async fn beside_bullmq(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
     let client = place.on_redis(&server, "ann").await?;
-    let peers = peers(1, "bullmq.mjs", &[&server.url(), &ON_REDIS.to_string()])?;
+    let peers = start_many_nodes(1, "bullmq.mjs", &[&server.url(), &ON_REDIS.to_string()])?;
     beside(place, &client, peers, place.many(), async |tasks| {
         work_in_slots(&client, ON_REDIS, tasks).await
     })
@@ -238,7 +211,7 @@ pub(crate) async fn beside_bullmq(place: &Place) -> Outcome<Rounds> {
 pub(crate) async fn processes_beside_bullmq(place: &Place) -> Outcome<Rounds> {
     let server = start_redis();
     let client = place.on_redis(&server, "lead").await?;
-    let peers = peers(ON_REDIS, "bullmq.mjs", &[&server.url(), "1"])?;
+    let peers = start_many_nodes(ON_REDIS, "bullmq.mjs", &[&server.url(), "1"])?;
     let (dir, url) = (place.workspace("redis")?, server.url());
     let start = |_| Process::of(["work".as_ref(), dir.as_os_str(), url.as_ref()]);
     let mut workers = (0..ON_REDIS).map(start).collect::<Outcome<Vec<Process>>>()?;
@@ -251,7 +224,7 @@ pub(crate) async fn processes_beside_bullmq(place: &Place) -> Outcome<Rounds> {
 pub(crate) async fn beside_plainjob(place: &Place) -> Outcome<Rounds> {
     let client = place.on_files("files", "ann").await?;
     let database = place.workspace("peer")?.join("plainjob.db").display().to_string();
-    let peers = peers(1, "plainjob.mjs", &[&database])?;
+    let peers = start_many_nodes(1, "plainjob.mjs", &[&database])?;
     beside(place, &client, peers, 0, async |tasks| {
         work_in_slots(&client, ON_FILES, tasks).await
     })
