@@ -29,14 +29,8 @@ pub enum CommitError {
     #[error("path is `{path}`, which is not in the submodule {submodule}; commit it in its own directory")]
     OutsideSubmodule { path: LockPath, submodule: String },
 
-    #[error("nothing to commit: no file that you have locked has changed")]
-    LockedFilesUnchanged,
-
-    #[error("nothing to commit: these files have not changed")]
-    NamedFilesUnchanged,
-
-    #[error("nothing to commit: git is set to ignore changes of {}", list_paths(.0))]
-    ChangesIgnored(Vec<RepoPath>),
+    #[error("nothing to commit: {0}")]
+    NoChanges(NoChanges),
 
     #[error("other agents are editing files of this commit: {}; nothing was committed", list_conflicts(.conflicts))]
     LockedByOthers {
@@ -59,6 +53,20 @@ pub enum CommitError {
 
     #[error("git's hooks changed commit {}, and it now fails the check; it has newer commits on top", .0.short())]
     TooLateToUndo(CommitId),
+}
+
+/// Why no files were selected.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum NoChanges {
+    #[error("no file that you have locked has changed")]
+    InLockedFiles,
+
+    #[error("these files have not changed")]
+    InNamedFiles,
+
+    #[error("git is set to ignore changes of {}", list_paths(.0))]
+    Ignored(Vec<RepoPath>),
 }
 
 /// A file that another agent has locked.

@@ -28,6 +28,6 @@ mod tests;
 
 pub use self::check::{Candidate, CheckResult, OutputMode, RunOptions, TreeCheck};
 pub use self::commit::{CommitRequest, GitExit, NewCommit, Outcome, create_commit};
-pub use self::error::{CommitError, Conflict};
+pub use self::error::{CommitError, Conflict, NoChanges};
 pub use self::files::{AgentLocks, Selection, lock_conflicts, to_repo_paths};
 pub use self::notice::{Notice, Reporter};

@@ -25,6 +25,8 @@ pub enum Notice {
     HookChangesSkipped(Vec<RepoPath>),
     /// The changes made by git's hooks couldn't be brought into the checkout.
     HookChangesFailed(GitError),
+    /// The commit failed, and its files couldn't be unstaged again.
+    StillStaged(GitError),
     /// The commit is on this ref, but the checkout switched to another branch while git's hooks ran.
     BranchSwitched(String),
     /// Git's hooks changed a commit that had passed the check. It then failed, and was undone.
@@ -49,6 +51,7 @@ impl fmt::Display for Notice {
             Self::HookChangesFailed(error) => {
                 write!(f, "this checkout may be missing changes from git's hooks: {error}")
             }
+            Self::StillStaged(error) => write!(f, "your files may still be staged: {error}"),
             Self::BranchSwitched(branch) => {
                 write!(
                     f,

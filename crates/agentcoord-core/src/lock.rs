@@ -6,19 +6,17 @@ mod record;
 use std::ops::Deref;
 
 use async_trait::async_trait;
+pub use path::LockPath;
+pub use record::{HandoverRecord, LockRecord, LockTicketRecord};
 use serde::{Deserialize, Serialize};
 
-use crate::check;
 use crate::error::{Error, Result, Waits};
 use crate::ids::{Id, RequestNo, Ticket, Token};
-use crate::limits;
 use crate::op::Verb;
 use crate::owner::Lane;
 use crate::table::Keyed;
 use crate::time::WallMs;
-
-pub use path::LockPath;
-pub use record::{HandoverRecord, LockRecord, LockTicketRecord};
+use crate::{check, limits};
 
 /// How a lock is held.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -360,6 +358,7 @@ impl Verb for RenewLock {
 ///
 /// # Behavior
 /// - `release_never_frees_anothers_lock`: a stale token releases nothing.
+/// - `the_system_releases_only_automatic_locks`: it does so for any holder, once the holder's change is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReleaseLock {
     /// The id of the lock.

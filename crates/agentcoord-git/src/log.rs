@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use crate::command::{Git, split_nul};
+use crate::command::{Git, GitCommand, split_nul};
 use crate::error::Result;
+use crate::id::CommitId;
 use crate::path::RepoPath;
 
 const FIELD_SEPARATOR: char = '\u{1f}';
@@ -24,6 +25,8 @@ pub struct LogQuery<'a> {
 /// Who made a commit, and when.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry {
+    /// The commit.
+    pub id: CommitId,
     /// The abbreviated id.
     pub short_id: String,
     /// The author date, as the time since the Unix epoch.
@@ -58,18 +61,24 @@ impl Git {
         // This has to be a full date, because git reads a bare number as a time of day.
         let whole_seconds = query.since.get(.."2000-01-01T00:00:00".len()).unwrap_or_default();
         let trailer = format!("%(trailers:key={},valueonly,separator=%x20)", query.trailer);
-        let output = self
-            .command(["log"])
-            .arg(format!("--max-count={}", query.limit))
+        let log = self
+            .log_command(query.limit, &trailer)
             .arg(format!("--since={whole_seconds}Z"))
-            .arg(format!("--format=%h%x1f%at%x1f%an%x1f{trailer}%x1f%s"))
-            .paths(query.paths)
-            .run()?;
+            .paths(query.paths);
 
-        Ok(String::from_utf8_lossy(&output)
-            .lines()
-            .filter_map(LogEntry::parse)
-            .collect())
+        Ok(LogEntry::parse_all(&log.run()?))
+    }
+
+    /// Lists up to `limit` commits of a revision or range, newest first and without trailers.
+    pub fn log_revisions(&self, revisions: &str, limit: usize) -> Result<Vec<LogEntry>> {
+        let log = self.log_command(limit, "").args([revisions, "--"]);
+        Ok(LogEntry::parse_all(&log.run()?))
+    }
+
+    fn log_command(&self, limit: usize, trailer_format: &str) -> GitCommand {
+        self.command(["log"])
+            .arg(format!("--max-count={limit}"))
+            .arg(format!("--format=%H%x1f%h%x1f%at%x1f%an%x1f{trailer_format}%x1f%s"))
     }
 
     /// Lists up to `limit` commits of the current branch that changed `paths` within the last `period`, newest first.
@@ -91,13 +100,18 @@ impl Git {
 }
 
 impl LogEntry {
+    fn parse_all(log: &[u8]) -> Vec<Self> {
+        String::from_utf8_lossy(log).lines().filter_map(Self::parse).collect()
+    }
+
     fn parse(line: &str) -> Option<Self> {
         let fields: Vec<&str> = line.split(FIELD_SEPARATOR).collect();
-        let [short_id, seconds, author, trailer, subject] = fields[..] else {
+        let [id, short_id, seconds, author, trailer, subject] = fields[..] else {
             return None;
         };
 
         Some(Self {
+            id: CommitId::parse(id).ok()?,
             short_id: short_id.to_owned(),
             authored_at: Duration::from_secs(seconds.parse().ok()?),
             author: author.to_owned(),
@@ -128,8 +142,10 @@ mod tests {
 
     #[test]
     fn a_log_entry_needs_all_of_its_fields() {
-        let parse = |fields: &[&str]| LogEntry::parse(&fields.join("\u{1f}"));
+        let id = "3f2a".repeat(10);
+        let parse = |fields: &[&str]| LogEntry::parse(&format!("{id}\u{1f}{}", fields.join("\u{1f}")));
         let entry = LogEntry {
+            id: CommitId::parse(&id).expect("a valid id"),
             short_id: "3f2a".to_owned(),
             authored_at: Duration::from_secs(60),
             author: "Ada".to_owned(),

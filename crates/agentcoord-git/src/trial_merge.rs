@@ -8,7 +8,8 @@ use crate::checkout::Checkout;
 use crate::command::{Git, split_nul};
 use crate::commit::Commit;
 use crate::error::Result;
-use crate::id::TreeId;
+use crate::id::{CommitId, TreeId};
+use crate::index::{UnmergedFile, parse_stages};
 use crate::path::RepoPath;
 
 /// A file that has conflicting changes in two checkouts.
@@ -29,7 +30,13 @@ pub fn is_possible(root: &Path) -> bool {
 }
 
 /// Lists the files among `paths` that have conflicting changes in two checkouts.
-pub fn find_conflicts(roots: [&Path; 2], paths: &[RepoPath]) -> Result<Vec<Conflict>> {
+///
+/// `is_resolvable` can dismiss a conflict. It gets a checkout that can read the trial's objects, and the merged commits.
+pub fn find_conflicts(
+    roots: [&Path; 2],
+    paths: &[RepoPath],
+    is_resolvable: impl Fn(&Checkout, [&CommitId; 2], &UnmergedFile) -> bool,
+) -> Result<Vec<Conflict>> {
     let one = Checkout::discover(roots[0])?;
     let other = Checkout::discover(roots[1])?;
 
@@ -45,20 +52,18 @@ pub fn find_conflicts(roots: [&Path; 2], paths: &[RepoPath]) -> Result<Vec<Confl
     let snapshot = |checkout: Checkout| -> Result<_> {
         let git = checkout.git.with_env("GIT_OBJECT_DIRECTORY", objects.path());
         let git = git.with_env("GIT_ALTERNATE_OBJECT_DIRECTORIES", checkout.common_dir.join("objects"));
-        let tree = Checkout {
-            git: git.clone(),
-            ..checkout
-        }
-        .tree_with(&paths)?;
-        let commit = git.write_commit(&Commit::synthetic(tree, vec![git.resolve("HEAD")?], "Trial merge"))?;
-        Ok((commit, git))
+        let checkout = Checkout { git, ..checkout };
+
+        let tree = checkout.tree_with(&paths)?;
+        let commit = Commit::synthetic(tree, vec![checkout.git.resolve_head()?], "Trial merge");
+        Ok((checkout.git.write_commit(&commit)?, checkout))
     };
-    let (ours, git) = snapshot(one)?;
+    let (ours, trial) = snapshot(one)?;
     let (theirs, _) = snapshot(other)?;
 
     // `lines` reads the markers, and the other styles put a third section between them.
-    let git = git.with_config(&["merge.conflictStyle=merge"]);
-    let merge = git.command(["merge-tree", "--write-tree", "--name-only", "--no-messages", "-z"]);
+    let git = trial.git.with_config(&["merge.conflictStyle=merge"]);
+    let merge = git.command(["merge-tree", "--write-tree", "--no-messages", "-z"]);
     let output = merge.args([&ours, &theirs]).run_accepting(|code| code <= 1)?.stdout;
     let mut records = split_nul(&output);
     let tree = TreeId::parse(records.next().unwrap_or_default())?;
@@ -78,10 +83,10 @@ pub fn find_conflicts(roots: [&Path; 2], paths: &[RepoPath]) -> Result<Vec<Confl
         });
         Conflict { path, lines }
     };
-    Ok(records
-        .map(RepoPath::new)
-        .filter(|path| paths.contains(path))
-        .map(locate)
+    Ok(parse_stages(records)?
+        .into_iter()
+        .filter(|file| paths.contains(&file.path) && !is_resolvable(&trial, [&ours, &theirs], file))
+        .map(|file| locate(file.path))
         .collect())
 }
 

@@ -55,28 +55,24 @@ impl EventHandler {
         let keeper = BuildQueue::new(self.settings()).start_keeper(executable, request)?;
 
         let wait_started = Instant::now();
-        let (reply, status_update) = match self.wait_for_keeper(keeper, &agent, &command).await? {
-            KeeperReply::Granted(slot) => {
-                let reply = describe_wait(&slot).map_or(Reply::Silence, Reply::from_line);
-                slot.hold_for(&upcoming_command(command))?;
-
-                if wait_started.elapsed() < NOTICEABLE_WAIT {
-                    return Ok(reply);
-                }
-                (reply, self.mark_agent_busy(&agent).await)
-            }
+        let slot = match self.wait_for_keeper(keeper, &agent, &command).await? {
+            KeeperReply::Granted(slot) => slot,
             KeeperReply::Busy(Busy { running, waiting }) => {
-                let refusal = format!(
+                return Ok(Reply::BlockTool(format!(
                     "This machine is busy: {}, and {waiting} more commands are waiting. Do something else, and run the \
                      same command again later.",
                     describe_busy_slots(&running)
-                );
-                (Reply::BlockTool(refusal), self.mark_command_finished(&agent).await)
+                )));
             }
         };
 
-        // The agent's next event corrects its status anyway.
-        if let Err(error) = status_update {
+        let reply = describe_wait(&slot).map_or(Reply::Silence, Reply::from_line);
+        slot.hold_for(&upcoming_command(command))?;
+
+        // If this fails, the agent's next event corrects its status.
+        if wait_started.elapsed() >= NOTICEABLE_WAIT
+            && let Err(error) = self.mark_agent_busy(&agent).await
+        {
             tracing::debug!(%error, "could not show that an agent has stopped waiting");
         }
         Ok(reply)

@@ -30,9 +30,12 @@ mod state;
 
 pub use self::event::Event;
 pub use self::event::parse::EventError;
+pub use self::guard::committed::CommittedLocks;
 pub use self::guard::trial_merge::{TRIAL_MERGE_FLAG, run_trial_merge};
 pub use self::handler::error::HookError;
 pub use self::handler::options::{Cancellation, HookOptions};
 pub use self::pipeline::handle::{handle_event, response_if_abandoned};
 pub use self::pipeline::watchdog::Watchdog;
 pub use self::state::call_log::{CallLog, CallProblem, CallSource};
+pub use self::state::cleanup::prune_hook_state;
+pub use self::state::commit_credits::CommitCredits;

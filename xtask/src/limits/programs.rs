@@ -13,7 +13,7 @@ const LIMITS: &str = "
 /// Time for which a lock of a hook lasts after the agent's last action.
 -hooks/src/guard/renewal.rs LOCK_TTL_MS; // ms
 /// Time for which a running command counts as work.
--hooks/src/guard/running_commands.rs MAX_COMMAND_TIME_MS; // ms
+-hooks/src/state/commands.rs MAX_COMMAND_TIME_MS; // ms
 /// Time for which a hook waits for the store.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
 /// Characters of a command that others can see.
@@ -22,6 +22,12 @@ const LIMITS: &str = "
 -core/src/redact/prose.rs MAX_PROSE_CHARS;
 /// Shortest time between two trial merges of two worktrees.
 -hooks/src/guard/trial_merge.rs MERGE_INTERVAL_MS; // ms
+/// How long hooks keep the state of a conversation after its last event.
+-hooks/src/state/cleanup.rs CONVERSATION_RETENTION; // ms
+/// How long a change that hasn't landed is included in trial merges.
+-hooks/src/state/cleanup.rs EDIT_RETENTION; // ms
+/// Most commits for which `log` remembers the agent.
+-hooks/src/state/commit_credits.rs MAX_CREDITS;
 /// Most files in one directory that a shell command locks individually; beyond that, it locks the directory.
 -shell/src/summary.rs MAX_FILES_PER_DIR;
 /// Most files that are checked for one shell command.

@@ -2,6 +2,7 @@
 //!
 //! With `--check`, it acts as git's pre-commit hook, for commits that are made with git itself.
 
+use agentcoord::core::lock::LockPath;
 use agentcoord::core::task::CompleteTask;
 use agentcoord::settings::keys::COMMIT_TRAILER;
 use agentcoord_caller::{CallerError, IfUnknown, LockOwner, workspace_variables};
@@ -10,6 +11,7 @@ use agentcoord_commit::{
     lock_conflicts, message,
 };
 use agentcoord_git::{Checkout, TreeId};
+use agentcoord_hooks::CommitCredits;
 use agentcoord_hooks::install::is_our_git_hook;
 use serde::Serialize;
 use serde_json::json;
@@ -19,6 +21,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::{Checked, run_check};
+use crate::operations::locks::committed::committed_locks;
 use crate::operations::locks::guard::{LockRequest, with_locks};
 use crate::operations::selection::select_files;
 use crate::operations::tasks::claimed::ClaimedTask;
@@ -149,7 +152,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         return Ok(View::default());
     };
 
-    let selection = select_files(context, owner.as_ref(), &args.paths).await?;
+    let selection = select_files(context, owner.as_ref(), &context.lock_paths(&args.paths)?).await?;
     lock_conflicts::check_selection(invocation, owner.as_ref(), &selection).await?;
 
     // Find the task first, so that nothing is committed if there's none to complete.
@@ -202,6 +205,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         ..View::default()
     };
     if let Some(owner) = &owner {
+        for entry in checkout.git.log_revisions(commit.id.as_str(), 1)? {
+            CommitCredits::record(&context.settings().state_dir, &entry, &owner.name);
+        }
         release_locks(context, owner, checkout, &commit, &args, &mut view).await?;
         if let Some(task) = task {
             complete_task(context, task, &args, &mut view).await?;
@@ -266,7 +272,13 @@ async fn release_locks(
 
     if args.done {
         view.released = locks.release_all().await?;
-    } else if !args.keep {
+    } else if args.keep {
+        let committed = committed_locks(context).await?;
+        // Nobody can have locked a file whose name isn't a valid lock path.
+        for path in view.files.iter().filter_map(|file| LockPath::parse(file).ok()) {
+            committed.keep(&context.settings().root, &path);
+        }
+    } else {
         view.released = locks.release_files(checkout, &commit.files).await?;
     }
 

@@ -1,7 +1,7 @@
 //! `try`: runs the project's check on an agent's own changes, while others are in the middle of theirs.
 
 use agentcoord_caller::IfUnknown;
-use agentcoord_commit::Candidate;
+use agentcoord_commit::{Candidate, CommitError};
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -25,7 +25,13 @@ pub(crate) struct Args {
 /// Checks the last commit together with the agent's changes.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let owner = context.invocation().find_lock_owner(IfUnknown::Register).await?;
-    let selection = select_files(context, owner.as_ref(), &args.paths).await?;
+    let selection = match select_files(context, owner.as_ref(), &context.lock_paths(&args.paths)?).await {
+        Err(CommitError::NoChanges(reason)) => {
+            let error = CliError::new(Exit::NotFound, "NOT_FOUND", format!("nothing to check: {reason}"));
+            return Err(error.next("name the files that you changed", "agentcoord try PATH..."));
+        }
+        selection => selection?,
+    };
 
     let exit = match run_check(context, selection.checkout(), Candidate::Files(selection.files())).await? {
         Checked::Passed(_) => Exit::Done,

@@ -18,10 +18,8 @@ impl From<CommitError> for CliError {
             CommitError::Backend(error) => error.into(),
 
             CommitError::OutsideSubmodule { .. } => Self::invalid(message),
-            CommitError::LockedFilesUnchanged | CommitError::NamedFilesUnchanged | CommitError::ChangesIgnored(_) => {
-                Self::new(Exit::NotFound, "NOT_FOUND", message)
-                    .next("name the files", "agentcoord commit -m MESSAGE PATH...")
-            }
+            CommitError::NoChanges(_) => Self::new(Exit::NotFound, "NOT_FOUND", message)
+                .next("name the files", "agentcoord commit -m MESSAGE PATH..."),
             CommitError::LockedByOthers { conflicts, is_agent } => {
                 let conflicts: Vec<Value> = conflicts
                     .iter()

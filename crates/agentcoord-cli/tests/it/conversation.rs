@@ -84,6 +84,26 @@ impl Conversation {
         self.tool("PostToolUse", "Edit", json!({"file_path": format!("{PLACE}/{file}")}))
     }
 
+    /// Edits a file from start to finish.
+    pub(crate) fn write(&self, file: &str, text: &str) {
+        assert_eq!(self.edit(file), Value::Null, "the edit of {file} is allowed");
+        std::fs::write(self.root.join(file), text).unwrap();
+        self.edited(file);
+    }
+
+    /// Runs a shell command between its two events, and returns the answer to the second.
+    pub(crate) fn run(&self, command: &str) -> Value {
+        self.shell("PreToolUse", command);
+        let status = self
+            .terminal
+            .program("sh")
+            .args(["-c", command])
+            .current_dir(&self.root)
+            .status();
+        assert!(status.unwrap().success(), "{command}");
+        self.shell("PostToolUse", command)
+    }
+
     pub(crate) fn shell(&self, event: &str, command: &str) -> Value {
         self.tool(event, "Bash", json!({"command": command}))
     }

@@ -75,3 +75,44 @@ fn agents_in_two_worktrees_hear_of_lines_that_conflict_and_of_no_other() {
         "nothing changes"
     );
 }
+
+#[test]
+fn committed_change_conflicts_until_it_lands_unless_land_would_merge_it() {
+    let scene = Scene::new();
+    let changelog = |entry: &str| format!("# Changelog\n\n- Start the project\n{entry}");
+    std::fs::write(scene.path("CHANGELOG.md"), changelog("")).unwrap();
+    scene.git(".", &["add", "CHANGELOG.md"]);
+    scene.git(".", &["commit", "--quiet", "--message", "Add a changelog"]);
+    for worktree in ["../linked", ".claude/worktrees/nested"] {
+        scene.git(worktree, &["merge", "--quiet", "main"]);
+    }
+    let one = scene.agent("claude-code", "one", "../linked");
+    let two = scene.agent("claude-code", "two", ".claude/worktrees/nested");
+
+    one.write("a.rs", "landed\n");
+    one.run("git commit --quiet -am Landed");
+    scene.land("../linked", &[]);
+    one.write("b.rs", "committed\n");
+    one.write("CHANGELOG.md", &changelog("- Add search\n"));
+    one.run("git commit --quiet -am Committed");
+    assert_eq!(scene.terminal.data(&["locks"])["total"], 0);
+
+    // One trial merge covers all three files, and leaves its warnings in the order of their paths.
+    for (file, text) in [
+        ("CHANGELOG.md", changelog("- Fix the login\n")),
+        ("a.rs", "two\n".to_owned()),
+    ] {
+        assert_eq!(two.edit(file), Value::Null);
+        std::fs::write(two.root.join(file), text).unwrap();
+    }
+    assert_eq!(two.edit("b.rs"), Value::Null);
+    std::fs::write(two.root.join("b.rs"), "two\n").unwrap();
+    two.edited("b.rs");
+
+    for text in [heard(&one), heard(&two)] {
+        assert!(
+            text.starts_with("b.rs:1 conflicts") && text.lines().count() == 1,
+            "{text}"
+        );
+    }
+}

@@ -8,6 +8,7 @@ use super::outcome::{GitExit, NewCommit, Outcome};
 use super::request::CommitRequest;
 use crate::branch::require_branch;
 use crate::error::{CommitError, Result};
+use crate::notice::Notice;
 
 /// Commits the selected files on the current branch. The caller must keep other agents from committing in this checkout
 /// in the meantime.
@@ -50,10 +51,15 @@ async fn commit_in_checkout(
     let git = &request.selection.checkout().git;
 
     // Each `git add` rewrites the whole index, which takes a second with a million files, so only new files are added.
-    git.add(&git.files_outside_index(request.selection.files())?)?;
+    let new_files = git.files_outside_index(request.selection.files())?;
+    git.add(&new_files)?;
 
     let exit = run_git(git_command::for_checkout(request)).await;
     if exit != GitExit::SUCCESS {
+        // Otherwise they'd end up in someone else's commit.
+        if let Err(error) = git.reset_index("HEAD", &new_files) {
+            request.reporter.report(&Notice::StillStaged(error));
+        }
         return Ok(Outcome::Failed(exit));
     }
 

@@ -77,7 +77,7 @@ impl Baseline<'_> {
     }
 
     /// Makes the index entries of `files` match the new commit, or if there is none, puts them back as they were.
-    fn reset_index(&self, git: &Git, files: &[RepoPath]) -> Result<()> {
+    pub(super) fn reset_index(&self, git: &Git, files: &[RepoPath]) -> Result<()> {
         if git.resolve(self.branch_ref)? == self.tip {
             git.reset_index(&self.index, files)
         } else {

@@ -28,6 +28,26 @@ pub(super) async fn commit_in_scratch_worktree(
     let git = &request.selection.checkout().git;
     let (baseline, worktree) = prepare_worktree(request, branch_ref)?;
 
+    let outcome = stage_and_commit(request, &baseline, worktree, run_git).await;
+
+    // Otherwise the agent's files would stay staged, and end up in someone else's commit.
+    if !matches!(outcome, Ok(Outcome::Committed(_)))
+        && let Err(error) = baseline.reset_index(git, baseline.files)
+    {
+        request.reporter.report(&Notice::StillStaged(error));
+    }
+    outcome
+}
+
+async fn stage_and_commit(
+    request: &CommitRequest<'_>,
+    baseline: &Baseline<'_>,
+    worktree: PreparedWorktree,
+    run_git: impl AsyncFnOnce(Command) -> GitExit,
+) -> Result<Outcome> {
+    let git = &request.selection.checkout().git;
+    let branch_ref = baseline.branch_ref;
+
     // Unless the files are staged first, the index would undo the commit as soon as the branch moves.
     if let Err(error) = git.stage(baseline.files) {
         worktree.release();
@@ -43,7 +63,7 @@ pub(super) async fn commit_in_scratch_worktree(
         Vec::new()
     };
     let outcome = match (new_commits.first(), new_commits.last()) {
-        (Some(first), Some(last)) => accept_commits(request, &baseline, first, last).map(Outcome::Committed),
+        (Some(first), Some(last)) => accept_commits(request, baseline, first, last).map(Outcome::Committed),
         _ if exit == GitExit::FATAL && git.resolve(branch_ref)? != baseline.tip => Err(CommitError::BranchMoved),
         _ => Ok(Outcome::Failed(exit)),
     };

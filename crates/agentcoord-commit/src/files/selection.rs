@@ -8,7 +8,7 @@ use agentcoord_git::{Checkout, RepoPath, TreeId};
 
 use super::agent_locks::AgentLocks;
 use super::path_map::PathMapper;
-use crate::error::{CommitError, Result};
+use crate::error::{CommitError, NoChanges, Result};
 
 /// The changed files that an agent wants to commit or check. There's always at least one.
 #[derive(Debug)]
@@ -22,14 +22,14 @@ impl Selection {
     /// Selects the changed files among those that `owner` has locked.
     pub async fn from_locks(checkout: Checkout, invocation: &Invocation, owner: Option<&LockOwner>) -> Result<Self> {
         let Some(owner) = owner else {
-            return Err(CommitError::LockedFilesUnchanged);
+            return Err(CommitError::NoChanges(NoChanges::InLockedFiles));
         };
 
         let mapper = PathMapper::new(&invocation.settings().root, &checkout.root);
         let locked = AgentLocks::new(invocation, owner).file_paths().await?;
         let paths: Vec<RepoPath> = locked.iter().filter_map(|path| mapper.to_repo_path(path)).collect();
 
-        Self::find_changed(checkout, mapper, &paths)?.ok_or(CommitError::LockedFilesUnchanged)
+        Self::find_changed(checkout, mapper, &paths)?.ok_or(CommitError::NoChanges(NoChanges::InLockedFiles))
     }
 
     /// Selects the changed files among `paths`, which are relative to the workspace and may be directories.
@@ -40,7 +40,7 @@ impl Selection {
             .map(|path| mapper.require_repo_path(path))
             .collect::<Result<_>>()?;
 
-        Self::find_changed(checkout, mapper, &paths)?.ok_or(CommitError::NamedFilesUnchanged)
+        Self::find_changed(checkout, mapper, &paths)?.ok_or(CommitError::NoChanges(NoChanges::InNamedFiles))
     }
 
     /// Returns `None` if nothing among `paths` has changed, and fails if that may be because git ignores their changes.
@@ -63,7 +63,7 @@ impl Selection {
         if hidden.is_empty() {
             Ok(None)
         } else {
-            Err(CommitError::ChangesIgnored(hidden))
+            Err(CommitError::NoChanges(NoChanges::Ignored(hidden)))
         }
     }
 

@@ -122,6 +122,38 @@ async fn a_commit_that_someone_else_makes_in_the_meantime_is_not_undone() {
 }
 
 #[tokio::test]
+async fn a_hooked_commit_that_fails_before_git_runs_leaves_the_index_as_it_was() {
+    let repository = Repository::new();
+    repository.install_pre_commit_hook("true");
+    for file in ["a", "b", "c"] {
+        repository.write(file, "new");
+    }
+    repository.git(&["add", "b"]);
+    let private_dir = repository.checkout.private_dir("").expect("a directory");
+    std::fs::create_dir(private_dir.join("hook-excludes")).expect("a directory in place of a file");
+
+    let result = commit(&repository, &["a", "c"]).await;
+
+    assert!(matches!(result, Err(CommitError::Git(_))), "{result:?}");
+    assert_eq!(repository.status(), [" M a", "M  b", "?? c"]);
+}
+
+#[tokio::test]
+async fn a_new_file_is_unstaged_if_git_refuses_to_commit() -> Result<()> {
+    let repository = Repository::new();
+    repository.git(&["config", "commit.gpgSign", "true"]);
+    repository.git(&["config", "gpg.format", "openpgp"]);
+    repository.git(&["config", "gpg.program", "false"]);
+    repository.write("c", "new");
+
+    let outcome = commit_with(&repository, &["c"], None, || ()).await?;
+
+    assert!(matches!(outcome, Outcome::Failed(_)), "{outcome:?}");
+    assert_eq!(repository.status(), ["?? c"]);
+    Ok(())
+}
+
+#[tokio::test]
 async fn files_that_changed_after_the_check_are_not_committed() -> Result<()> {
     let repository = Repository::new();
     repository.write("a", "checked");

@@ -6,7 +6,7 @@ use agentcoord_git::RepoPath;
 
 use super::repository::{Repository, lock_paths};
 use crate::error::Result;
-use crate::{AgentLocks, CommitError, Selection, lock_conflicts};
+use crate::{AgentLocks, CommitError, NoChanges, Selection, lock_conflicts};
 
 async fn lock(invocation: &Invocation, paths: &[&str]) -> Result<LockOwner> {
     let owner = invocation.lock_owner(IfUnknown::Register).await?;
@@ -37,7 +37,10 @@ async fn the_changed_files_among_an_agents_locks_are_selected_and_released() -> 
     assert_eq!(locks.release_all().await?, ["@database", "b"]);
 
     let result = Selection::from_locks(repository.checkout.clone(), &finch, Some(&owner)).await;
-    assert!(matches!(result, Err(CommitError::LockedFilesUnchanged)), "{result:?}");
+    assert!(
+        matches!(result, Err(CommitError::NoChanges(NoChanges::InLockedFiles))),
+        "{result:?}"
+    );
     Ok(())
 }
 
@@ -67,9 +70,12 @@ fn an_empty_selection_says_whether_git_ignores_the_changes() {
     repository.git(&["update-index", "--assume-unchanged", "a"]);
     repository.write("a", "new");
 
-    assert!(matches!(repository.select(&["a"]), Err(CommitError::ChangesIgnored(_))));
+    assert!(matches!(
+        repository.select(&["a"]),
+        Err(CommitError::NoChanges(NoChanges::Ignored(_)))
+    ));
     assert!(matches!(
         repository.select(&["b"]),
-        Err(CommitError::NamedFilesUnchanged)
+        Err(CommitError::NoChanges(NoChanges::InNamedFiles))
     ));
 }

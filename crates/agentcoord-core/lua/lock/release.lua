@@ -2,8 +2,20 @@
 -- op {number, paths}
 -- returns {paths}
 
+-- Returns an automatic lock by its id, whoever holds it. Only its own session may act on an explicit one.
+local function automatic(id)
+    local record = edit('lock', text(id))
+    if not record then
+        refuse({stale = {noun = 'lock', id = text(id)}})
+    end
+    if not record.checkout then
+        forbid('no_session')
+    end
+    return record
+end
+
 return step(function(op)
-    local record = lock.owned(acting(), op.number)
+    local record = ACTOR == 'system' and automatic(op.number) or lock.owned(acting(), op.number)
     return {paths = lock.take_away(text(op.number), record, function(path)
         return #op.paths == 0 or contains(op.paths, path)
     end)}

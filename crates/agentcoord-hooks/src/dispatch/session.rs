@@ -10,12 +10,17 @@ use agentcoord_caller::{CodingAgent, IfUnknown, nearest_coding_agent};
 use crate::handler::EventHandler;
 use crate::handler::error::Result;
 use crate::integrations::Reply;
+use crate::state::cleanup::sweep;
 
 impl EventHandler {
     pub(super) async fn on_session_start(&self) -> Result<Reply> {
         self.rebind_resumed_session().await?;
         self.deregister_replaced_conversations().await?;
         let agent = self.identify_agent().await?;
+
+        self.state
+            .update(|state| self.record_session(state, &agent.owner.session));
+        sweep(&self.settings().state_dir);
 
         if let Some(reason) = self.connection().await?.unseen() {
             self.notices.add(reason);
@@ -97,7 +102,10 @@ impl EventHandler {
     /// Deregisters the event's subagent if it has one, or else the whole conversation.
     async fn deregister_ending_agents(&self) -> Result<()> {
         if self.event.subagent.is_some() {
-            let session = self.identify_agent().await?.owner.session;
+            let subagent = self.identify_agent().await?;
+            self.finish_turn(&subagent);
+
+            let session = subagent.owner.session;
             self.state.update(|state| state.subagents.remove(&session));
             return self.deregister(&session).await;
         }

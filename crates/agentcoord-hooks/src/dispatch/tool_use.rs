@@ -18,7 +18,17 @@ impl EventHandler {
             return Err(HookError::UnknownFiles);
         }
         if is_command {
-            self.record_command_start();
+            self.record_command_start(&agent);
+        }
+
+        // Files that have been committed are no reason to refuse a command such as `git switch`.
+        if self
+            .changes
+            .checkouts
+            .values()
+            .any(|changes| !changes.tree_wide_commands.is_empty())
+        {
+            self.committed_locks().await?.release_all().await?;
         }
 
         // These come before any lock is taken, so that a command that they refuse holds nothing.
@@ -41,6 +51,12 @@ impl EventHandler {
             LockOutcome::Locked => {}
         }
         Ok(Reply::from_lines(&warnings))
+    }
+
+    /// Cleans up after a command that won't run, since no further event will mention it.
+    pub(crate) async fn on_command_refused(&self) -> Result<()> {
+        let agent = self.identify_agent().await?;
+        self.finish_tool_call(&agent).await.map(drop)
     }
 
     pub(super) async fn on_permission_request(&self) -> Result<Reply> {
@@ -67,12 +83,13 @@ impl EventHandler {
             self.set_activity(&agent, Activity::Working).await?;
         }
 
+        let call = self.finish_tool_call(&agent).await?;
         let store = self.store().await?;
         let locks = agent.held_locks(&store).await?;
         let renewal = self.renew_locks(&agent, &locks).await?;
-        if command.is_some() {
-            self.mark_command_finished(&agent).await?;
-        } else if renewal == Renewal::NotDue {
+
+        // Renewing a lock and finishing the last command already count as progress.
+        if renewal == Renewal::NotDue && (command.is_none() || call.is_waiting) {
             self.send_heartbeat(&agent).await?;
         }
 
@@ -81,10 +98,11 @@ impl EventHandler {
             self.start_trial_merges(root, &changes.paths);
         }
 
-        let unchecked_since = self.take_unchecked_command_time();
+        let unchecked_since = self.take_unchecked_command_time(&call);
         if let Some((shell, since)) = command.zip(unchecked_since) {
             self.record_git_ownership(&agent, &shell.command, since);
         }
+        self.credit_commits(&agent, &call);
         self.release_build_slot();
 
         let mut lines = Vec::new();
@@ -93,6 +111,10 @@ impl EventHandler {
         }
         // By now the agent's own commands are accounted for, so any other change came from someone else.
         lines.extend(self.report_foreign_changes(&locks)?);
+
+        if self.may_have_committed(&call) {
+            self.committed_locks().await?.release_all().await?;
+        }
         lines.extend(self.announce_freed_files(&agent).await?);
         lines.extend(self.peek_urgent_messages(&agent).await?);
         Ok(Reply::from_lines(&lines))

@@ -1,11 +1,13 @@
 //! Handles the start and the end of a model's turn.
 
 use agentcoord::activity::Activity;
+use agentcoord::core::lock::Lock;
 
 use crate::handler::EventHandler;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
 use crate::integrations::Reply;
+use crate::state::cleanup::sweep;
 use crate::state::conversation::Topic;
 
 impl EventHandler {
@@ -13,7 +15,14 @@ impl EventHandler {
         let agent = self.identify_agent().await?;
         self.set_activity(&agent, Activity::Working).await?;
 
+        // No event ends a turn that the user has interrupted.
+        self.finish_turn(&agent);
+
+        let locks = agent.held_locks(&self.store().await?).await?;
         let mut lines = self.read_all_messages(&agent).await?;
+        lines.extend(self.report_foreign_changes(&locks)?);
+
+        self.committed_locks().await?.release_among(&locks).await?;
         lines.extend(self.announce_freed_files(&agent).await?);
         Ok(Reply::from_lines(&lines))
     }
@@ -21,6 +30,11 @@ impl EventHandler {
     /// Marks the agent as idle, unless there's something that it should deal with first.
     pub(super) async fn on_stop(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
+        self.finish_turn(&agent);
+        sweep(&self.settings().state_dir);
+
+        let locks = agent.held_locks(&self.store().await?).await?;
+        self.committed_locks().await?.release_among(&locks).await?;
 
         // A turn that we've already extended must be allowed to end.
         if !self.event.is_stop_hook_active {
@@ -29,7 +43,7 @@ impl EventHandler {
                 return Ok(Reply::ContinueTurn(messages));
             }
 
-            if let Some(reminder) = self.remind_of_unfinished_work(&agent).await? {
+            if let Some(reminder) = self.remind_of_unfinished_work(&agent, &locks).await? {
                 return Ok(Reply::ContinueTurn(vec![reminder]));
             }
         }
@@ -39,10 +53,8 @@ impl EventHandler {
     }
 
     /// Reminds the agent of its explicit locks and its tasks, once per conversation.
-    async fn remind_of_unfinished_work(&self, agent: &Agent) -> Result<Option<String>> {
-        let store = self.store().await?;
-        let locks = agent.held_locks(&store).await?;
-        let task_ids = agent.claimed_task_ids(&store).await?;
+    async fn remind_of_unfinished_work(&self, agent: &Agent, locks: &[Lock]) -> Result<Option<String>> {
+        let task_ids = agent.claimed_task_ids(&self.store().await?).await?;
 
         let explicit_locks = locks.iter().filter(|lock| lock.checkout.is_none());
         let paths = explicit_locks.flat_map(|lock| &lock.paths).map(ToString::to_string);

@@ -7,30 +7,32 @@ use std::path::Path;
 
 use agentcoord::Store;
 use agentcoord::core::board::ThreadPriority;
-use agentcoord::core::lock::LockPath;
+use agentcoord::core::ids::Id;
+use agentcoord::core::lock::{Lock, LockPath, PathState};
 use agentcoord::core::store::Backend;
 use agentcoord::escape::mention;
 use agentcoord_caller::is_in_owner_chain;
+use agentcoord_git::{Git, RepoPath};
+use agentcoord_land::was_changed_by_landing;
 
+use super::renewal::LOCK_TTL;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
 use crate::handler::{EventHandler, is_file_path};
 use crate::state::conversation::{FileKey, FileRecord, Topic};
-use crate::state::file_times::{changed_at, removed_at};
+use crate::state::editors::EditorsFile;
+use crate::state::file_times::{changed_at, file_clock_now, removed_at};
 
-/// What happened to a file, and when.
+/// What happened to another agent's file.
 #[derive(Clone, Copy, Debug)]
 enum FileChange {
-    Modified { at: u64 },
-    Removed { at: u64 },
-}
-
-impl FileChange {
-    fn time(self) -> u64 {
-        match self {
-            Self::Modified { at } | Self::Removed { at } => at,
-        }
-    }
+    Modified {
+        at: u64,
+    },
+    /// The version is the same for everyone who notices this removal, and differs for a later one.
+    Removed {
+        version: u64,
+    },
 }
 
 impl EventHandler {
@@ -57,53 +59,76 @@ impl EventHandler {
             for lock in &state.holders {
                 // An explicit lock applies to every checkout, including ours.
                 let checkout = lock.checkout.as_ref().unwrap_or(&own_checkout);
-                let Some(root) = roots.get(checkout) else { continue };
-
-                let file = FileKey::new(checkout, &path);
-                let Some(change) = self.detect_change(root, &path, &file, since) else {
+                let Some(root) = self.find_current_or_deleted_root(&roots, checkout, &path) else {
                     continue;
                 };
 
+                let changed_at = changed_at(&root, &path);
+                let touched_at = changed_at.or_else(|| removed_at(&root, &path));
+                let Some(touched_at) = touched_at.filter(|&at| at >= since) else {
+                    continue;
+                };
+
+                let file = FileKey::new(checkout, &path);
                 if lock.owner == own_path {
-                    self.accept_own_change(&file, change);
-                } else if !is_in_owner_chain(lock, &own_path) && !self.is_edit_by_holder(&lock.name, &file, change) {
-                    warnings.push(self.warn_both_agents(agent, &lock.name, root, &path, change).await?);
+                    self.accept_own_change(&file, changed_at);
+                    continue;
+                }
+                if is_in_owner_chain(lock, &own_path) || was_changed_by_landing(&root, touched_at) {
+                    continue;
+                }
+
+                let record = self.find_holder_record(lock, &state, checkout, &path);
+                let change = match changed_at {
+                    // The holder is free to edit its file while this agent's command is running.
+                    Some(at) if record.as_ref().is_some_and(|record| record.edited_at >= at) => None,
+                    Some(at) => Some(FileChange::Modified { at }),
+                    None => identify_removal(lock, record.as_ref(), &root, &path, since)
+                        // Each later change to the directory looks like another removal, so only the first counts.
+                        .filter(|&version| self.state.mark_told(Topic::RemovedFile { file: &file, version }))
+                        .map(|version| FileChange::Removed { version }),
+                };
+
+                if let Some(change) = change {
+                    warnings.push(self.warn_both_agents(agent, &lock.name, &root, &path, change).await?);
                 }
             }
         }
         Ok(warnings)
     }
 
-    fn detect_change(&self, root: &Path, path: &LockPath, file: &FileKey, since: u64) -> Option<FileChange> {
-        if let Some(at) = changed_at(root, path) {
-            return (at >= since).then_some(FileChange::Modified { at });
-        }
-
-        let at = removed_at(root, path).filter(|&at| at >= since)?;
-
-        // A change to the directory says nothing about a file that never existed, or had already been removed.
-        let records = FileRecord::find_all(&self.settings().state_dir, file);
-        let existed = records.iter().any(|record| record.seen_change_at > 0);
-
-        // Each later change to the directory would look like another removal, so only the first one counts.
-        let is_new_removal = existed && self.state.mark_told(Topic::RemovedFile(file));
-        is_new_removal.then_some(FileChange::Removed { at })
-    }
-
     /// Attributes a change to the agent's own command, so that it isn't reported as a foreign change.
-    fn accept_own_change(&self, file: &FileKey, change: FileChange) {
+    fn accept_own_change(&self, file: &FileKey, changed_at: Option<u64>) {
         self.state.update(|state| {
             if let Some(record) = state.files.get_mut(file) {
-                record.seen_change_at = change.time();
+                record.acknowledge(changed_at, file_clock_now());
             }
         });
     }
 
-    /// The holder is free to edit its file while this agent's command is running.
-    fn is_edit_by_holder(&self, holder: &str, file: &FileKey, change: FileChange) -> bool {
-        FileRecord::find_all(&self.settings().state_dir, file)
+    /// Reads what the conversation that holds `lock` has recorded about one of its files.
+    fn find_holder_record(&self, lock: &Lock, state: &PathState, checkout: &Id, path: &LockPath) -> Option<FileRecord> {
+        let state_dir = &self.settings().state_dir;
+        let file = FileKey::new(checkout, path);
+
+        let editors = EditorsFile::new(state_dir, path).read();
+        let editor = editors
             .iter()
-            .any(|record| record.agent_name == holder && record.edited_at >= change.time())
+            .rfind(|editor| editor.checkout == *checkout && is_in_owner_chain(lock, &editor.owner));
+        if let Some(editor) = editor {
+            return editor.state_file(state_dir).read().files.swap_remove(&file);
+        }
+
+        // The hooks of earlier versions lock files without registering as their editor.
+        let is_locked_by_hook = state
+            .holders
+            .iter()
+            .any(|held| held.checkout.as_ref() == Some(checkout));
+        if !is_locked_by_hook {
+            return None;
+        }
+        let records = FileRecord::find_all(state_dir, &file, LOCK_TTL);
+        records.into_iter().find(|record| record.agent_name == lock.name)
     }
 
     /// Sends the holder an urgent message, and returns the warning for this agent.
@@ -121,7 +146,7 @@ impl EventHandler {
         // Several agents may notice the same change. They all use the same key, so the holder gets one message.
         let (verb, key) = match change {
             FileChange::Modified { at } => ("changed", format!("{full_path} {at}")),
-            FileChange::Removed { .. } => ("been removed", format!("{full_path} 0")),
+            FileChange::Removed { version } => ("been removed", format!("{full_path} removed {version}")),
         };
         let message = format!(
             "{full_path}, which you hold, has {verb} while a shell command of another agent ran. Read it again."
@@ -136,4 +161,17 @@ impl EventHandler {
              {holder}."
         ))
     }
+}
+
+/// Returns the version of a missing file if it may have existed at `since`. Otherwise the change to its directory says
+/// nothing about it.
+fn identify_removal(lock: &Lock, record: Option<&FileRecord>, root: &Path, path: &LockPath, since: u64) -> Option<u64> {
+    if let Some(record) = record {
+        return record.existed_at(since).then_some(record.seen_change_at);
+    }
+
+    // No hook has seen a file that was only locked explicitly. Outside git, we can't know that it was ever there.
+    let pathspec = RepoPath::new(path.as_str()).pathspec();
+    let tracked = Git::at(root).match_tracked_files(pathspec.to_str()?).ok()?;
+    (!tracked.is_empty()).then_some(lock.number.0)
 }

@@ -1,4 +1,4 @@
-//! Warns an agent when a file that it holds was changed by something else, such as a person, an editor or another
+//! Warns an agent when a file that it holds was changed or deleted by something else, such as a person, an editor or another
 //! agent's background command.
 //!
 //! The agent's own changes are recorded in its state file, so any later change time must be someone else's.
@@ -13,71 +13,99 @@ use super::renewal::LOCK_TTL_MS;
 use crate::handler::EventHandler;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
-use crate::state::conversation::{FileKey, FileRecord};
+use crate::state::conversation::{FileKey, FileRecord, ForeignChange};
 use crate::state::file_times::{changed_at, file_clock_now};
 
 /// How long an edit may take between being allowed and being reported as done.
 const MAX_EDIT_TIME_MS: u64 = 2_000;
 
+/// What the agent's records said about the files that it's about to change.
+pub(super) struct UpcomingChanges {
+    /// A warning for each file that something else has changed since the agent last did.
+    pub(super) warnings: Vec<String>,
+    /// Whether each file already had a record.
+    pub(super) were_all_recorded: bool,
+}
+
 impl EventHandler {
-    /// Records that the agent is about to change these files, and warns about those that something else has changed
-    /// since it last did.
+    /// Records that the agent is about to change these files.
     pub(super) fn record_upcoming_changes(
         &self,
         agent: &Agent,
         root: &Path,
         checkout: &Id,
         paths: &[LockPath],
-    ) -> Vec<String> {
-        let done_by = file_clock_now() + MAX_EDIT_TIME_MS;
+    ) -> UpcomingChanges {
+        let template = FileRecord {
+            open_call: Some(self.event.command_key().unwrap_or_default()),
+            ..self.new_record(agent, file_clock_now() + MAX_EDIT_TIME_MS)
+        };
+        let change_times: Vec<_> = paths.iter().map(|path| (path, changed_at(root, path))).collect();
+        let previous_records = self.replace_records(agent, checkout, &change_times, &template);
 
-        self.record_own_changes(agent, root, checkout, paths, done_by)
-            .into_iter()
-            .map(|path| self.describe_foreign_change(root, path))
-            .collect()
+        let warnings = change_times
+            .iter()
+            .zip(&previous_records)
+            .filter_map(|(&(path, changed_at), previous)| {
+                let change = previous.as_ref()?.find_foreign_change(changed_at)?;
+                Some(describe_foreign_change(&self.display_path(root, path), change))
+            })
+            .collect();
+        UpcomingChanges {
+            warnings,
+            were_all_recorded: previous_records.iter().all(Option::is_some),
+        }
     }
 
     /// Records that the agent has just changed these files.
     pub(crate) fn record_finished_changes(&self, agent: &Agent, root: &Path, paths: &BTreeSet<LockPath>) -> Result<()> {
         let checkout = self.checkout_id(root)?;
+        let change_times: Vec<_> = paths.iter().map(|path| (path, changed_at(root, path))).collect();
 
         // Whatever has changed since the event before the tool is the tool's own work, so there's nothing to warn about.
-        self.record_own_changes(agent, root, &checkout, paths, file_clock_now());
+        self.replace_records(
+            agent,
+            &checkout,
+            &change_times,
+            &self.new_record(agent, file_clock_now()),
+        );
         Ok(())
     }
 
-    /// Returns the files that had changed since their previous record.
-    fn record_own_changes<'a>(
-        &self,
-        agent: &Agent,
-        root: &Path,
-        checkout: &Id,
-        paths: impl IntoIterator<Item = &'a LockPath>,
-        done_by: u64,
-    ) -> Vec<&'a LockPath> {
-        let new_record = |path| FileRecord {
+    fn new_record(&self, agent: &Agent, done_by: u64) -> FileRecord {
+        FileRecord {
             agent_name: agent.name.clone(),
             held_at: done_by,
             edited_at: if self.event.change.is_edit() { done_by } else { 0 },
-            seen_change_at: changed_at(root, path).unwrap_or_default(),
-        };
-        // Look at the files first, so that the state file is only locked briefly.
-        let records: Vec<_> = paths.into_iter().map(|path| (path, new_record(path))).collect();
+            seen_change_at: 0,
+            missing_since: None,
+            open_call: None,
+        }
+    }
 
+    /// Gives each file a copy of `template` with its own change time, and returns their previous records.
+    fn replace_records(
+        &self,
+        agent: &Agent,
+        checkout: &Id,
+        change_times: &[(&LockPath, Option<u64>)],
+        template: &FileRecord,
+    ) -> Vec<Option<FileRecord>> {
         self.state.update(|state| {
-            let mut changed_paths = Vec::new();
-            for (path, record) in records {
-                let change_time = record.seen_change_at;
-                let previous = state.files.insert(FileKey::new(checkout, path), record);
+            self.record_session(state, &agent.owner.session);
 
-                if previous.is_some_and(|previous| previous.is_foreign_change(change_time)) {
-                    changed_paths.push(path);
-                }
+            let mut previous_records = Vec::new();
+            for (path, changed_at) in change_times {
+                let record = FileRecord {
+                    seen_change_at: changed_at.unwrap_or_default(),
+                    ..template.clone()
+                };
+                previous_records.push(state.files.insert(FileKey::new(checkout, path), record));
             }
 
             let expired_before = file_clock_now().saturating_sub(LOCK_TTL_MS);
             state.files.retain(|_, record| record.held_at > expired_before);
-            changed_paths
+            previous_records
         })
     }
 
@@ -93,36 +121,49 @@ impl EventHandler {
         let mut held_files = Vec::new();
 
         for lock in locks {
-            let Some((checkout, root)) = lock.checkout.as_ref().and_then(|id| roots.get_key_value(id)) else {
-                continue;
-            };
+            let Some(checkout) = &lock.checkout else { continue };
 
             for path in &lock.paths {
                 let file = FileKey::new(checkout, path);
                 let Some(record) = records.get(&file) else { continue };
+                let Some(root) = self.find_current_or_deleted_root(&roots, checkout, path) else {
+                    continue;
+                };
 
-                let foreign_change_at = changed_at(root, path).filter(|&at| record.is_foreign_change(at));
-                if foreign_change_at.is_some() {
-                    warnings.push(self.describe_foreign_change(root, path));
-                }
-                held_files.push((file, foreign_change_at));
+                let changed_at = changed_at(&root, path);
+                let change = record.find_foreign_change(changed_at);
+                warnings.extend(change.map(|change| describe_foreign_change(&self.display_path(&root, path), change)));
+                held_files.push((file, changed_at, change));
             }
         }
 
         self.state.update(|state| {
-            for (file, foreign_change_at) in held_files {
-                if let Some(record) = state.files.get_mut(&file) {
-                    // The record has to last as long as the lock, which this event has renewed.
-                    record.held_at = record.held_at.max(file_clock_now());
-                    record.seen_change_at = foreign_change_at.unwrap_or(record.seen_change_at);
+            let now = file_clock_now();
+
+            for (file, changed_at, change) in held_files {
+                let Some(record) = state.files.get_mut(&file) else {
+                    continue;
+                };
+
+                // The record has to last as long as the lock, which this event has renewed.
+                record.held_at = record.held_at.max(now);
+                if change.is_some() {
+                    record.acknowledge(changed_at, now);
                 }
             }
         });
         Ok(warnings)
     }
+}
 
-    fn describe_foreign_change(&self, root: &Path, path: &LockPath) -> String {
-        let file = self.display_path(root, path);
-        format!("{file}, which you hold, has changed since your last edit, and not by you. Read it again.")
+fn describe_foreign_change(file: &str, change: ForeignChange) -> String {
+    match change {
+        ForeignChange::Modified => {
+            format!("{file}, which you hold, has changed since your last edit, and not by you. Read it again.")
+        }
+        ForeignChange::Deleted => format!(
+            "{file}, which you hold, has been removed since your last edit, and not by you. Any changes that you hadn't \
+             committed were deleted with it."
+        ),
     }
 }

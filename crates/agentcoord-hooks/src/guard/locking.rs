@@ -30,8 +30,19 @@ pub(crate) enum LockOutcome {
 
 /// The result of one lock request.
 enum Attempt {
-    Granted { grant: Grant, warnings: Vec<String> },
-    Blocked { reason: String, paths: Vec<LockPath> },
+    Granted {
+        grant: Grant,
+        warnings: Vec<String>,
+    },
+    /// The agent already held the files, but they may have been released since, because they were committed.
+    Unconfirmed {
+        grant: Grant,
+        warnings: Vec<String>,
+    },
+    Blocked {
+        reason: String,
+        paths: Vec<LockPath>,
+    },
 }
 
 impl EventHandler {
@@ -46,8 +57,15 @@ impl EventHandler {
 
             // `rm *.rs` can name more files than fit in one request.
             for batch in paths.chunks(limits::PATHS) {
-                match self.try_lock(agent, root, &checkout, batch).await? {
-                    Attempt::Granted { grant, warnings: more } => {
+                let mut attempt = self.try_lock(agent, root, &checkout, batch).await?;
+                if let Attempt::Unconfirmed { warnings: more, .. } = attempt {
+                    warnings.extend(more);
+                    attempt = self.try_lock(agent, root, &checkout, batch).await?;
+                }
+
+                match attempt {
+                    // If the records are still missing, the state file can't be written, and nothing gets released.
+                    Attempt::Granted { grant, warnings: more } | Attempt::Unconfirmed { grant, warnings: more } => {
                         grants.push(grant);
                         warnings.extend(more);
                     }
@@ -87,6 +105,8 @@ impl EventHandler {
         let outcome = match connection.run(&actor, request.clone()).await {
             Ok(Acquire::Contended { conflicts }) => {
                 earlier_conflicts = conflicts;
+                self.committed_locks().await?.release_overlapping(paths).await?;
+
                 // Unlike `run`, this first ends the sessions of processes that have died.
                 connection.acquire(&actor, request).await?
             }
@@ -105,11 +125,17 @@ impl EventHandler {
         match outcome {
             Acquire::Granted(grant) => {
                 let mut warnings = self.warn_of_dead_holders(&earlier_conflicts).await?;
-                warnings.extend(self.record_upcoming_changes(agent, root, checkout, paths));
+                let upcoming = self.record_upcoming_changes(agent, root, checkout, paths);
+                warnings.extend(upcoming.warnings);
+
+                // Whoever releases a committed file removes its record first, so the lock may have gone just now.
+                if grant.reacquired && !upcoming.were_all_recorded {
+                    return Ok(Attempt::Unconfirmed { grant, warnings });
+                }
 
                 // An agent edits a file many times, but only needs to hear about other checkouts once.
                 if !grant.reacquired {
-                    warnings.extend(self.warn_of_overlaps(agent, root, checkout, paths).await?);
+                    warnings.extend(self.warn_of_overlaps(agent, root, checkout, &grant).await?);
                 }
                 Ok(Attempt::Granted { grant, warnings })
             }

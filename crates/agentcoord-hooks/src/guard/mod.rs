@@ -13,16 +13,19 @@
 //! - [`renewal`] keeps the agent's locks alive;
 //! - [`command_changes`] catches what a shell command changed that we couldn't predict;
 //! - [`foreign_changes`] warns the agent when something else has changed a file that it holds;
-//! - [`trial_merge`] finds out whether overlapping changes really conflict;
+//! - [`trial_merge`] finds out whether overlapping [`open_changes`] really conflict;
+//! - [`committed`] releases the locks on files that have been committed;
 //! - [`refused_files`] announces that a file it was refused is now free.
 //!
 //! [`running_commands`] tracks shell commands from one event to the other.
 
 mod command_changes;
+pub(crate) mod committed;
 mod foreign_changes;
 mod git_ownership;
 mod locking;
 mod objection;
+mod open_changes;
 mod overlaps;
 mod refused_files;
 mod renewal;
@@ -31,4 +34,4 @@ mod tree_wide;
 pub(crate) mod trial_merge;
 
 pub(crate) use self::locking::LockOutcome;
-pub(crate) use self::renewal::{LOCK_TTL_MS, Renewal};
+pub(crate) use self::renewal::{LOCK_TTL, LOCK_TTL_MS, Renewal};

@@ -8,24 +8,27 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::ids::Id;
-use agentcoord::core::lock::{Lock, LockPath};
+use agentcoord::core::lock::{Grant, Lock, LockPath};
 use agentcoord::core::store::Backend;
 use agentcoord::escape::mention;
 use agentcoord_caller::is_in_owner_chain;
 use agentcoord_git::trial_merge;
 
+use super::committed::Heads;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
 use crate::handler::{EventHandler, is_in_other_checkout};
+use crate::state::editors::{Editor, EditorsFile, are_related};
 
 impl EventHandler {
-    /// Looks for other checkouts in which these files are locked. Returns the warnings for this agent.
+    /// Records the agent as the editor of the files that it has just locked, and looks for other checkouts in which
+    /// they're locked or have been changed. Returns the warnings for this agent.
     pub(super) async fn warn_of_overlaps(
         &self,
         agent: &Agent,
         root: &Path,
         checkout: &Id,
-        paths: &[LockPath],
+        grant: &Grant,
     ) -> Result<Vec<String>> {
         let store = self.store().await?;
         let own_path = agent.owner_path(&store).await?;
@@ -33,9 +36,23 @@ impl EventHandler {
 
         // This runs git, so only find out if there's an overlap.
         let can_merge = LazyCell::new(|| trial_merge::is_possible(root));
+        let mut heads = Heads::default();
         let mut warnings = Vec::new();
 
-        for path in paths {
+        for path in &grant.paths {
+            if !path.is_subtree() {
+                let editor = Editor {
+                    name: agent.name.clone(),
+                    owner: own_path.clone(),
+                    conversation: self.state.name(),
+                    checkout: checkout.clone(),
+                    root: root.to_owned(),
+                    lock: grant.number,
+                    base: heads.for_file(root, path),
+                };
+                self.register_editor(&editor, path);
+            }
+
             let overlapping = store.locks().around(path).await?;
             let locks = overlapping.into_iter().flat_map(|(_, state)| state.holders);
 
@@ -54,6 +71,16 @@ impl EventHandler {
             }
         }
         Ok(warnings)
+    }
+
+    /// A change that has been committed is no longer locked, but it can conflict until it lands. The trial merge finds
+    /// out whether it has.
+    fn register_editor(&self, editor: &Editor, path: &LockPath) {
+        for other in EditorsFile::new(&self.settings().state_dir, path).add(editor) {
+            if !are_related(&other.owner, &editor.owner) && other.root.exists() {
+                self.queue_trial_merge(&editor.root, &other.root, path);
+            }
+        }
     }
 
     /// Finds the checkout that a lock applies to, or returns `None` if it's on another host.

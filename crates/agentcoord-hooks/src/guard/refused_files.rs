@@ -28,6 +28,16 @@ impl EventHandler {
             return Ok(None);
         }
 
+        let refused_paths: Vec<LockPath> = refused_files
+            .iter()
+            .filter_map(FileKey::split)
+            .map(|(_, path)| LockPath::parse(path))
+            .collect::<Result<_, _>>()?;
+        self.committed_locks()
+            .await?
+            .release_overlapping(&refused_paths)
+            .await?;
+
         let store = self.store().await?;
         let own_path = agent.owner_path(&store).await?;
         let mut freed_files = Vec::new();

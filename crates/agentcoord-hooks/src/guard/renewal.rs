@@ -2,6 +2,8 @@
 //!
 //! Explicit locks are left alone: they last as long as the agent asked for.
 
+use std::time::Duration;
+
 use agentcoord::core::lock::{Lock, LockPath, ReleaseLock, RenewLock};
 use agentcoord::core::op::Actor;
 use agentcoord::duration::now_millis;
@@ -13,6 +15,7 @@ use crate::handler::error::Result;
 
 /// How long a file stays locked after the agent's last action.
 pub(crate) const LOCK_TTL_MS: u64 = 600_000;
+pub(crate) const LOCK_TTL: Duration = Duration::from_millis(LOCK_TTL_MS);
 
 /// A lock is only renewed once it's this old. Most events come seconds apart, and this saves them a write.
 const RENEW_AFTER_MS: u64 = 60_000;

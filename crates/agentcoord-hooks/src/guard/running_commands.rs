@@ -1,23 +1,31 @@
-//! Tracks a conversation's shell commands, so that its agent counts as busy while they run, and so that we know which
-//! period to check for changes afterwards.
+//! Tracks a conversation's shell commands, so that its agent counts as busy while they run, and so that we know what to
+//! look at afterwards: which period for changes to files, and which commits.
+
+use std::path::PathBuf;
 
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::UpdateAgent;
+use agentcoord_git::{CommitId, Git, find_root, read_head};
 
 use crate::handler::EventHandler;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
+use crate::state::commands::{FinishedCall, MAX_COMMAND_TIME_MS};
+use crate::state::commit_credits::CommitCredits;
 use crate::state::file_times::file_clock_now;
 
-/// How long a command may run before its agent counts as stuck.
-const MAX_COMMAND_TIME_MS: u64 = 3_600_000;
+/// How many of a command's new commits we look at.
+const MAX_NEW_COMMITS: usize = 20;
 
 impl EventHandler {
-    pub(crate) fn record_command_start(&self) {
-        if let Some(key) = self.event.command_key() {
-            self.state
-                .update(|state| state.running_commands.insert(key, file_clock_now()));
-        }
+    pub(crate) fn record_command_start(&self, agent: &Agent) {
+        let Some(key) = self.event.command_key() else { return };
+        let head = self.read_head();
+
+        self.state.update(|state| {
+            self.record_session(state, &agent.owner.session);
+            state.start_command(key, &agent.name, head, file_clock_now());
+        });
     }
 
     /// A running command counts as work, even though no events arrive in the meantime.
@@ -30,36 +38,88 @@ impl EventHandler {
         self.update_agent(agent, update).await
     }
 
-    /// Coding agents run several tools at once, so the agent stays busy until its last command has exited.
-    pub(crate) async fn mark_command_finished(&self, agent: &Agent) -> Result<()> {
-        let own_key = self.event.command_key();
-        let running = self.state.read().running_commands;
-        let was_last = running.keys().all(|key| Some(key) == own_key.as_ref());
+    /// Records that the event's tool call has finished, or won't run.
+    ///
+    /// Coding agents run several tools at once, so the agent stays busy until it isn't waiting for any command.
+    pub(crate) async fn finish_tool_call(&self, agent: &Agent) -> Result<FinishedCall> {
+        let key = self.event.command_key().unwrap_or_default();
+        let call = self
+            .state
+            .update(|state| state.finish_call(&key, &agent.name, file_clock_now()));
 
-        let mut update = UpdateAgent::default();
-        if was_last {
-            update.status = Some(Activity::Working.to_status());
-            update.busy_for = Some(0);
+        let may_be_busy = call.was_waiting || self.event.change.as_shell().is_some();
+        if may_be_busy && !call.is_waiting {
+            self.set_activity(agent, Activity::Working).await?;
         }
-        self.update_agent(agent, update).await
+        Ok(call)
+    }
+
+    /// Forgets the agent's tool calls, since none of them outlasts a turn.
+    pub(crate) fn finish_turn(&self, agent: &Agent) {
+        self.state.update(|state| {
+            state.finish_turn(&agent.name);
+
+            // Between turns, it's far more likely a person who changes files. Their holders still hear of it.
+            if self.event.subagent.is_none() {
+                state.stop_watching_background();
+            }
+        });
     }
 
     /// Returns the time since which this conversation's commands may have changed files unnoticed, or `None` if none
     /// has run. The caller must then check for changes, because everything up to now counts as checked.
-    pub(crate) fn take_unchecked_command_time(&self) -> Option<u64> {
-        let now = file_clock_now();
-        let key = self.event.command_key();
+    pub(crate) fn take_unchecked_command_time(&self, call: &FinishedCall) -> Option<u64> {
+        let background = self
+            .state
+            .update(|state| state.take_background_period(self.changes.runs_in_background, file_clock_now()));
 
-        self.state.update(|state| {
-            let started_at = key.and_then(|key| state.running_commands.remove(&key));
-            let background_checked_at = Some(state.background_checked_at).filter(|&at| at > 0);
+        call.started_at.into_iter().chain(background).min()
+    }
 
-            // No event reports that a background command has exited, so every later event checks the time since the
-            // previous one.
-            if background_checked_at.is_some() || self.changes.runs_in_background {
-                state.background_checked_at = now;
+    /// Whether `HEAD` has moved during a command, or the command may have committed somewhere else.
+    pub(crate) fn may_have_committed(&self, call: &FinishedCall) -> bool {
+        let Some(shell) = self.event.change.as_shell() else {
+            return false;
+        };
+        shell.command.contains("commit")
+            || call
+                .command
+                .as_ref()
+                .is_some_and(|start| start.head != self.read_head())
+    }
+
+    /// Credits the agent with the commits that its `git commit` has made.
+    pub(crate) fn credit_commits(&self, agent: &Agent, call: &FinishedCall) {
+        let Some((shell, start)) = self.event.change.as_shell().zip(call.command.as_ref()) else {
+            return;
+        };
+        if !self.changes.commits.iter().any(|call| call.command == "git commit") {
+            return;
+        }
+
+        // If git fails, as it does before the first commit, there's nothing to record.
+        let range = start
+            .head
+            .as_ref()
+            .map_or("HEAD".to_owned(), |head| format!("{head}..HEAD"));
+        let commits = Git::at(self.commit_dir()).log_revisions(&range, MAX_NEW_COMMITS);
+        let commits = commits.unwrap_or_default();
+
+        // Others may have committed while the command ran. Among several commits, the agent's are those that it named.
+        for commit in &commits {
+            if commits.len() == 1 || shell.command.contains(&commit.subject) {
+                CommitCredits::record(&self.settings().state_dir, commit, &agent.name);
             }
-            started_at.into_iter().chain(background_checked_at).min()
-        })
+        }
+    }
+
+    fn read_head(&self) -> Option<CommitId> {
+        read_head(find_root(&self.commit_dir())?)
+    }
+
+    /// The directory in which the event's command commits, if it does.
+    fn commit_dir(&self) -> PathBuf {
+        let commit = self.changes.commits.first();
+        commit.map_or_else(|| self.event.tool_dir(), |commit| commit.dir.clone())
     }
 }

@@ -10,24 +10,28 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::core::agent::Agent;
-use agentcoord::core::ids::Id;
-use agentcoord::core::lock::{Lock, LockPath, PathState};
+use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
 use agentcoord::environment::Environment;
 use agentcoord::escape::mention;
+use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord::settings::{Overrides, Settings};
 use agentcoord::{cache_file, notes};
-use agentcoord_caller::{Invocation, NoticeLog, is_in_owner_chain};
+use agentcoord_caller::{Invocation, NoticeLog};
 use agentcoord_git::RepoPath;
 use agentcoord_git::trial_merge::find_conflicts;
+use agentcoord_land::would_auto_merge;
 use agentcoord_system::signals;
 use serde::{Deserialize, Serialize};
 
 use super::locking::describe_purpose;
+use super::open_changes::{Editors, OpenChange};
 use crate::handler::error::{HookError, Result};
 use crate::handler::{EventHandler, new_runtime};
-use crate::state::conversation::{FileKey, StateFile, Topic};
+use crate::state::cleanup::MERGES_DIRECTORY_NAME;
+use crate::state::conversation::Topic;
+use crate::state::editors::are_related;
 use crate::state::file_times::file_clock_now;
 
 /// A hook starts `agentcoord hook --merge FILE`, which is expected to call [`run_trial_merge`].
@@ -41,7 +45,7 @@ const MERGE_INTERVAL_MS: u64 = 60_000;
 #[serde(default)]
 struct CheckoutPair {
     roots: [PathBuf; 2],
-    /// Each trial merge checks which of these are still locked.
+    /// Each trial merge checks which of these are still being changed on both sides.
     files: BTreeSet<String>,
     /// The time of the latest trial merge. It's in the future while one is waiting to start.
     #[serde(rename = "tried")]
@@ -62,18 +66,6 @@ impl CheckoutPair {
 
     fn is_affected_by(&self, root: &Path, paths: &BTreeSet<LockPath>) -> bool {
         self.roots.iter().any(|own| own == root) && paths.iter().any(|path| self.files.contains(path.as_str()))
-    }
-}
-
-/// A file that two unrelated agents hold, with their locks in the order of the pair's checkouts.
-struct Overlap<'a> {
-    path: &'a LockPath,
-    locks: [&'a Lock; 2],
-}
-
-impl Overlap<'_> {
-    fn repo_path(&self) -> RepoPath {
-        RepoPath::new(self.path.as_str())
     }
 }
 
@@ -105,7 +97,7 @@ impl EventHandler {
     }
 
     fn pairs_dir(&self) -> PathBuf {
-        self.settings().state_dir.join("hook-merges")
+        self.settings().state_dir.join(MERGES_DIRECTORY_NAME)
     }
 }
 
@@ -142,38 +134,56 @@ pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<()
         agentcoord::checkout(&roots[1], &state_dir)?,
     ];
 
+    let paths: Vec<LockPath> = files
+        .iter()
+        .map(|file| LockPath::parse(file))
+        .collect::<Result<_, _>>()?;
+    let onto = settings.value(LAND_ONTO).map(str::to_owned);
+
+    // Editors are read before locks, so that one without a lock can't be one that's only just starting.
+    let editors = Editors::read(&state_dir, &paths);
     let invocation = Invocation::new(settings, Arc::new(NoticeLog::default()));
     let (locked_paths, agents) = new_runtime()?.block_on(async {
         let store = invocation.store().await?;
         Ok::<_, HookError>((store.locks().list().await?, store.agents().list(false).await?))
     })?;
 
-    // Some of the locks may have expired since their files were queued.
-    let overlaps: Vec<Overlap<'_>> = locked_paths
-        .iter()
-        .filter(|(path, _)| files.contains(path.as_str()))
-        .flat_map(|(path, state)| find_overlaps(path, state, &checkouts))
-        .collect();
-    if overlaps.is_empty() {
+    let find_side = |side: usize| editors.find_changes(&roots[side], &checkouts[side], &locked_paths, onto.as_deref());
+    let sides = [find_side(0)?, find_side(1)?];
+    let overlaps = find_overlaps(&sides);
+
+    let mut paths: Vec<RepoPath> = overlaps.iter().map(|[change, _]| change.repo_path()).collect();
+    paths.sort();
+    paths.dedup();
+    if paths.is_empty() {
         return Ok(());
     }
 
-    let mut paths: Vec<RepoPath> = overlaps.iter().map(Overlap::repo_path).collect();
-    paths.dedup();
+    // If we can't tell what `land` would do, a needless warning is the safer mistake.
+    let conflicts = find_conflicts([&roots[0], &roots[1]], &paths, |checkout, commits, file| {
+        would_auto_merge(checkout, commits, file).unwrap_or(false)
+    })?;
 
-    for conflict in find_conflicts([&roots[0], &roots[1]], &paths)? {
-        for overlap in overlaps.iter().filter(|overlap| overlap.repo_path() == conflict.path) {
+    for conflict in conflicts {
+        for overlap in overlaps
+            .iter()
+            .filter(|[change, _]| change.repo_path() == conflict.path)
+        {
             for (side, other_side) in [(0, 1), (1, 0)] {
-                let path = overlap.path;
-                let other_lock = overlap.locks[other_side];
-                let warning = describe_conflict(path, &conflict.lines[side], other_lock, &agents);
+                let other = overlap[other_side];
+                let warning = describe_conflict(&conflict.lines[side], other, &agents);
                 let topic = Topic::MergeConflict {
-                    path,
-                    other_agent: &other_lock.name,
+                    path: &other.path,
+                    other_agent: &other.agent_name,
                 };
 
-                let file = FileKey::new(&checkouts[side], path);
-                leave_warning(&state_dir, &overlap.locks[side].name, &file, topic, &warning);
+                for state_file in overlap[side].find_conversations(&state_dir, &checkouts[side]) {
+                    state_file.update(|state| {
+                        if state.told.insert(topic) {
+                            state.pending_context.push(warning.clone());
+                        }
+                    });
+                }
             }
         }
     }
@@ -190,27 +200,20 @@ fn wait_until_due(pair_file: &Path) -> Option<CheckoutPair> {
     pair_file.exists().then(|| cache_file::read(pair_file))
 }
 
-fn find_overlaps<'a>(path: &'a LockPath, state: &'a PathState, checkouts: &[Id; 2]) -> Vec<Overlap<'a>> {
-    let locks_in = |side: usize| {
-        let is_in_checkout = move |lock: &&Lock| lock.checkout.as_ref() == Some(&checkouts[side]);
-        state.holders.iter().filter(is_in_checkout)
-    };
-
-    let mut overlaps = Vec::new();
-    for first in locks_in(0) {
-        for second in locks_in(1).filter(|second| !is_in_owner_chain(second, &first.owner)) {
-            let locks = [first, second];
-            overlaps.push(Overlap { path, locks });
-        }
-    }
-    overlaps
+/// Pairs the changes that unrelated agents have made to the same file on the two sides.
+fn find_overlaps([firsts, seconds]: &[Vec<OpenChange>; 2]) -> Vec<[&OpenChange; 2]> {
+    firsts
+        .iter()
+        .flat_map(|first| seconds.iter().map(move |second| [first, second]))
+        .filter(|[first, second]| first.path == second.path && !are_related(&first.owner, &second.owner))
+        .collect()
 }
 
-fn describe_conflict(path: &LockPath, lines: &[String], other_lock: &Lock, agents: &[Agent]) -> String {
-    let path = mention(path);
-    let name = mention(&other_lock.name);
-    let holder = agents.iter().find(|agent| agent.name == other_lock.name);
-    let purpose = describe_purpose(other_lock.intent.as_deref(), holder);
+fn describe_conflict(lines: &[String], other: &OpenChange, agents: &[Agent]) -> String {
+    let path = mention(&other.path);
+    let name = mention(&other.agent_name);
+    let holder = agents.iter().find(|agent| agent.name == other.agent_name);
+    let purpose = describe_purpose(None, holder);
 
     let location = if lines.is_empty() {
         path
@@ -221,20 +224,6 @@ fn describe_conflict(path: &LockPath, lines: &[String], other_lock: &Lock, agent
         "{location} conflicts with the change of {name}{purpose} in another checkout. Agree with {name} before the \
          merge."
     )
-}
-
-/// Leaves a warning for each conversation in which the named agent has changed `file`, unless it's already had it.
-fn leave_warning(state_dir: &Path, agent_name: &str, file: &FileKey, topic: Topic<'_>, warning: &str) {
-    for state_file in StateFile::list_all(state_dir) {
-        state_file.update(|state| {
-            let record = state.files.get(file);
-            let is_recipient = record.is_some_and(|record| record.agent_name == agent_name);
-
-            if is_recipient && state.told.insert(topic) {
-                state.pending_context.push(warning.to_owned());
-            }
-        });
-    }
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use agentcoord_git::checkout_roots;
 
 use super::error::Result;
 use super::event_handler::EventHandler;
+use crate::state::editors::EditorsFile;
 
 impl EventHandler {
     pub(crate) fn checkout_id(&self, root: &Path) -> Result<Id> {
@@ -35,6 +36,21 @@ impl EventHandler {
             .into_iter()
             .map(|root| Ok((self.checkout_id(&root)?, root)))
             .collect()
+    }
+
+    /// Finds the checkout of a locked file among `roots`, or else where it was before it was deleted. Returns `None`
+    /// for a checkout on another host.
+    pub(crate) fn find_current_or_deleted_root(
+        &self,
+        roots: &BTreeMap<Id, PathBuf>,
+        checkout: &Id,
+        path: &LockPath,
+    ) -> Option<PathBuf> {
+        roots.get(checkout).cloned().or_else(|| {
+            let editors = EditorsFile::new(&self.settings().state_dir, path).read();
+            let editor = editors.into_iter().find(|editor| editor.checkout == *checkout)?;
+            Some(editor.root).filter(|root| !root.exists())
+        })
     }
 
     /// Formats a path for the model: relative in the agent's own checkout, and absolute in any other.

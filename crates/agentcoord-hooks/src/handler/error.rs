@@ -10,6 +10,7 @@ use agentcoord::settings::SettingsError;
 use agentcoord_build_queue::BuildQueueError;
 use agentcoord_caller::CallerError;
 use agentcoord_git::GitError;
+use agentcoord_land::LandError;
 
 pub(crate) type Result<T, E = HookError> = std::result::Result<T, E>;
 
@@ -44,6 +45,9 @@ pub enum HookError {
 
     #[error(transparent)]
     Git(#[from] GitError),
+
+    #[error(transparent)]
+    Land(#[from] LandError),
 
     #[error(transparent)]
     BuildQueue(#[from] BuildQueueError),
@@ -88,7 +92,7 @@ impl HookError {
             Self::Settings(error) => settings_code(error),
             Self::Caller(error) => caller_code(error),
             Self::Backend(error) => backend_code(error),
-            Self::Git(_) => "GIT",
+            Self::Git(_) | Self::Land(_) => "GIT",
             Self::TimedOut(_)
             | Self::UnexpectedLockOutcome(_)
             | Self::Runtime(_)

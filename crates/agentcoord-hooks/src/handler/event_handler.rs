@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use agentcoord::core::ids::Id;
 use agentcoord::settings::{HookMode, Settings};
 use agentcoord::{Connection, Store};
 use agentcoord_caller::{Conversation, Invocation, NoticeLog};
@@ -10,7 +11,7 @@ use super::error::Result;
 use super::options::HookOptions;
 use crate::event::Event;
 use crate::event::targets::RepoChanges;
-use crate::state::conversation::StateFile;
+use crate::state::conversation::{ConversationState, StateFile};
 
 /// Handles one event in one repository. It connects to the backend on first use.
 #[derive(Debug)]
@@ -56,6 +57,13 @@ impl EventHandler {
     /// Whether changes that would be refused go ahead with a warning instead.
     pub(crate) fn is_warn_mode(&self) -> bool {
         self.settings().hook_mode() == HookMode::Warn
+    }
+
+    /// Stores the main agent's session in the conversation's state, so that pruning can tell when it has ended.
+    pub(crate) fn record_session(&self, state: &mut ConversationState, session: &Id) {
+        if self.event.subagent.is_none() {
+            state.session = Some(session.clone());
+        }
     }
 
     pub(crate) async fn connection(&self) -> Result<&Connection> {

@@ -1,6 +1,6 @@
 //! The entry point for an event.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,6 +32,9 @@ const PREDICTION_TIMEOUT: Duration = Duration::from_secs(2);
 /// At the end of a session, Claude Code kills the hook after 1.5 seconds.
 const SESSION_END_TIMEOUT: Duration = Duration::from_millis(1_200);
 
+/// How long cleaning up may hold back a refusal.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// Handles an event, and returns the response in the coding agent's format. With `None`, the coding agent just
 /// continues.
 ///
@@ -50,7 +53,9 @@ pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response>
     let conversation = Conversation::from_hook_event(event.sender, &event.session_id, environment);
 
     // Each repository locks its own files. If one refuses, the locks in the others stay until they expire.
-    let mut reply = predict_changes(&event, home_workspace, environment)
+    let repos = predict_changes(&event, home_workspace, environment);
+    let directories: Vec<PathBuf> = repos.iter().map(|changes| changes.directory.clone()).collect();
+    let mut reply = repos
         .into_iter()
         .filter_map(|changes| handle_in_repo(&event, changes, &conversation, options))
         .reduce(combine_replies)?;
@@ -62,6 +67,13 @@ pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response>
         && let Some(slot_reply) = queue_for_build_slot(&event, &conversation, options)
     {
         reply = combine_replies(reply, slot_reply);
+    }
+
+    // Any repository, the build queue or a person may have refused the command after others had recorded it as running.
+    if event.change.as_shell().is_some() && matches!(reply, Reply::BlockTool(_) | Reply::Deny(_)) {
+        for directory in &directories {
+            forget_refused_command(&event, directory, &conversation, options);
+        }
     }
 
     event.integration.encode_reply(&event.name, reply)
@@ -176,6 +188,24 @@ fn queue_for_build_slot(event: &Event, conversation: &Conversation, options: &Ho
         .and_then(|runtime| runtime.block_on(handler.wait_for_build_slot(command)))
         .inspect_err(|error| tracing::debug!(%error, "running the command without a build slot"))
         .ok()
+}
+
+/// If this fails, the command is forgotten at the end of the turn.
+fn forget_refused_command(event: &Event, directory: &Path, conversation: &Conversation, options: &HookOptions) {
+    // `handle_in_repo` has already reported unusable settings.
+    let Ok(settings) = resolve_settings(directory, options) else {
+        return;
+    };
+    if settings.hook_mode() == HookMode::Off {
+        return;
+    }
+
+    let handler = EventHandler::new(event, RepoChanges::default(), conversation, settings, options);
+    let watchdog = Watchdog::spawn(move || new_runtime()?.block_on(handler.on_command_refused()));
+
+    if let Some(Err(error)) = watchdog.wait(CLEANUP_TIMEOUT) {
+        tracing::debug!(%error, "could not forget a refused command");
+    }
 }
 
 fn resolve_settings(directory: &Path, options: &HookOptions) -> Result<Settings> {

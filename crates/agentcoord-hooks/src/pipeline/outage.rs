@@ -14,7 +14,7 @@ use agentcoord::escape::{excerpt, mention};
 use agentcoord_caller::Conversation;
 
 use crate::event::Event;
-use crate::guard::LOCK_TTL_MS;
+use crate::guard::{LOCK_TTL, LOCK_TTL_MS};
 use crate::handler::error::{HookError, Result};
 use crate::handler::{EventHandler, is_in_other_checkout};
 use crate::integrations::{EventKind, HookCall, Reply};
@@ -154,7 +154,7 @@ impl EventHandler {
         let own_name = self.state.read().files.swap_remove(&file).map(|own| own.agent_name);
         let expired_before = file_clock_now().saturating_sub(LOCK_TTL_MS);
 
-        FileRecord::find_all(&self.settings().state_dir, &file)
+        FileRecord::find_all(&self.settings().state_dir, &file, LOCK_TTL)
             .into_iter()
             .filter(|record| record.held_at > expired_before)
             .map(|record| record.agent_name)

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use agentcoord::cache_file;
 use agentcoord::core::ids::Id;
@@ -15,10 +16,12 @@ use agentcoord::notes::{self, Note};
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
+use super::commands::Commands;
+use super::file_times::is_idle_for;
 use crate::event::Subagent;
 use crate::event::change::Change;
 
-const DIRECTORY_NAME: &str = "hooks";
+pub(super) const DIRECTORY_NAME: &str = "hooks";
 
 /// The file that holds a [`ConversationState`].
 #[derive(Clone, Debug)]
@@ -28,15 +31,25 @@ pub(crate) struct StateFile {
 
 impl StateFile {
     pub(crate) fn new(state_dir: &Path, conversation_key: &str) -> Self {
-        let name = &sha256(conversation_key.as_bytes())[..32];
+        Self::named(state_dir, &sha256(conversation_key.as_bytes())[..32])
+    }
+
+    pub(super) fn named(state_dir: &Path, name: &str) -> Self {
         let path = state_dir.join(DIRECTORY_NAME).join(name);
         Self { path }
     }
 
-    /// Lists the state files of all conversations on this host.
-    pub(crate) fn list_all(state_dir: &Path) -> impl Iterator<Item = Self> + use<> {
-        let paths = notes::all(&state_dir.join(DIRECTORY_NAME));
-        paths.into_iter().map(|path| Self { path })
+    pub(crate) fn name(&self) -> String {
+        self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+    }
+
+    /// Lists the conversations on this host that have been active within `period`. This looks at every state file, so
+    /// use an [`Editor`](super::editors::Editor) where there is one.
+    pub(crate) fn list_active(state_dir: &Path, period: Duration) -> impl Iterator<Item = Self> + use<> {
+        notes::all(&state_dir.join(DIRECTORY_NAME))
+            .into_iter()
+            .filter(move |path| !is_idle_for(path, period))
+            .map(|path| Self { path })
     }
 
     pub(crate) fn exists(&self) -> bool {
@@ -51,6 +64,17 @@ impl StateFile {
     /// Changes the state. Other hooks wait in the meantime, so `change` has to be quick.
     pub(crate) fn update<T>(&self, change: impl FnOnce(&mut ConversationState) -> T) -> T {
         cache_file::update(&self.path, change)
+    }
+
+    /// Like [`update`](Self::update), but keeps the conversation's hooks waiting until the returned file is dropped.
+    /// Returns `None` if the change can't be stored.
+    pub(crate) fn update_and_hold<T>(&self, change: impl FnOnce(&mut ConversationState) -> T) -> Option<(T, Note)> {
+        let mut file = Note::open(&self.path).ok()?;
+        let mut state = serde_json::from_str(&file.read().ok()?).unwrap_or_default();
+
+        let result = change(&mut state);
+        file.write(&serde_json::to_string(&state).ok()?).ok()?;
+        Some((result, file))
     }
 
     /// Records that the model is being told about `topic`. Returns false if it already has been.
@@ -90,6 +114,9 @@ pub(crate) struct ConversationState {
     #[serde(rename = "pending")]
     pub(crate) pending_context: Vec<String>,
     pub(crate) told: ToldTopics,
+    /// The session of its main agent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) session: Option<Id>,
     /// The sessions of its subagents that are still running.
     pub(crate) subagents: BTreeSet<Id>,
     /// Its unanswered permission prompts, by the id of their approval.
@@ -100,10 +127,16 @@ pub(crate) struct ConversationState {
     pub(crate) is_asking_user: bool,
     /// When each running shell command started, by [`Event::command_key`](crate::Event::command_key).
     #[serde(rename = "calls")]
-    pub(crate) running_commands: BTreeMap<String, u64>,
-    /// When we last looked for changes made by background commands, or 0 if it has never started one.
+    pub(super) command_start_times: BTreeMap<String, u64>,
+    /// What else is known about those commands. Earlier versions only record the start times.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) commands: Commands,
+    /// When we last looked for changes made by background commands, or 0 if we aren't watching any.
     #[serde(rename = "background")]
-    pub(crate) background_checked_at: u64,
+    pub(super) background_checked_at: u64,
+    /// When the latest background command was started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) background_started_at: Option<u64>,
     /// For a subagent's own session: the main agent's session id, and the subagent.
     #[serde(rename = "above")]
     pub(crate) subagent_link: Option<(String, Subagent)>,
@@ -136,23 +169,66 @@ pub(crate) struct FileRecord {
     /// When an editing tool last changed it, or 0 if it was a shell command.
     #[serde(default, rename = "edited")]
     pub(crate) edited_at: u64,
-    /// The file's latest change time that the agent already knows about, or 0 if the file didn't exist.
+    /// The file's latest change time that the agent already knows about, or 0 if its own tool left no file there.
     #[serde(default, rename = "seen")]
     pub(crate) seen_change_at: u64,
+    /// When the agent learned that the file had disappeared since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) missing_since: Option<u64>,
+    /// The key of the tool call that's allowed to change the file, until the call is over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) open_call: Option<String>,
 }
 
 impl FileRecord {
-    /// Whether a change at this time is too late to have come from the agent's own edits and commands.
-    pub(crate) fn is_foreign_change(&self, changed_at: u64) -> bool {
-        changed_at > self.edited_at.max(self.seen_change_at)
+    /// Compares the file's current change time, which is `None` if it's missing, with what the agent knows.
+    pub(crate) fn find_foreign_change(&self, changed_at: Option<u64>) -> Option<ForeignChange> {
+        match changed_at {
+            Some(at) => (at > self.edited_at.max(self.seen_change_at)).then_some(ForeignChange::Modified),
+            None if self.is_open_to_command() || self.missing_since.is_some() => None,
+            None => (self.seen_change_at > 0).then_some(ForeignChange::Deleted),
+        }
     }
 
-    /// Collects what each conversation on this host has recorded about a file.
-    pub(crate) fn find_all(state_dir: &Path, file: &FileKey) -> Vec<Self> {
-        StateFile::list_all(state_dir)
+    /// Records that the agent knows about the file's current state.
+    pub(crate) fn acknowledge(&mut self, changed_at: Option<u64>, now: u64) {
+        if let Some(at) = changed_at {
+            self.seen_change_at = at;
+            self.missing_since = None;
+        } else {
+            self.missing_since.get_or_insert(now);
+        }
+    }
+
+    /// Whether the file still existed at `time`, as far as the agent knows.
+    pub(crate) fn existed_at(&self, time: u64) -> bool {
+        self.seen_change_at > 0 && self.missing_since.is_none_or(|since| since >= time)
+    }
+
+    /// Whether a tool that has been allowed to change the file may still do so. An editing tool writes once, but a
+    /// command may write until it exits.
+    pub(crate) fn expects_change(&self, changed_at: Option<u64>) -> bool {
+        let is_untouched = changed_at.unwrap_or_default() == self.seen_change_at;
+        self.is_open_to_command() || (self.open_call.is_some() && is_untouched)
+    }
+
+    fn is_open_to_command(&self) -> bool {
+        self.open_call.is_some() && self.edited_at == 0
+    }
+
+    /// Collects what the conversations that were active within `period` have recorded about a file.
+    pub(crate) fn find_all(state_dir: &Path, file: &FileKey, period: Duration) -> Vec<Self> {
+        StateFile::list_active(state_dir, period)
             .filter_map(|state_file| state_file.read().files.swap_remove(file))
             .collect()
     }
+}
+
+/// What something other than its holder has done to a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ForeignChange {
+    Modified,
+    Deleted,
 }
 
 /// A permission prompt that's waiting for an answer.
@@ -174,8 +250,8 @@ pub(crate) enum Topic<'a> {
     Unprotected { error_code: &'a str },
     /// The board message with this sequence number.
     Message(u64),
-    /// Another agent's file was removed.
-    RemovedFile(&'a FileKey),
+    /// Another agent's file was removed. The version tells this removal from earlier ones.
+    RemovedFile { file: &'a FileKey, version: u64 },
     /// A file conflicts with another agent's version of it.
     MergeConflict { path: &'a LockPath, other_agent: &'a str },
     /// The agent is ending its turn while it still holds locks or tasks.
@@ -191,7 +267,7 @@ impl fmt::Display for Topic<'_> {
         match self {
             Self::Unprotected { error_code } => f.write_str(error_code),
             Self::Message(sequence) => write!(f, "{}{sequence}", Self::MESSAGE_PREFIX),
-            Self::RemovedFile(FileKey(file)) => write!(f, "removed {file}"),
+            Self::RemovedFile { file, version } => write!(f, "removed {} {version}", file.0),
             Self::MergeConflict { path, other_agent } => write!(f, "conflict {path} {other_agent}"),
             Self::UnfinishedWork => f.write_str("reminder"),
         }
@@ -244,7 +320,6 @@ mod tests {
     #[test]
     fn topics_keep_the_keys_of_released_versions() {
         let path = LockPath::parse("a.rs").expect("a valid path");
-        let file = FileKey("checkout/a.rs".to_owned());
         let conflict = Topic::MergeConflict {
             path: &path,
             other_agent: "bob",
@@ -253,7 +328,6 @@ mod tests {
         for (topic, key) in [
             (Topic::Unprotected { error_code: "STALE" }, "STALE"),
             (Topic::Message(7), "message 7"),
-            (Topic::RemovedFile(&file), "removed checkout/a.rs"),
             (conflict, "conflict a.rs bob"),
             (Topic::UnfinishedWork, "reminder"),
         ] {

@@ -1,6 +1,7 @@
 //! Reads when files changed, in milliseconds since the Unix epoch.
 
 use std::path::Path;
+use std::time::Duration;
 
 use agentcoord::core::lock::LockPath;
 use agentcoord::duration::millis;
@@ -26,4 +27,10 @@ pub(crate) fn removed_at(root: &Path, path: &LockPath) -> Option<u64> {
     let path = root.join(path.as_str());
     let metadata = path.ancestors().skip(1).find_map(|dir| dir.metadata().ok())?;
     Some(files::changed(&metadata))
+}
+
+/// Whether nothing has written to a state file for at least `period`. One that can't be examined counts as in use.
+pub(super) fn is_idle_for(file: &Path, period: Duration) -> bool {
+    let modified = file.symlink_metadata().and_then(|metadata| metadata.modified());
+    modified.is_ok_and(|at| at.elapsed().unwrap_or_default() >= period)
 }

@@ -4,6 +4,10 @@
 //! host knows in case the backend is unavailable. A file that can't be read or written counts as empty.
 
 pub(crate) mod call_log;
+pub(crate) mod cleanup;
+pub(crate) mod commands;
+pub(crate) mod commit_credits;
 pub(crate) mod conversation;
+pub(crate) mod editors;
 pub(crate) mod file_times;
 pub(crate) mod subagent_links;

@@ -5,6 +5,7 @@ use agentcoord_git::{Checkout, Git, GitError, MERGE_SETTINGS, UnmergedFile};
 use super::record::Record;
 use super::stop::{Conflicts, Stop};
 use crate::auto_merge::{self, AutoMerge};
+use crate::checkout_updates::CheckoutUpdate;
 use crate::deliver::{find_ignored_in_the_way, find_replaced_submodules};
 use crate::error::{LandError, Result};
 use crate::history::Series;
@@ -86,6 +87,8 @@ pub(crate) fn begin(
 
     record.starting = Some([series.tip.clone(), other_side]);
     record.save(checkout)?;
+
+    let _update = CheckoutUpdate::begin(&checkout.root);
     let started = command.run();
     if checkout.operation_in_progress().is_some() {
         record.claim_operation(checkout)?;
@@ -104,6 +107,7 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
 
     // Each round either returns, or gets past one commit.
     while record.is_open(checkout) {
+        let _update = CheckoutUpdate::begin(&checkout.root);
         let is_merge = record.merge_head.is_some();
         let picked = if is_merge {
             None

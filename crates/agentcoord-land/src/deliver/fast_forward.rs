@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use agentcoord_git::{Checkout, CommitId, GitError, Interrupt, Operation, RepoPath, branch_ref};
 
 use super::obstacles::{find_replaced_submodules, find_uncommitted_in_the_way};
+use crate::checkout_updates::CheckoutUpdate;
 use crate::error::{LandError, Result};
 
 /// How long another git gets to finish before its lock file is reported.
@@ -156,6 +157,7 @@ impl FastForward<'_> {
             return Ok(Update::LostRace);
         }
 
+        let _update = CheckoutUpdate::begin(&holder.root);
         let merged = self.merge(holder);
         let now = holder.git.resolve(&branch_ref(branch))?;
         if holder.git.is_ancestor(to, &now)? {

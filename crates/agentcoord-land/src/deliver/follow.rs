@@ -3,6 +3,7 @@
 use agentcoord_git::{Checkout, CommitId, branch_ref};
 
 use super::obstacles::{find_ignored_in_the_way, find_replaced_submodules, find_uncommitted_in_the_way};
+use crate::checkout_updates::CheckoutUpdate;
 use crate::error::{Result, list};
 
 const REASON: &str = "land: follow";
@@ -53,6 +54,8 @@ pub(crate) fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 
             .run()
     };
     git.refresh_index()?;
+
+    let _update = CheckoutUpdate::begin(&holder.root);
     if let Err(error) = switch(old.as_str(), new.as_str()) {
         let uncommitted = find_uncommitted_in_the_way(holder, &changed)?;
         if uncommitted.is_empty() {

@@ -1,6 +1,6 @@
 //! How long a lock lasts: renewal, release and expiry.
 
-use agentcoord_core::ids::Token;
+use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::lock::{AcquireLock, ReleaseLock, RenewLock};
 use agentcoord_core::task::{CreateTasks, NewTask};
 use agentcoord_core::{Error, limits};
@@ -48,6 +48,41 @@ pub async fn release_never_frees_anothers_lock(scene: Scene) {
     refused!(bob.release(held.number).await, Error::Stale { .. });
     refused!(bob.release(Token(held.token.0 + 1)).await, Error::Stale { .. });
     assert_eq!(scene.holders("a").await, ["ada"]);
+}
+
+/// Checks that AgentCoord itself can release an agent's automatic lock, but not an explicit one, and that nobody else can.
+pub async fn the_system_releases_only_automatic_locks(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
+    let request = AcquireLock {
+        checkout: Some(Id::random()),
+        wait: Some(0),
+        ..locking(&["a", "b"])
+    };
+    let automatic = granted(ada.ask(request).await.expect("accepted"));
+    let explicit = ada.hold(&["c"]).await;
+
+    refused!(system.release(explicit.number).await, Error::Refused { .. });
+    refused!(
+        scene.human("ann").await.release(automatic.number).await,
+        Error::Refused { .. }
+    );
+    refused!(
+        scene.agent("bob").await.release(automatic.number).await,
+        Error::Stale { .. }
+    );
+
+    let release = ReleaseLock {
+        number: automatic.number,
+        paths: vec![lock_path("a")],
+    };
+    system.ask(release).await.expect("accepted");
+    assert!(scene.holders("a").await.is_empty());
+    assert_eq!(scene.holders("b").await, ["ada"]);
+    assert_eq!(scene.holders("c").await, ["ada"]);
+
+    system.release(automatic.number).await.expect("accepted");
+    refused!(system.release(automatic.number).await, Error::Stale { .. });
 }
 
 /// Checks that a release that comes after the lock expired leaves the lock of the next holder alone. The original

@@ -8,7 +8,8 @@ use agentcoord::settings::keys::{LAND_ONTO, LAND_TIMEOUT};
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::IfUnknown;
 use agentcoord_commit::AgentLocks;
-use agentcoord_git::{Checkout, CommitId};
+use agentcoord_git::{Checkout, CommitId, GitError};
+use agentcoord_hooks::CommitCredits;
 use agentcoord_land::{
     Entry, Environment, LandError, Landing, Outcome, Queue, ScratchSettings, WorkerError, find_shell,
 };
@@ -19,6 +20,7 @@ use super::project::ConfiguredProject;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::locks::committed::committed_locks;
 use crate::operations::session::close_session;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 use crate::output;
@@ -133,6 +135,11 @@ async fn land(
                 error.message
             ));
         }
+        if entry.options.is_squashed
+            && let Err(error) = credit_squashed_commit(context, stable, &entry.tip, commit)
+        {
+            tracing::info!("the squashed commit wasn't credited to an agent: {error}");
+        }
         // The agent may have named it since the branch was queued.
         if let Some(task) = queue.find(&entry.branch)?.and_then(|entry| entry.options.task) {
             match complete_task(context, &task, commit).await {
@@ -157,13 +164,16 @@ async fn open_session(context: &Context) -> Result<CoordinationClient, CliError>
     Ok(session.builder.on(connection).await?)
 }
 
-/// Releases the agent's locks on the files that landed, except those it has changed again.
+/// Releases the locks on the files that landed, except those that have been changed again.
 async fn release_locks(
     context: &Context,
     checkout: &Checkout,
     landing: &Landing<'_>,
     commit: &CommitId,
 ) -> Result<(), CliError> {
+    // Whoever landed the branch may not be the agent that wrote it.
+    committed_locks(context).await?.release_all().await?;
+
     let Some(owner) = context.invocation().find_lock_owner(IfUnknown::Register).await? else {
         return Ok(());
     };
@@ -174,6 +184,24 @@ async fn release_locks(
 
     let files = landing.finished_paths(checkout, commit)?;
     locks.release_files(checkout, &files).await?;
+    Ok(())
+}
+
+/// Credits a squashed commit to the agent that made the last of the commits that it replaces.
+fn credit_squashed_commit(
+    context: &Context,
+    checkout: &Checkout,
+    tip: &CommitId,
+    squashed: &CommitId,
+) -> Result<(), GitError> {
+    let state_dir = &context.settings().state_dir;
+    let read = |commit: &CommitId| checkout.git.log_revisions(commit.as_str(), 1).map(|mut log| log.pop());
+
+    if let Some((tip, squashed)) = read(tip)?.zip(read(squashed)?)
+        && let Some(agent) = CommitCredits::read(state_dir).find_agent(&tip)
+    {
+        CommitCredits::record(state_dir, &squashed, agent);
+    }
     Ok(())
 }
 

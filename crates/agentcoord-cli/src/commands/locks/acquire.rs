@@ -14,6 +14,7 @@ use super::view::GrantView;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::locks::any::{PartialAcquire, acquire_first, acquire_free, add_free_files};
+use crate::operations::locks::committed::{release_committed, release_committed_during};
 use crate::operations::locks::conflicts::{
     ConflictView, Refusal, check_outcome, describe_blockers, quote_paths, view_conflicts,
 };
@@ -174,6 +175,7 @@ async fn send_request(
     let actor = owner.actor();
     let max_wait = body.wait.filter(|wait| *wait > 0).map(Duration::from_millis);
     let explain = |error| owner.explain_error(error);
+    release_committed(context, &body.paths).await?;
 
     if args.any {
         // Try without waiting first, so that free files don't wait for busy ones.
@@ -198,6 +200,7 @@ async fn send_request(
             connection.acquire(&actor, body.clone()).await
         })
     };
+    let wait = release_committed_during(context, &body.paths, wait);
     let outcome = context.interruptible(&blockers, max_wait, wait).await?;
 
     // With `--any`, the first outcome ends the wait, and the requests for the other files are still queued.

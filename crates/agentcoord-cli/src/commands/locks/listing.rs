@@ -4,8 +4,10 @@ use agentcoord::core::store::Backend;
 use serde::Serialize;
 
 use super::view::LockView;
+use super::worktrees::Worktrees;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::locks::committed::committed_locks;
 use crate::operations::locks::conflicts::collect_roles;
 use crate::output::text::brief;
 use crate::output::{Grid, Page, Render, Tone, Total, ago, items};
@@ -32,7 +34,7 @@ impl Render for LockList {
 }
 
 fn grid(items: &[LockView]) -> Grid {
-    let mut grid = Grid::new(["PATH", "HOLDER", "SINCE", "ENDS", "WAITING", "INTENT"])
+    let mut grid = Grid::new(["PATH", "HOLDER", "WORKTREE", "SINCE", "ENDS", "WAITING", "INTENT"])
         .prose(["INTENT"])
         .path("PATH");
     for lock in items {
@@ -40,6 +42,7 @@ fn grid(items: &[LockView]) -> Grid {
         let cells = [
             lock.path.clone(),
             lock.holder.as_ref().map_or("-", |who| &who.name).to_owned(),
+            lock.worktree_name().unwrap_or_default().to_owned(),
             lock.since.map(ago).unwrap_or_default(),
             lock.deadline.map(|at| at.ahead()).unwrap_or_default(),
             brief(&names),
@@ -56,17 +59,23 @@ impl LockList {
     pub(crate) async fn read(context: &Context, agent: Option<&str>, limit: usize) -> Result<Self, CliError> {
         let store = context.store().await?;
         let connection = context.connection().await?;
+        let committed = committed_locks(context).await?;
         let (paths, agents) = loop {
             let read = tokio::try_join!(biased; store.locks().list(), store.agents().list(false))?;
-            // Otherwise the list would name holders that have crashed.
-            if !connection.evict_ended(&read.1).await {
+
+            // Otherwise the list would show files that are committed, or holders that have crashed. That's no reason
+            // to fail, though, as when the disk is full.
+            let has_released = committed.release_listed(&read.0).await.unwrap_or(false);
+            if !has_released && !connection.evict_ended(&read.1).await {
                 break read;
             }
         };
+        let locks = paths.iter().flat_map(|(_, state)| &state.holders);
+        let worktrees = Worktrees::find(context.settings(), &agents, locks);
         let roles = collect_roles(agents);
         let mut items: Vec<_> = paths
             .into_iter()
-            .flat_map(|(path, state)| LockView::for_path(&path, state, &roles))
+            .flat_map(|(path, state)| LockView::for_path(&path, state, &roles, &worktrees))
             .collect();
         items.retain(|lock| agent.is_none_or(|name| lock.concerns(name)));
         let total = Total::exactly(items.len());

@@ -13,6 +13,7 @@ mod show;
 mod verify;
 mod view;
 mod wait;
+mod worktrees;
 
 super::noun! {
     /// What to do with locks.

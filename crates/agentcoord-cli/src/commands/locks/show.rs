@@ -7,9 +7,11 @@ use agentcoord::core::store::Backend;
 use serde::Serialize;
 
 use super::view::LockView;
+use super::worktrees::Worktrees;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::agents::{AgentScope, list_agents};
+use crate::operations::locks::committed::release_committed;
 use crate::operations::locks::conflicts::{LockAgent, collect_roles};
 use crate::output::{Page, Render, ago, json};
 
@@ -47,6 +49,7 @@ impl Render for View {
                     lock.holder.as_ref().map(|who| format!("{} ({})", who.name, who.id)),
                 ),
                 ("role", lock.holder.as_ref().and_then(|who| who.role.clone())),
+                ("worktree", lock.worktree.clone()),
                 ("intent", lock.intent.clone()),
                 ("token", lock.token.map(|token| token.to_string())),
                 ("since", lock.since.map(ago)),
@@ -78,16 +81,21 @@ impl Render for View {
 /// `INVALID` for a word that is no path.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let paths = context.lock_paths(&args.paths)?;
-    let roles = collect_roles(list_agents(context, AgentScope::Live).await?);
+    release_committed(context, &paths).await?;
+    let agents = list_agents(context, AgentScope::Live).await?;
     let store = context.store().await?;
     // By path, because the lock of a directory is around each of the files in it.
     let mut around = BTreeMap::new();
     for path in &paths {
         around.extend(store.locks().around(path).await?);
     }
+
+    let locks = around.values().flat_map(|state| &state.holders);
+    let worktrees = Worktrees::find(context.settings(), &agents, locks);
+    let roles = collect_roles(agents);
     let items = around
         .into_iter()
-        .flat_map(|(path, state)| LockView::for_path(&path, state, &roles))
+        .flat_map(|(path, state)| LockView::for_path(&path, state, &roles, &worktrees))
         .collect();
     Ok(View { paths, items })
 }

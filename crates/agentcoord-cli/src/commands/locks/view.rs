@@ -5,6 +5,7 @@ use agentcoord::core::lock::{Grant, Lock, LockMode, LockPath, PathState, Waiter}
 use indexmap::IndexMap;
 use serde::Serialize;
 
+use super::worktrees::Worktrees;
 use crate::context::Context;
 use crate::operations::locks::conflicts::{LockAgent, Roles};
 use crate::output::{Page, Stamp};
@@ -17,6 +18,9 @@ pub(super) struct LockView {
     /// None when the path has waiters, but no holder at this moment.
     pub(super) token: Option<u64>,
     pub(super) holder: Option<LockAgent>,
+    /// The root of the one worktree that a hook's lock applies to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) worktree: Option<String>,
     pub(super) intent: Option<String>,
     pub(super) since: Option<Stamp>,
     pub(super) deadline: Option<Stamp>,
@@ -48,12 +52,12 @@ impl WaiterView {
 impl LockView {
     /// Returns an entry for each holder of a path, the first with the waiters. Without a holder, the waiters have one
     /// entry.
-    pub(super) fn for_path(path: &LockPath, state: PathState, roles: &Roles) -> Vec<Self> {
+    pub(super) fn for_path(path: &LockPath, state: PathState, roles: &Roles, worktrees: &Worktrees) -> Vec<Self> {
         let mut waiters: Vec<_> = state.waiters.into_iter().map(|w| WaiterView::new(w, roles)).collect();
         let mut views: Vec<Self> = state
             .holders
             .into_iter()
-            .map(|lock| Self::held(path, lock, std::mem::take(&mut waiters), roles))
+            .map(|lock| Self::held(path, lock, std::mem::take(&mut waiters), roles, worktrees))
             .collect();
         if views.is_empty() && !waiters.is_empty() {
             views.push(Self {
@@ -73,12 +77,18 @@ impl LockView {
             .any(|agent| agent.name == name)
     }
 
+    /// Returns the last part of its worktree's path, which is what people know a worktree by.
+    pub(super) fn worktree_name(&self) -> Option<&str> {
+        self.worktree.as_deref()?.rsplit(['/', '\\']).next()
+    }
+
     /// Returns its state: held, or only waited for.
     pub(super) fn standing(&self) -> &'static str {
         if self.holder.is_some() { "held" } else { "free" }
     }
 
-    fn held(path: &LockPath, lock: Lock, waiters: Vec<WaiterView>, roles: &Roles) -> Self {
+    fn held(path: &LockPath, lock: Lock, waiters: Vec<WaiterView>, roles: &Roles, worktrees: &Worktrees) -> Self {
+        let worktree = worktrees.root_of(&lock);
         let Lock {
             record: lock,
             deadline_at,
@@ -88,6 +98,7 @@ impl LockView {
             mode: lock.mode,
             token: Some(lock.token.0),
             holder: Some(LockAgent::new(lock.agent, lock.name, roles)),
+            worktree,
             intent: lock.intent,
             since: Some(Stamp(lock.since)),
             deadline: deadline_at.map(Stamp),

@@ -11,6 +11,7 @@ use agentcoord_caller::IfUnknown;
 
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::locks::committed::{release_committed, release_committed_during};
 use crate::operations::locks::conflicts::{check_outcome, describe_blockers};
 use crate::operations::session::close_session;
 use crate::output::Fact;
@@ -37,6 +38,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     body.wait = args.wait.map(duration::millis);
     agentcoord::core::op::Verb::validate(&body)?;
     context.allow_backend_wait(args.wait.unwrap_or(Duration::MAX));
+    release_committed(context, &paths).await?;
     // Looked up first, because a wait needs a session, and free files need none.
     if !is_free(context, &paths).await? {
         match context.invocation().find_lock_owner(IfUnknown::Register).await? {
@@ -88,7 +90,8 @@ async fn wait(context: &Context, session: &Id, body: WaitLock, words: &[String])
     let most = body.wait.map(Duration::from_millis);
     let actor = Actor::Session(session.clone());
     let blockers = describe_blockers(&connection.store().await?, &body.paths, session).await?;
-    let free = connection.wait_free(&actor, body);
+    let paths = body.paths.clone();
+    let free = release_committed_during(context, &paths, connection.wait_free(&actor, body));
     match context.interruptible(&blockers, most, free).await? {
         Acquire::Free => Ok(()),
         outcome => {

@@ -5,6 +5,7 @@ use agentcoord::duration;
 use agentcoord::settings::keys::COMMIT_TRAILER;
 use agentcoord_commit::to_repo_paths;
 use agentcoord_git::{Git, LogEntry, LogQuery};
+use agentcoord_hooks::CommitCredits;
 
 use super::entry::Entry;
 use crate::context::Context;
@@ -28,17 +29,20 @@ pub(super) fn read(context: &Context, paths: &[LockPath], since: Stamp, limit: u
         limit,
         trailer: settings.value(COMMIT_TRAILER).unwrap_or(DEFAULT_TRAILER),
     })?;
-    Ok(commits.into_iter().map(Entry::from).collect())
+
+    let credits = CommitCredits::read(&settings.state_dir);
+    Ok(commits.into_iter().map(|commit| to_entry(commit, &credits)).collect())
 }
 
-impl From<LogEntry> for Entry {
-    fn from(commit: LogEntry) -> Self {
-        Self {
-            at: Stamp(duration::millis(commit.authored_at)),
-            by: commit.trailer.map_or(commit.author, |agent| format!("agent:{agent}")),
-            what: commit.subject,
-            paths: Vec::new(),
-            commit: Some(commit.short_id),
-        }
+fn to_entry(commit: LogEntry, credits: &CommitCredits) -> Entry {
+    let agent = commit.trailer.as_deref().or_else(|| credits.find_agent(&commit));
+    let agent = agent.map(|name| format!("agent:{name}"));
+
+    Entry {
+        at: Stamp(duration::millis(commit.authored_at)),
+        by: agent.unwrap_or(commit.author),
+        what: commit.subject,
+        paths: Vec::new(),
+        commit: Some(commit.short_id),
     }
 }

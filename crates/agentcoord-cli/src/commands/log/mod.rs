@@ -16,8 +16,9 @@ use crate::output::{Grid, Page, Render, Stamp, Tone, json};
 /// Which files, and since when.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The log keeps the last 100,000 events of the workspace; commits are those of the branch. `agentcoord commit` \
-                  names the agent in a commit if `commit.trailer` is set."
+    after_help = "The log keeps the last 100,000 events of the workspace; commits come from this branch. A commit that \
+                  an agent made on this machine is credited to it. Set `commit.trailer` to name the agent in the commit \
+                  itself, for other clones."
 )]
 pub(crate) struct Args {
     /// Files and directories: which agents changed them, and in which commits [default: everything that happened]

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use agentcoord::core::history::{PruneHistory, Pruned};
 use agentcoord::core::op::Actor;
+use agentcoord::core::store::Backend;
 use agentcoord::duration;
 use agentcoord_caller::{person_name, require_person};
+use agentcoord_hooks::prune_hook_state;
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -16,10 +18,10 @@ use crate::output::text::count;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Deletes completed, failed, dead and cancelled tasks, resolved threads, decided approvals and ended \
-     sessions, as well as any copy of the database left by an upgrade or a loss of Redis. An agent is deleted with its \
-     last session. A task is kept until the tasks that depend on it are completed or deleted, and the audit log is \
-     always kept. While agents, hooks, `mcp` or a dashboard are running, old records are pruned automatically, according \
-     to the `retention` and `retained` settings."
+     sessions, as well as the hook state of ended conversations and any copy of the database left by an upgrade or a \
+     loss of Redis. An agent is deleted with its last session. A task is kept until the tasks that depend on it are \
+     completed or deleted, and the audit log is always kept. While agents, hooks, `mcp` or a dashboard are running, old \
+     records are pruned automatically, according to the `retention` and `retained` settings."
 )]
 pub(crate) struct Args {
     /// Delete records that were finished this long ago [default: the setting `retention`, 7d]
@@ -54,6 +56,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         }
     }
     let earlier_copy = connection.forget_earlier().await?;
+    let conversations = prune_conversations(context, Duration::from_millis(older_than)).await?;
     let Pruned {
         tasks,
         threads,
@@ -74,7 +77,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         deleted.map(|(number, noun)| count(number, noun)).join(", ")
     )];
     lines.extend(earlier_copy.then(|| "deleted the copy of an earlier state".to_owned()));
+    if conversations > 0 {
+        lines.push(format!(
+            "deleted the hook state of {}",
+            count(conversations, "ended conversation")
+        ));
+    }
     let data = [
+        ("conversations", conversations.into()),
         ("tasks", tasks.into()),
         ("threads", threads.into()),
         ("approvals", approvals.into()),
@@ -84,4 +94,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         ("earlier_copy", earlier_copy.into()),
     ];
     Ok(Fact::of_lines(lines, data))
+}
+
+/// Deletes what hooks remember about conversations that have ended, and returns their number.
+async fn prune_conversations(context: &Context, older_than: Duration) -> Result<u64, CliError> {
+    let agents = context.store().await?.agents().list(false).await?;
+    let live_sessions = agents.into_iter().map(|agent| agent.session).collect();
+
+    Ok(prune_hook_state(&context.settings().state_dir, older_than, &live_sessions) as u64)
 }

@@ -12,6 +12,7 @@ use agentcoord_caller::lock_variables;
 use agentcoord_caller::variables::PERMIT;
 use tokio::process::Command;
 
+use super::committed::{release_committed, release_committed_during};
 use super::conflicts::{Refusal, check_outcome, describe_blockers};
 use crate::context::Context;
 use crate::error::CliError;
@@ -133,10 +134,12 @@ async fn acquire_lock(
     let session = client.session_id();
     let actor = Actor::Session(session.clone());
 
-    let blockers = describe_blockers(&connection.store().await?, &body.paths, session).await?;
-    let outcome = context
-        .interruptible(&blockers, request.max_wait, connection.acquire(&actor, body))
-        .await?;
+    let paths = body.paths.clone();
+    release_committed(context, &paths).await?;
+
+    let blockers = describe_blockers(&connection.store().await?, &paths, session).await?;
+    let wait = release_committed_during(context, &paths, connection.acquire(&actor, body));
+    let outcome = context.interruptible(&blockers, request.max_wait, wait).await?;
 
     check_outcome(context, session, outcome).await?.map_err(|refusal| {
         let error = refusal.to_error(&request.paths);

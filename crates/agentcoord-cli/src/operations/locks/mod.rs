@@ -1,6 +1,7 @@
 //! The work with locks that several commands share.
 
 pub(crate) mod any;
+pub(crate) mod committed;
 pub(crate) mod conflicts;
 pub(crate) mod guard;
 pub(crate) mod suggest;

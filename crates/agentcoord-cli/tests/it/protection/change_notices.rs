@@ -154,3 +154,90 @@ fn holder_is_told_of_a_change_however_long_ago_its_own_edit_was() {
         "{answer}"
     );
 }
+
+#[test]
+fn holder_is_told_once_each_time_its_file_is_deleted() {
+    let scene = Scene::new();
+    let [holder, other] = ["holder", "other"].map(|session| scene.agent("claude-code", session, "."));
+    let delete = || std::fs::remove_file(scene.path("src/a.rs")).unwrap();
+    let assert_told = |answer: Value| {
+        assert!(
+            told(&answer).contains("src/a.rs, which you hold, has been removed"),
+            "{answer}"
+        );
+    };
+
+    holder.write("src/a.rs", "new\n");
+    delete();
+    assert_told(holder.edited("b.rs"));
+    assert_eq!(holder.edited("b.rs"), Value::Null);
+
+    holder.write("src/a.rs", "new\n");
+    delete();
+    assert_told(holder.edit("src/a.rs"));
+
+    // The holder's own command could have done it too, so only the other agent's hook can tell it.
+    for _ in 0..2 {
+        holder.write("src/a.rs", "new\n");
+        holder.shell("PreToolUse", "sleep 5");
+        other.shell("PreToolUse", "python3 clean.py");
+        delete();
+        assert_eq!(holder.shell("PostToolUse", "sleep 5"), Value::Null);
+        assert!(told(&other.shell("PostToolUse", "python3 clean.py")).contains("has been removed"));
+        assert_told(holder.fire("UserPromptSubmit"));
+    }
+}
+
+#[test]
+fn holder_is_told_when_an_explicitly_locked_file_or_a_whole_worktree_is_deleted() {
+    let scene = Scene::new();
+    let [holder, other] = ["holder", "other"].map(|session| scene.agent("claude-code", session, "."));
+    holder.write(".claude/worktrees/nested/a.rs", "new\n");
+    let shell = scene.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", "holder");
+    shell.data(&["locks", "acquire", "src/b.rs", "src/planned.rs"]);
+
+    other.shell("PreToolUse", "python3 clean.py");
+    std::fs::remove_dir_all(scene.path(".claude/worktrees")).unwrap();
+    std::fs::remove_file(scene.path("src/b.rs")).unwrap();
+
+    for answer in [
+        other.shell("PostToolUse", "python3 clean.py"),
+        holder.fire("UserPromptSubmit"),
+    ] {
+        let text = told(&answer);
+        assert!(
+            text.contains("nested/a.rs, which") && text.contains("src/b.rs, which"),
+            "{answer}"
+        );
+        assert!(!text.contains("planned"), "{answer}");
+    }
+}
+
+#[test]
+fn agent_is_not_blamed_for_what_a_landing_has_changed() {
+    let scene = Scene::new();
+    let [holder, sleeper] = ["holder", "sleeper"].map(|session| scene.agent("claude-code", session, "."));
+    let lander = scene.agent("claude-code", "lander", "../linked");
+    std::fs::write(scene.path("b.rs"), "main\n").unwrap();
+    scene.git(".", &["commit", "--quiet", "--all", "--message", "On main"]);
+    std::fs::write(lander.root.join("a.rs"), "branch\n").unwrap();
+    scene.git(
+        "../linked",
+        &["commit", "--quiet", "--all", "--message", "On the branch"],
+    );
+
+    holder.write("src/a.rs", "held\n");
+
+    // The landing brings each side's file to the other, where a running command keeps it locked.
+    holder.shell("PreToolUse", "sleep 9; rm a.rs");
+    lander.shell("PreToolUse", "sleep 9; rm b.rs");
+    sleeper.shell("PreToolUse", "sleep 5");
+    scene.land("../linked", &[]);
+    change(&scene.path("src/a.rs"));
+
+    let answer = sleeper.shell("PostToolUse", "sleep 5");
+    assert!(
+        told(&answer).starts_with("src/a.rs, which") && told(&answer).lines().count() == 1,
+        "{answer}"
+    );
+}

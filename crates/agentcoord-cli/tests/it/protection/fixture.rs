@@ -59,6 +59,14 @@ impl Scene {
         String::from_utf8(output.stdout).unwrap()
     }
 
+    /// Lands the branch of a worktree as a person, with a check that always passes.
+    pub(crate) fn land(&self, directory: &str, options: &[&str]) {
+        let terminal = self.terminal.clone().directory(directory);
+        terminal
+            .variable("AGENTCOORD_CHECK", "true")
+            .data(&[&["land"], options].concat());
+    }
+
     /// Returns a conversation in a directory of the repository.
     pub(crate) fn agent(&self, program: &'static str, session: &'static str, directory: &str) -> Conversation {
         let root = self.path(directory).canonicalize().unwrap();

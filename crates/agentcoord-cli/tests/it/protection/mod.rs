@@ -3,9 +3,11 @@
 mod change_notices;
 mod conversations;
 mod events;
+mod finished_work;
 mod fixture;
 mod git_state;
 mod held_files;
+mod hook_state;
 mod hotspots;
 
 pub(crate) use self::fixture::Scene;

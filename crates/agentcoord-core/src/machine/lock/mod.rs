@@ -11,6 +11,14 @@ mod grant;
 mod handover;
 mod overlap;
 
+pub(super) use blockers::is_held_by_others;
+use blockers::{Above, Blocker, CONFLICTS, blockers};
+pub(super) use ends::{drop_lock, drop_ticket, end_claim, give_up, notify};
+use ends::{leave, take_away, take_path};
+use grant::{deadline, grant};
+pub(super) use handover::{hand_over, resume};
+use overlap::holders_and_waiters;
+
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket, Token};
 use crate::limits;
@@ -25,14 +33,6 @@ use crate::owner::{Lane, lineage};
 use crate::record::{LockRecord, LockTicketRecord, SessionRecord, TaskRecord};
 use crate::table::{Range, index};
 use crate::time::NEVER;
-
-pub(super) use blockers::is_held_by_others;
-use blockers::{Above, Blocker, CONFLICTS, blockers};
-pub(super) use ends::{drop_lock, drop_ticket, end_claim, give_up, notify};
-use ends::{leave, take_away, take_path};
-use grant::{deadline, grant};
-pub(super) use handover::{hand_over, resume};
-use overlap::holders_and_waiters;
 
 pub(super) fn acquire(step: &mut Step<'_>, body: AcquireLock) -> Ruled<Acquire> {
     take_or_wait(step, body, None)
@@ -275,6 +275,21 @@ fn owned(step: &mut Step<'_>, acting: &Acting, id: Token) -> Ruled<LockRecord> {
     Ok(lock)
 }
 
+/// Finds an automatic lock by its id, whoever holds it. Only its own session may act on an explicit one.
+fn automatic(step: &mut Step<'_>, id: Token) -> Ruled<LockRecord> {
+    let lock = step.get::<LockRecord>(&id.to_string())?.ok_or_else(|| Refusal::Stale {
+        noun: Noun::Lock,
+        id: id.to_string(),
+        owner: None,
+        current: None,
+    })?;
+
+    if lock.checkout.is_none() {
+        return Err(Policy::NoSession.into());
+    }
+    Ok(lock)
+}
+
 pub(super) fn renew(step: &mut Step<'_>, body: RenewLock) -> Ruled<Grant> {
     let acting = step.acting()?;
     let mut lock = owned(step, &acting, body.number)?;
@@ -284,8 +299,13 @@ pub(super) fn renew(step: &mut Step<'_>, body: RenewLock) -> Ruled<Grant> {
 }
 
 pub(super) fn release(step: &mut Step<'_>, body: ReleaseLock) -> Ruled<Released> {
-    let acting = step.acting()?;
-    let lock = owned(step, &acting, body.number)?;
+    let lock = if step.call.actor == Actor::System {
+        automatic(step, body.number)?
+    } else {
+        let acting = step.acting()?;
+        owned(step, &acting, body.number)?
+    };
+
     let paths = take_away(step, lock, |path| body.paths.is_empty() || body.paths.contains(path))?;
     Ok(Released { paths })
 }

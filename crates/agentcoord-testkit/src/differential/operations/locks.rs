@@ -4,6 +4,7 @@ use agentcoord_core::ids::{RequestNo, Ticket};
 use agentcoord_core::lock::{
     AcquireLock, ConfirmLock, LockMode, LockPath, ReleaseLock, RenewLock, RevokeLock, WaitLock, WithdrawLock,
 };
+use agentcoord_core::op::Actor;
 use agentcoord_core::owner::Lane;
 
 use super::{Asked, Generator, PATHS};
@@ -84,7 +85,11 @@ impl Generator {
             }
             21..26 => {
                 let (number, session) = self.token();
-                let actor = self.owner(session);
+                let actor = if self.random.one_in(5) {
+                    Actor::System
+                } else {
+                    self.owner(session)
+                };
                 let paths = if self.random.one_in(3) {
                     self.paths(0)
                 } else {

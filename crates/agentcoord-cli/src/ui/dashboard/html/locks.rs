@@ -17,6 +17,7 @@ const NO_HOLDER: &str = "-";
 struct LockRow<'a> {
     path: &'a str,
     holder: &'a str,
+    worktree: &'a str,
     expires: &'a str,
     waiters: &'a str,
     intent: &'a str,
@@ -27,14 +28,15 @@ impl<'a> LockRow<'a> {
         Self {
             path: &row.cells[0],
             holder: &row.cells[1],
-            expires: &row.cells[3],
-            waiters: &row.cells[4],
-            intent: &row.cells[5],
+            worktree: &row.cells[2],
+            expires: &row.cells[4],
+            waiters: &row.cells[5],
+            intent: &row.cells[6],
         }
     }
 
     fn belongs_with(&self, other: &Self) -> bool {
-        self.holder == other.holder && self.intent == other.intent
+        self.holder == other.holder && self.worktree == other.worktree && self.intent == other.intent
     }
 }
 
@@ -68,6 +70,7 @@ fn render_group(locks: &[LockRow<'_>]) -> Markup {
     html! {
         div.line {
             @if first.holder == NO_HOLDER { span.faint { "waited for" } } @else { (render_agent(first.holder)) }
+            @if !first.worktree.is_empty() { span.faint { "in " (escape_line(first.worktree)) } }
             span.what { (escape_line(first.intent)) }
             span.faint { (text::count(locks.len() as u64, "file")) }
             span.when { @if !first.expires.is_empty() { "ends " (first.expires) } }
@@ -115,7 +118,7 @@ mod tests {
 
     #[test]
     fn files_with_one_reason_are_one_entry_and_awaited_ones_come_first() {
-        let mut grid = Grid::new(["PATH", "HOLDER", "SINCE", "ENDS", "WAITING", "INTENT"]);
+        let mut grid = Grid::new(["PATH", "HOLDER", "WORKTREE", "SINCE", "ENDS", "WAITING", "INTENT"]);
         for [path, holder, waiting, intent] in [
             ["src/a/x.rs", "ann", "", "keys"],
             ["src/a/y.rs", "ann", "", "keys"],
@@ -124,7 +127,7 @@ mod tests {
         ] {
             grid.row(
                 Tone::Plain,
-                [path, holder, "1m ago", "in 1h", waiting, intent].map(str::to_owned),
+                [path, holder, "", "1m ago", "in 1h", waiting, intent].map(str::to_owned),
             );
         }
 

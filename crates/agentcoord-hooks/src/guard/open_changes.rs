@@ -1,0 +1,114 @@
+//! Finds the changes in a checkout that can still conflict with other checkouts: those that are locked, and those that
+//! haven't landed.
+
+use std::path::Path;
+
+use agentcoord::core::ids::Id;
+use agentcoord::core::lock::{LockPath, PathState};
+use agentcoord_git::{Checkout, RepoPath};
+use agentcoord_land::list_unlanded_files;
+
+use super::renewal::LOCK_TTL;
+use crate::handler::error::Result;
+use crate::state::conversation::{FileKey, StateFile};
+use crate::state::editors::{Editor, EditorsFile};
+
+/// An agent's change to a file in one checkout.
+#[derive(Debug)]
+pub(super) struct OpenChange {
+    pub(super) path: LockPath,
+    pub(super) agent_name: String,
+    /// The owner path of the agent's locks.
+    pub(super) owner: String,
+    /// This is missing if the hook of an earlier version locked the file.
+    editor: Option<Editor>,
+}
+
+impl OpenChange {
+    pub(super) fn repo_path(&self) -> RepoPath {
+        RepoPath::new(self.path.as_str())
+    }
+
+    /// Finds the conversation in which the agent made the change, unless it has ended.
+    pub(super) fn find_conversations(&self, state_dir: &Path, checkout: &Id) -> Vec<StateFile> {
+        if let Some(editor) = &self.editor {
+            return Vec::from_iter(Some(editor.state_file(state_dir)).filter(StateFile::exists));
+        }
+
+        let file = FileKey::new(checkout, &self.path);
+        let has_made_change = |state_file: &StateFile| {
+            let record = state_file.read().files.swap_remove(&file);
+            record.is_some_and(|record| record.agent_name == self.agent_name)
+        };
+        StateFile::list_active(state_dir, LOCK_TTL)
+            .filter(has_made_change)
+            .collect()
+    }
+}
+
+/// The editors that some paths had at one moment.
+pub(super) struct Editors<'a> {
+    state_dir: &'a Path,
+    by_path: Vec<(&'a LockPath, Vec<Editor>)>,
+}
+
+impl<'a> Editors<'a> {
+    pub(super) fn read(state_dir: &'a Path, paths: &'a [LockPath]) -> Self {
+        let read = |path| (path, EditorsFile::new(state_dir, path).read());
+        let by_path = paths.iter().map(read).collect();
+        Self { state_dir, by_path }
+    }
+
+    /// Lists the open changes to these paths in one checkout, and forgets the editors whose changes have landed on the
+    /// branch `onto`.
+    pub(super) fn find_changes(
+        &self,
+        root: &Path,
+        checkout: &Id,
+        locked_paths: &[(LockPath, PathState)],
+        onto: Option<&str>,
+    ) -> Result<Vec<OpenChange>> {
+        let mut locked = Vec::new();
+        let mut released = Vec::new();
+
+        for (path, editors) in &self.by_path {
+            let mut editors: Vec<&Editor> = editors.iter().filter(|editor| editor.checkout == *checkout).collect();
+            let locks = locked_paths
+                .iter()
+                .filter(|(locked_path, _)| locked_path == *path)
+                .flat_map(|(_, state)| &state.holders)
+                .filter(|lock| lock.checkout.as_ref() == Some(checkout));
+
+            for lock in locks {
+                let editor = editors.iter().position(|editor| editor.owner == lock.owner);
+                locked.push(OpenChange {
+                    path: (*path).clone(),
+                    agent_name: lock.name.clone(),
+                    owner: lock.owner.clone(),
+                    editor: editor.map(|index| editors.remove(index).clone()),
+                });
+            }
+            released.extend(editors.into_iter().map(|editor| OpenChange {
+                path: (*path).clone(),
+                agent_name: editor.name.clone(),
+                owner: editor.owner.clone(),
+                editor: Some(editor.clone()),
+            }));
+        }
+        if released.is_empty() {
+            return Ok(locked);
+        }
+
+        let paths: Vec<RepoPath> = released.iter().map(OpenChange::repo_path).collect();
+        let unlanded = list_unlanded_files(&Checkout::discover(root)?, onto, &paths)?;
+        let (open, landed): (Vec<_>, Vec<_>) = released
+            .into_iter()
+            .partition(|change| unlanded.contains(&change.repo_path()));
+
+        for change in landed {
+            EditorsFile::new(self.state_dir, &change.path)
+                .update(|editors| editors.retain(|editor| Some(editor) != change.editor.as_ref()));
+        }
+        Ok(locked.into_iter().chain(open).collect())
+    }
+}

@@ -1,0 +1,112 @@
+//! Records which agent made each commit, since git only knows the user whose name they all commit under.
+
+use std::path::{Path, PathBuf};
+
+use agentcoord::cache_file;
+use agentcoord::core::op::sha256;
+use agentcoord_git::{CommitId, LogEntry};
+use serde::{Deserialize, Serialize};
+
+/// How many commits are remembered. The oldest are forgotten first.
+const MAX_CREDITS: usize = 3_000;
+
+/// The agents behind the latest commits that were made on this host.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct CommitCredits(Vec<Credit>);
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Credit {
+    commit: CommitId,
+    /// Recognizes the commit after a rebase has changed its id.
+    fingerprint: String,
+    agent: String,
+}
+
+impl CommitCredits {
+    /// Reads the credits.
+    #[must_use]
+    pub fn read(state_dir: &Path) -> Self {
+        let path = credits_path(state_dir);
+
+        // Reading would create the file.
+        if !path.exists() {
+            return Self::default();
+        }
+        cache_file::read(&path)
+    }
+
+    /// Credits an agent with a commit, unless another one already has it.
+    pub fn record(state_dir: &Path, commit: &LogEntry, agent: &str) {
+        cache_file::update(&credits_path(state_dir), |credits: &mut Self| {
+            credits.add(commit, agent);
+        });
+    }
+
+    /// Returns the name of the agent that made a commit, or the commit that it's a copy of.
+    #[must_use]
+    pub fn find_agent(&self, commit: &LogEntry) -> Option<&str> {
+        if let Some(credit) = self.0.iter().find(|credit| credit.commit == commit.id) {
+            return Some(&credit.agent);
+        }
+
+        // Two agents may have used the same subject within a second, and then we can't tell.
+        let fingerprint = fingerprint(commit);
+        let mut originals = self.0.iter().filter(|credit| credit.fingerprint == fingerprint);
+        let agent = &originals.next()?.agent;
+        originals.all(|other| other.agent == *agent).then_some(agent)
+    }
+
+    fn add(&mut self, commit: &LogEntry, agent: &str) {
+        if self.0.iter().any(|credit| credit.commit == commit.id) {
+            return;
+        }
+
+        self.0.push(Credit {
+            commit: commit.id.clone(),
+            fingerprint: fingerprint(commit),
+            agent: agent.to_owned(),
+        });
+        self.0.drain(..self.0.len().saturating_sub(MAX_CREDITS));
+    }
+}
+
+fn fingerprint(commit: &LogEntry) -> String {
+    let text = format!("{} {} {}", commit.authored_at.as_secs(), commit.author, commit.subject);
+    sha256(text.as_bytes())[..16].to_owned()
+}
+
+fn credits_path(state_dir: &Path) -> PathBuf {
+    state_dir.join("commit-credits")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    fn commit(digit: &str, subject: &str) -> LogEntry {
+        LogEntry {
+            id: CommitId::parse(digit.repeat(40)).expect("a valid id"),
+            short_id: digit.repeat(7),
+            authored_at: Duration::from_secs(60),
+            author: "Ann".to_owned(),
+            trailer: None,
+            subject: subject.to_owned(),
+        }
+    }
+
+    #[test]
+    fn rebased_commit_keeps_its_credit_unless_that_is_ambiguous() {
+        let mut credits = CommitCredits::default();
+        credits.add(&commit("1", "Parse times"), "finch");
+        credits.add(&commit("2", "wip"), "finch");
+        credits.add(&commit("3", "wip"), "wren");
+
+        assert_eq!(credits.find_agent(&commit("3", "wip")), Some("wren"));
+        assert_eq!(credits.find_agent(&commit("4", "Parse times")), Some("finch"));
+        assert_eq!(credits.find_agent(&commit("5", "wip")), None);
+        assert_eq!(credits.find_agent(&commit("6", "Something else")), None);
+    }
+}
