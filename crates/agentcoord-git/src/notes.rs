@@ -3,8 +3,8 @@
 use std::fmt;
 
 use crate::command::Git;
-use crate::error::Result;
-use crate::id::CommitId;
+use crate::error::{GitError, Result};
+use crate::id::{CommitId, ObjectId};
 
 /// A collection of notes. It's displayed as the full name of its ref.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,13 +35,36 @@ impl Git {
         Ok(commit)
     }
 
-    /// Returns the lines, from the notes on all commits, whose first word is `word`. It fails if there are none.
+    /// Reads the notes on all commits.
     ///
-    /// `word` must not contain characters that are special in a regular expression.
-    pub fn find_note_lines(&self, notes: NotesRef, word: &str) -> Result<String> {
-        let lines = self
-            .command(["grep", "-h", &format!("^{word} "), &notes.to_string()])
-            .run()?;
-        Ok(String::from_utf8_lossy(&lines).into_owned())
+    /// This only uses plumbing, so neither git's settings nor attributes affect the result.
+    pub fn read_notes(&self, notes: NotesRef) -> Result<Vec<String>> {
+        // `git replace` could otherwise substitute other text for a note.
+        let git = self.with_env("GIT_NO_REPLACE_OBJECTS", "1");
+
+        let tip = git.command(["rev-parse", "--verify", "--quiet", &notes.to_string()]);
+        let Some(tip) = tip.run_optional()? else {
+            return Ok(Vec::new());
+        };
+
+        let entries = git.list_tree(ObjectId::parse(tip)?)?;
+        let ids: String = entries.iter().map(|entry| format!("{}\n", entry.id)).collect();
+        let output = git.command(["cat-file", "--batch=%(objectsize)"]).stdin(ids).run()?;
+
+        let mut rest = output.as_slice();
+        entries
+            .iter()
+            .map(|_| take_blob(&mut rest).ok_or_else(|| GitError::unexpected(rest)))
+            .collect()
     }
+}
+
+/// Takes one blob off the front of `cat-file`'s output: a line with its size, then its content and a newline.
+fn take_blob(output: &mut &[u8]) -> Option<String> {
+    let (header, rest) = output.split_at(output.iter().position(|byte| *byte == b'\n')? + 1);
+    let size = str::from_utf8(header).ok()?.trim_end().parse().ok()?;
+    let (content, rest) = rest.split_at_checked(size)?;
+
+    *output = rest.strip_prefix(b"\n")?;
+    Some(String::from_utf8_lossy(content).into_owned())
 }

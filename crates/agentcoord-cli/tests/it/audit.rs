@@ -290,3 +290,33 @@ fn sha256(bytes: &[u8]) -> String {
         .map(|byte| format!("{byte:02x}"))
         .collect()
 }
+
+#[test]
+fn anchors_in_notes_are_found_whatever_git_is_configured_to_do() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    git(&repository, &["commit", "--quiet", "--allow-empty", "-m", "one"]);
+    log(&terminal, 1);
+    let anchored = terminal.data(&["audit", "anchor", "--git"])["seq"].take();
+
+    for [name, value] in [
+        ["grep.lineNumber", "true"],
+        ["color.grep", "always"],
+        ["grep.patternType", "fixed"],
+    ] {
+        git(&repository, &["config", name, value]);
+    }
+    std::fs::write(repository.root().join(".gitattributes"), "* binary\n").unwrap();
+    let note = git(&repository, &["notes", "--ref=agentcoord-audit", "list", "HEAD"]);
+    let note = note.trim();
+    let other = git(&repository, &["hash-object", "-w", ".gitattributes"]);
+    git(&repository, &["replace", note, other.trim()]);
+
+    let (exit, data) = verify(&terminal, &[]);
+    assert_eq!((exit, &data["anchored"]), (0, &anchored));
+
+    // A note that can't be read isn't the same as no note.
+    let object = format!(".git/objects/{}/{}", &note[..2], &note[2..]);
+    std::fs::remove_file(repository.root().join(object)).unwrap();
+    assert_ne!(terminal.run(&["audit", "verify"]).exit, 0);
+}

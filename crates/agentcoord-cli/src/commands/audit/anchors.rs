@@ -4,10 +4,12 @@ use std::fs::OpenOptions;
 use std::io::Write;
 use std::path::Path;
 
+use agentcoord::Workspace;
 use agentcoord::audit::{Anchor, MARK};
 use agentcoord::core::audit::verify::Witness;
-use agentcoord_git::{Git, NotesRef};
+use agentcoord_git::{Git, GitError, NotesRef};
 
+use crate::context::Context;
 use crate::error::CliError;
 
 /// The git notes that hold anchors.
@@ -63,11 +65,22 @@ pub(super) fn of_file(file: &Path, namespace: &str) -> Result<Vec<Witness>, CliE
 /// Returns the anchors of a namespace in the repository's notes; none without a repository.
 ///
 /// # Errors
-/// `INVALID` for a line that begins like an anchor and is none.
-pub(super) fn of_notes(root: &Path, namespace: &str) -> Result<Vec<Witness>, CliError> {
-    // This fails if there are no notes, no matching line, no repository or no git, and then there are no anchors.
-    let lines = Git::at(root).find_note_lines(NOTES, MARK).unwrap_or_default();
-    of_text(&lines, namespace, "the git notes")
+/// `GIT` if the notes can't be read, since they may prove that the log was changed; `INVALID` for a damaged anchor.
+pub(super) fn of_notes(context: &Context, namespace: &str) -> Result<Vec<Witness>, CliError> {
+    let settings = context.settings();
+    let workspace = Workspace::discover(&settings.root, Some(&settings.state_dir))?;
+    if workspace.git_dir.is_none() {
+        return Ok(Vec::new());
+    }
+
+    match Git::at(&settings.root).read_notes(NOTES) {
+        Ok(notes) => of_text(&notes.join("\n"), namespace, "the git notes"),
+        Err(GitError::NotInstalled { .. }) => {
+            context.note("git isn't installed, so any anchors in git notes weren't checked");
+            Ok(Vec::new())
+        }
+        Err(error) => Err(error.into()),
+    }
 }
 
 fn of_text(text: &str, namespace: &str, kept: &str) -> Result<Vec<Witness>, CliError> {

@@ -104,7 +104,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let connection = context.long_lived_connection().await?;
     let (settings, namespace) = (context.settings(), connection.namespace());
     // Anchors in the notes count without being named: the person who verifies may not know of them.
-    let mut witnesses = anchors::of_notes(&settings.root, namespace)?;
+    let mut witnesses = anchors::of_notes(context, namespace)?;
     for file in &args.anchor {
         witnesses.extend(anchors::of_file(&settings.cwd.join(file), namespace)?);
     }
