@@ -45,5 +45,5 @@ pub use forecast::{list_unlanded_files, would_auto_merge};
 pub use landing::Landing;
 pub use prepare::{Prepared, Request, prepare};
 pub use queue::{CheckRun, Entry, FailedCheck, Options, Outcome, Position, Queue, WorkerError, WorkerLock};
-pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings, suggest_setup};
+pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings, is_suggested_setup, suggest_setup};
 pub use target::{Delivery, Target};

@@ -525,3 +525,38 @@ fn check_is_approved_by_people_and_covers_no_other_setting() {
         false
     );
 }
+
+#[test]
+fn edited_hooks_survive_init_doctor_and_removal_and_are_reported() {
+    let repository = Repository::new();
+    let root = repository.root();
+    let terminal = repository.terminal();
+    std::fs::write(root.join("Cargo.toml"), "").unwrap();
+    terminal.data(&["init", "--host", "claude-code", "--host", "amp", "--yes"]);
+
+    let plugin = ".amp/plugins/agentcoord.ts";
+    let edits = [
+        (CLAUDE, "agentcoord hook", "make lint; agentcoord hook"),
+        (".mcp.json", "\"mcp\"", "\"mcp\", \"-v\""),
+        (plugin, "return {}", "return { mine: true }"),
+        (".git/hooks/pre-commit", "exit 1", "exit 2"),
+        (".agentcoord/config.toml", "cargo test", "cargo test --all"),
+    ];
+    for (file, old, new) in edits {
+        std::fs::write(root.join(file), read(&root, file).replace(old, new)).unwrap();
+    }
+    let read_all = || edits.map(|(file, ..)| read(&root, file));
+    let edited = read_all();
+
+    for command in [&["init", "--yes"][..], &["doctor", "--fix"]] {
+        let said = terminal.run(command).stdout;
+        assert!(said.contains("regenerate"), "{said}");
+        assert_eq!(read_all(), edited);
+    }
+
+    let said = terminal.run(&["init", "--remove", "--yes"]).stdout;
+    assert_eq!(read_all(), edited);
+    for (file, ..) in edits {
+        assert!(said.contains(&format!("in {file}, because")), "{said}");
+    }
+}

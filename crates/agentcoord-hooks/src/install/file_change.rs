@@ -65,6 +65,18 @@ pub struct Skipped {
     pub reason: ConfigError,
 }
 
+/// A hook, server or setting that's left as it is, because the user has edited it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Edited {
+    /// The file, relative to the worktree root if it's inside.
+    pub file: String,
+    /// What reads it.
+    #[serde(rename = "program")]
+    pub consumer: Consumer,
+    /// The command that it runs, or originally ran.
+    pub command: String,
+}
+
 /// A configuration file, and what it's going to contain.
 #[derive(Debug, Serialize)]
 pub struct FileChange {

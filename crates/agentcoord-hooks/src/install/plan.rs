@@ -4,7 +4,7 @@ use agentcoord::Workspace;
 use agentcoord::settings::{REPOSITORY_FILE, Settings, approve_shown_commands};
 use serde::Serialize;
 
-use super::file_change::{Consumer, FileChange, Skipped};
+use super::file_change::{Consumer, Edited, FileChange, Skipped};
 use super::project_check::ProjectCommand;
 
 /// The changes that would install or remove AgentCoord's configuration. Nothing has been written yet.
@@ -13,6 +13,7 @@ pub struct Plan {
     pub(super) workspace: Workspace,
     pub(super) files: Vec<FileChange>,
     pub(super) skipped: Vec<Skipped>,
+    pub(super) edited: Vec<Edited>,
     /// The commands being added to the repository's settings, which only run once a person has approved them.
     pub(super) new_commands: Vec<ProjectCommand>,
 }
@@ -34,6 +35,7 @@ impl Plan {
             written: false,
             files: self.files,
             skipped: self.skipped,
+            edited: self.edited,
         }
     }
 
@@ -48,6 +50,7 @@ impl Plan {
             written: self.has_changes(),
             files: self.files,
             skipped: self.skipped,
+            edited: self.edited,
         }
     }
 
@@ -114,6 +117,8 @@ pub struct Report {
     /// The files that couldn't be changed.
     #[serde(rename = "missing")]
     pub skipped: Vec<Skipped>,
+    /// The parts that weren't updated or removed, because the user has edited them.
+    pub edited: Vec<Edited>,
 }
 
 impl Report {

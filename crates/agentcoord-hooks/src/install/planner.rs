@@ -8,7 +8,7 @@ use agentcoord::settings::REPOSITORY_FILE;
 
 use super::edit::{CommandSetting, Edit, JsonHooks, JsonServer, PreCommitLines, TomlServer, WholeFile};
 use super::error::ConfigError;
-use super::file_change::{ChangeKind, Consumer, FileChange, Skipped, read_config};
+use super::file_change::{ChangeKind, Consumer, Edited, FileChange, Skipped, read_config};
 use super::git_hook::GitHook;
 use super::plan::Plan;
 use super::project_check::{ProjectCommand, find_installed_commands};
@@ -49,6 +49,7 @@ impl<'a> Planner<'a> {
             workspace: workspace.clone(),
             files: Vec::new(),
             skipped: Vec::new(),
+            edited: Vec::new(),
             new_commands: Vec::new(),
         };
         Self {
@@ -65,13 +66,23 @@ impl<'a> Planner<'a> {
         }
         self.plan_git_hook();
         for command in commands {
-            self.plan_edit(
-                REPOSITORY_FILE,
-                Consumer::Try,
-                &CommandSetting::new(command.key, &command.line),
-            );
+            self.plan_setting(command);
         }
         self.plan
+    }
+
+    fn plan_setting(&mut self, command: &ProjectCommand) {
+        let edit = CommandSetting::new(command.key, &command.line);
+        let is_present = || read_config(&self.root.join(REPOSITORY_FILE)).is_ok_and(|text| edit.is_present_in(&text));
+
+        match self.action {
+            // The user has added this setting on their own.
+            Action::Remove if !is_present() => {}
+            Action::Remove if !command.is_generated() => self.note_edited(REPOSITORY_FILE, Consumer::Try, &edit),
+            _ => {
+                self.plan_edit(REPOSITORY_FILE, Consumer::Try, &edit);
+            }
+        }
     }
 
     fn plan_hooks(&mut self, integration: &'static Integration) {
@@ -82,7 +93,13 @@ impl<'a> Planner<'a> {
             },
             HookConfig::Files(files) => {
                 for file in *files {
-                    self.plan_hook_file(file.path, integration, &WholeFile::new(integration, file));
+                    let edit = WholeFile::new(integration, file);
+                    self.plan_hook_file(file.path, integration, &edit);
+
+                    let text = read_config(&self.root.join(file.path));
+                    if self.action == Action::Install && text.is_ok_and(|text| edit.is_edited_plugin(&text)) {
+                        self.note_edited(file.path, Consumer::CodingAgent(integration), &edit);
+                    }
                 }
             }
         }
@@ -172,14 +189,19 @@ impl<'a> Planner<'a> {
 
     /// Adds an edit to the plan. Returns `None` if there's nothing to remove, or the file had to be skipped.
     fn plan_edit(&mut self, file: &str, consumer: Consumer, edit: &dyn Edit) -> Option<&mut FileChange> {
-        // A file that never mentions us has nothing to remove, so it doesn't even have to be valid.
-        let mentions_us = || fs::read_to_string(self.root.join(file)).is_ok_and(|text| text.contains("agentcoord"));
-        if self.action == Action::Remove && !mentions_us() {
+        // A file without our part has nothing to remove, so it doesn't even have to be valid.
+        let is_relevant = |text: String| text.contains("agentcoord") || edit.is_present_in(&text);
+        if self.action == Action::Remove && !fs::read_to_string(self.root.join(file)).is_ok_and(is_relevant) {
             return None;
         }
 
         match self.try_edit(file, edit) {
             Ok(index) => {
+                let rest = self.plan.files[index].new_text.as_deref();
+                if self.action == Action::Remove && rest.is_some_and(|text| edit.is_present_in(text)) {
+                    self.note_edited(file, consumer, edit);
+                }
+
                 let change = &mut self.plan.files[index];
                 change.add_consumer(consumer, edit.command());
                 Some(change)
@@ -207,6 +229,14 @@ impl<'a> Planner<'a> {
         edit_planned_text(&mut change, self.action, edit)?;
         files.push(change);
         Ok(files.len() - 1)
+    }
+
+    fn note_edited(&mut self, file: &str, consumer: Consumer, edit: &dyn Edit) {
+        self.plan.edited.push(Edited {
+            file: file.to_owned(),
+            consumer,
+            command: edit.command(),
+        });
     }
 
     fn skip(&mut self, file: &str, consumer: Consumer, reason: ConfigError) {
@@ -276,6 +306,22 @@ mod tests {
 
         assert!(apply(plan_removal(&workspace, &all)).written);
         assert_eq!(count_entries(), 1);
+    }
+
+    #[test]
+    fn setup_is_removed_whatever_has_become_of_the_lockfiles() {
+        let (_dir, workspace) = empty_workspace();
+        let setup = ProjectCommand {
+            key: agentcoord::settings::keys::SETUP,
+            line: "npm ci && uv sync --locked".to_owned(),
+        };
+        apply(plan_install(&workspace, &[], &[setup]));
+        assert!(workspace.root.join(REPOSITORY_FILE).exists());
+
+        let report = apply(plan_removal(&workspace, &[]));
+
+        assert!(!workspace.root.join(REPOSITORY_FILE).exists());
+        assert_eq!(report.edited, []);
     }
 
     #[test]

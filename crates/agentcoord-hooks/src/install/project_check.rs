@@ -4,9 +4,7 @@ use std::path::Path;
 
 use agentcoord::settings::keys::{CHECK, SETUP};
 use agentcoord::settings::{Key, Origin, REPOSITORY_FILE, Settings};
-use agentcoord_land::suggest_setup;
-
-use super::edit::CommandSetting;
+use agentcoord_land::{is_suggested_setup, suggest_setup};
 
 /// Every check that can be detected. Any other value in the settings was written by a person, and is never removed.
 const KNOWN_CHECKS: [&str; 10] = [
@@ -52,6 +50,15 @@ impl ProjectCommand {
     fn new(key: Key, line: impl Into<String>) -> Self {
         Self { key, line: line.into() }
     }
+
+    /// Returns whether `init` could have proposed this, for the project as it is now or as it once was.
+    pub(super) fn is_generated(&self) -> bool {
+        if self.key == SETUP {
+            is_suggested_setup(&self.line)
+        } else {
+            KNOWN_CHECKS.contains(&self.line.as_str())
+        }
+    }
 }
 
 /// Proposes a check and a setup command for the repository's settings.
@@ -78,17 +85,13 @@ fn is_set_by_user(settings: &Settings, key: Key) -> bool {
     setting.is_some_and(|setting| matches!(setting.origin, Origin::Environment(_) | Origin::User(_)))
 }
 
-/// Lists the commands that we added to the repository's settings, and that nobody has changed since.
+/// Lists the settings in the repository that `init` could have added, with their current values.
 pub(super) fn find_installed_commands(root: &Path) -> Vec<ProjectCommand> {
-    let settings = read_or_empty(root, REPOSITORY_FILE);
-    let checks = KNOWN_CHECKS.map(|check| ProjectCommand::new(CHECK, check));
-    let setup = suggest_setup(root).map(|setup| ProjectCommand::new(SETUP, setup));
+    // An invalid file has no settings that we could recognise.
+    let settings: toml::Table = read_or_empty(root, REPOSITORY_FILE).parse().unwrap_or_default();
+    let find = |key: Key| Some(ProjectCommand::new(key, settings.get(key.name)?.as_str()?));
 
-    checks
-        .into_iter()
-        .chain(setup)
-        .filter(|command| CommandSetting::new(command.key, &command.line).was_added_to(&settings))
-        .collect()
+    [CHECK, SETUP].into_iter().filter_map(find).collect()
 }
 
 /// Works out how the project at `root` runs its tests.

@@ -71,9 +71,16 @@ impl Integration {
             .or_else(|| INTEGRATIONS.iter().find(has_guest))
     }
 
-    /// Lists the names of all integrations, separated by commas.
+    /// Lists the names that [`Integration::find`] accepts, separated by commas.
     pub fn list_names() -> String {
-        let names: Vec<&str> = INTEGRATIONS.iter().map(|integration| integration.name).collect();
+        let mut names = Vec::new();
+        for integration in &INTEGRATIONS {
+            names.push(integration.name);
+            names.extend(integration.guests.iter().filter_map(|guest| guest.short_name));
+        }
+
+        // Several guests can share a name.
+        names.dedup();
         names.join(", ")
     }
 

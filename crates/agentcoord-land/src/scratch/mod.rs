@@ -15,5 +15,5 @@ mod tracked;
 mod worktree;
 
 pub use settings::{Contents, Purpose, ScratchSettings};
-pub use setup::suggest_setup;
+pub use setup::{is_suggested_setup, suggest_setup};
 pub use worktree::PreparedWorktree;

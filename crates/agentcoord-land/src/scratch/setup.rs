@@ -62,6 +62,12 @@ pub fn suggest_setup(root: &Path) -> Option<String> {
     (!commands.is_empty()).then(|| commands.join(" && "))
 }
 
+/// Returns whether [`suggest_setup`] suggests this command for some project.
+pub fn is_suggested_setup(command: &str) -> bool {
+    let is_installer = |step| INSTALLERS.into_iter().flatten().any(|(_, known)| *known == step);
+    command.split(" && ").all(is_installer)
+}
+
 /// Returns whether a file determines which dependencies are installed.
 pub(super) fn is_manifest(path: &RepoPath) -> bool {
     let name = path.file_name();

@@ -93,7 +93,7 @@ async fn check_backend(context: &Context) -> Vec<Check> {
             condition
                 .reason
                 .as_deref()
-                .unwrap_or("Redis is configured, and files serve"),
+                .unwrap_or("Redis is configured, but the workspace hasn't moved there"),
         )
     } else {
         Check::good("store", backend)
@@ -124,6 +124,12 @@ fn check_coding_agents(settings: &Settings, workspace: &Workspace, args: &Args) 
             Some(problem) => checks.push(problem),
             None => checks.extend(check_hooks(settings, integration)),
         }
+    }
+
+    for edited in &report.edited {
+        let message = format!("{} has been edited, so it isn't kept up to date", edited.file);
+        let next_step = "to regenerate it, delete it and run `agentcoord init`".to_owned();
+        checks.push(Check::warning(edited.consumer.title(), message).with_next_step(next_step));
     }
     checks
 }

@@ -29,6 +29,9 @@ pub(super) trait Edit {
 
     /// Returns the file's text without this part, or `None` if the file only existed to hold it.
     fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError>;
+
+    /// Returns whether the text has this part in any form, including one that the user has edited.
+    fn is_present_in(&self, text: &str) -> bool;
 }
 
 /// Checks that adding a part twice is the same as adding it once, and that removing it restores the text.
@@ -38,6 +41,7 @@ fn assert_round_trip(edit: &dyn Edit, text: Option<&str>) {
     let added = edit.add_to(text).expect("a valid file");
 
     assert_ne!(Some(added.as_str()), text);
+    assert!(edit.is_present_in(&added) && !edit.is_present_in(text.unwrap_or_default()));
     assert_eq!(edit.add_to(Some(&added)).as_ref(), Ok(&added));
     assert_eq!(edit.remove_from(&added), Ok(text.map(str::to_owned)), "{added}");
 }

@@ -56,6 +56,10 @@ impl Edit for PreCommitLines {
             Some(strip_our_lines(text))
         })
     }
+
+    fn is_present_in(&self, text: &str) -> bool {
+        runs_commit_check(text)
+    }
 }
 
 /// Returns whether a git hook was created by us, and does nothing but run our check.

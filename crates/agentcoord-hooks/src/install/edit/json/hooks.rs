@@ -9,6 +9,7 @@ use agentcoord::settings::keys::MAX_PROMPT_WAIT;
 use jsonc_parser::ast::{Array, Object, Value};
 
 use super::document::{Document, KeyPath, remove_all};
+use super::legacy;
 use super::syntax::{Child, Container, Splice, parse_root};
 use crate::install::edit::Edit;
 use crate::install::error::ConfigError;
@@ -143,7 +144,9 @@ impl JsonHooks {
         };
 
         let legacy_command = self.integration.legacy_command();
-        if let Some(legacy) = find_command(list, |command| command == legacy_command) {
+        if let Some(legacy) = find_command(list, |command| command == legacy_command)
+            && legacy::is_unedited(legacy.own_text(text))
+        {
             return Ok(
                 match legacy.in_shared_group.and_then(|command| command.plan_removal(text)) {
                     Some(splice) => ListUpdate::RemoveLegacy(splice),
@@ -202,6 +205,10 @@ impl Edit for JsonHooks {
 
         Ok(rest.filter(|rest| Some(rest.as_str()) != self.config.skeleton))
     }
+
+    fn is_present_in(&self, text: &str) -> bool {
+        text.contains(&self.command())
+    }
 }
 
 /// The position of a command in an event's list of entries.
@@ -209,6 +216,14 @@ struct FoundCommand {
     entry: Child,
     /// The command within the entry, if that's a group with other commands in it.
     in_shared_group: Option<Child>,
+}
+
+impl FoundCommand {
+    /// Returns the part of the file that exists only for this command.
+    fn own_text<'a>(&self, text: &'a str) -> &'a str {
+        let range = self.in_shared_group.as_ref().unwrap_or(&self.entry).range();
+        &text[range.start..range.end]
+    }
 }
 
 /// Finds the first command whose command line matches.
@@ -316,6 +331,26 @@ mod tests {
         ] {
             assert_eq!(install_over(&entries), install_over(rest));
         }
+    }
+
+    #[test]
+    fn legacy_entry_with_the_users_own_settings_is_kept() -> Result<(), ConfigError> {
+        let claude = hooks_for("claude-code");
+
+        for entry in [
+            r#"{"hooks":[{"command":"$LEGACY","timeout":60}]}"#,
+            r#"{"matcher":"Edit","hooks":[{"command":"$LEGACY"}]}"#,
+            r#"{"hooks":[1,{"command":"$LEGACY","async":true}]}"#,
+        ] {
+            let entry = entry.replace("$LEGACY", &claude.integration.legacy_command());
+
+            assert!(
+                claude
+                    .add_to(Some(&with_stop_entries(&entry)))?
+                    .contains(&format!("[{entry}]"))
+            );
+        }
+        Ok(())
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use jsonc_parser::common::Ranged;
 
 use super::document::{Document, KeyPath, remove_all};
+use super::syntax::{has_comment, parse_root, parse_value};
 use crate::install::edit::{Edit, MCP_SERVER_COMMAND, MCP_SERVER_NAME};
 use crate::install::error::ConfigError;
 
@@ -20,6 +21,11 @@ impl JsonServer {
         };
         Self { path, definition }
     }
+
+    /// Returns whether a definition only differs from ours in its layout, or in the order of its keys.
+    fn is_our_definition(&self, definition: &str) -> bool {
+        !has_comment(definition) && parse_value(definition) == parse_value(self.definition)
+    }
 }
 
 impl Edit for JsonServer {
@@ -36,11 +42,15 @@ impl Edit for JsonServer {
     fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError> {
         remove_all(text, |text, root| {
             let server = root.get_object(self.path.section)?.get(self.path.key)?;
-            if server.value.text(text) != self.definition {
+            if !self.is_our_definition(server.value.text(text)) {
                 return None;
             }
             self.path.locate(root).map(Vec::from)
         })
+    }
+
+    fn is_present_in(&self, text: &str) -> bool {
+        parse_root(text).is_ok_and(|root| self.path.locate(&root).is_some())
     }
 }
 
@@ -49,7 +59,6 @@ mod tests {
     use super::*;
     use crate::install::edit::assert_round_trip;
     use crate::install::edit::json::SAMPLE_FILES;
-    use crate::install::edit::json::syntax::parse_root;
 
     #[test]
     fn adding_and_removing_restores_the_file() {
@@ -89,6 +98,16 @@ mod tests {
             }
         }
         Ok(())
+    }
+
+    #[test]
+    fn reformatted_entry_is_removed_unless_it_has_a_comment() {
+        let server = JsonServer::new("s", r#"{ "command": "agentcoord", "args": ["mcp"] }"#);
+        let text = "{\n\t\"s\": {\n\t\t\"agentcoord\": {\"args\": [\n\"mcp\",\n], \"command\":\"agentcoord\"}\n\t}\n}";
+        let commented = text.replace("[\n", "[ // mine\n");
+
+        assert_eq!(server.remove_from(text), Ok(None));
+        assert_eq!(server.remove_from(&commented), Ok(Some(commented)));
     }
 
     #[test]

@@ -22,6 +22,11 @@ pub(super) fn parse_root(text: &str) -> Result<Object<'_>, ConfigError> {
     }
 }
 
+/// Parses a part of a file, to compare it regardless of its layout. Returns `None` if it isn't a complete value.
+pub(super) fn parse_value(text: &str) -> Option<serde_json::Value> {
+    jsonc_parser::parse_to_serde_value(text, &jsonc_parser::ParseOptions::default()).ok()
+}
+
 /// New text for a range of bytes.
 pub(super) struct Splice {
     pub(super) range: Range,

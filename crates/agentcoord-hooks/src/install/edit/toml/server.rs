@@ -76,6 +76,13 @@ impl Edit for TomlServer {
         let is_our_file = text[start..].starts_with('[') && rest[start..].trim().is_empty();
         Ok(if is_our_file { None } else { Some(rest) })
     }
+
+    fn is_present_in(&self, text: &str) -> bool {
+        parse(text).is_ok_and(|document| {
+            let servers = document.get(SERVERS_KEY);
+            servers.is_some_and(|servers| servers.get(MCP_SERVER_NAME).is_some())
+        })
+    }
 }
 
 fn render_fields() -> [String; 3] {

@@ -26,11 +26,6 @@ impl<'a> CommandSetting<'a> {
         Self { key, command }
     }
 
-    /// Returns whether the settings have this command because we added it.
-    pub(in crate::install) fn was_added_to(&self, text: &str) -> bool {
-        parse(text).is_ok_and(|document| self.find_our_lines(text, &document).is_some())
-    }
-
     fn comment(&self) -> &'static str {
         if self.key == SETUP {
             SETUP_COMMENT
@@ -82,6 +77,10 @@ impl Edit for CommandSetting<'_> {
         let rest = delete_ranges(text, vec![lines]);
         Ok(if rest.is_empty() { None } else { Some(rest) })
     }
+
+    fn is_present_in(&self, text: &str) -> bool {
+        text.contains(self.comment()) && parse(text).is_ok_and(|document| document.contains_key(self.key.name))
+    }
 }
 
 #[cfg(test)]
@@ -127,7 +126,6 @@ mod tests {
         ] {
             let text = text.replace("$COMMENT", CHECK_COMMENT);
 
-            assert!(MAKE_TEST.was_added_to(&text), "{text}");
             assert_eq!(MAKE_TEST.remove_from(&text), Ok(expected.map(str::to_owned)), "{text}");
         }
     }
@@ -147,7 +145,6 @@ mod tests {
         ] {
             let text = text.replace("$COMMENT", CHECK_COMMENT);
 
-            assert!(!MAKE_TEST.was_added_to(&text), "{text}");
             assert_eq!(MAKE_TEST.remove_from(&text), Ok(Some(text)));
         }
     }
