@@ -67,7 +67,7 @@ class CoordinationClient:
             role=role,
             working_on=working_on,
             capabilities=words(capabilities),
-            redis_url=redis_url or default("AGENTCOORD_REDIS_URL", "REDIS_URL"),
+            redis_url=redis_url or default("AGENTCOORD_REDIS_URL"),
             backend=backend or default("AGENTCOORD_BACKEND"),
             namespace=namespace or default("AGENTCOORD_NAMESPACE"),
             directory=os.fspath(directory),

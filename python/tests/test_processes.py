@@ -88,7 +88,27 @@ def test_agent_keeps_its_lock_when_redis_is_killed_and_the_log_tells_it(
             server.wait()
             amber.log_decision("test", "redis", "it was killed")
             assert lock.is_held()
-        assert "using the local file store" in caplog.text
+        assert "using SQLite until Redis is back" in caplog.text
+
+
+@pytest.mark.parametrize("use_settings", [None, True])
+def test_first_session_that_adopts_the_generic_redis_url_logs_it(
+    home: Path,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+    use_settings: bool | None,
+) -> None:
+    server, port = start_redis(tmp_path)
+    monkeypatch.setenv("REDIS_URL", f"redis://127.0.0.1:{port}")
+    try:
+        for name in ("amber", "heron"):
+            CoordinationClient.session(name=name, use_settings=use_settings).close()
+    finally:
+        server.kill()
+        server.wait()
+
+    assert caplog.text.count("REDIS_URL is set") == 1
 
 
 def test_process_can_end_while_calls_are_under_way(workspace: Path) -> None:

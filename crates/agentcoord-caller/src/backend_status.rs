@@ -27,6 +27,7 @@ impl Invocation {
     pub async fn backend_status(&self) -> Result<BackendStatus, CallerError> {
         let connection = Connection::unopened(self.settings().connection_config()?, Style::OneShot)?;
         self.report_if_copied(&connection);
+        self.report_adopted_redis();
 
         let condition = match connection.condition().await? {
             Some(condition) if condition.degraded => {

@@ -137,6 +137,9 @@ impl Invocation {
         let is_new_workspace = !self.settings.state_dir.exists();
 
         let connection = Connection::unopened(self.settings.connection_config()?, style)?;
+        // This comes first, because it also explains a failure to connect.
+        self.report_adopted_redis();
+
         let wait = self.backend_wait.get().copied().unwrap_or_default();
         connection
             .waiting_until(Instant::now().checked_add(wait))
@@ -172,6 +175,14 @@ impl Invocation {
         [".git", ".jj"]
             .iter()
             .any(|name| self.settings.root.join(name).exists())
+    }
+
+    /// Reports it if the workspace uses the Redis in `REDIS_URL`, unless the user has already been told.
+    pub fn report_adopted_redis(&self) {
+        if let Some(adopted) = self.settings.adopted_redis() {
+            let notice = Notice::AdoptedRedis(adopted.clone());
+            adopted.announce_once(self.reporter.channel(), || self.report(&notice));
+        }
     }
 
     /// Reports it if `connection` found that the state directory is a copy of another one.

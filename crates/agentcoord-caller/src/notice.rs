@@ -7,6 +7,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use agentcoord::duration::format_ago;
 use agentcoord::escape::{mention, mention_author, quote, quote_excerpt};
+use agentcoord::outage::describe_outage;
+use agentcoord::settings::{AdoptedRedis, Channel};
 use agentcoord::{Risk, Serving};
 use agentcoord_system::quote::shell_quote;
 
@@ -20,6 +22,8 @@ pub enum Notice {
     CopiedStateDir { original: PathBuf, copy: PathBuf },
     /// A workspace was created outside any repository, which is usually a mistake.
     NotARepository { root: PathBuf },
+    /// The workspace uses the Redis in `REDIS_URL`, which may be meant for another program.
+    AdoptedRedis(AdoptedRedis),
     /// SQLite is standing in for Redis.
     Fallback(Serving),
     /// Other machines can't see this workspace, for this reason.
@@ -58,6 +62,7 @@ impl fmt::Display for Notice {
             Self::NotARepository { root } => {
                 write!(f, "not a git repository: {} is a separate workspace", root.display())
             }
+            Self::AdoptedRedis(adopted) => adopted.fmt(f),
             Self::Fallback(serving) => f.write_str(&describe_fallback(serving)),
             Self::NotShared(text) => f.write_str(text),
             // News is stored as a sentence, which may include a task's title or a path.
@@ -102,25 +107,25 @@ impl fmt::Display for Notice {
 pub fn describe_fallback(serving: &Serving) -> String {
     let url = serving.redis.as_deref().unwrap_or("Redis");
 
-    if let Some(person) = &serving.by_hand {
-        return format!(
-            "using the local file store, not {url}: {person} moved the workspace; to move it back: agentcoord store \
-             use redis"
-        );
+    match (&serving.by_hand, &serving.reason) {
+        (Some(person), _) => format!(
+            "using SQLite instead of {url}, because {person} moved the workspace; to move it back: agentcoord store use redis"
+        ),
+        (None, Some(reason)) => describe_outage(url, reason),
+        (None, None) => format!(
+            "this workspace started on SQLite, and will move to {url} once that server has proved healthy; to move it now: \
+             agentcoord store use redis"
+        ),
     }
-
-    let reason = serving
-        .reason
-        .as_deref()
-        .map(|reason| format!(" ({reason})"))
-        .unwrap_or_default();
-    format!("using the local file store, not {url}{reason}; agentcoord switches back when Redis is healthy again")
 }
 
 /// Receives notices as they come up.
 pub trait Reporter: fmt::Debug + Send + Sync {
     /// Passes a notice on to the caller. Returns false if the caller won't see it, as with `--quiet`.
     fn report(&self, notice: &Notice) -> bool;
+
+    /// Where the notices appear.
+    fn channel(&self) -> Channel;
 }
 
 /// A reporter that collects text to be included in a response, for callers that have no terminal.
@@ -148,10 +153,19 @@ impl Reporter for NoticeLog {
         match notice {
             // These are for the person who set up the workspace. A model can't act on them.
             Notice::CopiedStateDir { .. } | Notice::NotARepository { .. } | Notice::Fallback(_) => false,
+            // The person may never run a command, so the model has to pass this on.
+            Notice::AdoptedRedis(_) => {
+                self.add(&format!("Tell the user, and leave the decision to them: {notice}"));
+                true
+            }
             _ => {
                 self.add(&notice.to_string());
                 true
             }
         }
+    }
+
+    fn channel(&self) -> Channel {
+        Channel::Hook
     }
 }

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use agentcoord::core::board::{Mail, ReadInbox, ThreadPriority};
-use agentcoord::settings::keys;
+use agentcoord::environment::Environment;
+use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
 use agentcoord::{BackendChoice, CoordinationClient, Error, NewTask, SessionBuilder};
 use pyo3::prelude::*;
 
@@ -53,7 +54,10 @@ pub(crate) fn open(
             builder = builder.backend(BackendChoice::from_name(&name).ok_or_else(invalid)?);
             explicit.push(keys::BACKEND);
         }
-        if let Some(url) = redis_url {
+        let adopted_url = Environment::process()
+            .variable(GENERIC_REDIS_VARIABLE)
+            .filter(|_| redis_url.is_none() && use_settings != Some(true));
+        if let Some(url) = redis_url.or_else(|| adopted_url.clone()) {
             builder = builder.redis_url(url);
             explicit.push(keys::REDIS_URL);
         }
@@ -67,6 +71,10 @@ pub(crate) fn open(
         }
 
         let client = builder.await?;
+        let config = client.connection().config();
+        if let Some(adopted) = adopted_url.and_then(|url| AdoptedRedis::new(&url, config.backend, &config.state_dir)) {
+            adopted.log_once();
+        }
         if use_settings.is_none() {
             warn_about_ignored_settings(client.connection(), &directory, &explicit).await;
         }

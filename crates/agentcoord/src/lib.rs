@@ -110,6 +110,8 @@ pub mod escape;
 #[doc(hidden)]
 pub mod location;
 #[doc(hidden)]
+pub mod outage;
+#[doc(hidden)]
 pub mod priority;
 #[doc(hidden)]
 pub mod private_file;

@@ -1,8 +1,8 @@
 //! `init`: sets up this repository for coding agents, or removes that setup.
 
 use agentcoord::Workspace;
-use agentcoord::settings::Settings;
-use agentcoord_hooks::install::{self, ChangeKind, FileChange, Gap, Plan, Protection, Report};
+use agentcoord::settings::{Channel, Settings};
+use agentcoord_hooks::install::{self, ChangeKind, Edited, FileChange, Gap, Plan, Protection, Report};
 use agentcoord_hooks::integrations::{INTEGRATIONS, Integration};
 use serde::Serialize;
 
@@ -49,6 +49,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let plan = make_plan(settings, &args)?;
     let had_changes = plan.has_changes();
 
+    // Nothing has connected yet, so this is the best time to opt out. The first command that does connect says it again.
+    if let Some(adopted) = settings.adopted_redis()
+        && !args.remove
+        && !adopted.was_announced(Channel::Terminal)
+    {
+        context.note(&adopted.to_string());
+    }
+
     let report = if args.dry_run {
         plan.preview()
     } else {
@@ -60,6 +68,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     let mut view = View {
         was_listed: report.written && !args.yes,
+        is_removal: args.remove,
         report,
         gaps: Vec::new(),
         hint: None,
@@ -142,6 +151,8 @@ pub(crate) struct View {
     #[serde(skip)]
     was_listed: bool,
     #[serde(skip)]
+    is_removal: bool,
+    #[serde(skip)]
     next_step: Option<&'static str>,
 }
 
@@ -160,6 +171,17 @@ impl Render for View {
             }
         } else if report.changed_files().next().is_some() {
             page.toned(Tone::Faint, "nothing was written");
+        }
+
+        for Edited { file, command, .. } in &report.edited {
+            let message = if self.is_removal {
+                format!("left `{command}` in {file}, because you've edited it; remove it by hand")
+            } else {
+                format!(
+                    "{file} wasn't updated, because you've edited it; to regenerate it, delete it and run `agentcoord init`"
+                )
+            };
+            page.toned(Tone::Warn, message);
         }
 
         for skipped in report.describe_skipped() {

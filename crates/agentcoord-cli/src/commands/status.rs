@@ -6,7 +6,9 @@ use agentcoord::Serving;
 use agentcoord::attention::{Backlog, Omitted};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
+use agentcoord::outage::name_server;
 use agentcoord::settings::keys::STUCK_AFTER;
+use agentcoord::settings::{GENERIC_REDIS_VARIABLE, Settings};
 use agentcoord_build_queue::{BuildQueue, SlotUsage};
 use agentcoord_hooks::install::{Gap, find_gaps};
 use agentcoord_system::signals::Signal;
@@ -250,24 +252,31 @@ async fn look(context: &Context) -> Result<View, CliError> {
             sealed: state.sealed,
         },
         unprotected: unprotected.await.unwrap_or_default(),
-        backend: describe_backend(display_name(serving.engine.word()), serving, connection.namespace()),
+        backend: describe_backend(serving, connection.namespace(), context.settings()),
     })
 }
 
-/// Describes the active backend, which is called `name`.
-fn describe_backend(name: &str, serving: &Serving, namespace: &str) -> String {
-    match (&serving.redis, serving.degraded) {
-        (Some(url), true) => format!("{name} instead of {url} ({})", why(serving)),
-        (Some(url), false) if serving.protected => format!("{name} at {url}"),
-        (Some(url), false) => format!("{name} at {url}, without fallback, namespace {namespace}"),
-        (None, _) => format!("{name} (no Redis configured)"),
-    }
-}
+fn describe_backend(serving: &Serving, namespace: &str, settings: &Settings) -> String {
+    let name = display_name(serving.engine.word());
+    let Some(url) = &serving.redis else {
+        return format!("{name} (no Redis configured)");
+    };
 
-fn why(serving: &Serving) -> &str {
-    match (&serving.by_hand, &serving.reason) {
-        (Some(_), _) => "moved manually",
-        (None, Some(reason)) => reason,
-        (None, None) => "it was not reachable at the start",
+    let description = if serving.degraded {
+        let reason = match (&serving.by_hand, &serving.reason) {
+            (Some(_), _) => "moved manually",
+            (None, Some(reason)) => reason,
+            (None, None) => "the workspace hasn't moved there yet",
+        };
+        format!("{name} instead of redis ({})", name_server(url, reason))
+    } else if serving.protected {
+        format!("{name} at {url}")
+    } else {
+        format!("{name} at {url}, without fallback, namespace {namespace}")
+    };
+
+    match settings.adopted_redis() {
+        Some(_) => format!("{description}, from {GENERIC_REDIS_VARIABLE}"),
+        None => description,
     }
 }

@@ -1,9 +1,10 @@
 //! Prints a command's notes and warnings to stderr.
 
 use agentcoord::escape::escape_line;
+use agentcoord::settings::Channel;
 use agentcoord_caller::{Notice, NoticeLog, Reporter};
 
-use crate::output;
+use crate::output::{self, logging};
 
 /// The notes of one command. Each is shown only once.
 #[derive(Debug)]
@@ -33,10 +34,14 @@ impl Reporter for Notes {
     fn report(&self, notice: &Notice) -> bool {
         match notice {
             Notice::CopiedStateDir { .. } | Notice::Fallback(_) if !self.is_quiet => {
-                output::complain(&format!("warning: {notice}\n"));
+                logging::warn(&notice.to_string());
                 true
             }
             _ => self.add(&notice.to_string()),
         }
+    }
+
+    fn channel(&self) -> Channel {
+        Channel::Terminal
     }
 }

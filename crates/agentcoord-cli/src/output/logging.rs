@@ -1,8 +1,13 @@
 //! The log on stderr, for `-v` and for long-running commands.
 
+use std::io::{self, Write};
+use std::sync::{Mutex, PoisonError};
+
 use tracing_subscriber::filter::LevelFilter;
 
-use super::Complaints;
+use super::{Complaints, complain};
+
+static LAST_WARNING: Mutex<String> = Mutex::new(String::new());
 
 /// Starts to log to stderr: warnings, or more with each `-v`. A second start changes nothing.
 pub(crate) fn start(verbosity: u8) {
@@ -14,7 +19,37 @@ pub(crate) fn start(verbosity: u8) {
     };
     let subscriber = tracing_subscriber::fmt()
         .with_max_level(level)
-        .with_writer(|| Complaints)
-        .with_ansi(false);
-    drop(subscriber.without_time().with_target(false).try_init());
+        .with_ansi(false)
+        .without_time()
+        .with_target(false);
+
+    // This only fails if logging has already started.
+    drop(match verbosity {
+        0 => subscriber.with_level(false).with_writer(|| Warnings).try_init(),
+        _ => subscriber.with_writer(|| Complaints).try_init(),
+    });
+}
+
+/// Prints a warning, unless it repeats the last one. A command and the library may both notice the same problem.
+pub(crate) fn warn(text: &str) {
+    let mut last = LAST_WARNING.lock().unwrap_or_else(PoisonError::into_inner);
+
+    if *last != text {
+        complain(&format!("warning: {text}\n"));
+        text.clone_into(&mut last);
+    }
+}
+
+/// Prints log lines like a command's own warnings.
+struct Warnings;
+
+impl Write for Warnings {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        warn(String::from_utf8_lossy(line).trim());
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }

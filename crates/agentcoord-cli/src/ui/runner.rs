@@ -78,6 +78,9 @@ impl<'a> CommandRunner<'a> {
 /// They print nothing and produce tables. They also resolve paths from the root of the worktree, which is how rows show
 /// them.
 pub(super) fn embedded_context(outer: &Context) -> Context {
+    // The new context has no way to show this.
+    outer.invocation().report_adopted_redis();
+
     let mut settings = outer.settings().clone();
     settings.cwd = settings.root.clone();
 

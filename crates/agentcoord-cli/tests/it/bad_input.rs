@@ -108,7 +108,7 @@ fn new_workspace_without_its_redis_works_on_files_and_says_so_once() {
     );
     let warnings: Vec<&str> = said.stderr.lines().collect();
     assert!(
-        warnings.len() == 1 && warnings[0].starts_with("warning: using the local file store"),
+        warnings.len() == 1 && warnings[0].starts_with("warning: using SQLite until Redis is back"),
         "{}",
         said.stderr
     );

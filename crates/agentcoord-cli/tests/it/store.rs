@@ -132,10 +132,18 @@ fn commands_alone_lose_nothing_with_redis_and_take_it_up_again() {
     let said = terminal.agent("ben").run(&["locks", "acquire", "a"]);
     assert_eq!(said.exit, 4, "{}", said.stderr);
     assert!(
-        said.stderr.contains("warning: using the local file store"),
+        said.stderr.starts_with("warning: using SQLite until"),
         "{}",
         said.stderr
     );
+    assert_eq!(said.stderr.matches("SQLite").count(), 1, "{}", said.stderr);
+    for text in [
+        said.stderr,
+        terminal.run(&["store"]).stdout,
+        terminal.run(&["status"]).stdout,
+    ] {
+        assert!(text.lines().all(|line| line.matches("redis://").count() <= 1), "{text}");
+    }
     terminal.data(&["tasks", "add", "Second"]);
     let store = terminal.data(&["store"]);
     assert_eq!((&store["engine"], &store["degraded"]), (&json!("files"), &json!(true)));

@@ -15,6 +15,7 @@ use super::{Decision, errors, probe};
 use crate::audit_entry::Entry;
 use crate::host::outage_report::reporting_process;
 use crate::host::{SHARED, clones, mode_is_gone, owner_of};
+use crate::outage::describe_outage;
 
 impl Decision<'_> {
     pub(super) async fn ask(&mut self, question: &Question) -> Result<()> {
@@ -142,7 +143,11 @@ impl Decision<'_> {
         failpoint::reached("failover/read");
         match self.lock.install(found, &self.host.clock().read(), &note(row)?) {
             Ok(installed) => {
-                tracing::warn!(epoch = %installed.row.epoch, carried = installed.carried, "using the local file store");
+                tracing::info!(epoch = %installed.row.epoch, carried = installed.carried, "SQLite has taken over");
+                if let Goal::CheckRedis(_) | Goal::Serve = self.goal {
+                    let reason = installed.row.reason.as_deref().unwrap_or("not reachable");
+                    tracing::warn!("{}", describe_outage(&self.host.shown_url(), reason));
+                }
                 self.known.row = Some(installed.row);
             }
             Err(error) => match Gap::behind(&error) {
@@ -164,7 +169,7 @@ impl Decision<'_> {
         found.events.retain(|csn, _| *csn < first);
         let reason =
             format!("changes {first} to {last} are lost, because neither the journals nor Redis have all of them");
-        tracing::warn!(epoch = %row.epoch, reason, "using the local file store without some changes");
+        tracing::warn!(epoch = %row.epoch, reason, "using SQLite without some changes");
         let note = Entry::new(
             by,
             "engine_switch",

@@ -13,9 +13,8 @@ use agentcoord_core::replica::Gap;
 use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::ModeLock;
 use agentcoord_redis::{ProbeResult, ServerInfo};
-use futures_util::future::BoxFuture;
-
 pub(crate) use errors::not_ours;
+use futures_util::future::BoxFuture;
 use refusals::refused;
 
 use crate::config::BackendChoice;
@@ -249,12 +248,12 @@ impl<'a> Decision<'a> {
         self.lock.write(&row)?;
         match row.phase {
             Phase::Preparing => {
-                tracing::warn!(%epoch, reason = row.reason, "taking over from Redis");
+                tracing::info!(%epoch, reason = row.reason, "taking over from Redis");
                 failpoint::reached("failover/preparing");
             }
             Phase::Returning => failpoint::reached("failback/leaving"),
             Phase::Serving if is_redis && before == Some(Phase::Returning) => {
-                tracing::warn!(%epoch, "using Redis again");
+                tracing::warn!("moved the workspace from SQLite to Redis");
                 failpoint::reached("failback/arrived");
             }
             Phase::Serving => {}

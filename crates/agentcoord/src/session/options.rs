@@ -45,6 +45,10 @@ impl ConnectionOptions {
         let settings = Settings::resolve(&self.to_overrides(), environment)?;
         let mut config = self.apply_to(settings.connection_config()?);
 
+        if let Some(adopted) = settings.adopted_redis() {
+            adopted.log_once();
+        }
+
         // Choosing other approvers doesn't bring revoked keys back.
         if let Some(approvers) = &mut config.approvers
             && approvers.revoked_keys.is_none()

@@ -6,6 +6,7 @@
 //! A repository's file is untrusted input until a person has approved it. [`Settings::connection_config`] is the only
 //! way from settings to a backend, and it fails until then.
 
+mod adopted_redis;
 mod commands;
 mod error;
 mod file;
@@ -19,6 +20,7 @@ mod sources;
 pub(crate) mod testing;
 mod trust;
 
+pub use self::adopted_redis::{AdoptedRedis, Channel, GENERIC_REDIS_VARIABLE};
 pub use self::commands::CommittedSettings;
 pub use self::error::{NotApproved, SettingsError, TRUST_VARIABLE};
 pub use self::file::{REPOSITORY_FILE, UnknownKey};

@@ -12,6 +12,7 @@ use agentcoord_fs::file_owner::accept_caller;
 use agentcoord_system::files::real;
 use agentcoord_system::machine;
 
+use super::adopted_redis::{AdoptedRedis, GENERIC_REDIS_VARIABLE};
 use super::error::SettingsError;
 use super::file::{SettingsFile, UnknownKey};
 use super::keys::{self, Key};
@@ -251,6 +252,19 @@ impl Settings {
     pub fn is_set_by_variable(&self, key: Key) -> bool {
         self.setting(key)
             .is_some_and(|setting| matches!(setting.origin, Origin::Environment(_)))
+    }
+
+    /// The Redis that's in use, if its URL comes from the generic `REDIS_URL`.
+    #[must_use]
+    pub fn adopted_redis(&self) -> Option<AdoptedRedis> {
+        let setting = self.setting(keys::REDIS_URL)?;
+
+        match &setting.origin {
+            Origin::Environment(name) if name == GENERIC_REDIS_VARIABLE => {
+                AdoptedRedis::new(setting.value.as_deref()?, self.backend, &self.state_dir)
+            }
+            _ => None,
+        }
     }
 
     /// The agent named by `--as` or `AGENTCOORD_AGENT`.

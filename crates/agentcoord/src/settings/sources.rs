@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::adopted_redis::GENERIC_REDIS_VARIABLE;
 use super::error::SettingsError;
 use super::file::SettingsFile;
 use super::keys::{BACKEND, COLOR, Key, REDIS_URL, Scope};
@@ -120,8 +121,8 @@ impl<'a> Sources<'a> {
         match key {
             REDIS_URL => self
                 .environment
-                .variable("REDIS_URL")
-                .map(|url| setting(url, "REDIS_URL")),
+                .variable(GENERIC_REDIS_VARIABLE)
+                .map(|url| setting(url, GENERIC_REDIS_VARIABLE)),
             COLOR => self
                 .environment
                 .variable("NO_COLOR")

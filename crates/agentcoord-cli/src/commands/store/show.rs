@@ -1,5 +1,6 @@
 //! `store` alone: the engine of the workspace, the state of the other one, and the places of the data.
 
+use agentcoord::outage::name_server;
 use agentcoord::{RedisNow, duration};
 use agentcoord_caller::BackendStatus;
 use serde::Serialize;
@@ -83,7 +84,7 @@ impl Render for View {
             };
             words.to_owned()
         });
-        let redis = self.redis.url.as_ref().map(|url| format!("{url}: {}", self.redis.now));
+        let redis = self.redis.url.as_ref().map(|url| name_server(url, &self.redis.now));
         let replica = self.files.lag.map(|lag| match lag {
             0 => "up to date".to_owned(),
             lag => format!(
@@ -150,7 +151,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         RedisNow::Ready if condition.by_hand => {
             "healthy; to move the workspace back: agentcoord store use redis".to_owned()
         }
-        RedisNow::Ready => format!("healthy; agentcoord switches back to it after {return_after}"),
+        RedisNow::Ready => format!("healthy; the workspace moves there after {return_after}"),
         RedisNow::Other(what) | RedisNow::Away(what) => what.clone(),
     };
     let url = (condition.redis != RedisNow::NotAsked).then(|| connection.shown_redis_url());

@@ -1,0 +1,123 @@
+//! Tells the user when a workspace uses the Redis in `REDIS_URL`.
+//!
+//! That variable often points at the database of the application being worked on, so nobody may have meant it for us.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use agentcoord_redis::RedisUrl;
+use serde::{Deserialize, Serialize};
+
+use crate::cache_file;
+use crate::config::BackendChoice;
+
+/// The variable that other programs use too, and that applies when `AGENTCOORD_REDIS_URL` isn't set.
+pub const GENERIC_REDIS_VARIABLE: &str = "REDIS_URL";
+
+/// Where a notice appears, from the least visible to the most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Channel {
+    /// A program's log, which nobody may be reading.
+    Log,
+    /// A hook's response, which only the model reads.
+    Hook,
+    /// A command's output.
+    Terminal,
+}
+
+/// The most visible notice so far.
+#[derive(Serialize, Deserialize)]
+struct Announcement {
+    url: String,
+    channel: Channel,
+}
+
+/// A Redis that's only in use because `REDIS_URL` names it. It's displayed as the notice for the user.
+#[derive(Clone, Debug)]
+pub struct AdoptedRedis {
+    /// Without its password.
+    url: String,
+    state_file: PathBuf,
+}
+
+impl AdoptedRedis {
+    /// Takes the value of `REDIS_URL`. Returns `None` if a workspace with this backend won't connect to it.
+    #[must_use]
+    pub fn new(url: &str, backend: BackendChoice, state_dir: &Path) -> Option<Self> {
+        if backend == BackendChoice::Files {
+            return None;
+        }
+
+        Some(Self {
+            // An invalid URL is reported when connecting.
+            url: RedisUrl::parse(url).ok()?.to_string(),
+            state_file: state_dir.join("adopted-redis"),
+        })
+    }
+
+    /// Returns whether the notice has already appeared on this channel, or on a more visible one.
+    #[must_use]
+    pub fn was_announced(&self, channel: Channel) -> bool {
+        // Reading would create the file, along with the state directory.
+        self.state_file.exists()
+            && cache_file::read::<Option<Announcement>>(&self.state_file)
+                .is_some_and(|last| last.url == self.url && last.channel >= channel)
+    }
+
+    /// Calls `announce` unless the notice has already appeared. It returns whether the notice was really shown.
+    pub fn announce_once(&self, channel: Channel, announce: impl FnOnce() -> bool) {
+        if self.was_announced(channel) || !announce() {
+            return;
+        }
+
+        let url = self.url.clone();
+        cache_file::update(&self.state_file, |last| *last = Some(Announcement { url, channel }));
+    }
+
+    /// Logs the notice as a warning, unless it has already appeared.
+    pub fn log_once(&self) {
+        self.announce_once(Channel::Log, || {
+            tracing::warn!("{self}");
+            true
+        });
+    }
+}
+
+impl fmt::Display for AdoptedRedis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{GENERIC_REDIS_VARIABLE} is set, so AgentCoord keeps this workspace's data in {}. To opt out, set \
+             AGENTCOORD_BACKEND=sqlite. If the workspace is already in use, also run `agentcoord store use sqlite`.",
+            self.url
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn notice_is_only_repeated_more_visibly_or_for_another_server() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let announces = |url, channel, is_shown| {
+            let adopted = AdoptedRedis::new(url, BackendChoice::Auto, &dir.path().join("state")).expect("a valid URL");
+            let mut was_called = false;
+            adopted.announce_once(channel, || {
+                was_called = true;
+                is_shown
+            });
+            was_called
+        };
+
+        for channel in [Channel::Log, Channel::Hook, Channel::Terminal] {
+            assert!(announces("redis://a", channel, false));
+            assert!(announces("redis://a", channel, true));
+            assert!(!announces("redis://a", channel, true));
+            assert!(!announces("redis://a", Channel::Log, true));
+        }
+        assert!(announces("redis://b", Channel::Log, true));
+    }
+}
