@@ -4,8 +4,8 @@ use agentcoord::escape::escape_line;
 use tabled::grid::util::string::get_line_width;
 
 /// Columns that a narrow terminal does without, the first one first. The command that shows a row has them all.
-const SPARE: [&str; 10] = [
-    "PRIO", "TAGS", "ROLE", "DONE", "MESSAGES", "SINCE", "AGE", "SEEN", "ENDS", "EXPIRES",
+const SPARE: [&str; 11] = [
+    "PRIO", "TAGS", "ROLE", "ENDED", "MESSAGES", "SINCE", "AGE", "PROGRESS", "SEEN", "ENDS", "EXPIRES",
 ];
 /// Columns of prose are not cut below this width.
 const PROSE: usize = 12;
@@ -170,7 +170,7 @@ mod tests {
             column("TAGS", ["shop", "shop"]),
             column("CLAIMED BY", ["brave-heron", ""]),
             column("AGE", ["12m ago", "just now"]),
-            column("DONE", ["40%", ""]),
+            column("PROGRESS", ["40%", ""]),
         ]
     }
 
@@ -179,7 +179,7 @@ mod tests {
         let at = |width| fitted(tasks(), width).swap_remove(1).join("|");
         assert_eq!(
             at(80),
-            "4f8553c4|in progress|Rotate the signing keys of …|brave-heron|12m ago|40%"
+            "4f8553c4|in progress|Rotate the signing keys of the sh…|brave-heron|40%"
         );
         assert_eq!(at(60), "4f8553c4|in progress|Rotate the signing keys…|brave-heron");
         assert!(

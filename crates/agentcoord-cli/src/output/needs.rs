@@ -92,14 +92,14 @@ pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, m
     }
 
     // Needs are sorted by kind, so any duplicates are next to each other.
-    let mut hints: Vec<&str> = needs
-        .iter()
-        .take(max_rows)
-        .map(|need| resolution_hint(need.kind))
-        .collect();
-    hints.dedup();
-    for hint in hints {
-        page.toned(Tone::Faint, hint);
+    let mut kinds: Vec<NeedKind> = needs.iter().take(max_rows).map(|need| need.kind).collect();
+    kinds.dedup_by_key(|kind| resolution_hint(*kind));
+
+    if !kinds.is_empty() {
+        page.gap();
+    }
+    for kind in kinds {
+        page.hint(hint_label(kind), resolution_hint(kind));
     }
 }
 
@@ -167,6 +167,18 @@ pub(crate) fn show_command(kind: NeedKind) -> &'static str {
     }
 }
 
+fn hint_label(kind: NeedKind) -> &'static str {
+    match kind {
+        NeedKind::Approval => "To decide",
+        NeedKind::Question => "To answer",
+        NeedKind::Prompt | NeedKind::TurnOver => "If an agent is waiting",
+        NeedKind::FailedTask => "If failed",
+        NeedKind::BlockingTask => "If blocked",
+        NeedKind::Silent => "If silent",
+        NeedKind::Stuck => "If stuck",
+    }
+}
+
 fn resolution_hint(kind: NeedKind) -> &'static str {
     match kind {
         NeedKind::Approval => "agentcoord approve ID, or reject ID -m WHY",
@@ -176,9 +188,7 @@ fn resolution_hint(kind: NeedKind) -> &'static str {
         NeedKind::BlockingTask => "agentcoord tasks retry ID, or cancel what waits for it: agentcoord tasks",
         NeedKind::OrphanedTask => "agentcoord tasks retry ID to run it without the deleted task, or tasks cancel ID",
         NeedKind::Silent => "agentcoord agents evict AGENT --kill -m WHY",
-        NeedKind::Stuck => {
-            "agentcoord agents tell AGENT TEXT, or agents leave AGENT, or agents evict AGENT --kill -m WHY"
-        }
+        NeedKind::Stuck => "agentcoord agents tell AGENT TEXT, agents leave AGENT, or agents evict AGENT --kill -m WHY",
     }
 }
 

@@ -134,6 +134,14 @@ impl Page {
         }
     }
 
+    /// Adds a hint about what to do. In a terminal, its label says which rows it's for.
+    pub(crate) fn hint(&mut self, label: &str, hint: &str) {
+        match self.way {
+            Some(_) => self.toned(Tone::Faint, hint),
+            None => self.toned(Tone::Faint, format!("{label}: {hint}")),
+        }
+    }
+
     /// Adds a fact, and the command that leads on, or what does the same here.
     fn advise(&mut self, fact: &str, command: &str) {
         let way = self.way.map_or_else(|| command.to_owned(), |way| way(command));

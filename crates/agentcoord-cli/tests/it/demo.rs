@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::http::Server;
 use crate::terminal::{Repository, Terminal};
 
 /// Returns a terminal with its temporary directory in the repository.
@@ -115,6 +116,18 @@ fn commands_that_end_the_demo_work_when_pasted() {
             "{stdout}"
         );
     }
+}
+
+#[test]
+fn dashboard_command_shows_the_demos_workspace() {
+    let repository = Repository::new();
+    let terminal = terminal(&repository).variable("PATH", "/nowhere");
+    let data = terminal.data(&["demo", "--agents", "2", "--tasks", "3"]);
+
+    let words: Vec<&str> = data["dashboard"].as_str().unwrap().split(' ').skip(1).collect();
+    let server = Server::run(&terminal, &[&words[..], &["--address", "127.0.0.1:0"]].concat());
+
+    assert!(server.get("/tasks").body.contains("Edit #3: file-3.txt"));
 }
 
 #[test]

@@ -37,7 +37,10 @@ fn question_to_a_person_waits_until_a_person_answers() {
     let question = |text: &str| ["question", "finch", text].map(str::to_owned);
     assert_eq!(needs(&person), [question("Keys: Keep the old key for 7 or 30 days?")]);
     let status = person.run(&["status"]).stdout;
-    assert!(status.contains("agentcoord board reply ID TEXT"), "{status}");
+    assert!(
+        status.contains("\n\nTo answer: agentcoord board reply ID TEXT"),
+        "{status}"
+    );
     finch.data(&["board", "reply", &thread, "It matters for the audit."]);
     assert_eq!(
         needs(&person),

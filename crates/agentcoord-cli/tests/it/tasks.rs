@@ -460,3 +460,37 @@ fn log_names_the_task_that_was_changed_and_not_its_dependents() {
         assert!(log.contains(&format!("{verb} {id} Schema")), "{log}");
     }
 }
+
+#[test]
+fn table_lists_active_tasks_first_on_pages_of_any_size() {
+    let repository = Repository::new();
+    let ann = repository.terminal().agent("ann");
+    for title in ["job-a", "job-b", "job-c", "job-d"] {
+        ann.data(&["tasks", "add", title]);
+    }
+    ann.data(&["tasks", "claim"]);
+    repository.terminal().agent("ben").data(&["tasks", "claim"]);
+
+    for limit in ["1", "2", "3", "50"] {
+        let mut titles = Vec::new();
+        let mut page = ann.run(&["tasks", "--limit", limit]).stdout;
+        loop {
+            titles.extend(
+                page.split_whitespace()
+                    .filter(|word| word.starts_with("job-"))
+                    .map(str::to_owned),
+            );
+            let Some((_, cursor)) = page.split_once("--cursor") else {
+                break;
+            };
+            page = ann.run(&["tasks", "--limit", limit, "--cursor", cursor.trim()]).stdout;
+        }
+
+        assert_eq!(titles, ["job-a", "job-b", "job-c", "job-d"], "pages of {limit}");
+    }
+    assert_eq!(
+        ann.data(&["tasks"])["items"][0]["title"],
+        "job-c",
+        "JSON has the backend's order"
+    );
+}

@@ -8,7 +8,7 @@ mod edit;
 mod team;
 mod view;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use agentcoord::BackendChoice;
 use agentcoord::settings::keys::REDIS_URL;
@@ -95,6 +95,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         name: name.clone(),
     };
 
+    let prefix = command_prefix(context)?;
+    let quoted_directory = shell_quote(&directory.display().to_string());
+    let mut explore = vec![format!("cd {quoted_directory}")];
+    explore.extend(["audit", "board", "tasks --status completed", "log"].map(|command| format!("{prefix} {command}")));
+
     Ok(View {
         agents: team.names.iter().map(count_edits).collect(),
         tasks,
@@ -103,13 +108,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         recovered_after_ms,
         story: team.story,
         checks,
-        explore: list_commands_to_explore(context, &directory)?,
+        explore,
+        dashboard: cfg!(feature = "serve").then(|| format!("{prefix} -C {quoted_directory} serve")),
         directory,
     })
 }
 
-/// Lists commands that show the demo's workspace when they're pasted into the user's shell.
-fn list_commands_to_explore(context: &Context, directory: &Path) -> Result<Vec<String>, CliError> {
+/// Returns the start of a command that works on the demo's workspace, when it's run in the demo's directory.
+fn command_prefix(context: &Context) -> Result<String, CliError> {
     let settings = context.settings();
 
     // After `cargo demo`, it usually isn't installed yet.
@@ -121,10 +127,5 @@ fn list_commands_to_explore(context: &Context, directory: &Path) -> Result<Vec<S
     let would_use_redis = settings.value(REDIS_URL).is_some() || settings.backend != BackendChoice::Auto;
     let backend = if would_use_redis { " --backend sqlite" } else { "" };
 
-    let commands = ["audit", "board", "tasks --status completed", "log"];
-    let commands = commands.map(|command| format!("{program} --state-dir {STATE}{backend} {command}"));
-    Ok([format!("cd {}", shell_quote(&directory.display().to_string()))]
-        .into_iter()
-        .chain(commands)
-        .collect())
+    Ok(format!("{program} --state-dir {STATE}{backend}"))
 }

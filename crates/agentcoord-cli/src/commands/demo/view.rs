@@ -22,6 +22,8 @@ pub(crate) struct View {
     pub(super) directory: PathBuf,
     /// Shell commands that show the workspace.
     pub(super) explore: Vec<String>,
+    /// The command that serves its dashboard, if this build has one.
+    pub(super) dashboard: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -55,6 +57,12 @@ impl Render for View {
             } else {
                 page.toned(Tone::Bad, format!("FAILED   {what}"));
             }
+        }
+
+        if let Some(command) = &self.dashboard {
+            page.gap();
+            page.line("To see the result in the dashboard:");
+            page.block(command, 2);
         }
 
         page.gap();

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::view::{TaskView, grid};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::{Page, Render, Total, items};
+use crate::output::{Format, Page, Render, Total, items};
 
 /// The most tasks that are listed for one agent.
 const MAX_CLAIMED_TASKS: usize = 100;
@@ -18,6 +18,10 @@ const MAX_PAGES: usize = 10;
 
 /// Counting of the tasks that match a filter stops at this number.
 const MAX_COUNTED_TASKS: usize = 1_000;
+
+const ACTIVE_STATUSES: [TaskStatus; 2] = [TaskStatus::Claimed, TaskStatus::InProgress];
+/// Marks a cursor that points into the active tasks, so that the other tasks are still to come.
+const ACTIVE_CURSOR_PREFIX: &str = "active.";
 
 #[derive(Debug, Serialize)]
 pub(crate) struct TaskList {
@@ -50,7 +54,7 @@ impl TaskList {
     #[boxed]
     pub(crate) async fn claimed_by(context: &Context, agent: &str) -> Result<TaskList, CliError> {
         let filter = TaskFilter {
-            statuses: vec![TaskStatus::Claimed, TaskStatus::InProgress],
+            statuses: ACTIVE_STATUSES.to_vec(),
             claimed_by: Some(agent.to_owned()),
             limit: MAX_CLAIMED_TASKS,
             ..TaskFilter::default()
@@ -61,7 +65,11 @@ impl TaskList {
     /// Reads one page of the tasks that match a filter.
     pub(super) async fn read(context: &Context, filter: TaskFilter) -> Result<Self, CliError> {
         let store = context.store().await?;
-        let (items, cursor) = read_page(&store, filter.clone()).await?;
+        let (items, cursor) = match context.options().format {
+            Format::Table => read_active_first(&store, filter.clone()).await?,
+            // Scripts rely on the backend's order.
+            Format::Json | Format::Jsonl | Format::Id => read_page(&store, filter.clone()).await?,
+        };
         let total = match (&filter.cursor, &cursor) {
             (None, None) => Total::exactly(items.len()),
             _ => count_matches(&store, filter).await?,
@@ -101,6 +109,39 @@ async fn count_matches(store: &Store, filter: TaskFilter) -> Result<Total, CliEr
     } else {
         Total::at_least(found.len())
     })
+}
+
+/// Like [`read_page`], but starts with the tasks that agents are working on.
+async fn read_active_first(store: &Store, filter: TaskFilter) -> Result<(Vec<Task>, Option<String>), CliError> {
+    let (active, others): (Vec<_>, Vec<_>) = TaskStatus::ALL
+        .into_iter()
+        .filter(|status| filter.statuses.is_empty() || filter.statuses.contains(status))
+        .partition(|status| ACTIVE_STATUSES.contains(status));
+    if active.is_empty() || others.is_empty() {
+        return read_page(store, filter).await;
+    }
+
+    let select = |statuses, cursor: Option<&str>, limit| TaskFilter {
+        statuses,
+        cursor: cursor.map(str::to_owned),
+        limit,
+        ..filter.clone()
+    };
+
+    let cursor = filter.cursor.as_deref();
+    let active_cursor = cursor.and_then(|cursor| cursor.strip_prefix(ACTIVE_CURSOR_PREFIX));
+    if cursor.is_some() && active_cursor.is_none() {
+        return read_page(store, select(others, cursor, filter.limit)).await;
+    }
+
+    let (mut items, next) = read_page(store, select(active, active_cursor, filter.limit)).await?;
+    if let Some(next) = next {
+        return Ok((items, Some(format!("{ACTIVE_CURSOR_PREFIX}{next}"))));
+    }
+
+    let (rest, next) = read_page(store, select(others, None, filter.limit - items.len())).await?;
+    items.extend(rest);
+    Ok((items, next))
 }
 
 /// Returns matching tasks, and the cursor to continue from.

@@ -191,9 +191,19 @@ fn standing(task: &TaskView) -> String {
 }
 
 pub(crate) fn grid(items: &[TaskView]) -> Grid {
-    let mut grid = Grid::new(["ID", "STATUS", "PRIO", "TITLE", "TAGS", "CLAIMED BY", "AGE", "DONE"]);
+    let mut grid = Grid::new([
+        "ID",
+        "STATUS",
+        "PRIO",
+        "TITLE",
+        "TAGS",
+        "CLAIMED BY",
+        "AGE",
+        "PROGRESS",
+        "ENDED",
+    ]);
     for task in items {
-        let progress = task.percent.map(|p| format!("{p}%")).unwrap_or_default();
+        let percent = task.percent.filter(|_| !task.status.is_final());
         let cells = [
             task.id.clone(),
             standing(task),
@@ -203,7 +213,8 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
             task.tags.join(", "),
             task.claimed_by.clone().unwrap_or_default(),
             ago(task.created_at),
-            task.completed_at.map_or(progress, ago),
+            percent.map(|percent| format!("{percent}%")).unwrap_or_default(),
+            task.completed_at.map(ago).unwrap_or_default(),
         ];
         let tone = match task {
             // A task that waits for a lost one never starts by itself.
