@@ -183,14 +183,14 @@ fn export_writes_its_files_and_never_replaces_others() {
     ann.data(&["locks", "acquire", "src/a|b.rs", "-m", "<b>why</b>"]);
     ann.data(&["tasks", "add", "Do | it"]);
     ann.data(&["tasks", "claim"]);
-    ann.data(&["board", "post", "Hello", "# no heading\n\u{1b}[31m"]);
+    ann.data(&["board", "post", "![Hello](x)", "# no heading\n\u{1b}[31m"]);
     assert_eq!(ann.run(&["export", "--dir", "src"]).exit, 0);
     let read = |name: &str| std::fs::read_to_string(repository.root().join("src").join(name)).unwrap();
     let (status, board) = (read("STATUS.md"), read("BOARD.md"));
-    assert!(status.contains("- `src/a|b.rs` by ann: &lt;b>why&lt;/b>"), "{status}");
+    assert!(status.contains(r"| src/a\|b.rs | ann | &lt;b>why&lt;/b> |"), "{status}");
     assert!(status.contains("| Do \\| it | claimed | ann |"), "{status}");
     assert!(
-        board.contains("## Hello") && board.contains("    # no heading\n    \\u{1b}[31m\n"),
+        board.contains(r"## !\[Hello\](x)") && board.contains("    # no heading\n    \\u{1b}[31m\n"),
         "{board}"
     );
     assert_eq!(

@@ -1,5 +1,7 @@
 //! `export`: writes STATUS.md and BOARD.md.
 
+mod markdown;
+
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
@@ -8,8 +10,8 @@ use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::board::{Board, ThreadFilter, ThreadStatus};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
-use agentcoord::escape::{escape_block, escape_line};
 
+use self::markdown::{code_block, escape};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -83,20 +85,6 @@ fn replace(dir: &Path, path: &Path, text: &str) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Escapes foreign text for a table cell.
-fn cell(text: &str) -> String {
-    // A `|` would begin another cell, and a `<` a tag of HTML.
-    escape_line(text)
-        .replace('\\', "\\\\")
-        .replace('|', "\\|")
-        .replace('<', "&lt;")
-}
-
-/// Escapes foreign text for a heading or a line.
-fn inline(text: &str) -> String {
-    escape_line(text).replace('<', "&lt;")
-}
-
 fn when(ms: u64) -> String {
     Stamp(ms)
         .rfc3339()
@@ -116,9 +104,9 @@ async fn status(store: &Store) -> Result<String, CliError> {
         out.push_str("| Name | Role | Doing | Locks | Tasks | Last seen |\n|---|---|---|---|---|---|\n");
     }
     for agent in agents {
-        let doing = cell(agent.doing.as_deref().unwrap_or_default());
+        let doing = escape(agent.doing.as_deref().unwrap_or_default());
         let seen = when(agent.last_heartbeat);
-        let (name, role) = (cell(&agent.name), cell(&agent.role));
+        let (name, role) = (escape(&agent.name), escape(&agent.role));
         out += &format!(
             "| {name} | {role} | {doing} | {} | {} | {seen} |\n",
             agent.locks.len(),
@@ -129,19 +117,14 @@ async fn status(store: &Store) -> Result<String, CliError> {
     let locks = store.locks().list().await?;
     if locks.is_empty() {
         out.push_str("Nothing is locked.\n");
+    } else {
+        out.push_str("| Path | Held by | Reason |\n|---|---|---|\n");
     }
     for (path, state) in locks {
         for holder in &state.holders {
-            let intent = holder
-                .intent
-                .as_ref()
-                .map(|why| format!(": {}", inline(why)))
-                .unwrap_or_default();
-            out += &format!(
-                "- `{}` by {}{intent}\n",
-                escape_line(path.as_str()),
-                inline(&holder.name)
-            );
+            let intent = holder.intent.as_deref().unwrap_or_default();
+            let cells = [path.as_str(), &holder.name, intent].map(escape);
+            out += &format!("| {} |\n", cells.join(" | "));
         }
     }
     out.push_str("\n## Pending approvals\n\n");
@@ -150,7 +133,7 @@ async fn status(store: &Store) -> Result<String, CliError> {
         out.push_str("None.\n");
     }
     for approval in pending {
-        let (kind, what) = (inline(&approval.action_type), inline(&approval.description));
+        let (kind, what) = (escape(&approval.action_type), escape(&approval.description));
         out += &format!("- {} {kind}: {what} (`agentcoord approve {0}`)\n", approval.key);
     }
     out.push_str("\n## Tasks\n\n");
@@ -172,11 +155,11 @@ async fn status(store: &Store) -> Result<String, CliError> {
         let page = store.tasks().list(&filter).await?;
         for task in page.items {
             out += std::mem::take(&mut header);
-            let who = cell(task.name.as_deref().unwrap_or_default());
+            let who = escape(task.name.as_deref().unwrap_or_default());
             out += &format!(
                 "| {} | {} | {} | {who} |\n",
                 task.key,
-                cell(&task.title),
+                escape(&task.title),
                 task.status.word()
             );
         }
@@ -197,22 +180,19 @@ async fn board(store: &Store) -> Result<String, CliError> {
     loop {
         let page = store.board().list(&filter).await?;
         for thread in page.items {
-            out += &format!("\n## {}\n\n", inline(&thread.title));
+            out += &format!("\n## {}\n\n", escape(&thread.title));
             let facts = [
                 thread.key.clone(),
                 thread.status.word().to_owned(),
                 thread.priority.word().to_owned(),
             ];
-            let by = inline(&thread.posted_by);
+            let by = escape(&thread.posted_by);
             out += &format!("{}, by {by}, {} UTC\n", facts.join(", "), when(thread.posted_at));
             let most = usize::try_from(thread.count).unwrap_or(usize::MAX);
             for message in Board::messages(store, &thread, 0, most).await? {
                 let at = when(message.posted_at);
-                out += &format!("\n**{}**, {at} UTC\n\n", inline(&message.author));
-                // An indented block is plain text, whatever it contains.
-                for text in escape_block(&message.content).lines() {
-                    out += &format!("    {text}\n");
-                }
+                out += &format!("\n**{}**, {at} UTC\n\n", escape(&message.author));
+                out += &code_block(&message.content);
             }
         }
         match page.cursor {
