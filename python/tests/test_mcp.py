@@ -17,7 +17,7 @@ from mcp.client.streamable_http import streamable_http_client
 from mcp.shared._httpx_utils import create_mcp_http_client
 from mcp_types import TextContent
 
-TOKEN = "a-token"
+TOKEN = "a-token-for-the-tests"
 
 Connect = Callable[[str], AbstractAsyncContextManager[Client]]
 

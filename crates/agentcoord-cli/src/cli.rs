@@ -5,7 +5,9 @@ use std::ffi::OsString;
 use clap::{CommandFactory, FromArgMatches, Parser};
 
 use crate::command_table::Command;
+use crate::error::CliError;
 use crate::flags::Global;
+use crate::process::piped_args;
 use crate::synonyms;
 
 /// Coordinate AI coding agents and people who work on the same code base.
@@ -23,8 +25,11 @@ pub(crate) struct Cli {
 
 impl Cli {
     /// Returns the words of the command line, with short forms spelled out.
-    pub(crate) fn words() -> Vec<OsString> {
-        synonyms::spelled_out(std::env::args_os().collect(), Self::command)
+    pub(crate) fn words() -> Result<Vec<OsString>, CliError> {
+        let words = piped_args::read_command_line()
+            .map_err(|error| CliError::invalid(format!("{} expects a JSON array: {error}", piped_args::FLAG)))?;
+
+        Ok(synonyms::spelled_out(words, Self::command))
     }
 
     /// Parses the command line with only those commands that a word of it names. Clap gives each command a copy of all

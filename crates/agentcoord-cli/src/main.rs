@@ -61,10 +61,13 @@ fn main() -> ExitCode {
     if let Some(args) = commands::hook::Args::from_command_line() {
         return ExitCode::from(commands::hook::run_hook(&args).code());
     }
-    let words = Cli::words();
-    let exit = match Cli::read(&words) {
-        Ok(cli) => answer(cli),
-        Err(error) => refuse_usage(error, &words),
+
+    let exit = match Cli::words() {
+        Ok(words) => match Cli::read(&words) {
+            Ok(cli) => answer(cli),
+            Err(error) => refuse_usage(error, &words),
+        },
+        Err(error) => output::fail(&error, Format::Table),
     };
     ExitCode::from(exit.code())
 }

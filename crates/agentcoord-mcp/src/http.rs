@@ -3,15 +3,13 @@
 //! A web page can send requests to a local port. So a request passes only with the token, a `Host` that the server has,
 //! and no `Origin` of a browser.
 
-use std::convert::Infallible;
+use std::io;
 use std::sync::Arc;
 
+use agentcoord_http::{BearerToken, RequestBody};
 use http::header::AUTHORIZATION;
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
-use hyper::body::Incoming;
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
 use rmcp::transport::StreamableHttpServerConfig;
 use rmcp::transport::streamable_http_server::StreamableHttpService;
 use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
@@ -19,19 +17,24 @@ use tokio::net::TcpListener;
 
 use crate::{DynRunner, Runner, Server, boxed};
 
-/// Serves clients at a port, until the future is dropped. `host` is the name under which they may address it, beside those
-/// of the loopback interface.
+const MAX_REQUEST_BYTES: usize = 4 << 20;
+
+/// Serves clients on a port, until the future is dropped. `host` is a name that they may address it by, besides the
+/// loopback names.
 ///
 /// Each client names its agent in the address, as in `http://127.0.0.1:7700/amber`.
 ///
 /// # Errors
-/// When the port accepts no more connections.
+/// If the token is too short.
 pub async fn serve_http(
     runner: impl Runner,
     listener: TcpListener,
     host: Option<String>,
     token: &str,
-) -> std::io::Result<()> {
+) -> io::Result<()> {
+    let token = BearerToken::new(token)
+        .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, format!("the token {error}")))?;
+
     accept_clients(Arc::new(runner), listener, host, token).await
 }
 
@@ -40,51 +43,36 @@ async fn accept_clients(
     runner: Arc<dyn DynRunner>,
     listener: TcpListener,
     host: Option<String>,
-    token: &str,
-) -> std::io::Result<()> {
-    let mut config = StreamableHttpServerConfig::default().enforce_origin_validation();
-    // Each request names its agent in its address, so there is no session that a restart could lose.
-    config = config.with_legacy_session_mode(false).with_json_response(true);
+    token: BearerToken,
+) -> io::Result<()> {
+    // Each request names its agent in its address, so there's no session that a restart could lose.
+    let mut config = StreamableHttpServerConfig::default()
+        .enforce_origin_validation()
+        .with_legacy_session_mode(false)
+        .with_json_response(true)
+        .with_max_request_body_bytes(MAX_REQUEST_BYTES);
     config.allowed_hosts.extend(host);
-    let server = move || {
+
+    let new_server = move || {
         Ok(Server {
             runner: Arc::clone(&runner),
         })
     };
-    let service = StreamableHttpService::new(server, Arc::new(NeverSessionManager::default()), config);
-    let expected: Arc<str> = format!("Bearer {token}").into();
-    loop {
-        let (stream, _) = listener.accept().await?;
-        let (service, expected) = (service.clone(), Arc::clone(&expected));
-        let answer = service_fn(move |request: Request<Incoming>| {
-            let (service, expected) = (service.clone(), Arc::clone(&expected));
-            async move {
-                let given = request
-                    .headers()
-                    .get(AUTHORIZATION)
-                    .map(|value| value.as_bytes())
-                    .unwrap_or_default();
-                // Before anything else reads the request.
-                if !is_same(given, expected.as_bytes()) {
-                    let mut refusal = Response::new(Full::from("the token is missing or wrong\n").boxed());
-                    *refusal.status_mut() = StatusCode::UNAUTHORIZED;
-                    return Ok::<_, Infallible>(refusal);
-                }
-                Ok(service.handle(request).await)
-            }
-        });
-        tokio::spawn(async move {
-            // A client that goes away is no failure.
-            drop(
-                hyper::server::conn::http1::Builder::new()
-                    .serve_connection(TokioIo::new(stream), answer)
-                    .await,
-            );
-        });
-    }
-}
+    let service = StreamableHttpService::new(new_server, Arc::new(NeverSessionManager::default()), config);
 
-/// Compares in a time that does not depend on where the texts differ.
-fn is_same(given: &[u8], expected: &[u8]) -> bool {
-    given.len() == expected.len() && given.iter().zip(expected).fold(0, |all, (a, b)| all | (a ^ b)) == 0
+    let handler = move |request: Request<RequestBody>| {
+        let service = service.clone();
+        let header = request.headers().get(AUTHORIZATION);
+        let is_authorized = header.is_some_and(|value| token.matches(value));
+
+        async move {
+            if !is_authorized {
+                let mut refusal = Response::new(Full::from("the token is missing or wrong\n").boxed());
+                *refusal.status_mut() = StatusCode::UNAUTHORIZED;
+                return Ok(refusal);
+            }
+            Ok(service.handle(request).await)
+        }
+    };
+    match agentcoord_http::serve(listener, handler).await {}
 }

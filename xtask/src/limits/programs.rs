@@ -91,6 +91,18 @@ const LIMITS: &str = "
 /// Time between two checks for unsealed audit entries by hooks and servers, when there's no leader.
 /src/leader/history.rs UPKEEP_INTERVAL; // ms
 
+// HTTP servers
+/// Shortest token that `serve` and `mcp --http` accept.
+-http/src/token.rs MIN_TOKEN_LENGTH; // bytes
+/// Most idle connections to either server. Beyond that, the one that has been idle the longest is closed.
+-http/src/server.rs MAX_IDLE_CONNECTIONS;
+/// Time a client has to start a request, to send its body or to read the response, before its connection is closed.
+-http/src/server.rs IDLE_TIMEOUT; // ms
+/// Largest request body for `mcp --http`.
+-mcp/src/http.rs MAX_REQUEST_BYTES; // bytes
+/// Largest request body for `serve`.
+-cli/src/ui/dashboard/server/routes.rs MAX_BODY_BYTES; // bytes
+
 // Engines
 /// Time for which a call waits for an engine, unless a Rust program sets `patience`.
 /src/config.rs PATIENCE; // ms

@@ -9,6 +9,7 @@ use std::process::Stdio;
 use agentcoord::core::ids::Id;
 use agentcoord::core::store::Backend;
 use agentcoord_caller::{McpAgent, McpClient};
+use agentcoord_http::BearerToken;
 use agentcoord_mcp::{Caller, Command, Output, Runner};
 use agentcoord_system::signals::{Signal, send};
 use tokio::io::AsyncWriteExt;
@@ -18,7 +19,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{self, text};
-use crate::process::Signals;
+use crate::process::{Signals, piped_args};
 
 /// Most unread messages that an answer counts.
 const COUNTED: usize = 20;
@@ -66,20 +67,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
 
 /// Serves clients over HTTP, until a signal arrives.
 async fn serve_http(server: Server, address: &str) -> Result<(), CliError> {
+    let (token, shown) = match server.context.environment().variable(TOKEN) {
+        Some(token) => (token, format!("${TOKEN}")),
+        None => {
+            let token = Id::random().to_string();
+            (token.clone(), token)
+        }
+    };
+    BearerToken::new(&token).map_err(|error| CliError::invalid(format!("{TOKEN} {error}")))?;
+
     let mut signals = Signals::catch_termination()?;
     let refused = |cause| CliError::invalid(format!("--http: {address} cannot be used: {cause}"));
     let listener = TcpListener::bind(address).await.map_err(refused)?;
     let at = listener.local_addr().map_err(refused)?;
-    let token = server
-        .context
-        .environment()
-        .variable(TOKEN)
-        .unwrap_or_else(|| Id::random().to_string());
-    let shown = if server.context.environment().variable(TOKEN).is_some() {
-        format!("${TOKEN}")
-    } else {
-        token.clone()
-    };
+
     output::complain(&format!(
         "MCP server: http://{at}/NAME\nheader: Authorization: Bearer {shown}\n"
     ));
@@ -161,8 +162,8 @@ impl Server {
         let failed = |cause: std::io::Error| CliError::internal("the command cannot be run", cause);
         let mut process = tokio::process::Command::new(&self.program);
         process
+            .arg(piped_args::FLAG)
             .args(&self.options)
-            .args(&command.words)
             .envs(agent.iter().copied());
         process
             .stdin(Stdio::piped())
@@ -170,11 +171,18 @@ impl Server {
             .stderr(Stdio::piped());
         let mut child = process.spawn().map_err(failed)?;
         let mut running = Running(child.id());
-        if let Some(mut stdin) = child.stdin.take() {
-            // A command that has failed already does not read it.
-            drop(stdin.write_all(command.input.unwrap_or_default().as_bytes()).await);
-        }
-        let output = child.wait_with_output().await.map_err(failed)?;
+
+        let stdin = child.stdin.take();
+        let input = piped_args::encode(command.words) + &command.input.unwrap_or_default();
+        let write_input = async {
+            if let Some(mut stdin) = stdin {
+                // A command that has already failed doesn't read it.
+                drop(stdin.write_all(input.as_bytes()).await);
+            }
+        };
+        // Either pipe can fill up, so neither may wait for the other.
+        let ((), output) = tokio::join!(write_input, child.wait_with_output());
+        let output = output.map_err(failed)?;
         // The process has ended, and its id may belong to another one from here on.
         running.0 = None;
         let text = [output.stdout, output.stderr].concat();

@@ -173,7 +173,7 @@ fn hint_label(kind: NeedKind) -> &'static str {
         NeedKind::Question => "To answer",
         NeedKind::Prompt | NeedKind::TurnOver => "If an agent is waiting",
         NeedKind::FailedTask => "If failed",
-        NeedKind::BlockingTask => "If blocked",
+        NeedKind::BlockingTask | NeedKind::OrphanedTask => "If blocked",
         NeedKind::Silent => "If silent",
         NeedKind::Stuck => "If stuck",
     }

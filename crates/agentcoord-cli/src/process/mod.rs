@@ -1,6 +1,7 @@
 //! This process and its children: signals, threads, and the commands that `run`, `locks run` and `tasks work` start.
 
 mod child;
+pub(crate) mod piped_args;
 pub(crate) mod search;
 mod signals;
 mod stop;

@@ -1,4 +1,4 @@
-//! The user is told when a workspace picks up Redis from the environment.
+//! What a workspace says when it picks up Redis from the environment.
 
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;

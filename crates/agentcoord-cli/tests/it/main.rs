@@ -1,6 +1,7 @@
 //! Tests of the real binary, called as people and agents call it.
 #![allow(clippy::unwrap_used)]
 
+mod adopted_redis;
 mod any_file;
 mod approvals;
 mod audit;
@@ -32,6 +33,7 @@ mod land_histories;
 mod liveness;
 mod lives;
 mod lost_database;
+mod mcp;
 mod merges;
 mod names;
 mod needs;

@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
+use tower_service::Service;
 
 use self::server::{Authenticator, HostName, TOKEN_VARIABLE, build_router};
 use self::worker::Worker;
@@ -96,12 +97,13 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     let (log_sender, log) = watch::channel(EventLog::new());
     let (request_sender, requests) = mpsc::channel(MAX_QUEUED_REQUESTS);
     let worker = Worker::new(CommandRunner::new(&context, dispatch), log, access);
-    let server = axum::serve(listener, build_router(Arc::new(auth), request_sender));
+    let router = build_router(Arc::new(auth), request_sender);
+    let server = agentcoord_http::serve(listener, move |request| router.clone().call(request));
 
     tokio::select! {
         error = feed.publish(&log_sender) => Err(error),
         () = worker.run(requests) => Ok(Exit::Done),
-        result = server.into_future() => result.map(|()| Exit::Done).map_err(address_error),
+        never = server => match never {},
         never = context.run_upkeep() => match never {},
         _ = signals.wait() => Ok(Exit::Done),
     }

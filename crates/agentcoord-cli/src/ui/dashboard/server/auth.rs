@@ -15,6 +15,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use agentcoord::core::ids::Id;
+use agentcoord_http::{BearerToken, secrets_match};
 use axum::extract::{Request, State};
 use axum::http::header::{
     AUTHORIZATION, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST, HeaderName, HeaderValue, ORIGIN,
@@ -23,7 +24,6 @@ use axum::http::header::{
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use sha2::{Digest, Sha256};
 
 use super::host_name::{HostName, LOOPBACK_HOSTS};
 use crate::error::CliError;
@@ -31,8 +31,6 @@ use crate::ui::dashboard::html::layout::render_sign_in_page;
 
 /// Holds the bearer token that scripts use instead of a cookie.
 pub(in crate::ui::dashboard) const TOKEN_VARIABLE: &str = "AGENTCOORD_SERVE_TOKEN";
-/// A shorter token could be guessed.
-const MIN_TOKEN_LENGTH: usize = 16;
 
 /// These need no credentials: the static files contain no data, and `/session` is how a browser gets its cookie.
 const PUBLIC_PATHS: [&str; 3] = ["/page.css", "/page.js", "/session"];
@@ -56,8 +54,8 @@ pub(in crate::ui::dashboard) struct Authenticator {
     origins: Vec<String>,
     /// The session cookie as `name=value`. Browsers send cookies to every port of a host, so the name includes the port.
     cookie: String,
-    /// The value of `Authorization` that scripts send.
-    bearer: Option<String>,
+    /// The token that scripts send.
+    token: Option<BearerToken>,
     codes: Mutex<SignInCodes>,
 }
 
@@ -93,11 +91,8 @@ impl Authenticator {
         names: &[HostName],
         token: Option<String>,
     ) -> Result<Self, CliError> {
-        if token.as_ref().is_some_and(|token| token.len() < MIN_TOKEN_LENGTH) {
-            return Err(CliError::invalid(format!(
-                "{TOKEN_VARIABLE} is too short; use at least {MIN_TOKEN_LENGTH} characters"
-            )));
-        }
+        let token = token.as_deref().map(BearerToken::new).transpose();
+        let token = token.map_err(|error| CliError::invalid(format!("{TOKEN_VARIABLE} {error}")))?;
 
         let port = address.port();
         let mut hosts: Vec<String> = names.iter().flat_map(|name| name.host_headers(address)).collect();
@@ -113,7 +108,7 @@ impl Authenticator {
             hosts,
             origins,
             cookie: format!("agentcoord-{port}={}", Id::random()),
-            bearer: token.map(|token| format!("Bearer {token}")),
+            token,
             codes: Mutex::new(SignInCodes {
                 current: Id::random(),
                 used: Vec::new(),
@@ -196,8 +191,8 @@ impl Authenticator {
         let cookies = header(request, COOKIE).unwrap_or_default().split("; ");
         let has_cookie = cookies.fold(false, |found, cookie| secrets_match(cookie, &self.cookie) | found);
 
-        let has_token = match (header(request, AUTHORIZATION), &self.bearer) {
-            (Some(given), Some(expected)) => secrets_match(given, expected),
+        let has_token = match (header(request, AUTHORIZATION), &self.token) {
+            (Some(given), Some(token)) => token.matches(given),
             _ => false,
         };
 
@@ -247,9 +242,4 @@ fn has_json_body(request: &Request) -> bool {
     let media_type = content_type.split(';').next().unwrap_or_default();
 
     media_type.trim() == "application/json"
-}
-
-fn secrets_match(given: &str, expected: &str) -> bool {
-    // Timing can only reveal where the two hashes differ, which says nothing about the secret.
-    Sha256::digest(given) == Sha256::digest(expected)
 }

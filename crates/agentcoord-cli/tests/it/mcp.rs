@@ -1,0 +1,139 @@
+//! `mcp --http` with large arguments, and both HTTP servers with many idle connections.
+
+use std::io::{BufRead, BufReader};
+use std::net::TcpStream;
+use std::process::{Child, ChildStderr};
+
+use agentcoord::core::limits;
+use serde_json::{Value, json};
+
+use crate::http::{self, JSON, TOKEN, bearer};
+use crate::terminal::{Repository, Terminal};
+
+const MCP: &str = "mcp --http 127.0.0.1:0";
+
+/// A server that may only open a limited number of files.
+struct Server {
+    child: Child,
+    _stderr: BufReader<ChildStderr>,
+    address: String,
+}
+
+impl Server {
+    fn start(terminal: &Terminal, command: &str, max_files: usize) -> Self {
+        let script = format!("ulimit -n {max_files}; exec \"$0\" {command}");
+        let mut child = terminal
+            .program("/bin/sh")
+            .args(["-c", &script, env!("CARGO_BIN_EXE_agentcoord")])
+            .envs([("AGENTCOORD_MCP_TOKEN", TOKEN), ("AGENTCOORD_SERVE_TOKEN", TOKEN)])
+            .spawn()
+            .unwrap();
+
+        let mut stderr = BufReader::new(child.stderr.take().unwrap());
+        let mut line = String::new();
+        stderr.read_line(&mut line).unwrap();
+        let address = line.split('/').nth(2).expect(&line).to_owned();
+
+        Self {
+            child,
+            _stderr: stderr,
+            address,
+        }
+    }
+
+    fn send(&self, line: &str, body: &str) -> http::Reply {
+        let host = format!("Host: {}", self.address);
+        let accept = "Accept: application/json, text/event-stream";
+        http::send(&self.address, line, &[&host, &bearer(), JSON, accept], body)
+    }
+
+    /// Calls a tool, and returns its text as an error if it failed.
+    fn call(&self, tool: &str, arguments: &Value) -> Result<String, String> {
+        let params = json!({"name": tool, "arguments": arguments});
+        let request = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
+        let reply = self.send("POST /amber", &request.to_string());
+
+        let result = &serde_json::from_str::<Value>(&reply.body).expect(&reply.body)["result"];
+        let text = result["content"][0]["text"].as_str().expect(&reply.body).to_owned();
+        if result["isError"] == true { Err(text) } else { Ok(text) }
+    }
+
+    fn open_idle_connections(&self, count: usize) -> Vec<TcpStream> {
+        (0..count).map(|_| TcpStream::connect(&self.address).unwrap()).collect()
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.child.kill().unwrap();
+        self.child.wait().unwrap();
+    }
+}
+
+#[test]
+fn short_token_is_refused() {
+    let repository = Repository::new();
+    let terminal = repository
+        .terminal()
+        .variable("AGENTCOORD_MCP_TOKEN", "only-15-letters");
+
+    let said = terminal.run(&["mcp", "--http", "127.0.0.1:0"]);
+
+    assert_eq!(said.exit, 2);
+    assert!(said.stderr.contains("at least 16 characters"), "{}", said.stderr);
+}
+
+#[test]
+fn servers_keep_responding_with_more_idle_connections_than_they_can_open() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+
+    let mcp = Server::start(&terminal, MCP, 128);
+    let idle = mcp.open_idle_connections(130);
+    mcp.call("task_list", &json!({})).unwrap();
+    drop(idle);
+
+    let dashboard = Server::start(&terminal, "serve --address 127.0.0.1:0", 128);
+    let _idle = dashboard.open_idle_connections(130);
+    assert_eq!(dashboard.send("GET /", "").status, 200);
+}
+
+#[test]
+fn server_recovers_from_running_out_of_file_descriptors() {
+    let repository = Repository::new();
+    let server = Server::start(&repository.terminal(), MCP, 40);
+
+    let _idle = server.open_idle_connections(50);
+
+    let reply = http::send(&server.address, "POST /amber", &[], "");
+    assert_eq!(reply.status, 401);
+}
+
+#[test]
+fn argument_of_any_size_reaches_its_command() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let server = Server::start(&terminal, MCP, 256);
+    let huge = "x".repeat(200_000);
+
+    for (tool, arguments, limit) in [
+        ("task_create", json!({"title": huge}), limits::TITLE_BYTES),
+        ("agent_update", json!({"working_on": huge}), limits::NOTE_BYTES),
+        (
+            "lock_acquire",
+            json!({"paths": [huge], "intent": "x"}),
+            limits::PATH_BYTES,
+        ),
+    ] {
+        let error = server.call(tool, &arguments).unwrap_err();
+        assert!(error.contains(&limit.to_string()) && error.len() < 1_000, "{error}");
+    }
+
+    let description = "é\n".repeat(limits::BLOB_BYTES / 3);
+    server
+        .call("task_create", &json!({"title": "Big", "description": description}))
+        .unwrap();
+    let id = terminal.data(&["tasks"])["items"][0]["id"].take();
+    let task = terminal.data(&["tasks", "show", id.as_str().unwrap()]);
+    assert!(task["task"]["description"] == description);
+}
