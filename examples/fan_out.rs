@@ -47,7 +47,7 @@ async fn plan(coord: CoordinationClient) -> Result<()> {
     let join = coord.create_task(join.depends_on_all(&sections)).await?;
     println!("Waiting for the workers");
 
-    // If a section fails for good, this ends with an error that names it.
+    // If a section runs out of attempts, this ends with an error that names it.
     let summary: String = coord.wait_task(&join).await?.result()?;
 
     let request = coord.request_approval("publish", "Publish the summary of the report");

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::io::unix::AsyncFd;
+use tokio::runtime::Handle;
 
 use self::file_watch::FileWatch;
 use crate::watch::{Noticed, POLLING};
@@ -115,6 +116,15 @@ impl Changes {
         let noticed = watch.get_ref().drain();
         ready.clear_ready();
         Ok(noticed)
+    }
+}
+
+impl Drop for Changes {
+    fn drop(&mut self) {
+        // Closing an inotify descriptor blocks for about 10 ms, which would stall every other task on this thread.
+        if let (Some(watch), Ok(runtime)) = (self.watch.take(), Handle::try_current()) {
+            runtime.spawn_blocking(move || drop(watch));
+        }
     }
 }
 

@@ -16,11 +16,11 @@ use crate::session::{CoordinationClient, Pending};
 impl CoordinationClient {
     /// Waits until all the tasks have ended, and returns their outcomes in the same order.
     ///
-    /// A task has ended when it's completed, has failed for good, or was cancelled. The wait also ends for a task that
-    /// can never run because of its dependencies. Dropping the future stops the wait, but not the tasks.
+    /// A task has ended when it's completed, cancelled, or failed with no retry to come. The wait also ends for a task
+    /// that can never run because of its dependencies. Dropping the future stops the wait, but not the tasks.
     ///
     /// A worker's handler keeps its slot while it waits, so handlers that wait for subtasks can deadlock. Create a task
-    /// that depends on the subtasks instead, and have it call [`Task::dependency_results`](crate::Task::dependency_results).
+    /// that depends on the subtasks instead, and have it call [`dependency_results`](crate::Task::dependency_results).
     ///
     /// # Errors
     /// `NotFound`, `Invalid` or `Ambiguous` for a bad ID, before any waiting. `Unavailable` if the backend is down when

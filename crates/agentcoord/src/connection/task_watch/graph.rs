@@ -166,7 +166,7 @@ impl Graph {
         node.dependents
     }
 
-    /// Removes those of the tasks that nothing needs any more, and then their ancestors.
+    /// Removes each of these tasks if nothing needs it any more, and then does the same for its ancestors.
     fn remove_unused(&mut self, mut keys: Vec<String>) {
         let is_unused = |node: &Node| node.watches.is_empty() && node.dependents.is_empty();
         while let Some(key) = keys.pop() {
