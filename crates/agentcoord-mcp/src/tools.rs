@@ -2,26 +2,18 @@
 //!
 //! The names are those of the command line. No tool approves, revokes or evicts: these commands are for people.
 
+mod arguments;
 mod tasks;
 
 use rmcp::model::{JsonObject, MetaObject, Tool, ToolAnnotations};
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use self::arguments::{Arguments, WAIT, at_most};
 use self::tasks::{TaskClaim, TaskCreate, TaskList, TaskUpdate, TaskWait};
 use crate::command::Command;
-
-/// Longest wait in seconds. Clients end a call after a minute.
-const WAIT: u32 = 50;
-
-/// The arguments of a tool. Their documentation is what the model reads.
-trait Arguments: DeserializeOwned + JsonSchema {
-    /// Returns the commands that the tool runs, in order.
-    fn commands(self) -> Vec<Command>;
-}
 
 pub(crate) struct Entry {
     pub(crate) name: &'static str,
@@ -357,10 +349,6 @@ impl Arguments for DecisionLog {
     fn commands(self) -> Vec<Command> {
         vec![Command::new("audit log").operands([self.r#type, self.context, self.reason])]
     }
-}
-
-fn at_most(wait: Option<u32>) -> Option<u32> {
-    wait.map(|seconds| seconds.min(WAIT))
 }
 
 /// Brings the commits of your worktree's branch onto main, after the project's check has passed there. Call it again to go on.

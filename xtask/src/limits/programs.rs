@@ -41,7 +41,7 @@ const LIMITS: &str = "
 /// Most directories that are searched for checkouts when a command removes a directory.
 -hooks/src/event/nested_checkouts.rs MAX_SEARCHED_DIRS;
 /// Longest wait of an MCP tool, in seconds.
--mcp/src/tools.rs WAIT;
+-mcp/src/tools/arguments.rs WAIT;
 /// Characters of other tasks' results in the response of one tool, or the text output of one command.
 -cli/src/commands/tasks/outcome_view.rs RESULT_TEXT_CHARS;
 

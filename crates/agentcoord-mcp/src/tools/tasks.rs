@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Arguments, WAIT, at_most};
+use super::arguments::{Arguments, WAIT, at_most};
 use crate::command::Command;
 
 /// Adds a task to the queue, for any agent to claim.

@@ -40,7 +40,7 @@ use retry_limit::RetryLimit;
 use taken::Taken;
 pub(crate) use taken::TakenHere;
 use task_watch::SharedFollower;
-pub(crate) use task_watch::{TaskState, TaskWatch, ended_tasks};
+pub(crate) use task_watch::{Change, OpenLog, TaskState, ended_tasks};
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::config::Config;
@@ -415,6 +415,10 @@ impl Connection {
     /// Returns the counter of this client's waits: each wait holds a clone.
     pub(crate) fn waits(&self) -> &Arc<()> {
         &self.inner.shared.waits
+    }
+
+    pub(crate) fn task_follower(&self) -> &SharedFollower {
+        &self.inner.task_follower
     }
 
     pub(crate) fn notifications(&self) -> &Notifications {

@@ -7,10 +7,12 @@ use std::time::Duration;
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::TaskQueue;
 use agentcoord_core::{Result, Store, boxed};
+use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
 use super::outcome::{TaskOutcome, read_outcomes, read_states};
-use crate::connection::{Connection, TaskState, TaskWatch, ended_tasks};
+use crate::connection::{Change, Connection, OpenLog, TaskState, ended_tasks};
+use crate::events::Live;
 use crate::session::{CoordinationClient, Pending};
 
 impl CoordinationClient {
@@ -93,7 +95,8 @@ impl WaitTasksBuilder {
         progress.reread(&store).await?;
 
         if !self.timeout.is_zero() && !progress.is_done(self.any) {
-            let mut watch = TaskWatch::new(&self.connection, progress.unfinished());
+            let follower = self.connection.task_follower();
+            let mut watch = follower.watch(progress.unfinished(), open_log(&self.connection));
             while !progress.is_done(self.any) {
                 let states = match deadline {
                     Some(deadline) => timeout_at(deadline, watch.next()).await,
@@ -121,6 +124,27 @@ impl IntoFuture for WaitTasksBuilder {
     fn into_future(self) -> Self::IntoFuture {
         self.run()
     }
+}
+
+fn open_log(connection: &Connection) -> OpenLog {
+    // Each wait has its own timeout, so the follower that they share sits out any outage.
+    let connection = connection.waiting_until(None);
+
+    Box::pin(async move {
+        // Follow first and read afterwards, so that no ending falls between the two.
+        let mut events = connection.events(None);
+        events.begin().await?;
+        let store = connection.store().await?;
+
+        let changes = stream::unfold(events, |mut events| async move {
+            let change = events.next().await.map(|live| match live {
+                Live::Event(event) => Change::Records(event.images),
+                Live::Gap { .. } | Live::Lost { .. } | Live::Ahead { .. } => Change::Unknown,
+            });
+            Some((change, events))
+        });
+        Ok((changes.boxed(), store))
+    })
 }
 
 /// A wait for one task. Await it to get the outcome.

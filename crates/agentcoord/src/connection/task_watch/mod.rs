@@ -14,31 +14,39 @@ use agentcoord_core::op::decode;
 use agentcoord_core::record::{Image, TaskRecord};
 use agentcoord_core::table::Table;
 use agentcoord_core::task::TaskStatus;
-use agentcoord_core::{Disposition, Error, Result, Store, boxed};
-use futures_util::future::try_join;
+use agentcoord_core::{Disposition, Error, Result, Store};
+use futures_util::TryStreamExt;
+use futures_util::future::{BoxFuture, try_join};
+use futures_util::stream::BoxStream;
 pub(crate) use graph::TaskState;
 use graph::{Graph, Report, WatchId};
 use parking_lot::Mutex;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::AbortHandle;
 
-use super::Connection;
-use crate::events::{EventStream, Live};
+/// What a follower learns from the event log.
+pub(crate) enum Change {
+    Records(Vec<Image>),
+    /// Some events are missing, so anything may have changed.
+    Unknown,
+}
+
+/// Opens the event log and the store. Reads from the store must be at least as recent as the start of the stream.
+pub(crate) type OpenLog = BoxFuture<'static, Result<(BoxStream<'static, Result<Change>>, Store)>>;
 
 /// A connection's follower, while any wait is using it.
 #[derive(Debug, Default)]
-pub(super) struct SharedFollower(Mutex<Weak<Follower>>);
+pub(crate) struct SharedFollower(Mutex<Weak<Follower>>);
 
 impl SharedFollower {
-    fn get_or_start(&self, connection: &Connection) -> Arc<Follower> {
+    /// Watches some tasks. `open_log` is only used if no other wait is following the log already.
+    pub(crate) fn watch(&self, keys: Vec<String>, open_log: OpenLog) -> TaskWatch {
         let mut shared = self.0.lock();
-        if let Some(follower) = shared.upgrade().filter(|follower| !follower.commands.is_closed()) {
-            return follower;
-        }
-
-        let follower = Arc::new(Follower::start(connection));
+        let running = shared.upgrade().filter(|follower| !follower.commands.is_closed());
+        let follower = running.unwrap_or_else(|| Arc::new(Follower::start(open_log)));
         *shared = Arc::downgrade(&follower);
-        follower
+
+        TaskWatch::new(follower, keys)
     }
 }
 
@@ -64,9 +72,7 @@ enum Command {
 }
 
 impl Follower {
-    fn start(connection: &Connection) -> Self {
-        // Each wait has its own timeout, so the follower sits out any outage.
-        let connection = connection.waiting_until(None);
+    fn start(open_log: OpenLog) -> Self {
         let (commands, mut inbox) = unbounded_channel();
         let failure = Arc::new(Mutex::new(None));
 
@@ -74,7 +80,7 @@ impl Follower {
             let (commands, failure) = (commands.clone(), Arc::clone(&failure));
             async move {
                 let mut graph = Graph::default();
-                let Err(error) = follow(&connection, &mut graph, &commands, &mut inbox).await;
+                let Err(error) = follow(open_log, &mut graph, &commands, &mut inbox).await;
                 // The waits look for the failure once their channels close, which is when the graph is dropped.
                 *failure.lock() = Some(Arc::new(error));
             }
@@ -100,33 +106,32 @@ impl Drop for Follower {
     }
 }
 
-#[boxed]
 async fn follow(
-    connection: &Connection,
+    open_log: OpenLog,
     graph: &mut Graph,
     commands: &UnboundedSender<Command>,
     inbox: &mut UnboundedReceiver<Command>,
 ) -> Result<Infallible> {
-    // Follow first and read afterwards, so that no ending falls between the two.
-    let mut events = connection.events(None);
-    events.begin().await?;
-    let store = connection.store().await?;
-
-    let (never, _) = try_join(forward_endings(events, commands), serve(&store, graph, inbox)).await?;
+    let (changes, store) = open_log.await?;
+    let (never, _) = try_join(forward_endings(changes, commands), serve(&store, graph, inbox)).await?;
     Ok(never)
 }
 
-async fn forward_endings(mut events: EventStream, commands: &UnboundedSender<Command>) -> Result<Infallible> {
-    loop {
-        let news = match events.next().await? {
-            Live::Event(event) => event.images.into_iter().filter_map(ending_in).collect(),
-            Live::Gap { .. } | Live::Lost { .. } | Live::Ahead { .. } => vec![Command::RecheckAll],
+async fn forward_endings(
+    mut changes: BoxStream<'static, Result<Change>>,
+    commands: &UnboundedSender<Command>,
+) -> Result<Infallible> {
+    while let Some(change) = changes.try_next().await? {
+        let news = match change {
+            Change::Records(images) => images.into_iter().filter_map(ending_in).collect(),
+            Change::Unknown => vec![Command::RecheckAll],
         };
         for command in news {
             // The receiver belongs to this same task, so it's still there.
             drop(commands.send(command));
         }
     }
+    Err(Error::unavailable("the event stream has ended"))
 }
 
 /// Returns what to do about a changed record, if it's a task that has ended.
@@ -172,8 +177,7 @@ pub(crate) struct TaskWatch {
 }
 
 impl TaskWatch {
-    pub(crate) fn new(connection: &Connection, keys: Vec<String>) -> Self {
-        let follower = connection.inner.task_follower.get_or_start(connection);
+    fn new(follower: Arc<Follower>, keys: Vec<String>) -> Self {
         let id = WatchId(follower.next_watch.fetch_add(1, Ordering::Relaxed));
         let (sender, reports) = unbounded_channel();
         follower.send(Command::Watch(id, keys.clone(), sender));
