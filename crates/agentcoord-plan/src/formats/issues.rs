@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::prose::{Label, Reference, Relation, find_statements, join_lines, parse_label, parse_references};
 use crate::error::PlanError;
 use crate::invalid_entries::{EntryKind, InvalidEntries};
+use crate::source::text::normalize_text;
 use crate::validation::seal_and_validate;
 use crate::warning::excerpt;
 
@@ -44,7 +45,7 @@ impl ParsedIssue {
 
     /// Reads statements such as `Depends on #12`, and task lists of other issues.
     fn read_dependencies(&mut self) {
-        let body = self.task.description.clone().unwrap_or_default();
+        let body = normalize_text(self.task.description.as_deref().unwrap_or_default());
         let prose = body.split("```").step_by(2).flat_map(str::lines);
 
         for line in join_lines((0..).zip(prose)) {

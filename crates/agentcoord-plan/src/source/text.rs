@@ -31,9 +31,11 @@ pub(crate) fn is_blank(c: char) -> bool {
     c.is_whitespace() || c == BYTE_ORDER_MARK
 }
 
-/// Converts line endings to LF and no-break spaces to plain ones, and removes zero-width characters.
+/// Converts line endings to LF and no-break spaces to plain ones, and removes zero-width characters and terminal
+/// colours.
 pub(crate) fn normalize_text(text: &str) -> String {
-    text.replace("\r\n", "\n")
+    strip_colours(text)
+        .replace("\r\n", "\n")
         .chars()
         .filter_map(|c| match c {
             '\r' | '\u{2028}' | '\u{2029}' => Some('\n'),
@@ -42,6 +44,17 @@ pub(crate) fn normalize_text(text: &str) -> String {
             c => Some(c),
         })
         .collect()
+}
+
+fn strip_colours(text: &str) -> String {
+    let mut parts = text.split("\u{1b}[");
+    let mut stripped = parts.next().unwrap_or_default().to_owned();
+
+    for part in parts {
+        let after_parameters = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
+        stripped.push_str(after_parameters.strip_prefix('m').unwrap_or(part));
+    }
+    stripped
 }
 
 /// Converts the blanks between JSON tokens to plain spaces, since word processors insert kinds that JSON doesn't

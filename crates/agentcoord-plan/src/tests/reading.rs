@@ -200,6 +200,8 @@ async fn ignoring_phases_keeps_stated_dependencies() {
 async fn only_open_items_get_tasks_and_nothing_overtakes_the_others() {
     let cases = [
         ("[ ] a\n[x] b", "a", ""),
+        ("- [ ] a\n\u{1b}[1;32m- [ ] b\u{1b}[0m", "a; b", ""),
+        (r#"[{"id": 1, "title": "a", "priority": 1.0}]"#, "a", ""),
         (
             "- [ ] a (deferred)\n- [ ] b — Cancelled\n- [ ] c",
             "c",
@@ -232,6 +234,7 @@ async fn only_open_items_get_tasks_and_nothing_overtakes_the_others() {
             "",
             "c (after b) waits for a (deferred)",
         ),
+        ("- [ ] a\n  Expected: Waiting for input", "a", UNCLEAR),
         ("- [ ] a (blocked by legal review)\n- [ ] b", "b", "(blocked)"),
         ("- [ ] a\n- [ ] b [BLOCKED]\n  Depends on: a", "a; b [BLOCKED] < a", ""),
     ];

@@ -30,7 +30,10 @@ fn spellings(text: &str) -> Vec<(&'static str, Vec<u8>)> {
         ("no final newline", text.trim_end().into()),
         ("blank lines around", format!("\n\n{text}\n\n").into()),
         ("trailing spaces", text.replace('\n', " \n").into()),
-        ("no-break spaces", text.replace(": ", ":\u{a0}").into()),
+        (
+            "no-break spaces",
+            text.replace(": ", ":\u{a0}").replace(" on", "\u{a0}on").into(),
+        ),
     ]
 }
 

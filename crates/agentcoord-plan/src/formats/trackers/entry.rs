@@ -268,7 +268,7 @@ fn read_priority(object: &Object) -> Result<Option<u8>, PriorityError> {
     match object.get("priority") {
         None | Some(Value::Null) => Ok(None),
         // Trackers count from P0, the most urgent.
-        Some(Value::Number(number)) => priority::parse(&format!("p{number}")).map(Some),
+        Some(Value::Number(number)) => priority::parse(format!("p{number}").trim_end_matches(".0")).map(Some),
         Some(Value::String(word)) => priority::parse(word).map(Some),
         Some(_) => Err(PriorityError),
     }
