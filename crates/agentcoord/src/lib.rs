@@ -140,6 +140,8 @@ pub use task::{
     WaitTasksBuilder,
 };
 pub use updates::Updates;
+#[doc(hidden)]
+pub use worker::{ClaimOver, Handled};
 pub use worker::{Worked, Worker};
 
 // The components, and the values that they take and return.

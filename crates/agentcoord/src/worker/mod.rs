@@ -1,5 +1,6 @@
 //! A worker: claims tasks, passes each to a handler, and records the result.
 
+mod handler;
 mod held;
 mod slot;
 mod turns;
@@ -13,8 +14,10 @@ use std::time::Duration;
 use agentcoord_core::task::ClaimTask;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
+pub use handler::{ClaimOver, Handled};
+use handler::{Handler, drop_when_over};
 use serde::Serialize;
-use slot::{Handler, OnFailure, Phase, Shared};
+use slot::{OnFailure, Phase, Shared};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 pub use worked::Worked;
@@ -170,10 +173,17 @@ impl Worker {
         F: Future<Output = Result<T, Failure>> + Send + 'static,
         T: Serialize + 'static,
     {
-        let handler: Handler = Arc::new(move |task| {
+        let handler: Handler = Arc::new(move |task, claim_over| {
             let running = handler(task);
-            Box::pin(async move { as_json(&running.await?).map_err(Failure::fatal) })
+            let encoded = async move { as_json(&running.await?).map_err(Failure::fatal) };
+            drop_when_over(Box::pin(encoded), claim_over)
         });
+        self.run_slots(handler).await
+    }
+
+    /// Like [`Worker::run`], for the Python package.
+    #[doc(hidden)]
+    pub async fn run_raw(self, handler: Handler) -> Result<Worked> {
         self.run_slots(handler).await
     }
 
@@ -223,7 +233,21 @@ impl Worker {
         if client.is_lost() {
             failure = Some(client.lost_session());
         }
-        failure.map_or_else(|| Ok(shared.worked()), Err)
+        if let Some(error) = failure {
+            return Err(error);
+        }
+
+        let worked = shared.worked();
+        if worked.released > 0 {
+            // A released task may have been handed to an idle slot whose claim is still being withdrawn. If that takes
+            // too long, it carries on in the background.
+            let connection = client.connection();
+            let withdrawn = connection.cancellations().all_over();
+            tokio::time::timeout(connection.config().patience, withdrawn)
+                .await
+                .unwrap_or(());
+        }
+        Ok(worked)
     }
 }
 

@@ -8,19 +8,16 @@ use agentcoord_core::error::Refusal;
 use agentcoord_core::task::ClaimTask;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed, limits};
-use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
+use super::handler::{Handled, Handler};
 use super::held::Held;
 use super::turns::{Part, Turns};
 use super::worked::Worked;
 use crate::session::CoordinationClient;
 use crate::task::{self, Failure, Outcome, RetryPolicy, Task};
-
-/// The user's handler with its types erased, so that the worker is compiled here rather than in the user's crate.
-pub(super) type Handler = Arc<dyn Fn(Arc<Task>) -> BoxFuture<'static, Outcome> + Send + Sync>;
 
 /// Callback for a failed attempt: the task, the reason, and the longest pause before the next attempt, if there is one.
 pub(super) type OnFailure = Box<dyn Fn(&Task, &str, Option<Duration>) + Send + Sync>;
@@ -167,6 +164,18 @@ impl Shared {
         })
     }
 
+    async fn claim_task(&self, wait: Option<u64>) -> Result<Option<Task>> {
+        // A claim only subscribes if it has to wait, but the slot needs to hear at once when any claim is lost. If this
+        // fails, the claim deals with the outage, and the slot still checks on its task periodically.
+        drop(self.client.connection().subscribe_to_tickets().await);
+
+        let request = ClaimTask {
+            wait,
+            ..self.claim.clone()
+        };
+        task::claim(&self.client, request).await
+    }
+
     /// Returns the next task, or none when this slot is done.
     async fn next(&self) -> Result<Option<Task>> {
         while let Some(permit) = self.permit() {
@@ -175,7 +184,7 @@ impl Shared {
                 // A task that arrives while the worker stops is put back.
                 biased;
                 () = self.until(Phase::Finishing) => None,
-                claimed = task::claim(&self.client, ClaimTask { wait, ..self.claim.clone() }) => claimed?,
+                claimed = self.claim_task(wait) => claimed?,
             };
             match claimed {
                 Some(task) => {
@@ -191,16 +200,20 @@ impl Shared {
         Ok(None)
     }
 
-    /// Records the outcome of a task. If the attempt failed and is repeated, notes its pause.
+    /// Records the outcome of a task. Returns the next task if it was claimed in the same step.
     #[boxed]
     async fn settle(&self, held: &Arc<Held>, outcome: &Outcome) -> Result<(Ending, Option<Task>)> {
-        let task = &held.task;
         let (is_lost, next) = self.end(held, outcome).await?;
         if is_lost {
             return Ok((Ending::Lost, next));
         }
+        Ok((self.follow_up(&held.task, outcome), next))
+    }
+
+    /// Reports a recorded outcome, and notes when its task will be back in the queue.
+    fn follow_up(&self, task: &Task, outcome: &Outcome) -> Ending {
         let Err(failure) = outcome else {
-            return Ok((Ending::Completed, next));
+            return Ending::Completed;
         };
         let reason = failure.reason();
 
@@ -208,11 +221,11 @@ impl Shared {
             RetryPolicy::PutBack => {
                 // A task that is put back keeps no reason in its record.
                 tracing::info!(task = task.id(), reason, "a task returns to the queue");
-                return Ok((Ending::Released, next));
+                return Ending::Released;
             }
             RetryPolicy::Snooze(delay) => {
                 self.expect_task_within(delay);
-                return Ok((Ending::Released, next));
+                return Ending::Released;
             }
             RetryPolicy::Retry => task.longest_pause(),
             RetryPolicy::Fatal => None,
@@ -220,10 +233,10 @@ impl Shared {
         (self.on_failure)(task, reason, pause);
 
         let Some(pause) = pause else {
-            return Ok((Ending::Failed, next));
+            return Ending::Failed;
         };
         self.expect_task_within(pause);
-        Ok((Ending::Retried, next))
+        Ending::Retried
     }
 
     /// Keeps an `until_empty` worker running until a task that it has delayed is back in the queue.
@@ -305,29 +318,45 @@ impl Shared {
         }
     }
 
-    /// Runs the handler and records the result. Returns the next task if it was claimed in the same step.
-    async fn perform(&self, held: &Arc<Held>) -> Result<(Ending, Option<Task>)> {
-        let task = &held.task;
+    /// Runs the handler. Returns `None` if the claim was lost in the meantime.
+    async fn run_handler(&self, task: &Arc<Task>) -> Option<Handled> {
         // Alone in its set, so that it is dropped with the set, before the task is put back.
         let mut running = JoinSet::new();
         let (handler, its) = (Arc::clone(&self.handler), Arc::clone(task));
-        running.spawn(async move { handler(its).await });
-        let outcome = tokio::select! {
-            ended = running.join_next() => match ended {
-                Some(Ok(outcome)) => outcome,
-                Some(Err(error)) if error.is_panic() => Err(Failure::panicked(&*error.into_panic())),
-                // The runtime is shutting down.
-                _ => Err(Failure::put_back("the handler was cancelled")),
-            },
-            () = task.lost_later() => {
-                running.shutdown().await;
-                return Ok((Ending::Lost, None));
-            }
-            () = self.until(Phase::Releasing) => {
-                running.shutdown().await;
-                Err(Failure::put_back("the worker ends"))
+        let (notify_over, claim_over) = oneshot::channel();
+        running.spawn(async move { handler(its, claim_over).await });
+
+        let mut notify_over = Some(notify_over);
+        let failed = |failure| Handled::Returned(Err(failure));
+        let handled = loop {
+            tokio::select! {
+                ended = running.join_next() => break match ended {
+                    Some(Ok(handled)) => handled,
+                    Some(Err(error)) if error.is_panic() => failed(Failure::panicked(&*error.into_panic())),
+                    // The runtime is shutting down.
+                    _ => failed(Failure::put_back("the handler was cancelled")),
+                },
+                // Dropping the sender is what tells the handler.
+                () = task.lost_later(), if notify_over.is_some() => notify_over = None,
+                () = self.until(Phase::Releasing) => {
+                    running.shutdown().await;
+                    break failed(Failure::put_back("the worker ends"));
+                }
             }
         };
+
+        let is_lost = notify_over.is_none() && matches!(handled, Handled::Returned(_));
+        (!is_lost).then_some(handled)
+    }
+
+    /// Runs the handler and records the result. Returns the next task if it was claimed in the same step.
+    async fn perform(&self, held: &Arc<Held>) -> Result<(Ending, Option<Task>)> {
+        let outcome = match self.run_handler(&held.task).await {
+            Some(Handled::Returned(outcome)) => outcome,
+            Some(Handled::Recorded(outcome)) => return Ok((self.follow_up(&held.task, &outcome), None)),
+            None => return Ok((Ending::Lost, None)),
+        };
+
         let settled = async {
             match self.settle(held, &outcome).await {
                 // The task's record does not accept the result, and no other attempt would help.
