@@ -5,12 +5,16 @@ from __future__ import annotations
 import asyncio
 import functools
 import inspect
-from collections.abc import Callable, Coroutine, Generator
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator
 from contextlib import AbstractAsyncContextManager
 from types import TracebackType
-from typing import Any, Generic, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
 
 from ._native import Call
+
+if TYPE_CHECKING:
+    from ._async.events import EventStream
+    from .records import Event, EventGap
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -73,6 +77,12 @@ class Pending(Generic[M]):
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         await self._result.__aexit__(kind, error, trace)
+
+    async def __aiter__(self: Pending[EventStream]) -> AsyncIterator[Event | EventGap]:
+        """Lets `async for` iterate over `coord.events()` without `await`."""
+        async with self as stream:
+            async for item in stream:
+                yield item
 
 
 def pending(function: Callable[P, Coroutine[Any, Any, M]]) -> Callable[P, Pending[M]]:

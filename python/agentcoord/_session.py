@@ -56,6 +56,11 @@ def words(given: str | Iterable[str]) -> list[str]:
     return [given] if isinstance(given, str) else list(given)
 
 
+def absolute(path: Path | None) -> str | None:
+    """Returns a path that stays valid if the program changes its directory."""
+    return None if path is None else os.path.abspath(path)
+
+
 def as_json(value: object) -> str | None:
     """Returns a value as JSON text; none stays none."""
     return None if value is None else json.dumps(value)

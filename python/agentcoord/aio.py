@@ -7,16 +7,46 @@ import json
 import math
 import os
 from collections.abc import Callable, Iterable
+from contextlib import suppress
+from datetime import datetime
 from types import TracebackType
 from typing import Any, Literal, ParamSpec, TypeVar
 
 from . import _native
+from ._async.events import EventStream
+from ._async.semaphore import Permit, Semaphore
+from ._async.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
 from ._awaiting import Tool, check, lane, pending, run
-from ._native import Message
-from ._session import Path, as_json, keep, named, no_variable, state_home, variable, words
-from .errors import AgentCoordError, Denied
+from ._endings import from_exception
+from ._native import Ending, Message
+from ._new_task import NewTask, encode
+from ._session import Path, absolute, as_json, keep, named, no_variable, state_home, variable, words
+from ._task_pool import Handler, Pool, StopEvent, check_arguments
+from ._unused import WarnsIfUnused
+from .errors import AgentCoordError, Denied, Fatal, Snooze, TaskFailed
+from .records import LockInfo, TaskOutcome, Worked
 
-__all__ = ["Approval", "CoordinationClient", "Lock", "Message", "Task"]
+__all__ = [
+    "AgentRegistry",
+    "Approval",
+    "ApprovalWorkflow",
+    "AuditLog",
+    "Board",
+    "CoordinationClient",
+    "EventStream",
+    "Fatal",
+    "FileLock",
+    "Lock",
+    "Message",
+    "NewTask",
+    "Permit",
+    "Semaphore",
+    "Snooze",
+    "Task",
+    "TaskFailed",
+    "TaskOutcome",
+    "TaskQueue",
+]
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -33,6 +63,11 @@ class CoordinationClient:
         self._session = session
         self.name = session.name
         """The agent's name: the requested one, with a number when it was taken."""
+        self.agents = AgentRegistry(session)
+        self.tasks = TaskQueue(session)
+        self.board = Board(session)
+        self.approvals = ApprovalWorkflow(session)
+        self.audit = AuditLog(session)
 
     @classmethod
     @pending
@@ -49,6 +84,8 @@ class CoordinationClient:
         state_dir: Path | None = None,
         capabilities: Iterable[str] = (),
         use_settings: bool | None = None,
+        approvers: Path | None = None,
+        revoked_approvers: Path | None = None,
     ) -> CoordinationClient:
         """Opens a session.
 
@@ -57,6 +94,9 @@ class CoordinationClient:
 
         With `use_settings=True`, the session also follows the approved settings in `.agentcoord/config.toml` and your
         own settings file, as the command and the hooks do. Explicit arguments take precedence.
+
+        `approvers` is an SSH allowed signers file. With it, `Approval.wait` only counts votes that are signed by those
+        keys, other than the ones in `revoked_approvers`.
         """
         # The settings include these variables, so they're only read here for a session that doesn't use them.
         default = no_variable if use_settings else variable
@@ -73,6 +113,8 @@ class CoordinationClient:
             state_dir=None if state is None else os.fspath(state),
             state_home=state_home(),
             use_settings=use_settings,
+            approvers=absolute(approvers),
+            revoked_approvers=absolute(revoked_approvers),
         )
         return cls(keep(await run(call)))
 
@@ -93,6 +135,10 @@ class CoordinationClient:
     async def working_on(self, what: str) -> None:
         """Tells other agents what this one works on."""
         await run(self._session.working_on(what))
+
+    async def busy_for(self, seconds: float) -> None:
+        """Announces a long job, so that the agent isn't reported as stuck while it makes no progress."""
+        await run(self._session.busy_for(seconds))
 
     @pending
     async def lock_file(
@@ -129,6 +175,17 @@ class CoordinationClient:
 
         return decorate
 
+    async def list_locks(self) -> list[LockInfo]:
+        """Lists the locks that are held in the workspace, by path."""
+        return await run(_native.list_locks(self._session))
+
+    def semaphore(self, name: str, permits: int) -> Semaphore:
+        """Returns the semaphore called `name`, which lets up to `permits` holders (1 to 64) work at once.
+
+        There's nothing to create or delete. If callers disagree about the number of permits, the largest applies.
+        """
+        return Semaphore(self._session, name, permits)
+
     async def create_task(
         self,
         title: str,
@@ -140,24 +197,103 @@ class CoordinationClient:
         depends_on: str | Iterable[str] = (),
         key: str | None = None,
         touches: str | Iterable[str] = (),
+        requires: str | Iterable[str] = (),
+        max_attempts: int = 3,
+        backoff: float | None = None,
+        lease: float | None = None,
+        delay: float | None = None,
+        not_before: datetime | None = None,
     ) -> str:
         """Creates a task and returns its id. Priority 5 is claimed first, 1 last.
 
         `payload` is any value that JSON can represent. The task waits until the tasks in `depends_on` are completed. The
         same `key` creates one task. `touches` are the paths that the work will change: agents first claim tasks
-        whose paths are free.
+        whose paths are free. `NewTask` describes the other options.
         """
-        call = self._session.create_task(
+        task = NewTask(
             title,
             description=description,
-            tags=words(tags),
+            tags=tags,
             priority=priority,
-            payload=as_json(payload),
-            depends_on=words(depends_on),
-            touches=words(touches),
+            payload=payload,
+            depends_on=depends_on,
             key=key,
+            touches=touches,
+            requires=requires,
+            max_attempts=max_attempts,
+            backoff=backoff,
+            lease=lease,
+            delay=delay,
+            not_before=not_before,
         )
-        return await run(call)
+        [task_id] = await self.create_tasks([task])
+        return task_id
+
+    async def create_tasks(self, tasks: Iterable[NewTask | str]) -> list[str]:
+        """Creates any number of tasks, and returns their IDs in the same order. A string stands for a title.
+
+        Large batches are written in steps of up to 100 tasks. Give the tasks keys if you need to repeat a call that
+        failed halfway.
+        """
+        batch = [tasks] if isinstance(tasks, str) else tasks
+        return await run(self._session.create_tasks([encode(task) for task in batch]))
+
+    async def cancel_task(self, task_id: str, reason: str | None = None) -> None:
+        """Cancels a task, even one that's running. Raises `Refused` if it has already ended."""
+        await run(self._session.cancel_task(task_id, reason))
+
+    async def redrive_task(self, task_id: str) -> None:
+        """Retries a failed, dead or cancelled task, with a full set of attempts."""
+        await run(self._session.redrive_task(task_id))
+
+    async def wait_task(self, task_id: str, *, timeout: float = math.inf) -> TaskOutcome:
+        """Waits until a task has ended, or for `timeout` seconds, and returns its outcome."""
+        [outcome] = await self.wait_tasks([task_id], timeout=timeout)
+        return outcome
+
+    async def wait_tasks(
+        self, task_ids: str | Iterable[str], *, timeout: float = math.inf, any: bool = False
+    ) -> list[TaskOutcome]:
+        """Waits until all the tasks have ended, or with `any` until one has, and returns every outcome in order.
+
+        A timeout doesn't raise: the remaining tasks come back as `unfinished`. The tasks keep running if the wait is
+        interrupted.
+        """
+        return await run(self._session.wait_tasks(words(task_ids), timeout=timeout, any=any))
+
+    async def work(
+        self,
+        handler: Handler[Task],
+        tags: str | Iterable[str] = (),
+        *,
+        concurrency: int = 1,
+        until: StopEvent | None = None,
+        until_empty: bool = False,
+        limit: int | None = None,
+        grace: float = math.inf,
+        lease: float | None = None,
+    ) -> Worked:
+        """Runs `handler` for each task that has any of the tags, up to `concurrency` (1 to 1,000) at a time.
+
+        The handler's return value is the task's result. An exception fails the attempt, `Fatal` fails the task
+        without a retry, and `Snooze` postpones it.
+
+        The worker stops claiming when `until` is set, after `limit` claims, or with `until_empty` when there's nothing
+        left to claim or retry. Once `until` is set, running handlers have `grace` seconds before their tasks are
+        released. If this call is interrupted, they're released immediately.
+        """
+        check_arguments(handler, until)
+        is_stopped = until is not None and until.is_set()
+        options = {
+            "tags": words(tags),
+            "concurrency": concurrency,
+            "until_empty": until_empty,
+            "limit": 0 if is_stopped else limit,
+            "grace": grace,
+            "lease": lease,
+        }
+        worker = _native.Worker(self._session, options)
+        return await Pool(worker, handler, functools.partial(Task, self._session), until).run()
 
     async def claim_task(
         self, tags: str | Iterable[str] = (), *, wait: float = 0, lease: float | None = None
@@ -169,6 +305,10 @@ class CoordinationClient:
         """
         task = await run(self._session.claim_task(words(tags), wait=wait, lease=lease))
         return None if task is None else Task(self._session, task)
+
+    async def claim_task_by_id(self, task_id: str) -> Task:
+        """Claims a particular task. Raises `Refused` if it isn't pending or needs a capability that you lack."""
+        return Task(self._session, await run(self._session.claim_task_by_id(task_id)))
 
     async def post_thread(
         self,
@@ -228,11 +368,17 @@ class CoordinationClient:
         """Appends a decision to the audit log, and returns its number there."""
         return await run(self._session.log_decision(decision_type, context, reason))
 
+    @pending
+    async def events(self, since: int | None = None) -> EventStream:
+        """Follows the workspace's events from now on, or from after the event numbered `since`."""
+        return EventStream(await run(_native.follow_events(self._session, since)))
 
-class Lock:
+
+class Lock(WarnsIfUnused):
     """Locked files. They are released at the end of the `async with` block, or by `release`."""
 
     def __init__(self, session: _native.Session, lock: _native.Lock) -> None:
+        super().__init__(session, f"the lock on {', '.join(lock.paths)}")
         self._session = session
         self._lock = lock
         self.paths = lock.paths
@@ -242,14 +388,17 @@ class Lock:
 
     async def release(self) -> None:
         """Releases the files. Raises `LeaseLost` when they were no longer locked: another agent may have changed them."""
+        self._mark_used()
         await run(self._lock.release())
 
     async def renew(self, ttl: float) -> None:
         """Lets the lock expire in `ttl` seconds from now."""
+        self._mark_used()
         await run(self._lock.renew(ttl))
 
     async def is_held(self) -> bool:
         """Returns whether the lock still protects all its files."""
+        self._mark_used()
         return await run(self._lock.is_held())
 
     @pending
@@ -257,6 +406,7 @@ class Lock:
         self, *paths: Path, intent: str | None = None, wait: float = 0, ttl: float | None = None, shared: bool = False
     ) -> Lock:
         """Locks files below this lock, which is then not in the way."""
+        self._mark_used()
         return await _lock(self._session, self._lock, paths, intent, wait, ttl, shared)
 
     async def __aenter__(self) -> Lock:
@@ -273,8 +423,15 @@ class Lock:
                 raise
 
 
+FileLock = Lock
+
+
 class Task:
-    """A claimed task. End it with `complete`, `fail` or `release`."""
+    """A claimed task. End it with `complete`, `fail`, `snooze` or `release`.
+
+    Unless you've done that, its `async with` block completes the task when it finishes, fails it on an exception, and
+    releases it if it's interrupted.
+    """
 
     def __init__(self, session: _native.Session, task: _native.Task) -> None:
         self._session = session
@@ -287,18 +444,33 @@ class Task:
         self.priority = task.priority
         self.attempt = task.attempt
         """The number of this attempt, from 1."""
+        self.token = task.token
+        """The fencing token: a later claim of the same task has a higher one."""
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether the claim has been taken away, for example because the task was cancelled or its lease expired."""
+        return self._task.is_lost
+
+    async def dependency_results(self) -> list[TaskOutcome]:
+        """Returns the outcomes of the tasks that this one depends on, in the order they were created."""
+        return await run(self._task.dependency_results())
 
     async def complete(self, result: object = None) -> None:
         """Completes the task with any value that JSON can represent. Raises `LeaseLost` when the claim was over."""
-        await run(self._task.complete(as_json(result)))
+        await run(self._task.end(Ending.complete(as_json(result))))
 
     async def fail(self, reason: str, *, retry: bool = True) -> None:
         """Records that the task was not done. With `retry`, it is tried again while it has attempts left."""
-        await run(self._task.fail(reason, retry))
+        await run(self._task.end(Ending.fail(reason, retry)))
+
+    async def snooze(self, delay: float, reason: str = "snoozed") -> None:
+        """Returns the task to the queue in `delay` seconds, without using up an attempt."""
+        await run(self._task.end(Ending.snooze(delay, reason)))
 
     async def release(self) -> None:
         """Puts the task back to its place in the queue."""
-        await run(self._task.release())
+        await run(self._task.end(Ending.release()))
 
     async def progress(self, note: str, percent: int | None = None) -> None:
         """Reports progress."""
@@ -314,6 +486,24 @@ class Task:
     ) -> Lock:
         """Locks files for the work on this task; the lock ends with the claim."""
         return await _lock(self._session, self._task, paths, intent, wait, ttl, shared)
+
+    async def __aenter__(self) -> Task:
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        if self._task.has_ended:
+            return
+        if error is None:
+            await self.complete()
+            return
+
+        # An interruption, such as Ctrl-C or a cancellation, isn't the task's fault.
+        ending = from_exception(error) if isinstance(error, Exception) else Ending.release()
+        # The block's own exception says more than a failure to record it.
+        with suppress(AgentCoordError):
+            await run(self._task.end(ending))
 
 
 class Approval:

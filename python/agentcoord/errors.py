@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from datetime import datetime
 
 
@@ -86,3 +87,39 @@ class Refused(AgentCoordError):
 class Unavailable(AgentCoordError):
     """The store cannot be reached or used: the text says why, and whether the operation may have happened. Also raised in a
     process that was forked from one that uses agentcoord."""
+
+
+class TaskFailed(AgentCoordError):
+    """You asked for the result of a task that didn't complete."""
+
+    id: str
+    """Which task."""
+    status: str
+    """`failed`, `cancelled`, `unreachable` or `pruned`, as in `TaskOutcome`."""
+    reason: str
+    """Why there's no result."""
+
+
+# The two below are instructions to a worker rather than errors, so `except AgentCoordError` doesn't catch them.
+
+
+class Fatal(Exception):
+    """Raise this in a handler to fail its task without a retry."""
+
+
+class Snooze(Exception):
+    """Raise this in a handler to try its task again in `delay` seconds, without using up an attempt."""
+
+    delay: float
+    reason: str
+
+    def __init__(self, delay: float, reason: str = "snoozed") -> None:
+        if not isinstance(delay, int | float) or not 0 <= delay < math.inf:
+            allowed = "a number of seconds, not negative"
+            raise InvalidInput(f"invalid delay {delay!r}: use {allowed}", field="delay", given=str(delay), allowed=allowed)
+        super().__init__(delay, reason)
+        self.delay = delay
+        self.reason = reason
+
+    def __str__(self) -> str:
+        return f"{self.reason} (snoozing for {self.delay:g}s)"

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from agentcoord import CoordinationClient
 
 SCRIPTS = sysconfig.get_path("scripts")
 
@@ -77,3 +78,10 @@ def agentcoord() -> Command:
         return done.stdout
 
     return run
+
+
+@pytest.fixture
+def coord(workspace: Path) -> Iterator[CoordinationClient]:
+    """A session called amber, on each backend."""
+    with CoordinationClient.session("amber") as session:
+        yield session

@@ -29,8 +29,10 @@ def names() -> set[str]:
         for name, item in vars(module).items():
             if not inspect.isclass(item) or not item.__module__.startswith("agentcoord"):
                 continue
+            if name not in getattr(module, "__all__", [name]) and not issubclass(item, Exception):
+                continue
             found.add(f"{module.__name__}.{name}")
-            found |= {f"{module.__name__}.{name}.{field}" for field in inspect.get_annotations(item)}
+            found |= {f"{module.__name__}.{name}.{field}" for field in inspect.get_annotations(item) if field[0] != "_"}
             for verb, function in inspect.getmembers(item, inspect.isroutine):
                 if verb.startswith("_") or getattr(function, "__module__", None) is None:
                     continue

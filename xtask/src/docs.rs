@@ -10,25 +10,30 @@ use crate::{command, limits, lua, python, report, verbs};
 /// The path of a page, and the function that returns its text.
 type Page = (&'static str, fn() -> Result<String>);
 
-const PAGES: [Page; 3] = [
-    ("docs/verbs.md", verbs_page),
-    ("docs/limits.md", limits::page),
-    ("python/agentcoord/blocking.py", python::blocking),
-];
+const PAGES: [Page; 2] = [("docs/verbs.md", verbs_page), ("docs/limits.md", limits::page)];
+
+/// Returns the path and the text of every generated file.
+fn generate() -> Result<Vec<(String, String)>> {
+    let mut files = python::blocking::generate()?;
+    for (path, page) in PAGES {
+        files.push((path.to_owned(), page()?));
+    }
+    Ok(files)
+}
 
 pub(crate) fn write() -> Result<()> {
-    for (path, page) in PAGES {
-        fs::write(command::root().join(path), page()?)?;
-        report::line(path);
+    for (path, text) in generate()? {
+        fs::write(command::root().join(&path), text)?;
+        report::line(&path);
     }
     Ok(())
 }
 
 /// Fails when a page differs from the text that is generated from the sources.
 pub(crate) fn check() -> Result<()> {
-    for (path, page) in PAGES {
-        let stored = fs::read_to_string(command::root().join(path)).unwrap_or_default();
-        if stored != page()? {
+    for (path, text) in generate()? {
+        let stored = fs::read_to_string(command::root().join(&path)).unwrap_or_default();
+        if stored != text {
             bail!("{path} is not current; run: cargo xtask docs");
         }
     }

@@ -1,5 +1,6 @@
-//! `python`: lints, type-checks and tests the Python package in a new virtual environment. Also generates the
-//! blocking client from the asyncio one.
+//! `python`: lints, type-checks and tests the Python package in a new virtual environment.
+
+pub(crate) mod blocking;
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -7,32 +8,6 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 
 use crate::{command, report, setup};
-
-/// The client for asyncio.
-const SOURCE: &str = "python/agentcoord/aio.py";
-
-/// What differs in the client for ordinary code.
-const DIFFERENCES: [(&str, &str); 10] = [
-    (
-        "from ._awaiting import Tool, check, lane, pending, run",
-        "from ._waiting import Tool, check, lane, run",
-    ),
-    ("    @pending\n", ""),
-    ("async def ", "def "),
-    ("async with", "with"),
-    ("await ", ""),
-    ("__aenter__", "__enter__"),
-    ("__aexit__", "__exit__"),
-    ("threads and event loops", "threads"),
-    (
-        "The client for asyncio. `agentcoord.CoordinationClient`",
-        "The client for ordinary code. `agentcoord.aio`",
-    ),
-    (
-        "same methods for ordinary code.",
-        "same methods for asyncio.\n\nMade from aio.py by `cargo xtask docs`; do not edit.",
-    ),
-];
 
 const TOOLS: [&str; 6] = ["maturin", "mcp", "mypy", "pyright", "pytest", "ruff"];
 
@@ -68,20 +43,6 @@ pub(crate) const FRAMEWORKS: Suite = Suite {
     sources: &["examples/frameworks"],
     tests: &["python/tests/frameworks"],
 };
-
-/// Returns the client for ordinary code.
-pub(crate) fn blocking() -> Result<String> {
-    let source = command::root().join(SOURCE);
-    let mut text = std::fs::read_to_string(&source).with_context(|| source.display().to_string())?;
-    for (asynchronous, ordinary) in DIFFERENCES {
-        // The source has changed, and a part of asyncio would stay in the client for ordinary code.
-        if !text.contains(asynchronous) {
-            bail!("{SOURCE} has no `{asynchronous}`: change the table in xtask/src/python.rs");
-        }
-        text = text.replace(asynchronous, ordinary);
-    }
-    Ok(text)
-}
 
 /// Returns whether a Python is installed that the package supports.
 pub(crate) fn supported() -> bool {

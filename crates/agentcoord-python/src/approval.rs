@@ -1,13 +1,38 @@
 //! A requested approval.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use agentcoord::Decision;
+use agentcoord::{Approvers, Decision, Error};
 use pyo3::prelude::*;
 
 use crate::call::Call;
-use crate::duration::patience;
+use crate::convert::patience;
 use crate::runtime::Owned;
+
+/// Checks the files that list the approvers' keys, so that a mistake shows up before anyone is asked to vote.
+pub(crate) fn read_approvers(
+    allowed: Option<PathBuf>,
+    revoked: Option<PathBuf>,
+) -> agentcoord::Result<Option<Approvers>> {
+    let Some(allowed) = allowed else {
+        return match revoked {
+            Some(path) => Err(Error::invalid(
+                "revoked_approvers",
+                path.display().to_string(),
+                "only together with `approvers`",
+            )),
+            None => Ok(None),
+        };
+    };
+
+    let approvers = Approvers {
+        allowed_signers: allowed.into(),
+        revoked_keys: revoked.map(Into::into),
+    };
+    approvers.read()?;
+    Ok(Some(approvers))
+}
 
 /// A requested approval. It outlives the session.
 #[pyclass(frozen, module = "agentcoord._native")]

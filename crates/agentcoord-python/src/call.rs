@@ -4,8 +4,9 @@ use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use pyo3::IntoPyObjectExt;
 use pyo3::exceptions::PyRuntimeError;
-use pyo3::{IntoPyObjectExt, prelude::*};
+use pyo3::prelude::*;
 use tokio::task::AbortHandle;
 
 use crate::error::Failure;
@@ -32,12 +33,20 @@ impl Call {
     where
         T: for<'py> IntoPyObject<'py> + Send + 'static,
     {
+        Self::with_conversion(work, |py, value| value.into_py_any(py))
+    }
+
+    /// Creates a call whose result `to_python` converts, with Python's lock held.
+    pub(crate) fn with_conversion<T: Send + 'static>(
+        work: impl Future<Output = Result<T, Failure>> + Send + 'static,
+        to_python: fn(Python<'_>, T) -> PyResult<Py<PyAny>>,
+    ) -> Self {
         let work: Work = Box::pin(async move {
             let outcome = work.await;
             let convert = move |py: Python<'_>| {
                 log::deliver(py)?;
                 match outcome {
-                    Ok(value) => value.into_py_any(py),
+                    Ok(value) => to_python(py, value),
                     Err(failure) => Err(failure.raise(py)),
                 }
             };

@@ -1,14 +1,14 @@
 //! Errors as exceptions. Their classes are in `python/agentcoord/errors.py`.
 
 use std::error::Error as _;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use agentcoord::core::lock::Lock;
 use agentcoord::core::store::Backend;
-use agentcoord::core::time::WallMs;
 use agentcoord::{CoordinationClient, Error, Noun, lock_path};
 use pyo3::prelude::*;
 use pyo3::types::{IntoPyDict, PyDict};
+
+use crate::convert::moment;
 
 /// An error, and the lock that is in the way, if there is one.
 #[derive(Debug)]
@@ -79,6 +79,11 @@ impl Failure {
     }
 }
 
+/// Returns the exception for an error that doesn't come from a [`Call`](crate::call::Call).
+pub(crate) fn raise(py: Python<'_>, error: Error) -> PyErr {
+    Failure::from(error).raise(py)
+}
+
 /// Returns the exception for the use of a session that has ended.
 pub(crate) fn ended(py: Python<'_>, why: &str) -> PyErr {
     let text = format!("{why}; open a new one with CoordinationClient.session(..)");
@@ -142,9 +147,4 @@ async fn holder(client: &CoordinationClient, path: &str) -> agentcoord::Result<O
     let path = lock_path(root, root, path)?;
     let around = client.store().await?.locks().around(&path).await?;
     Ok(around.into_iter().flat_map(|(_, state)| state.holders).next())
-}
-
-/// Returns a wall time as Python's conversion takes it.
-fn moment(at: WallMs) -> SystemTime {
-    UNIX_EPOCH + Duration::from_millis(at)
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
 use agentcoord::{CoordinationClient, Error, FileLock, Noun};
@@ -9,7 +10,7 @@ use pyo3::prelude::*;
 use tokio::sync::Mutex;
 
 use crate::call::Call;
-use crate::duration::{patience, seconds};
+use crate::convert::{patience, seconds};
 use crate::error::Failure;
 use crate::runtime::Owned;
 use crate::task::Task;
@@ -150,13 +151,22 @@ impl Lock {
             let Some(token) = guard.lock().await.as_ref().map(FileLock::token) else {
                 return Ok(false);
             };
-            let store = client.store().await?;
-            for path in &paths {
-                if !store.locks().verify(path, token).await?.current {
-                    return Ok(false);
-                }
-            }
-            Ok(true)
+            Ok(protects(&client, token, &paths).await?)
         }))
     }
+}
+
+/// Asks the backend whether a token still protects all of the paths.
+pub(crate) async fn protects(
+    client: &CoordinationClient,
+    token: Token,
+    paths: &[LockPath],
+) -> agentcoord::Result<bool> {
+    let store = client.store().await?;
+    for path in paths {
+        if !store.locks().verify(path, token).await?.current {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }

@@ -1,19 +1,22 @@
 //! A session: everything that an agent does.
 
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::SystemTime;
 
 use agentcoord::core::board::{Mail, ReadInbox, ThreadPriority};
 use agentcoord::environment::Environment;
 use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
-use agentcoord::{BackendChoice, CoordinationClient, Error, NewTask, SessionBuilder};
+use agentcoord::{BackendChoice, CoordinationClient, Error, SessionBuilder};
 use pyo3::prelude::*;
 
-use crate::approval::Approval;
+use crate::approval::{Approval, read_approvers};
 use crate::call::Call;
-use crate::duration::{patience, seconds};
+use crate::convert::{moment, patience, seconds, time_limit};
 use crate::error::ended;
 use crate::lock::{Lock, Terms, Within};
+use crate::new_task::{TaskOptions, to_new_tasks};
+use crate::outcome;
+use crate::permit::Permit;
 use crate::runtime::Owned;
 use crate::settings::warn_about_ignored_settings;
 use crate::task::Task;
@@ -21,7 +24,7 @@ use crate::task::Task;
 /// Opens a session. `use_settings` is `None` if the program hasn't said whether it wants the settings.
 #[pyfunction]
 #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
-#[pyo3(signature = (*, name, role, working_on, capabilities, redis_url, backend, namespace, directory, state_dir, state_home, use_settings))]
+#[pyo3(signature = (*, name, role, working_on, capabilities, redis_url, backend, namespace, directory, state_dir, state_home, use_settings, approvers, revoked_approvers))]
 pub(crate) fn open(
     name: String,
     role: String,
@@ -34,6 +37,8 @@ pub(crate) fn open(
     state_dir: Option<PathBuf>,
     state_home: Option<PathBuf>,
     use_settings: Option<bool>,
+    approvers: Option<PathBuf>,
+    revoked_approvers: Option<PathBuf>,
 ) -> Call {
     Call::new(async move {
         let mut builder = CoordinationClient::session(name).role(role).dir(&directory);
@@ -69,6 +74,10 @@ pub(crate) fn open(
             builder = builder.state_dir(dir);
             explicit.push(keys::STATE_DIR);
         }
+        if let Some(approvers) = read_approvers(approvers, revoked_approvers)? {
+            builder = builder.approvers(approvers);
+            explicit.push(keys::APPROVERS);
+        }
 
         let client = builder.await?;
         let config = client.connection().config();
@@ -92,7 +101,7 @@ pub(crate) struct Session {
 
 impl Session {
     /// Returns the client, if the session can be used.
-    fn client(&self, py: Python<'_>) -> PyResult<CoordinationClient> {
+    pub(crate) fn client(&self, py: Python<'_>) -> PyResult<CoordinationClient> {
         let client = self.client.get(py)?;
         if client.is_lost() {
             return Err(ended(py, &format!("the session of {} has ended", client.name())));
@@ -109,6 +118,12 @@ impl Session {
         Ok(self.client.get(py)?.name().to_owned())
     }
 
+    /// Whether this process can still use the session.
+    #[getter]
+    fn is_open(&self, py: Python<'_>) -> bool {
+        self.client.get(py).is_ok_and(|client| !client.is_lost())
+    }
+
     /// Ends the session; none in a forked process, which has no part in it.
     fn close(&self, py: Python<'_>) -> Option<Call> {
         let client = self.client.get(py).ok()?.clone();
@@ -118,6 +133,13 @@ impl Session {
     fn working_on(&self, py: Python<'_>, what: String) -> PyResult<Call> {
         let client = self.client(py)?;
         Ok(Call::new(async move { Ok(client.working_on(what).await?) }))
+    }
+
+    fn busy_for(&self, py: Python<'_>, duration: f64) -> PyResult<Call> {
+        let client = self.client(py)?;
+        Ok(Call::new(async move {
+            Ok(client.busy_for(seconds("seconds", duration)?).await?)
+        }))
     }
 
     #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
@@ -146,35 +168,55 @@ impl Session {
         Ok(Call::new(Lock::acquire(client, terms, within)))
     }
 
-    #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
-    #[pyo3(signature = (title, *, description, tags, priority, payload, depends_on, touches, key))]
-    fn create_task(
+    #[pyo3(signature = (name, permits, *, wait, intent))]
+    fn acquire_permit(
         &self,
         py: Python<'_>,
-        title: String,
-        description: Option<String>,
-        tags: Vec<String>,
-        priority: i64,
-        payload: Option<String>,
-        depends_on: Vec<String>,
-        touches: Vec<String>,
-        key: Option<String>,
+        name: String,
+        permits: i64,
+        wait: f64,
+        intent: Option<String>,
     ) -> PyResult<Call> {
         let client = self.client(py)?;
+        Ok(Call::new(Permit::acquire(client, name, permits, wait, intent)))
+    }
+
+    fn create_tasks(&self, py: Python<'_>, tasks: Vec<TaskOptions>) -> PyResult<Call> {
+        let client = self.client(py)?;
         Ok(Call::new(async move {
-            let priority = u8::try_from(priority)
-                .map_err(|_| Error::invalid("priority", priority.to_string(), "a whole number from 1 to 5"))?;
-            let task = NewTask {
-                description,
-                tags,
-                priority,
-                payload,
-                depends_on,
-                touches,
-                key,
-                ..NewTask::titled(title)
-            };
-            Ok(client.create_task(task).await?.key)
+            let created = client.create_tasks(to_new_tasks(tasks)?).await?;
+            Ok(created.into_iter().map(|task| task.key).collect::<Vec<_>>())
+        }))
+    }
+
+    fn cancel_task(&self, py: Python<'_>, id: String, reason: Option<String>) -> PyResult<Call> {
+        let client = self.client(py)?;
+        Ok(Call::new(async move { Ok(client.cancel_task(&id, reason).await?) }))
+    }
+
+    fn redrive_task(&self, py: Python<'_>, id: String) -> PyResult<Call> {
+        let client = self.client(py)?;
+        Ok(Call::new(async move { Ok(client.redrive_task(&id).await.map(drop)?) }))
+    }
+
+    #[pyo3(signature = (ids, *, timeout, any))]
+    fn wait_tasks(&self, py: Python<'_>, ids: Vec<String>, timeout: f64, any: bool) -> PyResult<Call> {
+        let client = self.client(py)?;
+        let work = async move {
+            let mut wait = client.wait_tasks(&ids).timeout(time_limit("timeout", timeout)?);
+            if any {
+                wait = wait.any();
+            }
+            Ok(wait.await?)
+        };
+        Ok(Call::with_conversion(work, outcome::to_records))
+    }
+
+    fn claim_task_by_id(&self, py: Python<'_>, id: String) -> PyResult<Call> {
+        let client = self.client(py)?;
+        Ok(Call::new(async move {
+            let task = client.claim_task_by_id(&id).await?;
+            Ok(Task::watched(client, task))
         }))
     }
 
@@ -187,7 +229,7 @@ impl Session {
                 claim = claim.lease(seconds("lease", lease)?);
             }
             let task = claim.await?;
-            Ok(task.map(|task| Task::new(client.clone(), task)))
+            Ok(task.map(|task| Task::watched(client.clone(), task)))
         }))
     }
 
@@ -300,7 +342,7 @@ impl From<Mail> for Message {
             title: thread.record.title,
             author: message.author,
             text: message.content,
-            posted_at: UNIX_EPOCH + Duration::from_millis(message.posted_at),
+            posted_at: moment(message.posted_at),
             number: message.seq,
         }
     }

@@ -1,24 +1,100 @@
 //! A claimed task.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use agentcoord::CoordinationClient;
 use agentcoord::core::task::CompleteTask;
-use agentcoord::{CoordinationClient, Failure as Reason};
 use pyo3::prelude::*;
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
 
 use crate::call::Call;
-use crate::duration::seconds;
+use crate::convert::seconds;
+use crate::ending::Ending;
+use crate::outcome;
 use crate::runtime::Owned;
 
-struct Claim {
+/// Watching a claim costs a read, which a task that ends this quickly doesn't need.
+const WATCH_DELAY: Duration = Duration::from_millis(20);
+
+/// A claim, and what this process knows about its end.
+pub(crate) struct Claim {
     client: CoordinationClient,
     task: Arc<agentcoord::Task>,
+    /// How the program ended the task. It's locked while that request is in flight, because the notification that the
+    /// claim is over can arrive before the reply.
+    ending: Mutex<Option<Ending>>,
+    is_lost: AtomicBool,
+}
+
+impl Claim {
+    pub(crate) fn new(client: CoordinationClient, task: Arc<agentcoord::Task>) -> Arc<Self> {
+        Arc::new(Self {
+            client,
+            task,
+            ending: Mutex::default(),
+            is_lost: AtomicBool::new(false),
+        })
+    }
+
+    /// Returns the fencing token, which no other claim has.
+    pub(crate) fn token(&self) -> u64 {
+        self.task.token().0
+    }
+
+    /// Returns how the program ended the task, if it has.
+    pub(crate) async fn ending(&self) -> Option<Ending> {
+        self.ending.lock().await.clone()
+    }
+
+    pub(crate) fn mark_lost(&self) {
+        self.is_lost.store(true, Ordering::Relaxed);
+    }
+
+    fn has_ended(&self) -> bool {
+        self.ending.try_lock().is_ok_and(|ending| ending.is_some())
+    }
+
+    async fn end(&self, ending: Ending) -> agentcoord::Result<()> {
+        let mut recorded = self.ending.lock().await;
+
+        match &ending.0 {
+            Ok(result) => {
+                // `Task::complete` would encode the text as JSON once more.
+                let (key, id) = (self.task.id().to_owned(), self.task.detail().task.id.clone());
+                let request = CompleteTask::new(key, id, self.task.token(), result.clone());
+                self.client.run(request).await?;
+            }
+            Err(reason) => {
+                self.task.fail(reason.clone()).await?;
+            }
+        }
+
+        *recorded = Some(ending);
+        Ok(())
+    }
+
+    async fn watch(self: Arc<Self>) {
+        tokio::time::sleep(WATCH_DELAY).await;
+        if self.has_ended() {
+            return;
+        }
+
+        self.task.lost().await;
+        if self.ending().await.is_none() {
+            self.mark_lost();
+        }
+    }
 }
 
 /// A claimed task. It stays claimed until it is ended, its lease ends, or the session ends.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Task {
-    claim: Owned<Claim>,
+    claim: Owned<Arc<Claim>>,
+    /// Notices a lost claim until Python drops the task. It's empty if a worker does that.
+    _watcher: Owned<JoinSet<()>>,
     #[pyo3(get)]
     id: String,
     #[pyo3(get)]
@@ -34,10 +110,27 @@ pub(crate) struct Task {
     priority: u8,
     #[pyo3(get)]
     attempt: u32,
+    #[pyo3(get)]
+    token: u64,
 }
 
 impl Task {
-    pub(crate) fn new(client: CoordinationClient, task: agentcoord::Task) -> Self {
+    /// Wraps a task that the program claimed itself. This must be called on the runtime.
+    pub(crate) fn watched(client: CoordinationClient, task: agentcoord::Task) -> Self {
+        let claim = Claim::new(client, Arc::new(task));
+        let mut watcher = JoinSet::new();
+        watcher.spawn(Arc::clone(&claim).watch());
+
+        Self::new(claim, watcher)
+    }
+
+    /// Wraps a task that a worker claimed.
+    pub(crate) fn in_worker(claim: Arc<Claim>) -> Self {
+        Self::new(claim, JoinSet::new())
+    }
+
+    fn new(claim: Arc<Claim>, watcher: JoinSet<()>) -> Self {
+        let task = &claim.task;
         let detail = task.detail();
         Self {
             id: task.id().to_owned(),
@@ -47,10 +140,9 @@ impl Task {
             tags: detail.task.tags.clone(),
             priority: detail.task.priority,
             attempt: task.attempt(),
-            claim: Owned::new(Claim {
-                client,
-                task: Arc::new(task),
-            }),
+            token: claim.token(),
+            claim: Owned::new(claim),
+            _watcher: Owned::new(watcher),
         }
     }
 
@@ -62,28 +154,21 @@ impl Task {
 
 #[pymethods]
 impl Task {
-    /// Completes the task with a result as JSON text, which is stored unchanged.
-    fn complete(&self, py: Python<'_>, result: Option<String>) -> PyResult<Call> {
-        let Claim { client, task } = self.claim.get(py)?;
-        let (client, id) = (client.clone(), task.detail().task.id.clone());
-        // `Task::complete` would encode the text as JSON once more.
-        let body = CompleteTask::new(task.id().to_owned(), id, task.token(), result);
-        Ok(Call::new(async move { Ok(client.run(body).await.map(drop)?) }))
+    #[getter]
+    fn is_lost(&self, py: Python<'_>) -> PyResult<bool> {
+        Ok(self.claim.get(py)?.is_lost.load(Ordering::Relaxed))
     }
 
-    fn fail(&self, py: Python<'_>, reason: String, retry: bool) -> PyResult<Call> {
-        let task = self.claimed(py)?;
-        let reason = if retry {
-            Reason::retry(reason)
-        } else {
-            Reason::fatal(reason)
-        };
-        Ok(Call::new(async move { Ok(task.fail(reason).await.map(drop)?) }))
+    /// Whether the program has ended the task.
+    #[getter]
+    fn has_ended(&self, py: Python<'_>) -> PyResult<bool> {
+        Ok(self.claim.get(py)?.has_ended())
     }
 
-    fn release(&self, py: Python<'_>) -> PyResult<Call> {
-        let task = self.claimed(py)?;
-        Ok(Call::new(async move { Ok(task.release().await?) }))
+    /// Records how the attempt ended. A result is stored unchanged.
+    fn end(&self, py: Python<'_>, ending: Ending) -> PyResult<Call> {
+        let claim = Arc::clone(self.claim.get(py)?);
+        Ok(Call::new(async move { Ok(claim.end(ending).await?) }))
     }
 
     fn progress(&self, py: Python<'_>, note: String, percent: Option<u8>) -> PyResult<Call> {
@@ -95,6 +180,14 @@ impl Task {
         let task = self.claimed(py)?;
         Ok(Call::new(
             async move { Ok(task.extend(seconds("lease", lease)?).await?) },
+        ))
+    }
+
+    fn dependency_results(&self, py: Python<'_>) -> PyResult<Call> {
+        let task = self.claimed(py)?;
+        Ok(Call::with_conversion(
+            async move { Ok(task.dependency_results().await?) },
+            outcome::to_records,
         ))
     }
 }

@@ -45,6 +45,10 @@ const LIMITS: &str = "
 /// Characters of other tasks' results in the response of one tool, or the text output of one command.
 -cli/src/commands/tasks/outcome_view.rs RESULT_TEXT_CHARS;
 
+// Python
+/// Most handlers that one worker runs at a time.
+-python/src/worker.rs MAX_CONCURRENCY;
+
 // Turns and landings
 /// Cores for each build that a machine runs at a time, by default.
 -build-queue/src/capacity.rs CORES_PER_BUILD;

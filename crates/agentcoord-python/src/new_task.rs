@@ -1,0 +1,90 @@
+//! The options of a task to be created.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use agentcoord::core::op::Verb;
+use agentcoord::core::task::{Backoff, CreateTasks};
+use agentcoord::core::time::{WallMs, millis};
+use agentcoord::{Error, NewTask, Result};
+use pyo3::prelude::*;
+
+use crate::convert::{in_range, seconds};
+
+/// A task as `python/agentcoord/_new_task.py` encodes it. Times are in seconds.
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub(crate) struct TaskOptions {
+    title: String,
+    description: Option<String>,
+    tags: Vec<String>,
+    priority: i64,
+    payload: Option<String>,
+    depends_on: Vec<String>,
+    key: Option<String>,
+    touches: Vec<String>,
+    requires: Vec<String>,
+    max_attempts: i64,
+    backoff: Option<f64>,
+    lease: Option<f64>,
+    delay: Option<f64>,
+    /// A Unix timestamp.
+    not_before: Option<f64>,
+}
+
+impl TaskOptions {
+    fn into_new_task(self) -> Result<NewTask> {
+        let in_millis = |field, value: Option<f64>| value.map(|value| seconds(field, value).map(millis)).transpose();
+
+        Ok(NewTask {
+            not_before: self.start_time()?,
+            priority: in_range("priority", self.priority, 1..=5)?,
+            max_attempts: in_range("max_attempts", self.max_attempts, 1..=1_000)?,
+            backoff: in_millis("backoff", self.backoff)?.map(Backoff::from_pause),
+            lease: in_millis("lease", self.lease)?,
+            description: self.description,
+            tags: self.tags,
+            payload: self.payload,
+            depends_on: self.depends_on,
+            key: self.key,
+            touches: self.touches,
+            requires: self.requires,
+            ..NewTask::titled(self.title)
+        })
+    }
+
+    fn start_time(&self) -> Result<Option<WallMs>> {
+        let since_epoch = match (self.delay, self.not_before) {
+            (None, None) => return Ok(None),
+            (Some(delay), None) => {
+                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+                now.saturating_add(seconds("delay", delay)?)
+            }
+            // A time before 1970 has passed like any other.
+            (None, Some(timestamp)) => seconds("not_before", timestamp.max(0.0))?,
+            (Some(delay), Some(_)) => {
+                let allowed = "either `delay` or `not_before`, not both";
+                return Err(Error::invalid("delay", delay.to_string(), allowed));
+            }
+        };
+        Ok(Some(millis(since_epoch)))
+    }
+}
+
+/// Converts a batch. A large one takes several requests, so it's checked first: a mistake near its end mustn't leave
+/// the earlier tasks behind.
+pub(crate) fn to_new_tasks(batch: Vec<TaskOptions>) -> Result<Vec<NewTask>> {
+    let tasks: Vec<NewTask> = batch
+        .into_iter()
+        .map(TaskOptions::into_new_task)
+        .collect::<Result<_>>()?;
+
+    for task in tasks.iter().skip(CreateTasks::chunk(tasks.iter())) {
+        // The library checks the paths of the whole batch up front, once it has resolved them.
+        let without_paths = NewTask {
+            touches: Vec::new(),
+            ..task.clone()
+        };
+        CreateTasks::new(vec![without_paths]).validate()?;
+    }
+    Ok(tasks)
+}

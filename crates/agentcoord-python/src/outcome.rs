@@ -1,0 +1,33 @@
+//! What became of the tasks that a program waited for or depends on.
+
+use agentcoord::{OutcomeKind, TaskOutcome};
+use pyo3::prelude::*;
+
+use crate::record::{Object, fields, list_of, record};
+
+pub(crate) fn to_records(py: Python<'_>, outcomes: Vec<TaskOutcome>) -> PyResult<Object> {
+    list_of(py, outcomes, to_record)
+}
+
+fn to_record(py: Python<'_>, outcome: TaskOutcome) -> PyResult<Object> {
+    let (json, reason) = match &outcome.kind {
+        OutcomeKind::Completed { result } => (result.clone(), None),
+        OutcomeKind::Failed { reason, .. } => (None, Some(reason.clone())),
+        other => (None, Some(other.to_string())),
+    };
+    let dependency = match &outcome.kind {
+        OutcomeKind::Unreachable { dependency } => Some(dependency),
+        _ => None,
+    };
+
+    let fields = fields!(
+        py,
+        id = &outcome.id,
+        title = &outcome.title,
+        status = outcome.kind.word(),
+        reason = reason,
+        dependency = dependency,
+        _json = json,
+    );
+    record("TaskOutcome", &fields)
+}

@@ -1,0 +1,76 @@
+//! A held permit of a semaphore.
+
+use std::sync::Arc;
+
+use agentcoord::CoordinationClient;
+use pyo3::prelude::*;
+use tokio::sync::Mutex;
+
+use crate::call::Call;
+use crate::convert::{not_negative, patience};
+use crate::error::Failure;
+use crate::lock::protects;
+use crate::runtime::Owned;
+
+struct Held {
+    client: CoordinationClient,
+    /// Empty once the permit has been released.
+    permit: Mutex<Option<agentcoord::Permit>>,
+}
+
+/// A held permit. It's released in the background when Python drops it.
+#[pyclass(frozen, module = "agentcoord._native")]
+pub(crate) struct Permit {
+    held: Owned<Arc<Held>>,
+    #[pyo3(get)]
+    slot: usize,
+}
+
+impl Permit {
+    pub(crate) async fn acquire(
+        client: CoordinationClient,
+        name: String,
+        permits: i64,
+        wait: f64,
+        intent: Option<String>,
+    ) -> Result<Self, Failure> {
+        let semaphore = client.semaphore(name, not_negative("permits", permits)?);
+        let mut request = semaphore.acquire().wait(patience(wait)?);
+        if let Some(intent) = intent {
+            request = request.intent(intent);
+        }
+
+        let permit = request.await?;
+        Ok(Self {
+            slot: permit.slot(),
+            held: Owned::new(Arc::new(Held {
+                client,
+                permit: Mutex::new(Some(permit)),
+            })),
+        })
+    }
+}
+
+#[pymethods]
+impl Permit {
+    /// Releases the permit. A second call does nothing.
+    fn release(&self, py: Python<'_>) -> PyResult<Call> {
+        let held = Arc::clone(self.held.get(py)?);
+        Ok(Call::new(async move {
+            match held.permit.lock().await.take() {
+                Some(permit) => Ok(permit.release().await?),
+                None => Ok(()),
+            }
+        }))
+    }
+
+    fn is_held(&self, py: Python<'_>) -> PyResult<Call> {
+        let held = Arc::clone(self.held.get(py)?);
+        Ok(Call::new(async move {
+            match held.permit.lock().await.as_ref() {
+                Some(permit) => Ok(protects(&held.client, permit.token(), permit.paths()).await?),
+                None => Ok(false),
+            }
+        }))
+    }
+}

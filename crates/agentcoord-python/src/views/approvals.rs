@@ -1,0 +1,100 @@
+//! Reads of approvals.
+
+use agentcoord::Error;
+use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
+use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::store::Backend;
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+
+use crate::call::Call;
+use crate::convert::moment;
+use crate::record::{Object, decode_json, fields, list_of, record};
+use crate::session::Session;
+
+/// Reads approvals.
+#[pyclass(frozen, module = "agentcoord._native")]
+pub(crate) struct Approvals {
+    session: Py<Session>,
+}
+
+#[pymethods]
+impl Approvals {
+    #[new]
+    fn new(session: Py<Session>) -> Self {
+        Self { session }
+    }
+
+    fn list(&self, py: Python<'_>, status: Option<String>) -> PyResult<Call> {
+        let client = self.session.get().client(py)?;
+        let work = async move {
+            let status = status.as_deref().map(parse_status).transpose()?;
+            Ok(client.store().await?.approvals().list(status).await?)
+        };
+        Ok(Call::with_conversion(work, |py, approvals| {
+            list_of(py, approvals, approval_record)
+        }))
+    }
+
+    fn get(&self, py: Python<'_>, id: String) -> PyResult<Call> {
+        let client = self.session.get().client(py)?;
+        let work = async move {
+            let id = IdPrefix::parse("approval", &id)?;
+            Ok(client.store().await?.approvals().show(&id).await?)
+        };
+        Ok(Call::with_conversion(work, detail_record))
+    }
+}
+
+fn parse_status(word: &str) -> agentcoord::Result<ApprovalStatus> {
+    let all = ApprovalStatus::ALL;
+    all.into_iter()
+        .find(|status| status.word() == word)
+        .ok_or_else(|| Error::invalid("status", word, all.map(ApprovalStatus::word).join(", ")))
+}
+
+fn approval_fields(py: Python<'_>, Approval { key, record: approval }: Approval) -> PyResult<Bound<'_, PyDict>> {
+    Ok(fields!(
+        py,
+        id = key,
+        action_type = approval.action_type,
+        description = approval.description,
+        status = approval.status.word(),
+        requested_by = approval.requested_by,
+        requested_at = moment(approval.requested_at),
+        expires_at = moment(approval.expires_at),
+        quorum = approval.quorum,
+        votes = list_of(py, approval.votes, vote_record)?,
+    ))
+}
+
+fn approval_record(py: Python<'_>, approval: Approval) -> PyResult<Object> {
+    record("ApprovalInfo", &approval_fields(py, approval)?)
+}
+
+fn detail_record(py: Python<'_>, detail: ApprovalDetail) -> PyResult<Object> {
+    let fields = fields!(
+        py,
+        payload = decode_json(py, detail.payload.as_deref())?,
+        diff = detail.diff
+    );
+    fields.update(approval_fields(py, detail.approval)?.as_mapping())?;
+    record("ApprovalDetail", &fields)
+}
+
+fn vote_record(py: Python<'_>, vote: Vote) -> PyResult<Object> {
+    let verdict = match vote.verdict {
+        Verdict::Approve => "approve",
+        Verdict::Reject => "reject",
+    };
+    record(
+        "Vote",
+        &fields!(
+            py,
+            by = vote.by,
+            verdict = verdict,
+            note = vote.note,
+            at = moment(vote.at)
+        ),
+    )
+}

@@ -1,0 +1,9 @@
+//! Reads of the workspace's components, which return the dataclasses of `python/agentcoord/records.py`.
+
+pub(crate) mod agents;
+pub(crate) mod approvals;
+pub(crate) mod audit;
+pub(crate) mod board;
+pub(crate) mod locks;
+mod paging;
+pub(crate) mod tasks;

@@ -1,0 +1,285 @@
+//! The library's worker, with handlers that run in Python.
+//!
+//! The worker runs on the runtime and never calls Python. It queues [`Order`]s, which an event loop takes in batches
+//! and threads take one at a time. Python answers through [`Job::finish`], which doesn't wait for anything.
+
+use std::sync::{Arc, PoisonError};
+
+use agentcoord::{ClaimOver, CoordinationClient, Error, Handled, Worked};
+use pyo3::prelude::*;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::{Mutex, oneshot, watch};
+use tokio::task::JoinSet;
+
+use crate::call::Call;
+use crate::convert::{in_range, not_negative, seconds, time_limit};
+use crate::ending::Ending;
+use crate::error::raise;
+use crate::log;
+use crate::record::{Object, fields, record};
+use crate::runtime::{Owned, Process};
+use crate::session::Session;
+use crate::task::{Claim, Task};
+
+/// The same bound as `agentcoord tasks work` has.
+const MAX_CONCURRENCY: usize = 1_000;
+
+/// What Python should do next.
+#[derive(IntoPyObject)]
+enum Order {
+    /// Run the handler.
+    Start(Job),
+    /// Cancel the handler of the claim with this token.
+    Cancel(u64),
+}
+
+/// One run of the handler. If Python drops it unfinished, its task is released.
+#[pyclass(frozen, module = "agentcoord._native")]
+pub(crate) struct Job {
+    claim: Owned<Arc<Claim>>,
+    reply: Owned<std::sync::Mutex<Option<oneshot::Sender<Ending>>>>,
+}
+
+#[pymethods]
+impl Job {
+    fn task(&self, py: Python<'_>) -> PyResult<Task> {
+        Ok(Task::in_worker(Arc::clone(self.claim.get(py)?)))
+    }
+
+    /// Reports that the handler has returned, which frees its slot.
+    fn finish(&self, py: Python<'_>, ending: Ending) -> PyResult<()> {
+        let reply = self
+            .reply
+            .get(py)?
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take();
+        if let Some(reply) = reply {
+            // Nobody is listening if the worker has released the task in the meantime.
+            drop(reply.send(ending));
+        }
+        Ok(())
+    }
+}
+
+/// Tells Python that a running handler no longer has its task, when it's dropped without being disarmed.
+struct CancelOnDrop<'a> {
+    claim: Option<&'a Claim>,
+    orders: &'a UnboundedSender<Order>,
+}
+
+impl Drop for CancelOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(claim) = self.claim {
+            claim.mark_lost();
+            // If Python has stopped taking orders, it has cancelled its handlers already.
+            drop(self.orders.send(Order::Cancel(claim.token())));
+        }
+    }
+}
+
+/// Hands a task to Python, and waits for its handler to return.
+async fn handle(claim: Arc<Claim>, claim_over: ClaimOver, orders: UnboundedSender<Order>) -> Handled {
+    let (reply, mut returned) = oneshot::channel();
+    let job = Job {
+        claim: Owned::new(Arc::clone(&claim)),
+        reply: Owned::new(Some(reply).into()),
+    };
+    // If this fails, the job is dropped and so its task is released.
+    drop(orders.send(Order::Start(job)));
+
+    // The worker drops this future when it releases the task.
+    let mut cancel = CancelOnDrop {
+        claim: Some(&claim),
+        orders: &orders,
+    };
+    let ending = tokio::select! {
+        biased;
+        ending = &mut returned => {
+            cancel.claim = None;
+            ending
+        }
+        _ = claim_over => {
+            if claim.ending().await.is_some() {
+                // The handler ended the task itself, and may carry on for as long as the worker runs.
+                let ending = returned.await;
+                cancel.claim = None;
+                ending
+            } else {
+                drop(cancel);
+                returned.await
+            }
+        }
+    };
+
+    match claim.ending().await {
+        Some(Ending(outcome)) => Handled::Recorded(outcome),
+        None => Handled::Returned(ending.unwrap_or_else(|_| Ending::release()).0),
+    }
+}
+
+/// How far Python has asked the worker to wind down.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    Working,
+    Stopping,
+    Releasing,
+}
+
+async fn reach(mut phases: watch::Receiver<Phase>, phase: Phase) {
+    // An error means that Python has dropped the worker, which is past every phase.
+    drop(phases.wait_for(|now| *now >= phase).await);
+}
+
+struct Running {
+    /// Closed when the worker has finished.
+    orders: Mutex<UnboundedReceiver<Order>>,
+    /// Holds the worker's one task, which is aborted when this is dropped.
+    run: Mutex<JoinSet<agentcoord::Result<Worked>>>,
+    phase: watch::Sender<Phase>,
+}
+
+/// The arguments of `CoordinationClient.work`.
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+struct Options {
+    tags: Vec<String>,
+    concurrency: i64,
+    grace: f64,
+    lease: Option<f64>,
+    limit: Option<i64>,
+    until_empty: bool,
+}
+
+impl Options {
+    fn configure(
+        self,
+        client: &CoordinationClient,
+        phase: &watch::Sender<Phase>,
+    ) -> agentcoord::Result<agentcoord::Worker> {
+        let grace = time_limit("grace", self.grace)?;
+        let releasing = reach(phase.subscribe(), Phase::Releasing);
+
+        let mut worker = client
+            .worker(self.tags)
+            .concurrency(in_range("concurrency", self.concurrency, 1..=MAX_CONCURRENCY)?)
+            .until(reach(phase.subscribe(), Phase::Stopping))
+            // The tasks are released either way: when the grace period is over, or when Python asks.
+            .release_when(async move { tokio::time::timeout(grace, releasing).await.unwrap_or(()) });
+        if let Some(lease) = self.lease {
+            worker = worker.lease(seconds("lease", lease)?);
+        }
+        if let Some(limit) = self.limit {
+            worker = worker.limit(not_negative("limit", limit)?);
+        }
+        if self.until_empty {
+            worker = worker.until_empty();
+        }
+        Ok(worker)
+    }
+}
+
+/// A running worker. If Python drops it, its tasks are released in the background.
+#[pyclass(frozen, module = "agentcoord._native")]
+pub(crate) struct Worker {
+    running: Owned<Arc<Running>>,
+    #[pyo3(get)]
+    concurrency: i64,
+}
+
+impl Worker {
+    fn advance(&self, py: Python<'_>, to: Phase) -> PyResult<()> {
+        self.running.get(py)?.phase.send_modify(|now| *now = to.max(*now));
+        Ok(())
+    }
+}
+
+#[pymethods]
+impl Worker {
+    #[new]
+    fn start(py: Python<'_>, session: &Session, options: Options) -> PyResult<Self> {
+        let client = session.client(py)?;
+        let concurrency = options.concurrency;
+        let phase = watch::Sender::new(Phase::Working);
+        let worker = options.configure(&client, &phase).map_err(|error| raise(py, error))?;
+
+        let (sender, orders) = unbounded_channel();
+        let work = worker.run_raw(Arc::new(move |task, claim_over| {
+            Box::pin(handle(Claim::new(client.clone(), task), claim_over, sender.clone()))
+        }));
+        let mut run = JoinSet::new();
+        run.spawn_on(work, Process::current(py)?.runtime.handle());
+
+        let running = Running {
+            orders: Mutex::new(orders),
+            run: Mutex::new(run),
+            phase,
+        };
+        Ok(Self {
+            running: Owned::new(Arc::new(running)),
+            concurrency,
+        })
+    }
+
+    /// Waits for orders and returns all that are queued. The list is empty once the worker has finished.
+    fn next_orders(&self, py: Python<'_>) -> PyResult<Call> {
+        let running = Arc::clone(self.running.get(py)?);
+        Ok(Call::new(async move {
+            let mut batch = Vec::new();
+            running.orders.lock().await.recv_many(&mut batch, MAX_CONCURRENCY).await;
+            Ok(batch)
+        }))
+    }
+
+    /// Blocks this thread until there's a job, or returns `None` once the worker has finished.
+    fn next_job(&self, py: Python<'_>) -> PyResult<Option<Job>> {
+        let running = self.running.get(py)?;
+        let job = py.detach(|| {
+            let mut orders = running.orders.blocking_lock();
+            loop {
+                // A thread can't be cancelled, so the other orders don't apply.
+                if let Order::Start(job) = orders.blocking_recv()? {
+                    return Some(job);
+                }
+            }
+        });
+
+        log::deliver(py)?;
+        Ok(job)
+    }
+
+    /// Stops claiming, and starts the grace period.
+    fn stop(&self, py: Python<'_>) -> PyResult<()> {
+        self.advance(py, Phase::Stopping)
+    }
+
+    /// Stops claiming, and releases the running tasks.
+    fn release(&self, py: Python<'_>) -> PyResult<()> {
+        self.advance(py, Phase::Releasing)
+    }
+
+    /// Waits for the worker to finish. Only the first call that gets that far returns the counts.
+    fn join(&self, py: Python<'_>) -> PyResult<Call> {
+        let running = Arc::clone(self.running.get(py)?);
+        let work = async move {
+            match running.run.lock().await.join_next().await {
+                Some(Ok(worked)) => Ok(worked?),
+                Some(Err(panic)) => Err(Error::backend("the worker crashed", panic).into()),
+                None => Ok(Worked::default()),
+            }
+        };
+        Ok(Call::with_conversion(work, to_record))
+    }
+}
+
+fn to_record(py: Python<'_>, worked: Worked) -> PyResult<Object> {
+    let fields = fields!(
+        py,
+        completed = worked.completed,
+        retried = worked.retried,
+        failed = worked.failed,
+        released = worked.released,
+        lost = worked.lost,
+    );
+    record("Worked", &fields)
+}

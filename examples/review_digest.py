@@ -1,0 +1,108 @@
+"""A team of agents that turns product reviews into a digest: `python review_digest.py`.
+
+The planner starts three worker processes and creates one task per review. The workers rate the reviews with a
+stand-in model that sometimes responds with 429. A join task combines the ratings, and a person approves the digest.
+It still finishes if you kill a worker or Redis along the way.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import subprocess
+import sys
+from collections import Counter
+from typing import Any
+
+from agentcoord import Denied, NewTask, Snooze, TaskFailed, aio
+
+WORKERS = 3
+MODEL_CAPACITY = 4
+PRODUCTS = ["kettle", "lamp", "toaster"]
+OPINIONS = ["I love it", "it broke in a week", "great value", "great design", "I love the color", "too noisy"]
+REVIEWS = [{"product": product, "text": text} for product in PRODUCTS for text in OPINIONS]
+
+
+class RateLimited(Exception):
+    """HTTP 429 from the model provider."""
+
+    retry_after = 0.2
+
+
+async def ask_model(review: str) -> str:
+    """Stands in for an LLM that classifies a review."""
+    if random.random() < 0.3:
+        raise RateLimited
+    await asyncio.sleep(0.2)
+    return "positive" if "love" in review or "great" in review else "negative"
+
+
+async def rate(coord: aio.CoordinationClient, task: aio.Task) -> dict[str, str]:
+    """Rates one review."""
+    try:
+        # The limit applies to all the workers together.
+        async with coord.semaphore("model", MODEL_CAPACITY):
+            rating = await ask_model(task.payload["text"])
+    except RateLimited as limited:
+        # The task isn't at fault, so this doesn't use up one of its attempts.
+        raise Snooze(limited.retry_after, "the model responded with 429") from limited
+
+    return {"product": task.payload["product"], "rating": rating}
+
+
+async def combine(task: aio.Task) -> dict[str, str]:
+    """Sums up the ratings. This task can't be claimed until all of them are in."""
+    ratings = [outcome.result() for outcome in await task.dependency_results()]
+    total = Counter(rating["product"] for rating in ratings)
+    positive = Counter(rating["product"] for rating in ratings if rating["rating"] == "positive")
+
+    return {product: f"{positive[product]} of {count} positive" for product, count in total.items()}
+
+
+async def run_worker(name: str) -> None:
+    """Works on ratings and digests until the process is stopped."""
+    async with aio.CoordinationClient.session(name, role="worker", use_settings=True) as coord:
+
+        async def handle(task: aio.Task) -> dict[str, str]:
+            return await combine(task) if "digest" in task.tags else await rate(coord, task)
+
+        await coord.work(handle, ["rating", "digest"], concurrency=2)
+
+
+async def make_digest(coord: aio.CoordinationClient) -> Any:
+    """Fans the reviews out to the workers, and waits for the combined result."""
+    ratings = await coord.create_tasks(
+        NewTask(f"Rate a review of the {review['product']}", tags="rating", payload=review) for review in REVIEWS
+    )
+    digest = await coord.create_task("Write the digest", tags="digest", depends_on=ratings)
+
+    outcome = await coord.wait_task(digest, timeout=600)
+    return outcome.result()
+
+
+async def run_planner() -> None:
+    """Starts the workers, has them make the digest, and publishes it once a person agrees."""
+    async with aio.CoordinationClient.session("planner", role="planner", use_settings=True) as coord:
+        workers = [subprocess.Popen([sys.executable, __file__, f"worker-{n + 1}"]) for n in range(WORKERS)]
+        print("Worker processes:", *(worker.pid for worker in workers), flush=True)
+        try:
+            digest = await make_digest(coord)
+        finally:
+            for worker in workers:
+                worker.terminate()
+                worker.wait()
+
+        approval = await coord.request_approval("publish", "Publish the review digest", payload=digest)
+        print(f"To publish the digest, run: agentcoord approve {approval.id}", flush=True)
+        await approval.wait()
+
+        await coord.log_decision("publish", "review digest", "a person approved it")
+        for product, summary in digest.items():
+            print(f"{product}: {summary}")
+
+
+if __name__ == "__main__":
+    try:
+        asyncio.run(run_worker(sys.argv[1]) if len(sys.argv) > 1 else run_planner())
+    except (Denied, TaskFailed) as error:
+        sys.exit(f"The digest wasn't published: {error}")

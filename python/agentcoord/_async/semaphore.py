@@ -1,0 +1,89 @@
+"""Limiting how many holders use something at once, across processes and hosts."""
+
+from __future__ import annotations
+
+import math
+import threading
+from types import TracebackType
+
+from .. import _native
+from .._awaiting import lane, pending, run
+from .._unused import WarnsIfUnused
+from ..errors import AgentCoordError, LockHeld
+
+
+class Permit(WarnsIfUnused):
+    """A semaphore's permit. It's released at the end of the `async with` block, or by `release`."""
+
+    slot: int
+    """A number from 1 up that no other holder has, which is handy for choosing a port or a database."""
+
+    def __init__(self, session: _native.Session, permit: _native.Permit, name: str) -> None:
+        super().__init__(session, f"the permit of {name}")
+        self._permit = permit
+        self.slot = permit.slot
+
+    async def release(self) -> None:
+        """Releases the permit. Raises `LeaseLost` if it had already been revoked."""
+        self._mark_used()
+        await run(self._permit.release())
+
+    async def is_held(self) -> bool:
+        """Returns whether you still have the permit."""
+        self._mark_used()
+        return await run(self._permit.is_held())
+
+    async def __aenter__(self) -> Permit:
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        try:
+            await self.release()
+        except AgentCoordError:
+            # The block's own exception says more.
+            if error is None:
+                raise
+
+
+class Semaphore:
+    """A limit that the whole workspace shares. `async with semaphore:` waits in line for a permit and holds it.
+
+    One object can be shared by all threads and event loops of its process.
+    """
+
+    name: str
+    permits: int
+
+    def __init__(self, session: _native.Session, name: str, permits: int) -> None:
+        self._session = session
+        self._entered: list[tuple[str, Permit]] = []
+        self._entered_lock = threading.Lock()
+        self.name = name
+        self.permits = permits
+
+    @pending
+    async def acquire(self, *, wait: float = math.inf, intent: str | None = None) -> Permit:
+        """Waits in line for a permit. Raises `LockHeld` if none is free within `wait` seconds."""
+        try:
+            permit = await run(self._session.acquire_permit(self.name, self.permits, wait=wait, intent=intent))
+        except LockHeld as held:
+            message = f"every permit of {self.name} is in use; try again later, or pass a longer wait"
+            raise LockHeld(message, **vars(held)) from None
+        return Permit(self._session, permit, self.name)
+
+    async def __aenter__(self) -> Permit:
+        permit = await self.acquire()
+        with self._entered_lock:
+            self._entered.append((lane(), permit))
+        return permit
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        with self._entered_lock:
+            own = [index for index, (holder, _) in enumerate(self._entered) if holder == lane()]
+            # A generator can leave the block from somewhere else. Releasing any permit then keeps the count right.
+            _, permit = self._entered.pop(own[-1] if own else 0)
+        await permit.__aexit__(kind, error, trace)

@@ -1,0 +1,52 @@
+# Generated from _async/events.py by `cargo xtask docs`. Don't edit it.
+"""Following what happens in a workspace."""
+
+from __future__ import annotations
+
+import math
+from types import TracebackType
+
+from .. import _native
+from .._waiting import run
+from ..records import Event, EventGap
+
+
+class EventStream:
+    """The workspace's events, in order. Iterate over it with `for`.
+
+    After `Unavailable` or an interrupted wait, you can keep reading: the stream continues where it was.
+    """
+
+    def __init__(self, events: _native.Events) -> None:
+        self._events: _native.Events | None = events
+
+    def next(self, timeout: float = math.inf) -> Event | EventGap | None:
+        """Returns the next item, or `None` if there's none within `timeout` seconds or the stream is closed."""
+        while (events := self._events) is not None:
+            is_ready = run(events.wait(timeout))
+            if not is_ready:
+                break
+            if item := events.take():
+                return item
+        return None
+
+    def close(self) -> None:
+        """Stops following the workspace."""
+        self._events = None
+
+    def __iter__(self) -> EventStream:
+        return self
+
+    def __next__(self) -> Event | EventGap:
+        item = self.next()
+        if item is None:
+            raise StopIteration
+        return item
+
+    def __enter__(self) -> EventStream:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self.close()

@@ -1,0 +1,119 @@
+"""Runs a worker's handlers as tasks on the caller's event loop. `_thread_pool` is the blocking counterpart."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import inspect
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Generic, TypeVar
+
+from . import _native
+from ._awaiting import run
+from ._endings import after_raise, after_return
+from .errors import AgentCoordError
+from .records import Worked
+
+T = TypeVar("T")
+
+Handler = Callable[[T], Awaitable[object]]
+StopEvent = asyncio.Event
+
+
+def check_arguments(handler: Handler[T], until: StopEvent | None) -> None:
+    """Refuses anything that would block the event loop."""
+    is_async_object = callable(handler) and inspect.iscoroutinefunction(type(handler).__call__)
+    if not (inspect.iscoroutinefunction(handler) or is_async_object):
+        raise TypeError(
+            f"the handler must be an `async def` function, not {handler!r}; use functools.partial to pass it "
+            "arguments, or agentcoord.CoordinationClient for a blocking handler"
+        )
+    if until is not None and not inspect.iscoroutinefunction(getattr(until, "wait", None)):
+        raise TypeError(f"until must be an asyncio.Event, not {until!r}")
+
+
+class Pool(Generic[T]):
+    """Carries out a running worker's orders."""
+
+    def __init__(
+        self,
+        worker: _native.Worker,
+        handler: Handler[T],
+        wrap: Callable[[_native.Task], T],
+        until: StopEvent | None,
+    ) -> None:
+        self._worker = worker
+        self._handler = handler
+        self._wrap = wrap
+        self._until = until
+        self._running: dict[int, asyncio.Task[object]] = {}
+        self._cancelled: set[int] = set()
+
+    async def run(self) -> Worked:
+        """Returns once the worker has finished and every handler has returned."""
+        stopper = asyncio.create_task(self._stop_when_asked())
+        try:
+            while orders := await run(self._worker.next_orders()):
+                for order in orders:
+                    if isinstance(order, int):
+                        self._cancel(order)
+                    else:
+                        self._start(order)
+            return await run(self._worker.join())
+        finally:
+            stopper.cancel()
+            await self._shut_down()
+
+    async def _stop_when_asked(self) -> None:
+        if self._until is not None:
+            await self._until.wait()
+            self._worker.stop()
+
+    def _start(self, job: _native.Job) -> None:
+        task = job.task()
+        running = asyncio.create_task(self._handle(task))
+        self._running[task.token] = running
+        # A callback runs even if the task is cancelled before it starts.
+        running.add_done_callback(functools.partial(self._finish, job, task))
+
+    async def _handle(self, task: _native.Task) -> object:
+        return await self._handler(self._wrap(task))
+
+    def _cancel(self, token: int) -> None:
+        # A second cancellation would interrupt the handler's cleanup.
+        if token in self._running and token not in self._cancelled:
+            self._cancelled.add(token)
+            self._running[token].cancel()
+
+    def _finish(self, job: _native.Job, task: _native.Task, running: asyncio.Task[object]) -> None:
+        was_cancelled = task.token in self._cancelled
+        self._cancelled.discard(task.token)
+        del self._running[task.token]
+
+        try:
+            ending = after_return(task.id, running.result())
+        except (KeyboardInterrupt, SystemExit):
+            # The event loop has already raised it.
+            self._worker.release()
+            ending = _native.Ending.release()
+        except BaseException as error:
+            # A cancellation that didn't come from here counts as a failure, or the task could come back forever.
+            is_expected = was_cancelled and isinstance(error, asyncio.CancelledError)
+            ending = _native.Ending.release() if is_expected else after_raise(task.id, error)
+
+        # The slot is about to claim its next task, possibly before `_stop_when_asked` gets to run.
+        if self._until is not None and self._until.is_set():
+            self._worker.stop()
+        job.finish(ending)
+
+    async def _shut_down(self) -> None:
+        self._worker.release()
+        for token in self._running:
+            self._cancel(token)
+
+        if self._running:
+            await asyncio.wait(self._running.values())
+        # Either the worker has been joined already, or another exception is on its way out.
+        with suppress(AgentCoordError):
+            await run(self._worker.join())

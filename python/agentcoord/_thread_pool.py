@@ -1,0 +1,119 @@
+"""Runs a worker's handlers in threads. `_task_pool` is the counterpart for asyncio."""
+
+from __future__ import annotations
+
+import inspect
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Generic, Protocol, TypeVar
+
+from . import _native
+from ._endings import after_raise, after_return
+from .errors import AgentCoordError
+from .records import Worked
+
+T = TypeVar("T")
+
+Handler = Callable[[T], object]
+
+# Waiting on the event itself isn't safe: if a process exits while it waits on a `multiprocessing.Event`, setting that
+# event blocks forever.
+_STOP_CHECK_INTERVAL = 0.05
+
+
+class StopEvent(Protocol):
+    """An `Event` from `threading` or `multiprocessing`."""
+
+    def is_set(self) -> bool: ...
+
+
+def check_arguments(handler: Handler[T], until: StopEvent | None) -> None:
+    """Refuses anything that needs an event loop."""
+    if not callable(handler):
+        raise TypeError(f"the handler must be a function, not {handler!r}")
+    if inspect.iscoroutinefunction(handler):
+        raise _asynchronous_handler(handler)
+    if until is not None and not hasattr(until, "is_set"):
+        raise TypeError(f"until must be a threading.Event, not {until!r}")
+
+
+def _asynchronous_handler(handler: object) -> TypeError:
+    return TypeError(f"the handler {handler!r} is asynchronous: use agentcoord.aio.CoordinationClient for it")
+
+
+class Pool(Generic[T]):
+    """Gives each slot of a running worker a thread."""
+
+    def __init__(
+        self,
+        worker: _native.Worker,
+        handler: Handler[T],
+        wrap: Callable[[_native.Task], T],
+        until: StopEvent | None,
+    ) -> None:
+        self._worker = worker
+        self._handler = handler
+        self._wrap = wrap
+        self._until = until
+        self._finished = threading.Event()
+        self._aborted_by: BaseException | None = None
+
+    def run(self) -> Worked:
+        """Returns once the worker has finished. A handler that outlives its task is left running."""
+        try:
+            # These are daemon threads, or such a handler would keep the program alive after Ctrl-C.
+            for slot in range(self._worker.concurrency):
+                threading.Thread(target=self._serve, name=f"agentcoord-worker-{slot}", daemon=True).start()
+            if self._until is not None:
+                threading.Thread(target=self._stop_when_asked, args=[self._until], daemon=True).start()
+
+            worked = self._worker.join().wait()
+        finally:
+            self._finished.set()
+            self._worker.release()
+            # Either the worker has been joined already, or another exception is on its way out.
+            with suppress(AgentCoordError):
+                self._worker.join().wait()
+
+        if self._aborted_by is not None:
+            raise self._aborted_by
+        return worked
+
+    def _stop_when_asked(self, until: StopEvent) -> None:
+        while not self._finished.wait(_STOP_CHECK_INTERVAL):
+            if until.is_set():
+                self._worker.stop()
+                return
+
+    def _serve(self) -> None:
+        while job := self._worker.next_job():
+            ending = self._handle(job.task())
+
+            # The slot is about to claim its next task, possibly before `_stop_when_asked` gets to run.
+            if self._until is not None and self._until.is_set():
+                self._worker.stop()
+            job.finish(ending)
+
+    def _handle(self, task: _native.Task) -> _native.Ending:
+        if task.is_lost:
+            return _native.Ending.release()
+
+        try:
+            result = self._handler(self._wrap(task))
+        except (KeyboardInterrupt, SystemExit) as error:
+            return self._abort(error)
+        except BaseException as error:
+            return after_raise(task.id, error)
+
+        # A lambda or a decorator can hide an asynchronous handler until it's called.
+        if inspect.iscoroutine(result):
+            result.close()
+            return self._abort(_asynchronous_handler(self._handler))
+        return after_return(task.id, result)
+
+    def _abort(self, error: BaseException) -> _native.Ending:
+        """Releases every task, and makes `run` raise `error`."""
+        self._aborted_by = error
+        self._worker.release()
+        return _native.Ending.release()

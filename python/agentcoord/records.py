@@ -1,0 +1,283 @@
+"""The frozen dataclasses that reads return. Times are timezone-aware, in UTC."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any, Literal
+
+from .errors import TaskFailed
+
+TaskStatus = Literal[
+    "blocked", "scheduled", "pending", "claimed", "in_progress", "completed", "failed", "cancelled", "dead"
+]
+ThreadStatus = Literal["active", "waiting", "resolved"]
+ApprovalStatus = Literal["pending", "approved", "rejected", "expired", "cancelled"]
+
+
+@dataclass(frozen=True)
+class TaskOutcome:
+    """What became of a task. Only `result` raises, so one failure doesn't hide the other results."""
+
+    id: str
+    title: str | None
+    status: Literal["completed", "failed", "cancelled", "unreachable", "pruned", "unfinished"]
+    """A task that ran out of attempts is `failed`. An `unreachable` one has a dependency that didn't complete."""
+    reason: str | None
+    """Why there's no result."""
+    dependency: str | None
+    """The ID of the task that made this one unreachable."""
+    _json: str | None = field(repr=False)
+
+    @property
+    def is_completed(self) -> bool:
+        """Whether `result` will return a value."""
+        return self.status == "completed"
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether there's nothing left to wait for."""
+        return self.status != "unfinished"
+
+    def result(self) -> Any:
+        """Returns the task's result. Raises `TimeoutError` if it's unfinished, and otherwise `TaskFailed`."""
+        if self.is_completed:
+            return None if self._json is None else json.loads(self._json)
+        if not self.is_finished:
+            raise TimeoutError(f"task {self.id} is {self.reason}")
+
+        summary = f"task {self.id} failed" if self.status == "failed" else f"task {self.id} has no result"
+        raise TaskFailed(f"{summary}: {self.reason}", id=self.id, status=self.status, reason=self.reason)
+
+
+@dataclass(frozen=True)
+class Worked:
+    """What a worker did."""
+
+    completed: int
+    retried: int
+    """Failed attempts of tasks that will be tried again."""
+    failed: int
+    """Tasks that failed and won't be retried."""
+    released: int
+    """Tasks that were released or snoozed."""
+    lost: int
+    """Claims that ended before their result was recorded."""
+
+
+@dataclass(frozen=True)
+class TaskInfo:
+    """A task in a listing."""
+
+    id: str
+    title: str
+    status: TaskStatus
+    """A task is `failed` after a fatal failure, and `dead` once it has run out of attempts."""
+    priority: int
+    tags: list[str]
+    requires: list[str]
+    touches: list[str]
+    key: str | None
+    attempt: int
+    """How many attempts have been used."""
+    max_attempts: int
+    created_by: str
+    created_at: datetime
+    scheduled_for: datetime | None
+    """When a scheduled task becomes claimable."""
+    claimed_by: str | None
+    """The agent that has the task, or that finished it."""
+    lease_until: datetime | None
+    finished_at: datetime | None
+    note: str | None
+    """The latest progress note, or the reason for a snooze."""
+    percent: int | None
+    error: str | None
+    """Why the latest attempt failed, or why the task was cancelled."""
+
+
+@dataclass(frozen=True)
+class FailedAttempt:
+    """An attempt at a task that didn't complete it."""
+
+    attempt: int
+    at: datetime
+    agent: str | None
+    reason: str
+    crashed: bool
+    """Whether the worker disappeared instead of reporting a failure."""
+
+
+@dataclass(frozen=True)
+class TaskDetail(TaskInfo):
+    """A task with everything that's stored about it."""
+
+    description: str | None
+    payload: Any
+    result: Any
+    depends_on: list[str]
+    failed_attempts: list[FailedAttempt]
+
+
+@dataclass(frozen=True)
+class LockInfo:
+    """One holder's lock on one path."""
+
+    path: str
+    holder: str
+    intent: str | None
+    shared: bool
+    token: int
+    since: datetime
+    until: datetime | None
+    """When the lock expires, or `None` if it lasts as long as its session."""
+    waiters: list[str]
+    """The agents that are waiting for this path, in order."""
+
+
+@dataclass(frozen=True)
+class AgentInfo:
+    """An agent and its latest session."""
+
+    id: str
+    name: str
+    role: str
+    state: Literal["active", "idle", "waiting", "busy", "stuck", "silent", "gone"]
+    working_on: str | None
+    waiting_for: str | None
+    busy_for: float | None
+    """The seconds that remain of a long job that it announced."""
+    capabilities: list[str]
+    host: str
+    locks: list[str]
+    claimed_tasks: int
+    started_at: datetime
+    last_heartbeat: datetime
+    last_progress: datetime
+
+
+@dataclass(frozen=True)
+class HungAgent:
+    """An agent that seems to have stopped working."""
+
+    agent: AgentInfo
+    verdict: Literal["silent", "stuck"]
+    """A silent agent sends no heartbeats. A stuck one holds work but makes no progress."""
+    evidence: str
+
+
+@dataclass(frozen=True)
+class ThreadInfo:
+    """A thread on the board."""
+
+    id: str
+    title: str
+    status: ThreadStatus
+    priority: Literal["high", "normal", "low"]
+    tags: list[str]
+    posted_by: str
+    posted_at: datetime
+    message_count: int
+
+
+@dataclass(frozen=True)
+class ThreadMessage:
+    """A message in a thread."""
+
+    position: int
+    """Its place in the thread, starting at 1."""
+    author: str
+    text: str
+    posted_at: datetime
+
+
+@dataclass(frozen=True)
+class Vote:
+    """A person's vote on an approval."""
+
+    by: str
+    verdict: Literal["approve", "reject"]
+    note: str | None
+    at: datetime
+
+
+@dataclass(frozen=True)
+class ApprovalInfo:
+    """An approval in a listing."""
+
+    id: str
+    action_type: str
+    description: str
+    status: ApprovalStatus
+    requested_by: str
+    requested_at: datetime
+    expires_at: datetime
+    quorum: int
+    votes: list[Vote]
+
+
+@dataclass(frozen=True)
+class ApprovalDetail(ApprovalInfo):
+    """An approval with the exact action that people vote on."""
+
+    payload: Any
+    diff: str | None
+
+
+@dataclass(frozen=True)
+class AuditEntry:
+    """An entry in the audit log."""
+
+    number: int
+    at: datetime
+    agent: str
+    decision_type: str
+    context: str
+    reason: str
+    details: Any
+
+
+@dataclass(frozen=True)
+class AuditReport:
+    """The result of verifying the audit log."""
+
+    is_valid: bool
+    entries: int
+    problem: str | None
+    """Which entry is the first bad one, and what's wrong with it."""
+
+
+@dataclass(frozen=True)
+class Change:
+    """A record that an event wrote or deleted."""
+
+    table: str
+    """The kind of record, such as `task`, `lock`, `thread` or `approval`."""
+    key: str
+    """Which one. For a task, thread or approval, this is its ID."""
+    deleted: bool
+
+
+@dataclass(frozen=True)
+class Event:
+    """One change to the workspace."""
+
+    number: int
+    """Its place in the event log. Pass it as `since` to resume after it."""
+    at: datetime
+    verb: str
+    """The request, such as `task/create`."""
+    by: str
+    """Who made the request, such as `agent:amber`, `human:eve` or `system`."""
+    changes: list[Change]
+
+
+@dataclass(frozen=True)
+class EventGap:
+    """A range of events that the log doesn't have. Read the current state again if you depend on it."""
+
+    reason: Literal["pruned", "lost", "ahead"]
+    """They're too old, the backend lost them after you saw them, or `since` is beyond the end of the log."""
+    first: int
+    last: int

@@ -1,0 +1,65 @@
+//! Generates the blocking Python client from the asyncio one.
+
+use std::fs;
+
+use anyhow::{Context, Result, bail};
+
+use crate::command;
+
+const PACKAGE: &str = "python/agentcoord";
+
+/// Each module for asyncio, and its blocking counterpart.
+const MODULES: [(&str, &str); 5] = [
+    ("aio.py", "blocking.py"),
+    ("_async/__init__.py", "_sync/__init__.py"),
+    ("_async/events.py", "_sync/events.py"),
+    ("_async/semaphore.py", "_sync/semaphore.py"),
+    ("_async/views.py", "_sync/views.py"),
+];
+
+/// The replacements, in the order they're applied.
+const DIFFERENCES: [(&str, &str); 18] = [
+    ("._awaiting import", "._waiting import"),
+    ("._async.", "._sync."),
+    ("._task_pool import", "._thread_pool import"),
+    (", pending, run", ", run"),
+    ("    @pending\n", ""),
+    ("async def ", "def "),
+    ("async with", "with"),
+    ("async for", "for"),
+    ("await ", ""),
+    ("__aenter__", "__enter__"),
+    ("__aexit__", "__exit__"),
+    ("__aiter__", "__iter__"),
+    ("__anext__", "__next__"),
+    ("StopAsyncIteration", "StopIteration"),
+    ("threads and event loops", "threads"),
+    ("Parts of the asyncio client", "Parts of the blocking client"),
+    (
+        "The client for asyncio. `agentcoord.CoordinationClient`",
+        "The client for ordinary code. `agentcoord.aio`",
+    ),
+    ("same methods for ordinary code.", "same methods for asyncio."),
+];
+
+/// Returns the path and the text of each blocking module.
+pub(crate) fn generate() -> Result<Vec<(String, String)>> {
+    let mut files = Vec::new();
+    for (source, target) in MODULES {
+        let path = command::root().join(PACKAGE).join(source);
+        let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
+        let header = format!("# Generated from {source} by `cargo xtask docs`. Don't edit it.\n");
+        files.push((format!("{PACKAGE}/{target}"), header + &text));
+    }
+
+    for (asynchronous, blocking) in DIFFERENCES {
+        // If the sources spell it differently, a piece of asyncio would be left in the blocking client.
+        if !files.iter().any(|(_, text)| text.contains(asynchronous)) {
+            bail!("the asyncio client has no `{asynchronous}`: update the table in xtask/src/python/blocking.rs");
+        }
+        for (_, text) in &mut files {
+            *text = text.replace(asynchronous, blocking);
+        }
+    }
+    Ok(files)
+}
