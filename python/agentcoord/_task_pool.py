@@ -71,6 +71,12 @@ class Pool(Generic[T]):
             self._worker.stop()
 
     def _start(self, job: _native.Job) -> None:
+        # The worker can claim another task before it hears that it should stop.
+        if self._until is not None and self._until.is_set():
+            self._worker.stop()
+            job.finish(_native.Ending.release())
+            return
+
         task = job.task()
         running = asyncio.create_task(self._handle(task))
         self._running[task.token] = running
@@ -102,9 +108,6 @@ class Pool(Generic[T]):
             is_expected = was_cancelled and isinstance(error, asyncio.CancelledError)
             ending = _native.Ending.release() if is_expected else after_raise(task.id, error)
 
-        # The slot is about to claim its next task, possibly before `_stop_when_asked` gets to run.
-        if self._until is not None and self._until.is_set():
-            self._worker.stop()
         job.finish(ending)
 
     async def _shut_down(self) -> None:

@@ -66,7 +66,7 @@ class Pool(Generic[T]):
             for slot in range(self._worker.concurrency):
                 threading.Thread(target=self._serve, name=f"agentcoord-worker-{slot}", daemon=True).start()
             if self._until is not None:
-                threading.Thread(target=self._stop_when_asked, args=[self._until], daemon=True).start()
+                threading.Thread(target=self._stop_when_asked, daemon=True).start()
 
             worked = self._worker.join().wait()
         finally:
@@ -80,23 +80,25 @@ class Pool(Generic[T]):
             raise self._aborted_by
         return worked
 
-    def _stop_when_asked(self, until: StopEvent) -> None:
+    def _stop_if_asked(self) -> bool:
+        """Passes a request to stop on to the worker, and returns whether there is one."""
+        is_asked = self._until is not None and self._until.is_set()
+        if is_asked:
+            self._worker.stop()
+        return is_asked
+
+    def _stop_when_asked(self) -> None:
         while not self._finished.wait(_STOP_CHECK_INTERVAL):
-            if until.is_set():
-                self._worker.stop()
+            if self._stop_if_asked():
                 return
 
     def _serve(self) -> None:
         while job := self._worker.next_job():
-            ending = self._handle(job.task())
-
-            # The slot is about to claim its next task, possibly before `_stop_when_asked` gets to run.
-            if self._until is not None and self._until.is_set():
-                self._worker.stop()
-            job.finish(ending)
+            job.finish(self._handle(job.task()))
 
     def _handle(self, task: _native.Task) -> _native.Ending:
-        if task.is_lost:
+        # The worker can claim another task before it hears that it should stop.
+        if self._stop_if_asked() or task.is_lost:
             return _native.Ending.release()
 
         try:

@@ -101,6 +101,19 @@ async def test_a_handler_may_end_its_task_and_carry_on(workspace):
 
 
 @async_test
+async def test_no_handler_starts_once_the_worker_is_asked_to_stop(coord):
+    coord.create_tasks(["first", "second"])
+    stop = asyncio.Event()
+
+    async def handle(task):
+        stop.set()
+
+    async with aio.CoordinationClient.session("worker") as session:
+        assert (await session.work(handle, until=stop)).completed == 1
+        assert [(task.title, task.attempt) for task in coord.tasks.list(status="pending")] == [("second", 0)]
+
+
+@async_test
 async def test_a_stray_cancellation_counts_as_a_failure(workspace):
     async def handle(task):
         raise asyncio.CancelledError
