@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::UpdateAgent;
-use agentcoord_git::{CommitId, Git, find_root, read_head};
+use agentcoord_git::{CommitId, Git, LogEntry, find_root, read_head};
 
 use crate::handler::EventHandler;
 use crate::handler::agent::Agent;
@@ -16,6 +16,9 @@ use crate::state::file_times::file_clock_now;
 
 /// How many of a command's new commits we look at.
 const MAX_NEW_COMMITS: usize = 20;
+
+/// Text that suggests that a commit's message comes from somewhere other than the command itself.
+const HIDDEN_MESSAGE_SIGNS: [&str; 5] = ["$", " -F", "--file", "--fixup", "--no-edit"];
 
 impl EventHandler {
     pub(crate) fn record_command_start(&self, agent: &Agent) {
@@ -105,11 +108,8 @@ impl EventHandler {
         let commits = Git::at(self.commit_dir()).log_revisions(&range, MAX_NEW_COMMITS);
         let commits = commits.unwrap_or_default();
 
-        // Others may have committed while the command ran. Among several commits, the agent's are those that it named.
-        for commit in &commits {
-            if commits.len() == 1 || shell.command.contains(&commit.subject) {
-                CommitCredits::record(&self.settings().state_dir, commit, &agent.name);
-            }
+        for commit in select_own_commits(&shell.command, call.started_at.unwrap_or_default(), commits) {
+            CommitCredits::record(&self.settings().state_dir, &commit, &agent.name);
         }
     }
 
@@ -121,5 +121,61 @@ impl EventHandler {
     fn commit_dir(&self) -> PathBuf {
         let commit = self.changes.commits.first();
         commit.map_or_else(|| self.event.tool_dir(), |commit| commit.dir.clone())
+    }
+}
+
+/// Picks out the commits that a command made from those that appeared while it ran. It may also have pulled or switched
+/// branches, and others may have committed in the meantime, even if its own commit failed.
+fn select_own_commits(command: &str, started_at: u64, mut commits: Vec<LogEntry>) -> Vec<LogEntry> {
+    // An amended commit keeps its date.
+    if !command.contains("--amend") {
+        commits.retain(|commit| commit.authored_at.as_secs() >= started_at / 1_000);
+    }
+
+    // Without a message to compare, only a single commit can be attributed.
+    let has_hidden_message = !command.contains("<<") && HIDDEN_MESSAGE_SIGNS.iter().any(|sign| command.contains(sign));
+    if has_hidden_message && commits.len() == 1 {
+        return commits;
+    }
+
+    // Quoting changes the punctuation.
+    let letters = |text: &str| text.replace(|c: char| !c.is_alphanumeric(), "");
+    let command = letters(command);
+    commits.retain(|commit| {
+        let subject = letters(&commit.subject);
+        !subject.is_empty() && command.contains(&subject)
+    });
+    commits
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn command_is_only_credited_with_new_commits_that_can_be_its_own() {
+        for (command, subject, authored_at, is_own) in [
+            ("git commit -m 'Don'\\''t panic'", "Don't panic", 60, true),
+            ("git commit -F message.txt", "Parse times", 61, true),
+            ("git commit --amend -m Reworded", "Reworded", 10, true),
+            ("make test && git commit -m Mine", "By hand", 61, false),
+            ("git commit -m \"$(cat <<EOF\nMine\nEOF\n)\"", "By hand", 61, false),
+            ("git switch topic && git commit -m 'fix it'", "fix", 10, false),
+            ("git pull && git commit -F message.txt", "Pulled", 10, false),
+        ] {
+            let commit = LogEntry {
+                id: CommitId::parse("1".repeat(40)).expect("a valid id"),
+                short_id: "1".repeat(7),
+                authored_at: Duration::from_secs(authored_at),
+                author: "Ann".to_owned(),
+                trailer: None,
+                subject: subject.to_owned(),
+            };
+
+            let own = select_own_commits(command, 60_500, vec![commit]);
+            assert_eq!(!own.is_empty(), is_own, "{command}");
+        }
     }
 }
