@@ -31,6 +31,7 @@ mod state;
 pub use self::event::Event;
 pub use self::event::parse::EventError;
 pub use self::guard::committed::CommittedLocks;
+pub use self::guard::pending_commit::PendingCommit;
 pub use self::guard::trial_merge::{TRIAL_MERGE_FLAG, run_trial_merge};
 pub use self::handler::error::HookError;
 pub use self::handler::options::{Cancellation, HookOptions};

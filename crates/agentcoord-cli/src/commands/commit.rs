@@ -11,8 +11,8 @@ use agentcoord_commit::{
     lock_conflicts, message,
 };
 use agentcoord_git::{Checkout, TreeId};
-use agentcoord_hooks::CommitCredits;
 use agentcoord_hooks::install::is_our_git_hook;
+use agentcoord_hooks::{CommitCredits, PendingCommit};
 use serde::Serialize;
 use serde_json::json;
 
@@ -21,7 +21,6 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::{Checked, run_check};
-use crate::operations::locks::committed::committed_locks;
 use crate::operations::locks::guard::{LockRequest, with_locks};
 use crate::operations::selection::select_files;
 use crate::operations::tasks::claimed::ClaimedTask;
@@ -188,6 +187,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         None
     };
 
+    let pending = begin_commit(context, &selection);
     let commit = match commit_under_index_lock(context, &selection, &message, checked_tree.as_ref()).await? {
         Outcome::Committed(commit) => commit,
         Outcome::Failed(exit) => return Ok(View::failed(exit.into())),
@@ -208,12 +208,24 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         for entry in checkout.git.log_revisions(commit.id.as_str(), 1)? {
             CommitCredits::record(&context.settings().state_dir, &entry, &owner.name);
         }
+        if args.keep {
+            pending.keep_locks();
+        }
         release_locks(context, owner, checkout, &commit, &args, &mut view).await?;
         if let Some(task) = task {
             complete_task(context, task, &args, &mut view).await?;
         }
     }
     Ok(view)
+}
+
+fn begin_commit<'a>(context: &'a Context, selection: &Selection) -> PendingCommit<'a> {
+    let settings = context.settings();
+    let files = selection.to_workspace_paths(selection.files());
+
+    // Nobody can have locked a file whose name isn't a valid lock path.
+    let paths = files.iter().filter_map(|file| LockPath::parse(file).ok()).collect();
+    PendingCommit::begin(&settings.state_dir, &settings.root, paths)
 }
 
 async fn commit_under_index_lock(
@@ -272,13 +284,7 @@ async fn release_locks(
 
     if args.done {
         view.released = locks.release_all().await?;
-    } else if args.keep {
-        let committed = committed_locks(context).await?;
-        // Nobody can have locked a file whose name isn't a valid lock path.
-        for path in view.files.iter().filter_map(|file| LockPath::parse(file).ok()) {
-            committed.keep(&context.settings().root, &path);
-        }
-    } else {
+    } else if !args.keep {
         view.released = locks.release_files(checkout, &commit.files).await?;
     }
 

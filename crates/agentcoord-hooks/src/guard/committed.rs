@@ -83,17 +83,6 @@ impl<'a> CommittedLocks<'a> {
         self.release_among(&Vec::from_iter(locks.into_values().cloned())).await
     }
 
-    /// Keeps a file that has just been committed in the checkout at `root` locked until it's committed again.
-    pub fn keep(&self, root: &Path, path: &LockPath) {
-        let head = Heads::default().for_file(root, path);
-
-        EditorsFile::new(self.state_dir, path).update(|editors| {
-            for editor in editors.iter_mut().filter(|editor| editor.root == root) {
-                editor.base.clone_from(&head);
-            }
-        });
-    }
-
     #[boxed]
     async fn list_locks(&self) -> Result<Vec<(LockPath, PathState)>, Error> {
         self.connection.store().await?.locks().list().await
@@ -126,7 +115,10 @@ impl<'a> CommittedLocks<'a> {
         for lock in locks.iter().filter(|lock| lock.checkout.is_some()) {
             for path in lock.paths.iter().filter(|path| !path.is_subtree()) {
                 let editors = EditorsFile::new(self.state_dir, path).read();
-                let Some(editor) = editors.into_iter().find(|editor| editor.holds(lock)) else {
+                let Some(editor) = editors
+                    .into_iter()
+                    .find(|editor| editor.holds(lock) && !editor.is_committing)
+                else {
                     continue;
                 };
                 let Some((root, repo_path)) = locate(&editor.root, path) else {
@@ -224,6 +216,10 @@ fn retain_committed(root: &Path, base: Option<&CommitId>, candidates: &mut Vec<C
     };
     let paths: Vec<RepoPath> = candidates.iter().map(|candidate| candidate.repo_path.clone()).collect();
     let mut unfinished = git.uncommitted_files(&paths)?;
+
+    // `git status` says nothing about a file that's ignored, or marked as unchanged.
+    unfinished.extend(git.files_outside_index(&paths)?);
+    unfinished.extend(git.overlooked_paths(&paths)?);
 
     // Stashed work is coming back, and `agentcoord commit` will look for it among the agent's locks.
     for stash in git.stash_entries()? {

@@ -49,6 +49,7 @@ impl EventHandler {
                     root: root.to_owned(),
                     lock: grant.number,
                     base: heads.for_file(root, path),
+                    is_committing: false,
                 };
                 self.register_editor(&editor, path);
             }

@@ -34,6 +34,9 @@ pub(crate) struct Editor {
     pub(crate) lock: Token,
     /// The commit that was checked out when it took that lock.
     pub(crate) base: Option<CommitId>,
+    /// Whether the file is part of a [`PendingCommit`](crate::PendingCommit).
+    #[serde(default)]
+    pub(crate) is_committing: bool,
 }
 
 impl Editor {

@@ -120,6 +120,58 @@ fn explicit_kept_and_stashed_files_stay_locked() {
 }
 
 #[test]
+fn files_whose_changes_git_hides_stay_locked() {
+    let scene = Scene::new();
+    let [holder, other] = two_agents(&scene);
+    holder.write("a.rs", "new\n");
+    holder.write("b.rs", "new\n");
+
+    std::fs::write(scene.path(".gitignore"), "/a.rs\n").unwrap();
+    scene.git(".", &["rm", "--quiet", "--cached", "a.rs"]);
+    commit_as_person(&scene, ".");
+    scene.git(".", &["update-index", "--assume-unchanged", "b.rs"]);
+    holder.write("b.rs", "newer\n");
+
+    for file in ["a.rs", "b.rs"] {
+        assert!(is_refused(&other.edit(file)), "{file}");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn files_stay_locked_while_their_commit_can_still_be_undone() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let scene = Scene::new();
+    let [holder, other] = two_agents(&scene);
+    let hook = scene.path(".git/hooks/pre-commit");
+    std::fs::write(&hook, "#!/bin/sh\necho bad >> b.rs && git add b.rs\n").unwrap();
+    std::fs::set_permissions(&hook, std::fs::Permissions::from_mode(0o755)).unwrap();
+    holder.write("a.rs", "new\n");
+    holder.write("b.rs", "new\n");
+
+    // Listing the locks releases those on committed files.
+    let check = format!(
+        "if grep -q bad b.rs; then cd '{}' && '{}' locks; false; fi",
+        holder.root.display(),
+        env!("CARGO_BIN_EXE_agentcoord")
+    );
+    let shell = scene.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", "holder");
+    let said = shell
+        .variable("AGENTCOORD_CHECK", &check)
+        .run(&["commit", "--try", "-m", "Undone"]);
+
+    assert!(said.stderr.contains("undone"), "{}", said.stderr);
+    assert!(is_refused(&other.edit("a.rs")));
+
+    scene.git(
+        ".",
+        &["commit", "--quiet", "--no-verify", "--all", "--message", "By hand"],
+    );
+    assert_eq!(other.edit("a.rs"), Value::Null);
+}
+
+#[test]
 fn locks_shows_the_worktree_until_the_branch_lands() {
     let scene = Scene::new();
     let linked = scene.agent("claude-code", "linked", "../linked");
