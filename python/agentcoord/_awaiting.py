@@ -26,15 +26,19 @@ Tool = Callable[P, Coroutine[Any, Any, T]]
 async def run(call: Call[T]) -> T:
     """Awaits a call, in any event loop. When the task is cancelled, the call ends."""
     loop = asyncio.get_running_loop()
-    future: asyncio.Future[Any] = loop.create_future()
+    settled: asyncio.Future[None] = loop.create_future()
+    # A lock or claim that nobody receives is released when it's dropped. The future can't carry it, because the
+    # traceback of a cancellation keeps the future alive.
+    results: list[Any] = []
 
     def settle(result: T | None, error: BaseException | None) -> None:
-        if future.cancelled():
-            return  # The result is dropped, and a lock in it is released.
+        if settled.cancelled():
+            return
         if error is None:
-            future.set_result(result)
+            results.append(result)
+            settled.set_result(None)
         else:
-            future.set_exception(error)
+            settled.set_exception(error)
 
     def done(result: T | None, error: BaseException | None) -> None:
         if not loop.is_closed():
@@ -42,11 +46,14 @@ async def run(call: Call[T]) -> T:
 
     call.start(done)
     try:
-        value: T = await future
-        return value
+        await settled
     except asyncio.CancelledError:
         call.cancel()
+        results.clear()
         raise
+
+    value: T = results.pop()
+    return value
 
 
 def lane() -> str:

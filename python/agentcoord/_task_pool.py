@@ -108,7 +108,8 @@ class Pool(Generic[T]):
             is_expected = was_cancelled and isinstance(error, asyncio.CancelledError)
             ending = _native.Ending.release() if is_expected else after_raise(task.id, error)
 
-        job.finish(ending)
+        # A handler that catches its cancellation and returns, or raises something else, still hasn't done its work.
+        job.finish(_native.Ending.release() if was_cancelled else ending)
 
     async def _shut_down(self) -> None:
         self._worker.release()

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
 import threading
 from collections.abc import Callable
 from contextlib import suppress
+from queue import Empty, SimpleQueue
 from typing import Generic, Protocol, TypeVar
 
 from . import _native
@@ -20,6 +22,9 @@ Handler = Callable[[T], object]
 # Waiting on the event itself isn't safe: if a process exits while it waits on a `multiprocessing.Event`, setting that
 # event blocks forever.
 _STOP_CHECK_INTERVAL = 0.05
+
+# A signal doesn't interrupt a wait on Windows, or if it's delivered to another thread.
+_SIGNAL_CHECK_INTERVAL = 0.05
 
 
 class StopEvent(Protocol):
@@ -58,6 +63,8 @@ class Pool(Generic[T]):
         self._until = until
         self._finished = threading.Event()
         self._aborted_by: BaseException | None = None
+        self._worked: Worked | None = None
+        self._inbox: SimpleQueue[Callable[[], None]] = SimpleQueue()
 
     def run(self) -> Worked:
         """Returns once the worker has finished. A handler that outlives its task is left running."""
@@ -68,7 +75,7 @@ class Pool(Generic[T]):
             if self._until is not None:
                 threading.Thread(target=self._stop_when_asked, daemon=True).start()
 
-            worked = self._worker.join().wait()
+            worked = self._record_endings()
         finally:
             self._finished.set()
             self._worker.release()
@@ -79,6 +86,24 @@ class Pool(Generic[T]):
         if self._aborted_by is not None:
             raise self._aborted_by
         return worked
+
+    def _record_endings(self) -> Worked:
+        """Passes the handlers' endings on to the worker until it has finished.
+
+        Ctrl-C also kills a handler's subprocesses, which makes the handler return or raise early. Only this thread
+        sees the `KeyboardInterrupt`, so going through it keeps such an ending from being recorded.
+        """
+        self._worker.join().start(lambda worked, error: self._inbox.put(functools.partial(self._end, worked, error)))
+
+        while self._worked is None:
+            with suppress(Empty):
+                self._inbox.get(timeout=_SIGNAL_CHECK_INTERVAL)()
+        return self._worked
+
+    def _end(self, worked: Worked | None, error: BaseException | None) -> None:
+        if error is not None:
+            raise error
+        self._worked = worked
 
     def _stop_if_asked(self) -> bool:
         """Passes a request to stop on to the worker, and returns whether there is one."""
@@ -94,7 +119,7 @@ class Pool(Generic[T]):
 
     def _serve(self) -> None:
         while job := self._worker.next_job():
-            job.finish(self._handle(job.task()))
+            self._inbox.put(functools.partial(job.finish, self._handle(job.task())))
 
     def _handle(self, task: _native.Task) -> _native.Ending:
         # The worker can claim another task before it hears that it should stop.

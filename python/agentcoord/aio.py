@@ -23,7 +23,7 @@ from ._new_task import NewTask, encode
 from ._session import Path, absolute, as_json, keep, named, no_variable, state_home, variable, words
 from ._task_pool import Handler, Pool, StopEvent, check_arguments
 from ._unused import WarnsIfUnused
-from .errors import AgentCoordError, Denied, Fatal, Snooze, TaskFailed
+from .errors import AgentCoordError, Denied, Fatal, InvalidInput, Snooze, TaskFailed
 from .records import LockInfo, TaskOutcome, Worked
 
 __all__ = [
@@ -238,6 +238,23 @@ class CoordinationClient:
         batch = [tasks] if isinstance(tasks, str) else tasks
         return await run(self._session.create_tasks([encode(task) for task in batch]))
 
+    async def edit_task(
+        self,
+        task_id: str,
+        *,
+        title: str | None = None,
+        description: str | None = None,
+        tags: str | Iterable[str] | None = None,
+        priority: int | None = None,
+    ) -> None:
+        """Changes the given fields of a task in one atomic step, and leaves the others as they are.
+
+        `tags` replaces all the tags, and an empty `description` removes the description.
+        """
+        new_tags = None if tags is None else words(tags)
+        call = self._session.edit_task(task_id, title=title, description=description, tags=new_tags, priority=priority)
+        await run(call)
+
     async def cancel_task(self, task_id: str, reason: str | None = None) -> None:
         """Cancels a task, even one that's running. Raises `Refused` if it has already ended."""
         await run(self._session.cancel_task(task_id, reason))
@@ -434,6 +451,7 @@ class Task:
     """
 
     def __init__(self, session: _native.Session, task: _native.Task) -> None:
+        task.accept()
         self._session = session
         self._task = task
         self.id = task.id
@@ -503,7 +521,11 @@ class Task:
         ending = from_exception(error) if isinstance(error, Exception) else Ending.release()
         # The block's own exception says more than a failure to record it.
         with suppress(AgentCoordError):
-            await run(self._task.end(ending))
+            try:
+                await run(self._task.end(ending))
+            except InvalidInput as invalid:
+                # A snooze can be too long, for example. A worker fails such a task too.
+                await self.fail(str(invalid), retry=False)
 
 
 class Approval:

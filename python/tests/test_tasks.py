@@ -199,3 +199,41 @@ def test_a_join_task_gets_its_dependencies_results_in_order(coord):
     outcomes = coord.claim_task_by_id(join).dependency_results()
 
     assert [outcome.result() for outcome in outcomes] == list(range(10))
+
+
+def test_a_block_that_snoozes_for_too_long_fails_its_task(coord):
+    task_id = coord.create_task("Summarize")
+
+    with pytest.raises(Snooze), coord.claim_task():
+        raise Snooze(1e10)
+
+    assert coord.tasks.get(task_id).status == "failed"
+
+
+def test_a_claimed_task_stays_claimed_when_its_object_is_dropped(coord):
+    coord.create_task("Summarize")
+
+    coord.claim_task()
+
+    assert coord.claim_task(wait=0.1) is None
+
+
+def test_an_edit_changes_only_the_given_fields(coord):
+    task_id = coord.create_task("Draft", description="Some text", tags="docs")
+
+    def fields():
+        task = coord.tasks.get(task_id)
+        return task.title, task.description, list(task.tags), task.priority
+
+    coord.edit_task(task_id, title="Final", priority=5)
+    assert fields() == ("Final", "Some text", ["docs"], 5)
+
+    coord.edit_task(task_id, description="Other text", tags=["web", "api"])
+    assert fields() == ("Final", "Other text", ["api", "web"], 5)
+
+    coord.edit_task(task_id, description="", tags=[])
+    assert fields() == ("Final", None, [], 5)
+
+    with pytest.raises(InvalidInput):
+        coord.edit_task(task_id, title="Never", priority=6)
+    assert fields() == ("Final", None, [], 5)

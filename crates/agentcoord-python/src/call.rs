@@ -26,6 +26,7 @@ type Work = Pin<Box<dyn Future<Output = Outcome> + Send>>;
 pub(crate) struct Call {
     work: Mutex<Option<Owned<Work>>>,
     running: Mutex<Option<AbortHandle>>,
+    is_shielded: bool,
 }
 
 impl Call {
@@ -55,7 +56,17 @@ impl Call {
         Self {
             work: Mutex::new(Some(Owned::new(work))),
             running: Mutex::default(),
+            is_shielded: false,
         }
+    }
+
+    /// Lets the operation finish in the background if its caller is interrupted.
+    ///
+    /// This is for operations that give something back. They run at the end of a `with` block, so nothing would
+    /// repeat them.
+    pub(crate) fn shielded(mut self) -> Self {
+        self.is_shielded = true;
+        self
     }
 
     fn take(&self) -> PyResult<Work> {
@@ -73,10 +84,16 @@ impl Call {
         let mut work = self.take()?;
         loop {
             let step = py.detach(|| runtime.block_on(async { tokio::time::timeout(SIGNALS, &mut work).await }));
-            match step {
-                Ok(outcome) => return outcome(py),
-                // An exception drops the operation, which gives back what it has acquired.
-                Err(_) => py.check_signals()?,
+            if let Ok(outcome) = step {
+                return outcome(py);
+            }
+
+            if let Err(interruption) = py.check_signals() {
+                // Any other operation is dropped, which gives back what it has acquired.
+                if self.is_shielded {
+                    runtime.spawn(work);
+                }
+                return Err(interruption);
             }
         }
     }
@@ -103,11 +120,13 @@ impl Call {
                 drop(done);
             });
         });
-        *lock(&self.running) = Some(task.abort_handle());
+        if !self.is_shielded {
+            *lock(&self.running) = Some(task.abort_handle());
+        }
         Ok(())
     }
 
-    /// Ends an operation that was started. What it had already acquired is released.
+    /// Ends an operation that was started, unless it's shielded. What it had already acquired is released.
     fn cancel(&self) {
         if let Some(task) = lock(&self.running).take() {
             task.abort();

@@ -118,12 +118,13 @@ impl Lock {
     /// Releases the lock. Does nothing when it was released before.
     fn release(&self, py: Python<'_>) -> PyResult<Call> {
         let guard = Arc::clone(&self.held.get(py)?.guard);
-        Ok(Call::new(async move {
+        let release = async move {
             match guard.lock().await.take() {
                 Some(lock) => Ok(lock.release().await?),
                 None => Ok(()),
             }
-        }))
+        };
+        Ok(Call::new(release).shielded())
     }
 
     /// Sets the deadline to `ttl` seconds from now.

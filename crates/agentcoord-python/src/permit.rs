@@ -56,12 +56,13 @@ impl Permit {
     /// Releases the permit. A second call does nothing.
     fn release(&self, py: Python<'_>) -> PyResult<Call> {
         let held = Arc::clone(self.held.get(py)?);
-        Ok(Call::new(async move {
+        let release = async move {
             match held.permit.lock().await.take() {
                 Some(permit) => Ok(permit.release().await?),
                 None => Ok(()),
             }
-        }))
+        };
+        Ok(Call::new(release).shielded())
     }
 
     fn is_held(&self, py: Python<'_>) -> PyResult<Call> {

@@ -11,7 +11,7 @@ use pyo3::prelude::*;
 
 use crate::approval::{Approval, read_approvers};
 use crate::call::Call;
-use crate::convert::{moment, patience, seconds, time_limit};
+use crate::convert::{in_range, moment, patience, seconds, time_limit};
 use crate::error::ended;
 use crate::lock::{Lock, Terms, Within};
 use crate::new_task::{TaskOptions, to_new_tasks};
@@ -186,6 +186,34 @@ impl Session {
         Ok(Call::new(async move {
             let created = client.create_tasks(to_new_tasks(tasks)?).await?;
             Ok(created.into_iter().map(|task| task.key).collect::<Vec<_>>())
+        }))
+    }
+
+    #[pyo3(signature = (id, *, title, description, tags, priority))]
+    fn edit_task(
+        &self,
+        py: Python<'_>,
+        id: String,
+        title: Option<String>,
+        description: Option<String>,
+        tags: Option<Vec<String>>,
+        priority: Option<i64>,
+    ) -> PyResult<Call> {
+        let client = self.client(py)?;
+        Ok(Call::new(async move {
+            let priority = priority.map(|value| in_range("priority", value, 1..=5)).transpose()?;
+            let edited = client.edit_task(&id, move |mut edit| {
+                edit.title = title;
+                edit.priority = priority;
+                if let Some(tags) = tags {
+                    edit = edit.tags(tags);
+                }
+                if let Some(text) = description {
+                    edit = edit.description(Some(text).filter(|text| !text.trim().is_empty()));
+                }
+                edit
+            });
+            Ok(edited.await?)
         }))
     }
 

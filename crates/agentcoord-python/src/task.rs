@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use agentcoord::CoordinationClient;
 use agentcoord::core::task::CompleteTask;
+use agentcoord::{CoordinationClient, Error};
 use pyo3::prelude::*;
+use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
@@ -89,12 +90,38 @@ impl Claim {
     }
 }
 
-/// A claimed task. It stays claimed until it is ended, its lease ends, or the session ends.
+/// A claim on its way to the program. It's released if it never arrives, because the call was interrupted just as it
+/// succeeded.
+struct Delivery {
+    task: Arc<agentcoord::Task>,
+    runtime: Handle,
+    has_arrived: AtomicBool,
+}
+
+impl Drop for Delivery {
+    fn drop(&mut self) {
+        if *self.has_arrived.get_mut() {
+            return;
+        }
+
+        let task = Arc::clone(&self.task);
+        self.runtime.spawn(async move {
+            match task.release().await {
+                Ok(()) | Err(Error::Stale { .. }) => {}
+                Err(error) => tracing::warn!(task = task.id(), %error, "couldn't release an interrupted claim"),
+            }
+        });
+    }
+}
+
+/// A claimed task. Once it's accepted, it stays claimed until it is ended, its lease ends, or the session ends.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Task {
     claim: Owned<Arc<Claim>>,
     /// Notices a lost claim until Python drops the task. It's empty if a worker does that.
     _watcher: Owned<JoinSet<()>>,
+    /// `None` if a worker is responsible for the claim.
+    delivery: Owned<Option<Delivery>>,
     #[pyo3(get)]
     id: String,
     #[pyo3(get)]
@@ -120,16 +147,21 @@ impl Task {
         let claim = Claim::new(client, Arc::new(task));
         let mut watcher = JoinSet::new();
         watcher.spawn(Arc::clone(&claim).watch());
+        let delivery = Delivery {
+            task: Arc::clone(&claim.task),
+            runtime: Handle::current(),
+            has_arrived: AtomicBool::new(false),
+        };
 
-        Self::new(claim, watcher)
+        Self::new(claim, watcher, Some(delivery))
     }
 
     /// Wraps a task that a worker claimed.
     pub(crate) fn in_worker(claim: Arc<Claim>) -> Self {
-        Self::new(claim, JoinSet::new())
+        Self::new(claim, JoinSet::new(), None)
     }
 
-    fn new(claim: Arc<Claim>, watcher: JoinSet<()>) -> Self {
+    fn new(claim: Arc<Claim>, watcher: JoinSet<()>, delivery: Option<Delivery>) -> Self {
         let task = &claim.task;
         let detail = task.detail();
         Self {
@@ -143,6 +175,7 @@ impl Task {
             token: claim.token(),
             claim: Owned::new(claim),
             _watcher: Owned::new(watcher),
+            delivery: Owned::new(delivery),
         }
     }
 
@@ -154,6 +187,14 @@ impl Task {
 
 #[pymethods]
 impl Task {
+    /// Confirms that the program has received the task.
+    fn accept(&self, py: Python<'_>) -> PyResult<()> {
+        if let Some(delivery) = self.delivery.get(py)? {
+            delivery.has_arrived.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
     #[getter]
     fn is_lost(&self, py: Python<'_>) -> PyResult<bool> {
         Ok(self.claim.get(py)?.is_lost.load(Ordering::Relaxed))
@@ -168,7 +209,7 @@ impl Task {
     /// Records how the attempt ended. A result is stored unchanged.
     fn end(&self, py: Python<'_>, ending: Ending) -> PyResult<Call> {
         let claim = Arc::clone(self.claim.get(py)?);
-        Ok(Call::new(async move { Ok(claim.end(ending).await?) }))
+        Ok(Call::new(async move { Ok(claim.end(ending).await?) }).shielded())
     }
 
     fn progress(&self, py: Python<'_>, note: String, percent: Option<u8>) -> PyResult<Call> {

@@ -1,0 +1,104 @@
+"""Cancellations and Ctrl-C that arrive at the worst moment: nothing stays held, and no unfinished task completes."""
+
+import asyncio
+import subprocess
+import sys
+import threading
+from contextlib import suppress
+
+import pytest
+from agentcoord import aio
+from clients import PATIENCE, async_test
+
+# Some of these are races with the native threads, which a single round could win by luck.
+ROUNDS = 20
+
+ACQUIRE = {
+    "claim": lambda coord, wait: coord.claim_task(wait=wait),
+    "lock": lambda coord, wait: coord.lock_file("a", wait=wait),
+    "permit": lambda coord, wait: coord.semaphore("model", 1).acquire(wait=wait),
+}
+
+
+@pytest.mark.parametrize("is_delivered", [False, True])
+@pytest.mark.parametrize("what", ACQUIRE)
+@async_test
+async def test_a_request_that_is_cancelled_as_it_succeeds_holds_nothing(workspace, monkeypatch, what, is_delivered):
+    async with aio.CoordinationClient.session("amber") as coord:
+        await coord.create_task("only one")
+        loop, succeeded = asyncio.get_running_loop(), threading.Event()
+        schedule = loop.call_soon_threadsafe
+
+        with monkeypatch.context() as patch:
+            patch.setattr(loop, "call_soon_threadsafe", lambda *args: (schedule(*args), succeeded.set()))
+            request = asyncio.ensure_future(ACQUIRE[what](coord, 0))
+            await asyncio.sleep(0)
+            assert succeeded.wait(PATIENCE)
+        if is_delivered:
+            await asyncio.sleep(0)
+        request.cancel()
+
+        # The exception stays alive, as it does in an `except` block that tries again.
+        await asyncio.wait([request])
+        assert request.cancelled()
+        async with await ACQUIRE[what](coord, PATIENCE):
+            pass
+
+
+@pytest.mark.parametrize("what", ACQUIRE)
+@async_test
+async def test_a_cancellation_at_the_end_of_a_block_leaves_nothing_held(workspace, what):
+    async def leave(held):
+        async with held:
+            asyncio.current_task().cancel()
+
+    async with aio.CoordinationClient.session("amber") as coord:
+        ids = await coord.create_tasks(["task"] * ROUNDS)
+        kept = []
+        for _ in ids:
+            kept.append(await ACQUIRE[what](coord, PATIENCE))
+            await asyncio.wait([asyncio.create_task(leave(kept[-1]))])
+
+        if what == "claim":
+            assert all(outcome.is_completed for outcome in await coord.wait_tasks(ids))
+
+
+@async_test
+async def test_a_handler_that_swallows_its_cancellation_does_not_complete_its_task(workspace):
+    started = asyncio.Queue()
+
+    async def handle(task):
+        started.put_nowait(task)
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+
+    async with aio.CoordinationClient.session("worker") as coord:
+        task_id = await coord.create_task("slow")
+        for _ in range(ROUNDS):
+            worker = asyncio.create_task(coord.work(handle))
+            await started.get()
+            worker.cancel()
+            await asyncio.wait([worker])
+
+            assert (await coord.tasks.get(task_id)).status == "pending"
+
+
+@pytest.mark.parametrize("check", [False, True])
+def test_ctrl_c_that_also_kills_a_subprocess_releases_the_task(coord, check):
+    task_id = coord.create_task("build", max_attempts=1)
+    code = f"""
+import signal, subprocess
+from agentcoord import CoordinationClient
+signal.signal(signal.SIGINT, signal.default_int_handler)
+def build(task):
+    subprocess.run("kill -INT 0", shell=True, check={check})
+CoordinationClient.session("worker").work(build, limit=1)
+"""
+
+    # Like a terminal, `kill` signals the whole process group, so the worker needs its own.
+    command = [sys.executable, "-c", code]
+    done = subprocess.run(command, start_new_session=True, capture_output=True, text=True, timeout=PATIENCE)
+
+    assert "KeyboardInterrupt" in done.stderr
+    task = coord.tasks.get(task_id)
+    assert (task.status, task.attempt) == ("pending", 0)
