@@ -160,7 +160,7 @@ async fn acquire_permit(
     permits: usize,
 ) -> Result<Permit, CliError> {
     let name = request.paths.concat();
-    let semaphore = client.semaphore(name.trim_start_matches('@'), permits);
+    let semaphore = client.semaphore(name.strip_prefix('@').unwrap_or(&name), permits);
 
     let mut pending = semaphore.acquire().wait(request.max_wait.unwrap_or(Duration::MAX));
     if let Some(intent) = &request.intent {
