@@ -71,7 +71,7 @@ pub struct Config {
     /// Time to live of a session after its last heartbeat; heartbeats are sent three times as often.
     pub session_ttl: Duration,
     /// How much finished work is kept; the rest is deleted in the background. If the workspace's settings keep more,
-    /// they win.
+    /// they win. Once a session has raised a limit above its default, other processes on the host keep that much too.
     pub retention: PruneHistory,
     /// The approvers: only their signed votes count; none: votes need no signature.
     pub approvers: Option<Approvers>,

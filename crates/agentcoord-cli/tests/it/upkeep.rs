@@ -60,6 +60,26 @@ async fn library_keeps_what_a_command_was_configured_to_keep() {
 }
 
 #[test]
+fn a_hook_that_sees_one_setting_keeps_the_recorded_value_of_the_other() {
+    let repository = Repository::new();
+    let mut conversation = Conversation::new(&repository, "claude-code", "one");
+    leave_work_for_upkeep(&repository);
+
+    let terminal = repository.terminal().variable("AGENTCOORD_RETAINED", "50000");
+    terminal.data(&["status"]);
+    conversation.terminal = repository.terminal().variable("AGENTCOORD_RETENTION", "30d");
+    conversation.edit("src/a.rs");
+
+    let state_dir = Workspace::discover(&repository.root(), None).unwrap().state_dir;
+    let namespace = std::fs::read_dir(state_dir.join("namespaces")).unwrap().next();
+    let recorded = std::fs::read_to_string(namespace.unwrap().unwrap().path().join("retention")).unwrap();
+    assert_eq!(
+        serde_json::from_str::<Value>(&recorded).unwrap(),
+        json!({"keep": 50_000, "older_than": 30 * 86_400_000_u64})
+    );
+}
+
+#[test]
 fn mcp_server_prunes_and_seals() {
     let repository = Repository::new();
     let terminal = leave_work_for_upkeep(&repository);

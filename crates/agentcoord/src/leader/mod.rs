@@ -43,6 +43,8 @@ impl Drop for Candidacy {
 /// Makes this process a candidate. One thread serves all candidacies of a namespace. Returns none when it cannot be
 /// started: another process may be the leader, and every session has its time to live.
 pub(crate) fn join(connection: &Connection) -> Option<Candidacy> {
+    retention::record_raised_limits(connection);
+
     let file = LeaderLock::path(connection.host().namespace()).to_owned();
     let link = connection.with_new_client();
     let thread = std::thread::Builder::new().name("agentcoord-leader".into());

@@ -311,13 +311,15 @@ impl Settings {
         }
     }
 
+    /// Whether a setting has a value from somewhere other than its default.
+    pub(crate) fn is_configured(&self, key: Key) -> bool {
+        self.setting(key)
+            .is_some_and(|setting| setting.origin != Origin::Default)
+    }
+
     /// How much history is kept, unless that's left to the defaults.
     pub(crate) fn configured_retention(&self) -> Option<PruneHistory> {
-        let is_set = |key| {
-            self.setting(key)
-                .is_some_and(|setting| setting.origin != Origin::Default)
-        };
-        (is_set(keys::RETENTION) || is_set(keys::RETAINED)).then(|| self.retention())
+        (self.is_configured(keys::RETENTION) || self.is_configured(keys::RETAINED)).then(|| self.retention())
     }
 
     /// Reads only the settings for [`Settings::configured_retention`], so that a bad value elsewhere doesn't hide them.

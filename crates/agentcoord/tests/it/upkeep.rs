@@ -2,7 +2,7 @@
 
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, SettleTask};
-use agentcoord::{Connection, NewTask, Style};
+use agentcoord::{Connection, CoordinationClient, NewTask, Style};
 
 use crate::place::Place;
 
@@ -55,4 +55,19 @@ async fn repository_settings_keep_history_from_a_process_that_ignores_them() {
 
         assert_eq!(count_after_upkeep(&connection).await, kept, "{settings}");
     }
+}
+
+#[tokio::test]
+async fn a_limit_that_a_session_raised_outlasts_it() {
+    let place = Place::files();
+    let mut config = place.config();
+    config.retention.keep *= 2;
+    let connection = Connection::open(config, Style::LongRunning).await.unwrap();
+    let session = CoordinationClient::session("archivist").dir(place.dir.path());
+    session.on(connection).await.unwrap().close().await.unwrap();
+
+    let recorded = std::fs::read_dir(place.config().state_dir.join("namespaces")).unwrap();
+    let files: Vec<_> = recorded.map(|entry| entry.unwrap().path().join("retention")).collect();
+    let recorded: serde_json::Value = serde_json::from_slice(&std::fs::read(&files[0]).unwrap()).unwrap();
+    assert_eq!(recorded["keep"], 2 * place.config().retention.keep);
 }
