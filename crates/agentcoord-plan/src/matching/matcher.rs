@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::identity::{hash_context, hash_text};
 use super::imported_task::ImportedTask;
 use crate::item::Item;
+use crate::progress::Progress;
 
 /// The most tasks that an edited title is compared with.
 const MAX_COMPARED_TASKS: usize = 50;
@@ -35,9 +36,11 @@ pub(super) fn match_by_text(
     matcher.match_edited_descriptions();
     let unmatched = matcher.unmatched_indices();
 
-    // These two rules are only guesses.
-    matcher.match_moved_items();
+    // These rules are only guesses. A closed item comes last, since it may be an earlier step with the same title.
+    matcher.match_moved_items(Item::is_open);
     matcher.match_edited_titles();
+    matcher.match_moved_items(|item| !item.is_open());
+    matcher.match_renamed_sections();
     let mut matches = matcher.finish();
 
     // If most of the queued tasks have lost their items, the file now holds a different plan, and items that merely
@@ -86,10 +89,27 @@ impl TaskMatcher<'_> {
 
     /// Matches items that kept their title but have another heading. A task that was started or finished under a
     /// different heading doesn't count, because plans often end with the same steps.
-    fn match_moved_items(&mut self) {
+    fn match_moved_items(&mut self, is_eligible: fn(&Item) -> bool) {
         self.match_by_key(
-            |item| item.is_open().then(|| item.title.clone()),
+            |item| is_eligible(item).then(|| item.title.clone()),
             |task| task.is_waiting().then(|| task.record.title.clone()),
+        );
+    }
+
+    /// Matches the claimed tasks of a heading that has changed, say to `Phase 1 (in progress)`. The tasks of the other
+    /// items under it show what it used to be.
+    fn match_renamed_sections(&mut self) {
+        let pairs = self.items.iter().zip(&self.matched);
+        let former_contexts: BTreeMap<&str, String> = pairs
+            .filter_map(|(item, task)| Some((item.context.as_str(), task.as_ref()?.fingerprint.context_hash.clone())))
+            .collect();
+
+        self.match_by_key(
+            |item| Some((item.title.clone(), former_contexts.get(item.context.as_str())?.clone())),
+            |task| {
+                let is_claimed = task.progress() == Progress::Claimed;
+                is_claimed.then(|| (task.record.title.clone(), task.fingerprint.context_hash.clone()))
+            },
         );
     }
 
@@ -171,10 +191,8 @@ mod tests {
     use crate::matching::identity::Fingerprint;
     use crate::order::Phases;
 
-    /// Matches the items of `after` with tasks that were imported from `before` and now have `status`. For each item,
-    /// the result has the position of its task in `before`, or `-` if it's new.
-    fn match_plans(before: &str, status: TaskStatus, after: &str) -> String {
-        let import = |(position, item): (usize, &Item)| ImportedTask {
+    fn import(position: usize, item: &Item, status: TaskStatus) -> ImportedTask {
+        ImportedTask {
             record: Keyed {
                 key: position.to_string(),
                 record: TaskRecord {
@@ -184,9 +202,15 @@ mod tests {
                 },
             },
             fingerprint: Fingerprint::from_item(item),
-        };
+        }
+    }
+
+    /// Matches the items of `after` with tasks that were imported from `before` and now have `status`. For each item,
+    /// the result has the position of its task in `before`, or `-` if it's new.
+    fn match_plans(before: &str, status: TaskStatus, after: &str) -> String {
         let parse = |text| Vec::from_iter(parse_document(text, Phases::InOrder).expect("a plan").tasks().cloned());
-        let tasks = parse(before).iter().enumerate().map(import).collect();
+        let before = parse(before);
+        let tasks = (0..before.len()).map(|n| import(n, &before[n], status)).collect();
 
         let items = parse(after);
         let matches = match_by_text(&items, items.iter().map(|_| None).collect(), tasks);
@@ -208,11 +232,32 @@ mod tests {
             ("# A\n[ ] Add a reader", "# B\n[ ] Add the reader", "-"),
             ("[ ] Read", "[x] Read, done with serde", "0"),
             ("[ ] Read", "[x] Lead", "-"),
+            ("# A\n[ ] Read", "# Done\n[x] Read\n  With serde.", "0"),
+            ("# B\n[ ] Test\n  Twice.", "# A\n[x] Test\n# C\n[ ] Test", "-0"),
+            (
+                "# B\n[ ] Test it\n  Twice.",
+                "# A\n[x] Test it\n# B\n[ ] Test all",
+                "-0",
+            ),
         ];
 
         for (before, after, expected) in cases {
             assert_eq!(match_plans(before, TaskStatus::Pending, after), expected, "{after}");
         }
+    }
+
+    #[test]
+    fn a_claimed_task_follows_a_renamed_heading() {
+        let parse = |text| Vec::from_iter(parse_document(text, Phases::InOrder).expect("a plan").tasks().cloned());
+        // In an import, the heading is part of the description, so that changes too.
+        let before = parse("## Build\n- [ ] Read\n  From Build\n- [ ] Write");
+        let after = parse("## Build (in progress)\n- [ ] Read\n- [ ] Write");
+
+        let tasks = vec![
+            import(0, &before[0], TaskStatus::Claimed),
+            import(1, &before[1], TaskStatus::Pending),
+        ];
+        assert!(match_by_text(&after, vec![None, None], tasks).orphans.is_empty());
     }
 
     #[test]

@@ -82,6 +82,15 @@ async fn ticking_off_a_phase_does_not_release_the_next_one_early() {
 }
 
 #[tokio::test]
+async fn ticking_off_a_phase_along_with_its_heading_releases_the_next_one() {
+    let workspace = Workspace::new().await;
+    workspace.import("## Phase 1\n- [ ] a\n## Phase 2\n- [ ] b").await;
+
+    workspace.import("## Phase 1 ✅\n- [x] a\n## Phase 2\n- [ ] b").await;
+    assert_eq!(workspace.claimable().await, ["b"]);
+}
+
+#[tokio::test]
 async fn items_that_are_ticked_together_are_never_claimable_in_between() {
     let workspace = Workspace::new().await;
     let plan = "- [ ] a\n  - [ ] b\n- [ ] c (after a)\n";
