@@ -67,8 +67,7 @@ pub(crate) fn detect_text_format(file: &str, text: &str, document: &Document) ->
     if has_tasks && is_table(text, has_tasks) {
         return Some(TABLE);
     }
-    let has_long_string =
-        |line: &&str| yaml_field_value(line).is_some_and(|value| value.trim().starts_with(['|', '>']));
+    let has_long_string = |line: &&str| yaml_field_value(line).is_some_and(starts_long_string);
     if yaml_field_value(first_line).is_some() && lines.iter().any(has_long_string) {
         return Some("YAML");
     }
@@ -148,6 +147,12 @@ fn yaml_field_value(line: &str) -> Option<&str> {
     (!key.contains(' ') && (value.is_empty() || value.starts_with(' '))).then_some(value)
 }
 
+/// Whether a field's value is the `|` or `>-` that introduces a long string, as opposed to text such as `>90%`.
+fn starts_long_string(value: &str) -> bool {
+    let value = value.split(" #").next().unwrap_or(value);
+    matches!(value.trim().trim_end_matches(['+', '-']), "|" | ">" | "|2" | "|4")
+}
+
 /// Whether most rows have the same number of cells, and anything that looks like a task is inside a quoted cell.
 fn is_table(text: &str, has_tasks: bool) -> bool {
     [',', ';', '\t'].into_iter().any(|delimiter| {
@@ -223,6 +228,7 @@ mod tests {
             ("- Login: reset it\n- Billing: add it", None),
             ("Backlog:\n- Login: reset it\n- Bills", None),
             ("1. a, b\n2. c, d", None),
+            ("# Plan\nCoverage: >90%\n\n- [ ] Fix it", None),
             ("title: Login\nowner: Ann\n- [ ] Fix it", None),
             ("title: Login\npriority: 1", Some("YAML")),
             ("- title: Login\n  priority: 1\n- title: Bills", Some("YAML")),

@@ -39,6 +39,11 @@ async fn a_dependency_can_be_spelled_in_many_ways() {
         " - blocked by #1 & #2",
         ", once T1 and T2 are done",
         ". Requires tasks 1 through 2.",
+        ". Do not start before T1 and T2.",
+        " can't begin until T1 and T2 are done",
+        " (blocked until T1 and T2 land)",
+        ", which builds on T1 and T2",
+        " after Add a model and Add a page",
         " (waits for \"Add a model\" and the Add a page task)",
         " <!-- depends_on: [T1, T2] -->",
         "\n  - **Depends on:** Task 1 (the model), TASK-2, which exports it",
@@ -83,6 +88,7 @@ async fn statements_are_followed_or_reported() {
         ),
         ("- [ ] a\n- [ ] b\n  Depends on: a\n  - [ ] c", "a; c < a; b < a, c", ""),
         // These only sound like dependencies.
+        ("- [ ] T1 a\n- [ ] b\n  Use a stub until T1 is done", "T1 a; b", ""),
         ("1. [ ] a\n- [ ] Stop after 1 retry", "a; Stop after 1 retry", ""),
         (
             "- [ ] T1 a\n- [ ] b\n  Does not depend on T1.\n  Dependencies: none",
@@ -120,6 +126,17 @@ async fn phases_waves_and_steps_follow_one_another() {
         (
             "## Phase 1: Build\n- [ ] a\n- [ ] b\n## Phase 2: Ship\n- [ ] c",
             "a; b; c < a, b",
+            PHASES,
+        ),
+        (
+            "## Build (Phase 1)\n- [ ] a\n## Ship (Phase 2)\n- [ ] b",
+            "a; b < a",
+            PHASES,
+        ),
+        ("## 1️⃣ Build\n- [ ] a\n## 2️⃣ Ship\n- [ ] b", "a; b < a", PHASES),
+        (
+            "## Phase 1\n- [ ] a\n## Final Phase: Polish\n- [ ] b",
+            "a; b < a",
             PHASES,
         ),
         ("# Stage II\n- [ ] b\n# Stage I\n- [ ] a", "a; b < a", PHASES),
@@ -237,6 +254,28 @@ async fn only_open_items_get_tasks_and_nothing_overtakes_the_others() {
         ("- [ ] a\n  Expected: Waiting for input", "a", UNCLEAR),
         ("- [ ] a (blocked by legal review)\n- [ ] b", "b", "(blocked)"),
         ("- [ ] a\n- [ ] b [BLOCKED]\n  Depends on: a", "a; b [BLOCKED] < a", ""),
+    ];
+    check(Phases::InOrder, &cases).await;
+}
+
+#[tokio::test]
+async fn ordinary_words_are_not_taken_for_states() {
+    let cases = [
+        ("- [ ] Filter (done, mine, all)", "Filter (done, mine, all)", ""),
+        ("- [ ] Tabs (cancelled, open)", "Tabs (cancelled, open)", ""),
+        ("- [ ] Form - complete for admins", "Form - complete for admins", ""),
+        ("- [ ] a\n  - status: done, pending or failed", "a", ""),
+        ("## Blocked, muted and reported users\n- [ ] a", "a", ""),
+        ("- [ ] a\n  - \"Waiting for players\" label", "a", ""),
+        ("- [ ] a\n  - idle, waiting for input, running", "a", UNCLEAR),
+        // These are states.
+        ("- [ ] a (deferred, needs a design)\n- [ ] b", "b", "(deferred)"),
+        ("## Deferred to v2\n- [ ] a\n## Now\n- [ ] b", "b", "a (deferred)"),
+        (
+            "- [ ] a\n  Status: Done, merged today\n- [ ] b",
+            "b",
+            "described as done: a",
+        ),
     ];
     check(Phases::InOrder, &cases).await;
 }

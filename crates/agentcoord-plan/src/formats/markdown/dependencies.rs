@@ -96,8 +96,10 @@ impl<'a> Linker<'a> {
             let targets = self.find_targets(&statement, place.node);
             // `Expected: Waiting for input` is about something other than the task.
             let field = statement.lead.trim().strip_suffix(':');
+            // So is `idle, waiting for input, running` in its description.
+            let is_listed = !place.is_title && statement.lead.trim_end().ends_with(',');
             let is_about_task =
-                statement.is_annotation() && field.is_none_or(|name| name.eq_ignore_ascii_case("status"));
+                statement.is_annotation() && !is_listed && field.is_none_or(|name| name.eq_ignore_ascii_case("status"));
             let is_blocked = statement.relation == Relation::BlockedBy && is_about_task;
             if is_blocked && targets.is_incomplete {
                 self.blocked.extend(&subjects);
@@ -173,7 +175,13 @@ impl<'a> Linker<'a> {
             let is_reference = match reference.labels.first() {
                 Some(label) if !label.is_bare() => true,
                 Some(label) => !reference.has_other_words && (statement.is_annotation() || label.number.len() > 1),
-                None => statement.is_annotation(),
+                None if statement.is_annotation() => true,
+                // A title of one word, as in `redirect after login`, may be a coincidence.
+                None => {
+                    statement.relation == Relation::After
+                        && reference.text.contains(' ')
+                        && self.names.find_title(reference.text, from).is_some()
+                }
             };
             if !is_reference {
                 break;

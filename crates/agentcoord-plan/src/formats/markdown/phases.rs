@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::outline::{NodeKind, Outline};
+use super::outline::{Node, NodeKind, Outline};
 use super::status::bracketed;
 use crate::formats::prose::{Label, parse_label};
 
@@ -60,9 +60,30 @@ fn phase_label(outline: &Outline, index: usize) -> Option<Label> {
         return Some(label.clone());
     }
 
+    if node.kind == NodeKind::Heading
+        && let Some(label) = parse_final_phase(&node.title)
+    {
+        return Some(label);
+    }
+
     let number = node.list_number.as_ref().or(node.label.as_ref())?;
     let heading = &outline.nodes[outline.parents[index]?].title;
     announces_sequence(heading).then(|| number.with_kind("step"))
+}
+
+/// Gives a heading such as `Final Phase: Polish` a number that comes after all others.
+fn parse_final_phase(heading: &str) -> Option<Label> {
+    let heading = heading.to_lowercase();
+    let mut words = heading
+        .split(|c: char| !c.is_alphanumeric())
+        .filter(|word| !word.is_empty());
+    words.next().filter(|&word| word == "final")?;
+
+    let label = Label {
+        kind: words.next()?.to_owned(),
+        number: vec![u32::MAX],
+    };
+    label.is_phase().then_some(label)
 }
 
 /// Whether a heading says that the numbered items below it are to be done in order.
@@ -77,22 +98,27 @@ fn announces_sequence(heading: &str) -> bool {
     (has_order || has_any(&["steps", "phases", "sequential", "sequence"])) && !has_any(&["next", "parallel", "any"])
 }
 
-/// Finds a tag such as `[Wave 2]` in a task's title, or a line such as `Wave: 2` below it.
+/// Finds a tag such as `[Wave 2]` in a heading or a task's title, or a line such as `Wave: 2` below a task.
 fn phase_tag(outline: &Outline, index: usize) -> Option<Label> {
     let node = &outline.nodes[index];
     let parse = |text: &str| {
         let (label, rest) = parse_label(text)?;
         (label.is_phase() && rest.is_empty()).then_some(label)
     };
+    let in_title = |node: &Node| bracketed(&node.title).find_map(parse);
 
-    let fields = node.lines.iter().filter_map(|line| line.text.split_once(':'));
-    let in_field = || {
-        fields
-            .into_iter()
-            .find_map(|(name, value)| parse(&format!("{name}{value}")))
-    };
-    bracketed(&node.title)
-        .find_map(parse)
-        .or_else(in_field)
-        .filter(|_| outline.is_task(index))
+    let mut fields = node.lines.iter().filter_map(|line| line.text.split_once(':'));
+    let tag = match node.kind {
+        _ if outline.is_task(index) => {
+            in_title(node).or_else(|| fields.find_map(|(name, value)| parse(&format!("{name}{value}"))))
+        }
+        NodeKind::Heading => in_title(node),
+        NodeKind::Document | NodeKind::ListItem => None,
+    }?;
+
+    // Nothing can come before or after the section that it's in.
+    let mut sections = outline.ancestors(index).map(|outer| &outline.nodes[outer]);
+    let is_nested = sections
+        .any(|outer| outer.kind == NodeKind::Heading && in_title(outer).is_some_and(|other| other.kind == tag.kind));
+    (!is_nested).then_some(tag)
 }

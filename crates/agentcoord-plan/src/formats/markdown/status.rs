@@ -11,7 +11,9 @@ const SYMBOLS: &[(char, ItemState)] = &[
     ('⏸', ItemState::Deferred),
 ];
 /// What separates a status from the explanation that follows it.
-const EXPLANATIONS: &[&str] = &[":", ",", ";", "(", " - ", "—", " until ", " to ", " for "];
+const EXPLANATIONS: &[&str] = &[":", ";", "(", " - ", "—"];
+/// These may start an explanation too, or just continue a phrase such as `complete for admins`.
+const CONTINUATIONS: &[&str] = &[",", " until ", " to ", " for "];
 
 /// Refines the state that each task has from its checkbox. Returns the tasks that are done without being
 /// ticked.
@@ -68,32 +70,50 @@ fn find_state(node: &Node, is_task: bool) -> Option<ItemState> {
         .split_once(':')
         .map(|(first, _)| first)
         .filter(|first| !first.contains(char::is_lowercase));
-    let whole_title = (!is_task).then_some(title);
+    // `Blocked, muted and reported users` is a topic.
+    let whole_title = (!is_task && !cut_at(title, EXPLANATIONS).contains(',')).then_some(title);
 
-    let candidates = field
-        .into_iter()
-        .chain(bracketed(title))
-        .chain(last_part)
-        .chain(first_part);
-    let in_words = candidates.chain(whole_title).find_map(parse_status);
-    in_words
+    let mut remarks = bracketed(title).chain(last_part).chain(first_part).chain(whole_title);
+    field
+        .and_then(parse_status)
+        .or_else(|| remarks.find_map(parse_remark))
         .or_else(|| find_symbol(title, node.kind))
         .or_else(|| find_symbol(field?, NodeKind::Heading))
 }
 
+/// Parses a part of a title. Completing a task can't be undone, so a word for "done" only counts on its own.
+fn parse_remark(text: &str) -> Option<ItemState> {
+    let clause = first_clause(text);
+    parse_status(text).filter(|&state| state != ItemState::Done || cut_at(clause, CONTINUATIONS) == clause)
+}
+
 /// Parses a status that isn't simply "open".
 fn parse_status(text: &str) -> Option<ItemState> {
-    let text = text
-        .trim_start()
-        .trim_start_matches("[x]")
-        .trim_start_matches("Status:");
-    let end = EXPLANATIONS.iter().filter_map(|separator| text.find(separator)).min();
-    let status = text[..end.unwrap_or(text.len())].trim_matches(|c: char| !c.is_alphanumeric());
+    let clause = first_clause(text);
+    let parse = |words: &str| ItemState::from_status(words.trim_matches(|c: char| !c.is_alphanumeric()));
 
-    match ItemState::from_status(status) {
+    // `cancelled, pending or failed` lists the states of something else.
+    let mut others = clause.split(',').skip(1).flat_map(|entry| entry.split(" or "));
+    if others.any(|entry| entry.contains(char::is_alphanumeric) && parse(entry) != ItemState::Unknown) {
+        return None;
+    }
+
+    match parse(cut_at(clause, CONTINUATIONS)) {
         ItemState::Open | ItemState::Unknown => None,
         state => Some(state),
     }
+}
+
+/// Strips what may introduce a status, and any explanation that's clearly set off from it.
+fn first_clause(text: &str) -> &str {
+    let text = text.trim_start().trim_start_matches("[x]");
+    cut_at(text.trim_start_matches("Status:"), EXPLANATIONS)
+}
+
+/// Returns the text before the first of the separators.
+fn cut_at<'a>(text: &'a str, separators: &[&str]) -> &'a str {
+    let end = separators.iter().filter_map(|separator| text.find(separator)).min();
+    &text[..end.unwrap_or(text.len())]
 }
 
 /// In a list item, a symbol only counts at either end, since the task may be about that symbol.

@@ -75,7 +75,9 @@ pub(crate) fn parse_label(text: &str) -> Option<(Label, &str)> {
 pub(crate) fn parse_title_label(title: &str) -> Option<(Label, &str)> {
     let (label, rest) = parse_label(title.trim_start_matches(|c: char| !c.is_alphanumeric() && c != '#'))?;
 
-    let is_quantity = label.is_bare() && label.number.len() == 1 && !rest.starts_with(['.', ')', ':']);
+    // The last two turn a digit into a keycap emoji.
+    let is_ordinal = rest.starts_with(['.', ')', ':', '\u{fe0f}', '\u{20e3}']);
+    let is_quantity = label.is_bare() && label.number.len() == 1 && !is_ordinal;
     (!is_quantity).then_some((label, rest))
 }
 

@@ -59,10 +59,21 @@ const PHRASES: &[(Relation, &[&str])] = &[
     (
         Relation::After,
         &[
-            "after", "requires", "require", "needs", "once", "wait for", "follows", "depends",
+            "after",
+            "requires",
+            "require",
+            "needs",
+            "once",
+            "wait for",
+            "follows",
+            "depends",
+            "builds on",
+            "blocked until",
+            "wait until",
+            "waits until",
         ],
     ),
-    (Relation::Before, &["before", "blocks", "unblocks"]),
+    (Relation::Before, &["before", "until", "blocks", "unblocks"]),
 ];
 
 const NEGATIONS: &[&str] = &["not", "no", "never", "n't", "no longer", "nothing"];
@@ -114,7 +125,7 @@ pub(crate) fn join_lines<'a>(lines: impl IntoIterator<Item = (usize, &'a str)>) 
         } else {
             content
         };
-        let text = content.replace(['*', '`', '"', '“', '”'], "");
+        let text = strip_quotes(&content.replace(['*', '`'], ""));
 
         let is_listed = entry.is_some() && list_indent.is_some_and(|least| indent >= least);
         let separator = if is_listed && find_statements(&text).is_empty() {
@@ -137,6 +148,17 @@ pub(crate) fn join_lines<'a>(lines: impl IntoIterator<Item = (usize, &'a str)>) 
         }
     }
     joined
+}
+
+/// Removes the quotation marks, along with any quoted message such as `"Waiting for players"`.
+fn strip_quotes(text: &str) -> String {
+    let is_message = |part: &str| matches!(match_phrase(&part.to_ascii_lowercase()), Some((Relation::BlockedBy, _)));
+
+    let parts = text.split(['"', '“', '”']).enumerate();
+    parts
+        .filter(|&(position, part)| position % 2 == 0 || !is_message(part))
+        .map(|(_, part)| part)
+        .collect()
 }
 
 /// Whether a line is only a phrase, such as `Depends on:` or the heading `Dependencies`.
@@ -181,9 +203,17 @@ pub(crate) fn find_statements(line: &str) -> Vec<Statement<'_>> {
         let rest = line[phrase.end..limit].trim_start_matches([':', ' ', '=', '_']);
         let object = &rest[..find_clause_end(rest)];
 
-        if !ends_with_negation(&lowercase[lead_start..phrase.start]) {
+        let lead = &lowercase[lead_start..phrase.start];
+        let relation = match &lowercase[phrase.clone()] {
+            // `Don't start before T1` means `after T1`, whereas `Use a stub until T1` says nothing about order.
+            "before" | "until" if ends_with_negated_clause(lead) => Some(Relation::After),
+            "until" => None,
+            _ => (!ends_with_negation(lead)).then_some(*relation),
+        };
+
+        if let Some(relation) = relation {
             statements.push(Statement {
-                relation: *relation,
+                relation,
                 lead: &line[lead_start..phrase.start],
                 object,
             });
@@ -208,6 +238,20 @@ fn ends_with_negation(lead: &str) -> bool {
         let before = lead.trim_end().strip_suffix(negation);
         before.is_some_and(|before| *negation == "n't" || !before.ends_with(char::is_alphanumeric))
     })
+}
+
+/// Whether one of the last few words is a negation, as in `must not be started`.
+fn ends_with_negated_clause(lead: &str) -> bool {
+    let clause = lead.rsplit(['.', ',', ';', ':', '(', '[', '—']).next().unwrap_or(lead);
+    let is_negation =
+        |word: &str| ["not", "cannot", "never"].contains(&word) || word.ends_with("n't") || word.ends_with("n’t");
+
+    clause
+        .split_whitespace()
+        .rev()
+        .take(5)
+        .take_while(|&word| word != "-")
+        .any(is_negation)
 }
 
 /// Finds the end of the sentence, or of the brackets that the text is in.
