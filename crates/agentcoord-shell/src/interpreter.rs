@@ -21,6 +21,12 @@ const MAX_SCOPES: usize = 16;
 /// The programs that commonly create a directory which the script then changes to.
 const DIR_MAKERS: &[&str] = &["git", "mkdir", "mktemp"];
 
+/// Programs and git subcommands that commonly come before a `cd`, and never create a directory.
+const READERS: &[&str] = &[
+    "[", "cat", "echo", "grep", "head", "ls", "printf", "pwd", "set", "tail", "test", "true", "wc", "which",
+];
+const GIT_READERS: &[&str] = &["branch", "diff", "log", "rev-parse", "show", "status"];
+
 /// Predicts what a command line will change.
 ///
 /// ```
@@ -58,7 +64,7 @@ struct Interpreter<'a> {
     effects: Effects,
     /// How many levels of `sh -c` or `eval` surround the script.
     script_depth: usize,
-    /// Until a program has run, the file system is exactly as we see it.
+    /// Until a program other than a mere reader has run, the directories are exactly as we see them.
     has_run_program: bool,
     has_made_dirs: bool,
 }
@@ -103,11 +109,10 @@ impl<'a> Interpreter<'a> {
             if scopes.contains(&scope) {
                 continue;
             }
-            if scopes.len() == MAX_SCOPES {
-                self.budget.raise_doubt(Doubt::TooComplex);
-                break;
+            match scopes.get_mut(MAX_SCOPES - 1) {
+                Some(catch_all) => catch_all.forget_differences(&scope),
+                None => scopes.push(scope),
             }
-            scopes.push(scope);
         }
         scopes.reverse();
     }
@@ -132,6 +137,7 @@ impl<'a> Interpreter<'a> {
             Node::Subshell(body) => self.visit_nodes(body, &mut vec![scope.clone()]),
             Node::Array { name, items } => scope.set_variable(name, scope.expand_all(items)),
             Node::Background => self.effects.runs_in_background = true,
+            Node::Resume => scope.resume(),
         }
         vec![scope]
     }
@@ -190,12 +196,15 @@ impl<'a> Interpreter<'a> {
         }
 
         // After `cd DIR &&`, the rest only runs if it has succeeded.
+        let previous_dir = scope.cwd();
         let can_enter = |dir: &Path| command.is_checked || self.can_enter(dir);
         if !apply_builtin(&call.program, &call.arguments, can_enter, &mut scope) {
             // Assignments before a program only apply to that program, and not even to its arguments.
             let mut program_scope = scope.clone();
             apply_assignments(assignments, &mut program_scope);
             self.visit_program(&call, command, program_scope);
+        } else if !self.has_run_program && scope.cwd().is_some_and(|dir| !dir.is_dir()) {
+            scope.resume_later_in(previous_dir);
         }
         vec![scope]
     }
@@ -232,7 +241,17 @@ impl<'a> Interpreter<'a> {
         } else {
             programs::add_effects(call, command, &scope, &mut self.effects);
         }
-        self.has_run_program = true;
-        self.has_made_dirs |= DIR_MAKERS.contains(&call.program.as_str());
+
+        if !is_reader(call) {
+            self.has_run_program = true;
+            self.has_made_dirs |= DIR_MAKERS.contains(&call.program.as_str());
+        }
+    }
+}
+
+fn is_reader(call: &Call) -> bool {
+    match (call.program.as_str(), call.arguments.first()) {
+        ("git", Some(subcommand)) => GIT_READERS.contains(&subcommand.as_str()),
+        (program, _) => READERS.contains(&program),
     }
 }

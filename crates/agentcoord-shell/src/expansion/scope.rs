@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use agentcoord_system::files::real;
 use agentcoord_system::machine::HOME;
 use agentcoord_system::programs::path_in_sh;
 
@@ -14,10 +15,13 @@ use super::globs::expand_glob;
 use super::listings::Listings;
 use super::variables::{Splitting, Value, expand_variables};
 use crate::effects::Doubt;
-use crate::syntax::word::{UNKNOWN, Word, unescape};
+use crate::syntax::word::{CHECKOUT_ROOT, UNKNOWN, Word, unescape};
 
 /// No system accepts a longer path.
 const MAX_PATH_BYTES: usize = 4_096;
+
+/// What resolving the links in a path takes from the budget.
+const RESOLVE_COST: usize = 256;
 
 /// The state that determines what a word expands to. It's cheap to clone.
 #[derive(Clone, Debug)]
@@ -35,6 +39,8 @@ struct State {
     cwd: Option<Rc<Path>>,
     /// The directories that `popd` returns to.
     dir_stack: Vec<Option<Rc<Path>>>,
+    /// The directory that the shell is really in, if the `cd` that led to `cwd` is going to fail.
+    resume_dir: Option<Rc<Path>>,
     /// The variables that the command line has set.
     variables: BTreeMap<Rc<str>, Value>,
 }
@@ -67,6 +73,25 @@ impl<'a> Scope<'a> {
         &self.listings
     }
 
+    pub(crate) fn cwd(&self) -> Option<Rc<Path>> {
+        self.state.cwd.clone()
+    }
+
+    /// Sets the directory that [`resume`](Self::resume) returns to, unless an earlier failure has set it.
+    pub(crate) fn resume_later_in(&mut self, dir: Option<Rc<Path>>) {
+        if self.state.resume_dir.is_none() {
+            self.state_mut().resume_dir = dir;
+        }
+    }
+
+    /// Undoes a `cd` that's going to fail, once the steps that depend on it are over.
+    pub(crate) fn resume(&mut self) {
+        if self.state.resume_dir.is_some() {
+            let state = self.state_mut();
+            state.cwd = state.resume_dir.take();
+        }
+    }
+
     /// Changes the working directory. `None` means that it's unknown from now on.
     pub(crate) fn set_cwd(&mut self, cwd: Option<PathBuf>) {
         self.state_mut().cwd = cwd.map(Rc::from);
@@ -91,6 +116,25 @@ impl<'a> Scope<'a> {
 
     pub(crate) fn forget_variable(&mut self, name: &str) {
         self.set_variable(name, vec![UNKNOWN.into()]);
+    }
+
+    /// Makes this scope stand for `other` too. Whatever differs between them becomes unknown.
+    pub(crate) fn forget_differences(&mut self, other: &Self) {
+        let (ours, theirs) = (Rc::clone(&self.state), &other.state);
+        let entries = ours.variables.len() + theirs.variables.len();
+        if !self.budget.try_spend(entries * Budget::WORD_COST) {
+            return;
+        }
+
+        for name in ours.variables.keys().chain(theirs.variables.keys()) {
+            if ours.variables.get(name) != theirs.variables.get(name) {
+                self.forget_variable(name);
+            }
+        }
+        if (&ours.cwd, &ours.dir_stack, &ours.resume_dir) != (&theirs.cwd, &theirs.dir_stack, &theirs.resume_dir) {
+            let state = self.state_mut();
+            (state.cwd, state.dir_stack, state.resume_dir) = (None, Vec::new(), None);
+        }
     }
 
     /// Copies the state if another scope shares it. If that's too expensive, only the directory is kept.
@@ -130,10 +174,31 @@ impl<'a> Scope<'a> {
         }
 
         let path = self.resolve_path(name);
-        if path.is_none() {
+        if path.is_none() && !self.is_outside_project(name) {
             self.budget.raise_doubt(Doubt::UnknownTargets);
         }
         path
+    }
+
+    /// Returns whether the known start of a name, as in `/tmp/log.$$`, already leads away from the project.
+    fn is_outside_project(&self, name: &str) -> bool {
+        let check = || {
+            let (dir, stem) = name.split_once(UNKNOWN)?.0.rsplit_once('/')?;
+            let dir = Some(path_in_sh(dir)).filter(|dir| dir.is_absolute())?;
+            let (dir, project) = (self.resolve_links(&dir)?, self.resolve_links(self.env.cwd)?);
+
+            let may_lead_to_project = project
+                .strip_prefix(&dir)
+                .is_ok_and(|rest| rest.to_string_lossy().starts_with(stem));
+            Some(!may_lead_to_project && !dir.starts_with(&project) && find_checkout_root(&dir).is_none())
+        };
+        check() == Some(true)
+    }
+
+    /// Returns `None` if the directory doesn't exist, or looking it up is too expensive.
+    fn resolve_links(&self, dir: &Path) -> Option<PathBuf> {
+        let is_usable = self.budget.try_spend(RESOLVE_COST) && dir.is_dir();
+        is_usable.then(|| real(dir).ok())?
     }
 
     /// Returns the arguments that a program gets for a word. Parts of them may be [`UNKNOWN`].
@@ -168,6 +233,10 @@ impl<'a> Scope<'a> {
         let value = match (self.state.variables.get(name), name) {
             (Some(value), _) => Rc::clone(value),
             (None, "PWD") => Rc::from([self.state.cwd.as_ref()?.to_string_lossy().into_owned()]),
+            (None, CHECKOUT_ROOT) => {
+                let cwd = self.resolve_links(self.state.cwd.as_ref()?)?;
+                Rc::from([find_checkout_root(&cwd)?.to_string_lossy().into_owned()])
+            }
             // Windows has another name for this variable.
             (None, "HOME") => Rc::from([(self.env.lookup_variable)(HOME)?]),
             (None, _) => Rc::from([(self.env.lookup_variable)(name)?]),
@@ -176,4 +245,8 @@ impl<'a> Scope<'a> {
         let pay = |item: &String| self.budget.try_spend(item.len() + Budget::WORD_COST);
         value.iter().all(pay).then_some(value)
     }
+}
+
+fn find_checkout_root(dir: &Path) -> Option<&Path> {
+    dir.ancestors().find(|ancestor| ancestor.join(".git").exists())
 }

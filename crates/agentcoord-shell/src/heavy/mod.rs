@@ -40,7 +40,7 @@ impl Search<'_> {
             Node::Subshell(body) | Node::Branch(body) | Node::While(body) | Node::For { body, .. } => {
                 self.in_nodes(body)
             }
-            Node::Array { .. } | Node::Background => None,
+            Node::Array { .. } | Node::Background | Node::Resume => None,
         })
     }
 
@@ -121,17 +121,18 @@ fn match_build_tool(call: &Call) -> Option<String> {
             .filter(|word| heavy.contains(word))?,
         Tasks::Targets => {
             let kinds: Vec<TaskKind> = operands.map(classify_task).collect();
-            let is_light = kinds.contains(&TaskKind::Endless)
+            // In `make up test`, `up` has to finish for `test` to run.
+            let is_light = kinds.last() == Some(&TaskKind::Endless)
                 || (!kinds.is_empty() && kinds.iter().all(|kind| *kind == TaskKind::Quick));
             return (!is_light).then(|| program.to_owned());
         }
-        Tasks::Named { options } => {
+        Tasks::Named { options, max_operands } => {
             let selected = arguments.values(options).flat_map(|list| list.split(','));
             // In `turbo run build`, `run` isn't a task.
             let mut operands = operands.peekable();
             operands.next_if(|first| matches!(*first, "run" | "run-many"));
 
-            let tasks: Vec<&str> = operands.chain(selected).collect();
+            let tasks: Vec<&str> = operands.take(max_operands).chain(selected).collect();
             if tasks.iter().any(|task| classify_task(task) == TaskKind::Endless) {
                 return None;
             }
@@ -139,7 +140,9 @@ fn match_build_tool(call: &Call) -> Option<String> {
         }
         Tasks::Script => {
             let script = find_script_name(operands)?;
-            if find_tool(script).is_some_and(|tool| !matches!(tool.tasks, Tasks::Script)) && program != "npm" {
+            // npm only runs scripts, but one that's named after a tool most likely runs it.
+            let can_run_tool = program != "npm" || own_operands.first() == Some(&"run");
+            if find_tool(script).is_some_and(|tool| !matches!(tool.tasks, Tasks::Script)) && can_run_tool {
                 // These package managers also run installed tools, as in `yarn jest`.
                 let start = call.arguments.iter().position(|word| word == script)?;
                 return match_build_tool(&Call::from_words(&call.arguments[start..])?);

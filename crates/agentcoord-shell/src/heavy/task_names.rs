@@ -39,11 +39,16 @@ pub(super) enum TaskKind {
 }
 
 pub(super) fn classify_task(name: &str) -> TaskKind {
-    let words = split_task_name(name);
+    // In Gradle's `:test-app:bootRun`, only the last part names the task.
+    let task = name.strip_prefix(':').and_then(|path| path.rsplit(':').next());
+    let words = split_task_name(task.unwrap_or(name));
+    let starts_server = words
+        .first()
+        .is_some_and(|first| matches!(first.as_str(), "preview" | "start"));
     let has_any = |wanted: &[&str]| words.iter().any(|word| wanted.contains(&word.as_str()));
 
     // sbt repeats a task that starts with a tilde.
-    if name.starts_with('~') || has_any(ENDLESS_WORDS) {
+    if name.starts_with('~') || starts_server || has_any(ENDLESS_WORDS) {
         TaskKind::Endless
     } else if has_any(HEAVY_WORDS) {
         TaskKind::Heavy

@@ -38,14 +38,17 @@ pub(super) enum Tasks {
     },
     /// The operands are targets, which are heavy unless their names say otherwise.
     Targets,
-    /// The operands and the values of `options` are tasks, which are heavy if their names say so.
-    Named { options: &'static str },
+    /// The first `max_operands` operands and the values of `options` are tasks, which are heavy if their names say so.
+    Named { options: &'static str, max_operands: usize },
     /// The first operand is a script or an installed tool. The rest are its arguments.
     Script,
 }
 
 const ALWAYS: Tasks = Tasks::Always { except: &[] };
-const NAMED: Tasks = Tasks::Named { options: "" };
+const NAMED: Tasks = Tasks::Named {
+    options: "",
+    max_operands: usize::MAX,
+};
 
 const fn subcommands(heavy: &'static [&'static str]) -> Tasks {
     Tasks::Subcommand { prefixes: &[], heavy }
@@ -99,7 +102,7 @@ pub(super) const BUILD_TOOLS: &[BuildTool] = &[
 
     // Task runners
     tool(&["make", "gmake"], Tasks::Targets, "C:f:I:j::l::o:O::W:", "directory= file=").light_with("-n -q -v --just-print"),
-    tool(&["ninja"], Tasks::Targets, "C:d:f:j:k:l:t:", "").light_with("-n -t"),
+    tool(&["ninja"], Tasks::Always { except: &["clean", "help"] }, "C:d:f:j:k:l:t:", "").light_with("-n -t"),
     tool(&["just", "task", "mise", "rake", "rails"], NAMED, "d:f:", "justfile="),
 
     // The JVM
@@ -109,25 +112,34 @@ pub(super) const BUILD_TOOLS: &[BuildTool] = &[
         "b:D:g:I:p:P:x:",
         "args= configuration= console= exclude-task= project-dir= task= tests=",
     ).light_with("-m -t --continuous"),
-    tool(&["mvn", "mvnw", "mvnd"], NAMED, "D:f:P:s:T:", "activate-profiles= define= file= projects= settings="),
+    // `l:` also covers `-pl MODULE`.
+    tool(&["mvn", "mvnw", "mvnd"], NAMED, "D:f:l:P:s:T:", "activate-profiles= define= file= projects= settings="),
     tool(&["sbt", "mill", "ant"], NAMED, "D:", ""),
 
     // JavaScript
     tool(&["npm"], Tasks::Script, "w:", "loglevel= prefix= workspace="),
     tool(&["pnpm", "yarn", "bun", "deno", "lerna"], Tasks::Script, "C:F:", "cwd= dir= filter= reporter= scope="),
     tool(&["turbo"], NAMED, "F:", "concurrency= filter="),
-    tool(&["nx"], Tasks::Named { options: "-t --target --targets" }, "c:p:t:", "base= exclude= projects= target= targets="),
+    tool(
+        &["nx"],
+        // In `nx test server`, the second operand is a project.
+        Tasks::Named { options: "-t --target --targets", max_operands: 1 },
+        "c:p:t:",
+        "base= exclude= projects= target= targets=",
+    ),
     tool(&["tsc", "vue-tsc", "tsgo"], ALWAYS, "", "").light_with_words(&["-w", "-v", "--init", "--showConfig"]),
-    tool(&["jest", "mocha", "ava"], ALWAYS, "", "").light_with("--listTests --showConfig"),
+    tool(&["jest"], ALWAYS, "", "").light_with("--listTests --showConfig"),
+    tool(&["mocha", "ava"], ALWAYS, "", "").light_with("-w"),
     tool(&["vitest"], Tasks::Always { except: &["dev", "init", "list", "watch"] }, "t:", "").light_with("-w --ui"),
     tool(&["webpack", "rollup"], Tasks::Always { except: &["serve", "watch"] }, "c:", "config= mode=").light_with("-w"),
     tool(&["next", "nuxt", "vite", "astro", "ng", "react-scripts", "playwright"],
-        subcommands(&["build", "e2e", "test"]), "c:", "config=").light_with("--ui"),
+        subcommands(&["build", "e2e", "test"]), "c:", "config=").light_with("-w --ui"),
     tool(&["cypress"], subcommands(&["run"]), "", ""),
     tool(&["node"], Tasks::Option("--test"), "", ""),
 
     // Python, Ruby and PHP
     tool(&["pytest", "py.test"], ALWAYS, "c:k:m:n:o:p:r:W:", "").light_with("-f -V --looponfail --collect-only --co"),
     tool(&["tox", "nox"], Tasks::Always { except: &["list"] }, "e:s:", "").light_with("-l"),
-    tool(&["unittest", "mypy", "pyright", "rspec", "phpunit", "pest"], ALWAYS, "", ""),
+    tool(&["unittest", "mypy", "rspec", "phpunit", "pest"], ALWAYS, "", ""),
+    tool(&["pyright"], ALWAYS, "", "").light_with("-w"),
 ];

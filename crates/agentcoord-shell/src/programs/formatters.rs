@@ -25,7 +25,7 @@ const FORMATTERS: &[Formatter] = &[
     Formatter {
         names: &["rustfmt", "black", "isort", "stylua", "swiftformat"],
         enabled_by: "",
-        disabled_by: "--check --diff -c",
+        disabled_by: "--check --check-only --diff -c",
     },
     Formatter {
         names: &["gofmt", "goimports", "gofumpt", "shfmt"],
@@ -70,16 +70,15 @@ pub(super) fn is_formatter(program: &str) -> bool {
 
 /// Lists the files that a call rewrites. The list is empty if the program isn't a formatter.
 pub(super) fn formatted_files(program: &str, words: &[String], scope: &Scope<'_>) -> Vec<PathBuf> {
-    // These package managers run an installed tool without a subcommand.
-    let (program, words) = match (program, words) {
-        ("pnpm" | "yarn" | "bun", [tool, rest @ ..]) => (tool.as_str(), rest),
-        _ => (program, words),
-    };
-    let Some(formatter) = FORMATTERS.iter().find(|formatter| formatter.names.contains(&program)) else {
+    let Some((formatter, words)) = find_formatter(program, words) else {
         return Vec::new();
     };
 
-    let arguments = Arguments::parse(words, &SYNTAX);
+    // An option such as `-style=file` isn't a cluster of letters.
+    let is_long_with_one_dash = |word: &&String| word.starts_with('-') && !word.starts_with("--") && word.contains('=');
+    let plain_words: Vec<&String> = words.iter().filter(|word| !is_long_with_one_dash(word)).collect();
+    let arguments = Arguments::parse(&plain_words, &SYNTAX);
+
     // Subcommands, and long options with a single dash, only match as whole words.
     let is_given =
         |names: &str| arguments.has(names) || names.split(' ').any(|name| words.iter().any(|word| word == name));
@@ -92,4 +91,21 @@ pub(super) fn formatted_files(program: &str, words: &[String], scope: &Scope<'_>
 
     let paths = arguments.operands.iter().filter_map(|name| scope.resolve_target(name));
     paths.filter(|path| path.is_file()).collect()
+}
+
+/// Returns the formatter that a call runs, and its arguments.
+fn find_formatter<'a>(program: &'a str, words: &'a [String]) -> Option<(&'static Formatter, &'a [String])> {
+    let (program, words) = match program {
+        // These package managers run an installed tool like a script, with or without `run`.
+        "npm" | "pnpm" | "yarn" | "bun" => {
+            let index = words.iter().position(|word| !word.starts_with('-') && word != "run")?;
+            (words[index].as_str(), &words[index + 1..])
+        }
+        _ => (program, words),
+    };
+
+    // A package runner accepts a version, as in `npx prettier@3`.
+    let name = program.split('@').next()?;
+    let formatter = FORMATTERS.iter().find(|formatter| formatter.names.contains(&name))?;
+    Some((formatter, words))
 }

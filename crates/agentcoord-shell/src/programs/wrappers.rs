@@ -63,10 +63,13 @@ const WRAPPERS: &[Wrapper] = &[
         ..wrapper(
             &["uv", "poetry", "pipenv", "pipx", "pdm", "hatch", "rye", "pixi", "conda", "coverage"],
             "+e:n:p:",
-            "directory= env-file= extra= group= name= package= project= python= source= with=",
+            "directory= env-file= extra= from= group= index= name= no-group= only-group= package= project= python= rcfile= \
+             source= with= with-editable= with-requirements=",
         )
     },
     Wrapper { subcommands: &["exec"], ..wrapper(&["bundle", "composer"], "+", "") },
+    Wrapper { subcommands: &["exec"], own_operands: 1, ..wrapper(&["direnv"], "+", "") },
+    Wrapper { subcommands: &["run"], own_operands: 1, ..wrapper(&["rustup"], "+", "") },
 ];
 
 /// A program and its arguments.
@@ -95,6 +98,14 @@ impl Call {
 
         match self.program.as_str() {
             "mise" | "dotenv" => return Self::from_words(&words[words.iter().position(|word| word == "--")? + 1..]),
+            // `uv tool run` takes the same options as `uv run`.
+            "uv" if words.first().is_some_and(|first| first == "tool") => {
+                return Some(Self {
+                    program: self.program.clone(),
+                    arguments: words[1..].to_vec(),
+                    dir: self.dir.clone(),
+                });
+            }
             program if program == "py" || program.starts_with("python") => {
                 // `-m` ends Python's own options, so the module is the first operand.
                 let arguments = Arguments::parse(words, &Syntax::new("+W:X:", ""));

@@ -39,6 +39,8 @@ pub(crate) enum Node {
     While(Vec<Node>),
     /// The previous step runs in the background.
     Background,
+    /// The end of the steps that `&&` joins to a `cd`. If it has failed, the script resumes here.
+    Resume,
 }
 
 /// A simple command and its redirections.

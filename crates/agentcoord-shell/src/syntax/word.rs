@@ -10,6 +10,9 @@ pub(crate) type Word = String;
 /// contain this character.
 pub(crate) const UNKNOWN: char = '\0';
 
+/// The variable that stands in for the output of `git rev-parse --show-toplevel`.
+pub(crate) const CHECKOUT_ROOT: &str = "__checkout_root";
+
 /// Characters that have a meaning in a word unless they're quoted or escaped.
 const SPECIAL_CHARS: &str = "\\$*?[]{},~";
 

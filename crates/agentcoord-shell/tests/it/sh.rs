@@ -1,6 +1,9 @@
 //! What `sh` command lines write.
 
+use std::path::Path;
+
 use agentcoord_shell::{Dialect, Doubt, ShellEnv, effects};
+use agentcoord_system::files::real;
 
 use crate::project::Project;
 
@@ -77,6 +80,12 @@ fn written_files_are_predicted() {
         ("env -u X nice -n 5 rm a.rs", "a.rs"),
         ("npx prettier --write a.rs", "a.rs"),
         ("python3 -m black a.rs", "a.rs"),
+        ("pnpm -s prettier -w a.rs; yarn run eslint --fix b.rs", "a.rs | b.rs"),
+        ("npx prettier@3 -w a.rs; uv tool run black b.rs", "a.rs | b.rs"),
+        (
+            "clang-format -style=file a.rs; clang-format -style=file -i b.rs",
+            "b.rs",
+        ),
         ("npm install a b", ""),
         ("command -v rm", ""),
         ("if true; then rm a.rs; fi", "a.rs"),
@@ -94,6 +103,12 @@ fn written_files_are_predicted() {
         ("cd src && rm a.rs", "src/a.rs"),
         ("cd missing; rm a.rs", "a.rs"),
         ("cd missing && rm a.rs", ""),
+        ("cd missing && make; rm a.rs", "a.rs"),
+        ("cd missing && cd deep && make\nrm a.rs", "a.rs"),
+        ("cd missing || cd src; rm b.rs", "b.rs | src/b.rs"),
+        ("git status; cd missing; rm a.rs", "a.rs"),
+        ("cd src && make; rm a.rs", "src/a.rs"),
+        ("cargo new app && cd app && make; touch a.rs", "app/a.rs"),
         ("mkdir new; cd new; touch a.rs", "new/a.rs"),
         ("cd src; cd -; rm a.rs", "a.rs"),
         ("(cd src && rm a.rs); rm b.rs", "b.rs | src/a.rs"),
@@ -206,6 +221,7 @@ fn only_unknown_targets_of_writes_raise_a_doubt() {
         "git restore $(git diff --name-only)",
         "curl localhost | sh",
         "rm !(a.rs)",
+        "for f in a b c d e f; do test -f $f || gone=$gone$f; done; rm $gone",
         "IFS=,; F=a.rs,b.rs; rm $F",
     ] {
         assert_eq!(project.effects(command).doubt, Some(Doubt::UnknownTargets), "{command}");
@@ -216,11 +232,39 @@ fn only_unknown_targets_of_writes_raise_a_doubt() {
         "cd $UNSET && git log",
         "sed -i \"s/a/$UNSET/\" a.rs",
         "t=$(mktemp); echo x > $t",
+        "d=$(mktemp -d /tmp/x.XXXX); echo x > $d/a",
+        "for f in a b c d e f; do test -f $f || gone=$gone$f; done; echo $gone",
         "find . -exec grep x {} +",
         "git commit -m \"$(date)\"",
     ] {
         assert_eq!(project.effects(command).doubt, None, "{command}");
     }
+}
+
+#[test]
+fn partly_known_name_only_raises_a_doubt_if_it_could_be_in_the_project() {
+    let project = Project::new(Dialect::Sh);
+    let elsewhere = tempfile::tempdir().expect("a directory");
+    let doubt = |start: &Path| {
+        project
+            .effects(&format!("make > '{}'$$", start.display()).replace('\\', "/"))
+            .doubt
+    };
+
+    assert_eq!(doubt(&elsewhere.path().join("log")), None);
+    assert_eq!(doubt(&project.root().join("src/log")), Some(Doubt::UnknownTargets));
+    assert_eq!(doubt(project.root()), Some(Doubt::UnknownTargets));
+}
+
+#[test]
+fn root_of_the_checkout_is_known() {
+    let project = Project::new(Dialect::Sh);
+    project.write(".git/HEAD", "");
+
+    let predicted = project.effects("cd src/deep; cd \"$(git rev-parse --show-toplevel)\" && rm a.rs");
+
+    assert_eq!(predicted.files, [real(project.root()).expect("a path").join("a.rs")]);
+    assert_eq!(predicted.doubt, None);
 }
 
 #[test]

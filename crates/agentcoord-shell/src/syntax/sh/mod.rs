@@ -120,11 +120,16 @@ impl<'a> Parser<'a> {
     /// Parses pipelines that are joined by `&&` and `||`.
     fn parse_and_or_list(&mut self) {
         let mut branch_start = None;
+        let mut depends_on_cd = false;
 
         loop {
+            depends_on_cd |= self.is_at_keyword("cd") || self.is_at_keyword("pushd");
             let is_test = self.rest.starts_with("((") || TEST_COMMANDS.iter().any(|test| self.is_at_keyword(test));
             self.parse_pipeline();
 
+            if !self.rest.starts_with("&&") && mem::take(&mut depends_on_cd) {
+                self.nodes.push(Node::Resume);
+            }
             if self.eat("||") {
                 if let Some(start) = branch_start {
                     self.wrap_from(start, Node::Branch);

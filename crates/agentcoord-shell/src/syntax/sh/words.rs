@@ -4,7 +4,7 @@ use std::mem;
 
 use super::{Parser, ends_word};
 use crate::syntax::tree::{Command, Input, Node};
-use crate::syntax::word::{UNKNOWN, Word, escape, is_variable_char, push_escaped};
+use crate::syntax::word::{CHECKOUT_ROOT, UNKNOWN, Word, escape, is_variable_char, push_escaped};
 
 /// How far ahead we look for the `))` that tells arithmetic from nested subshells.
 const MAX_ARITHMETIC_BYTES: usize = 256;
@@ -211,7 +211,13 @@ fn predict_output(nodes: &[Node], quoting: Quoting) -> Option<Word> {
 
     match (words.as_slice(), command.inputs.as_slice()) {
         (["pwd"], _) => Some("${PWD}".to_owned()),
-        (["mktemp"] | ["mktemp", "-d"], _) => Some(TEMPORARY_FILE.to_owned()),
+        (["git", "rev-parse", "--show-toplevel"], _) => Some(format!("${{{CHECKOUT_ROOT}}}")),
+        (["mktemp"] | ["mktemp", "-d"] | ["mktemp", "-t" | "-dt", _] | ["mktemp", "-d", "-t", _], _) => {
+            Some(TEMPORARY_FILE.to_owned())
+        }
+        (["mktemp", template] | ["mktemp", "-d", template], _) if template.starts_with("/tmp/") => {
+            Some((*template).to_owned())
+        }
         (["cat"], [Input::HereDocument(body)]) if quoting == Quoting::Quoted => {
             Some(body.get()?.trim_end_matches('\n').to_owned())
         }
