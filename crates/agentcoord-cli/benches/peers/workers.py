@@ -9,10 +9,9 @@ import asyncio
 import sys
 from collections.abc import Awaitable, Callable
 
-import bullmq
-
 import agentcoord
 import agentcoord.aio
+import bullmq
 
 PRIORITIES = 5
 TITLE = "Add an endpoint"
@@ -33,7 +32,7 @@ async def serve(add: Order, work: Order) -> None:
 
 
 async def serve_agentcoord(url: str, concurrency: int) -> None:
-    session = agentcoord.aio.CoordinationClient.session(name="worker", redis_url=url, backend="redis", state_dir="state")
+    session = agentcoord.aio.CoordinationClient.session("worker", redis_url=url, backend="redis", state_dir="state")
     async with session as coord:
 
         async def add(count: int) -> None:

@@ -59,7 +59,7 @@ async fn time_wake_up(lead: &CoordinationClient, worker: &CoordinationClient) ->
         Outcome::Ok(finished)
     };
     let wait = async {
-        let _: String = lead.wait_task(&id).await?.result()?;
+        lead.wait_task(&id).await?.result::<String>()?;
         Outcome::Ok(Instant::now())
     };
 
