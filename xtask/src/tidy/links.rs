@@ -105,7 +105,8 @@ mod tests {
             let rows = page.text.lines().filter(|l| l.starts_with("| ") && l.ends_with("` |"));
             let cells = rows.filter_map(|l| l.trim_end_matches(" |").rsplit(" | ").next());
             let words = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2));
-            let named: Vec<&str> = words.filter(|word| !word.contains('/')).collect();
+            let is_identifier = |word: &&str| word.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+            let named: Vec<&str> = words.filter(is_identifier).collect();
             assert!(named.len() >= 8, "{path}: the tables were not found");
             for test in named {
                 let test = format!("fn {test}(");

@@ -3,32 +3,13 @@
 //! The second event never comes for a command that's denied or interrupted. So a command also counts as over once its
 //! agent has moved on, or its turn has ended.
 
-use std::collections::BTreeMap;
-
 use agentcoord_git::CommitId;
-use serde::{Deserialize, Serialize};
 
+use super::command_record::Command;
 use super::conversation::ConversationState;
 
 /// How long a command may run before its agent counts as stuck, and how long a background command is watched.
 pub(crate) const MAX_COMMAND_TIME_MS: u64 = 3_600_000;
-
-/// The running shell commands, by [`Event::command_key`](crate::Event::command_key).
-pub(super) type Commands = BTreeMap<String, Command>;
-
-/// A shell command that has been allowed to run.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Command {
-    /// The name of the agent or subagent that runs it.
-    agent: String,
-    /// The commit that was checked out when it started.
-    pub(crate) head: Option<CommitId>,
-    /// When another of the agent's tools first finished during this command.
-    overtaken_at: Option<u64>,
-    /// Whether the agent has since used a further tool, which shows that it isn't waiting for this command.
-    is_left_behind: bool,
-}
 
 /// What's known about a tool call that's over.
 #[derive(Debug)]

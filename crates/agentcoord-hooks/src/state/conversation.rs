@@ -16,7 +16,7 @@ use agentcoord::notes::{self, Note};
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
-use super::commands::Commands;
+use super::command_record::Commands;
 use super::file_times::is_idle_for;
 use crate::event::Subagent;
 use crate::event::change::Change;

@@ -5,6 +5,7 @@
 
 pub(crate) mod call_log;
 pub(crate) mod cleanup;
+mod command_record;
 pub(crate) mod commands;
 pub(crate) mod commit_credits;
 pub(crate) mod conversation;

@@ -1,7 +1,9 @@
 //! The rule that deletes old final records, oldest first, with everything that belongs to them alone.
 
+mod cutoff;
 mod tasks;
 
+use self::cutoff::Cutoff;
 use crate::error::Policy;
 use crate::history::{PruneHistory, Pruned};
 use crate::limits;
@@ -9,22 +11,6 @@ use crate::machine::step::{Ruled, Step};
 use crate::op::Actor;
 use crate::record::{AgentRecord, ApprovalRecord, InboxRecord, KeyRecord, MessageRecord, SessionRecord, ThreadRecord};
 use crate::table::{Range, Table, index};
-use crate::time::WallMs;
-
-/// Which final records are due to be deleted.
-struct Cutoff {
-    /// Records that became final at this time or earlier are old.
-    old: WallMs,
-    keep: u64,
-}
-
-impl Cutoff {
-    /// Whether a record that became final `at` stays, if it's the oldest of `count`. All younger ones then stay too.
-    fn spares(&self, at: &str, count: u64) -> bool {
-        let is_old = at.parse::<u64>().is_ok_and(|at| at <= self.old);
-        !is_old && count <= self.keep
-    }
-}
 
 pub(super) fn prune(step: &mut Step<'_>, body: PruneHistory) -> Ruled<Pruned> {
     if matches!(step.call.actor, Actor::Session(_)) {

@@ -3,7 +3,7 @@
 //! The tasks that are kept stay at the front of the index, and there may be more of them than one step can look at. So a
 //! prune is a [`Pass`] over the index, which the next step continues.
 
-use super::Cutoff;
+use super::cutoff::Cutoff;
 use crate::history::Pruned;
 use crate::limits;
 use crate::machine::step::{Ruled, Step};
