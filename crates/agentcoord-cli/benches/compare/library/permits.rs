@@ -48,6 +48,10 @@ pub(super) async fn measure_handoff(place: &Place) -> Outcome<Rounds> {
     let mut small = FullSemaphore::new(&client, 4).await?;
 
     place
-        .in_turn(10, async || large.time_handoff().await, async || small.time_handoff().await)
+        .in_turn(
+            10,
+            async || large.time_handoff().await,
+            async || small.time_handoff().await,
+        )
         .await
 }

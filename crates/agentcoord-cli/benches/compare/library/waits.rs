@@ -23,8 +23,14 @@ const SETTLE: Duration = Duration::from_secs(3);
 pub(super) async fn measure_wake_up(place: &Place) -> Outcome<[Rounds; 2]> {
     let server = place.redis()?;
     let teams = [
-        (place.on_redis(&server, "lead").await?, place.on_redis(&server, "worker").await?),
-        (place.on_files("files", "lead").await?, place.on_files("files", "worker").await?),
+        (
+            place.on_redis(&server, "lead").await?,
+            place.on_redis(&server, "worker").await?,
+        ),
+        (
+            place.on_files("files", "lead").await?,
+            place.on_files("files", "worker").await?,
+        ),
     ];
     let mut bullmq = start_node("bullmq-wait.mjs", &[&server.url()])?;
 

@@ -57,7 +57,10 @@ pub(super) async fn measure_python(place: &Place, python: Option<PathBuf>) -> Ou
 
         let mut rounds = Vec::new();
         for _ in 0..=place.rounds(5) {
-            rounds.push([tasks_per_second(&mut ours, tasks)?, tasks_per_second(&mut theirs, tasks)?]);
+            rounds.push([
+                tasks_per_second(&mut ours, tasks)?,
+                tasks_per_second(&mut theirs, tasks)?,
+            ]);
         }
         Outcome::Ok(rounds.split_off(1))
     };
