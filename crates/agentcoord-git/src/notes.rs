@@ -44,6 +44,9 @@ impl Git {
 
         let tip = git.command(["rev-parse", "--verify", "--quiet", &notes.to_string()]);
         let Some(tip) = tip.run_optional()? else {
+            // `rev-parse` treats a damaged ref like a missing one, whereas this fails for it.
+            git.command(["symbolic-ref", "--quiet", &notes.to_string()])
+                .run_optional()?;
             return Ok(Vec::new());
         };
 

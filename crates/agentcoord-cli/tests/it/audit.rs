@@ -320,3 +320,18 @@ fn anchors_in_notes_are_found_whatever_git_is_configured_to_do() {
     std::fs::remove_file(repository.root().join(object)).unwrap();
     assert_ne!(terminal.run(&["audit", "verify"]).exit, 0);
 }
+
+#[test]
+fn damaged_notes_ref_is_not_taken_for_a_lack_of_anchors() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    terminal.data(&["audit", "verify"]);
+
+    let notes = repository.root().join(".git/refs/notes");
+    std::fs::create_dir_all(&notes).unwrap();
+    std::fs::write(notes.join("agentcoord-audit"), "").unwrap();
+
+    let said = terminal.run(&["audit", "verify"]);
+    assert_ne!(said.exit, 0);
+    assert!(said.stderr.contains("refs/notes/agentcoord-audit"), "{}", said.stderr);
+}
