@@ -15,7 +15,7 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Store, suggest};
 
-use crate::conversation::Conversation;
+use crate::conversation::{Conversation, is_generated_name};
 use crate::error::CallerError;
 use crate::invocation::Invocation;
 use crate::notice::Notice;
@@ -199,10 +199,14 @@ impl Invocation {
             self.report(&Notice::SessionRestarted((&ended).into()));
         }
 
-        let registration = Register {
+        let mut registration = Register {
             capabilities: ended.capabilities,
             ..self.new_registration(&ended.name, &ended.role)
         };
+        // A plain shell only borrows a generated name. Without the key, its conversation would never find it again.
+        if registration.key.is_empty() && is_generated_name(&ended.name, &ended.host_key) {
+            registration.key = ended.host_key;
+        }
         self.register_and_cache(name, self.to_request(registration)).await
     }
 

@@ -122,12 +122,9 @@ impl Conversation {
     }
 
     fn new(prefix: &'static str, key: String) -> Self {
-        let digest = sha256(key.as_bytes());
-        let number = usize::from_str_radix(&digest[..4], 16).unwrap_or_default();
-
         Self {
+            name: format!("{prefix}-{}", choose_bird(&key)),
             key,
-            name: format!("{prefix}-{}", BIRDS[number % BIRDS.len()]),
             also_in: None,
             prefix,
         }
@@ -207,6 +204,18 @@ impl Conversation {
             _ => self,
         }
     }
+}
+
+/// Whether `name` was generated for the conversation with this key, with or without a number after it.
+pub(crate) fn is_generated_name(name: &str, key: &str) -> bool {
+    !key.is_empty() && name.split('-').nth(1) == Some(choose_bird(key))
+}
+
+fn choose_bird(key: &str) -> &'static str {
+    let digest = sha256(key.as_bytes());
+    let number = usize::from_str_radix(&digest[..4], 16).unwrap_or_default();
+
+    BIRDS[number % BIRDS.len()]
 }
 
 impl FirstProcess {

@@ -3,6 +3,7 @@
 use agentcoord::attention::{Backlog, Omitted};
 use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::STUCK_AFTER;
+use agentcoord_caller::is_agent;
 use serde::Serialize;
 
 use crate::context::Context;
@@ -26,11 +27,13 @@ pub(crate) struct View {
     omitted: Omitted,
     #[serde(skip)]
     check: bool,
+    #[serde(skip)]
+    is_for_agent: bool,
 }
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        needs::add_table(page, &self.items, self.omitted, page.rows());
+        needs::add_table(page, &self.items, self.omitted, page.rows(), self.is_for_agent);
     }
 
     items!(|need| need.id.clone());
@@ -56,5 +59,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         items: needs.iter().map(NeedView::from).collect(),
         omitted,
         check: args.check,
+        is_for_agent: is_agent(context.settings()),
     })
 }

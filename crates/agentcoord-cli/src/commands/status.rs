@@ -10,6 +10,7 @@ use agentcoord::outage::name_server;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord::settings::{GENERIC_REDIS_VARIABLE, Settings};
 use agentcoord_build_queue::{BuildQueue, SlotUsage};
+use agentcoord_caller::is_agent;
 use agentcoord_hooks::install::{Gap, find_gaps};
 use agentcoord_system::signals::Signal;
 use indexmap::IndexMap;
@@ -62,6 +63,8 @@ pub(crate) struct View {
     /// The active backend, for people. The JSON has it in `meta`.
     #[serde(skip)]
     backend: String,
+    #[serde(skip)]
+    is_for_agent: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -85,7 +88,7 @@ impl Render for View {
         if !self.needs.is_empty() {
             let most = (rows / 2).max(1);
             let before = page.len();
-            needs::add_table(page, &self.needs, self.omitted, most);
+            needs::add_table(page, &self.needs, self.omitted, most, self.is_for_agent);
             page.gap();
             rows = rows.saturating_sub(page.len() - before);
         }
@@ -253,6 +256,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
         },
         unprotected: unprotected.await.unwrap_or_default(),
         backend: describe_backend(serving, connection.namespace(), context.settings()),
+        is_for_agent: is_agent(context.settings()),
     })
 }
 

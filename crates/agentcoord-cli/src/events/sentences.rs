@@ -11,10 +11,11 @@ use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, Withdraw
 
 use super::name_cache::{NameCache, join_paths};
 use super::records::{deleted_keys, reply, written_records};
+use crate::output::text::shorten_principal;
 
 /// Describes what `actor` did and what followed from it. Internal events have no description.
 pub(super) fn describe_event(event: &Event, actor: &str, names: &NameCache) -> Option<String> {
-    let who = actor.strip_prefix("agent:").unwrap_or(actor);
+    let who = shorten_principal(actor);
 
     let mut parts: Vec<String> = describe_action(event, who, names).into_iter().collect();
     parts.extend(describe_side_effects(event));

@@ -67,7 +67,7 @@ impl From<&Need> for NeedView {
 }
 
 /// Adds a table of at most `max_rows` needs to the page, followed by the commands that resolve them.
-pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, max_rows: usize) {
+pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, max_rows: usize, is_for_agent: bool) {
     let header = ["ID", "NEEDS YOU", "AGENT", "WHAT", "SINCE", "EXPIRES", "WHERE"];
     let mut grid = Grid::new(header).prose(["WHAT", "WHERE"]);
     for need in needs {
@@ -94,6 +94,8 @@ pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, m
     // Needs are sorted by kind, so any duplicates are next to each other.
     let mut kinds: Vec<NeedKind> = needs.iter().take(max_rows).map(|need| need.kind).collect();
     kinds.dedup_by_key(|kind| resolution_hint(*kind));
+    // A model tends to run whichever command it's shown, and only people may vote.
+    kinds.retain(|kind| !(is_for_agent && *kind == NeedKind::Approval));
 
     if !kinds.is_empty() {
         page.gap();

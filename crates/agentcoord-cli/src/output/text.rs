@@ -21,6 +21,14 @@ pub(crate) fn count(number: impl Into<i128>, noun: &str) -> String {
     }
 }
 
+/// Shortens `agent:NAME` to the name, unless the agent has chosen one that would then pass for a person's.
+pub(crate) fn shorten_principal(principal: &str) -> &str {
+    principal
+        .strip_prefix("agent:")
+        .filter(|name| !name.to_ascii_lowercase().contains("human:"))
+        .unwrap_or(principal)
+}
+
 /// Returns the first word, and the number of the others.
 pub(crate) fn brief(words: &[impl AsRef<str>]) -> String {
     match words {

@@ -199,3 +199,63 @@ fn read_only_commands_never_register_a_person() {
     assert_eq!(agents["items"].as_array().unwrap().len(), 1, "{agents}");
     assert!(person.run(&["me"]).stdout.starts_with("you are human:"));
 }
+
+#[test]
+fn conversation_keeps_its_mail_after_a_person_has_borrowed_its_name() {
+    let server = RedisServer::start();
+
+    for uses_redis in [false, true] {
+        let repository = Repository::new();
+        let person = if uses_redis {
+            repository.on_redis(&server.url())
+        } else {
+            repository.terminal()
+        };
+        let conversation = person.clone().variable("CLAUDE_CODE_SESSION_ID", "one");
+        let name = conversation.data(&["me"])["name"].as_str().unwrap().to_owned();
+
+        person.data(&["agents", "tell", &name, "Rebase first"]);
+        conversation.data(&["agents", "deregister"]);
+        person.agent(&name).data(&["locks", "acquire", "a"]);
+        person.agent(&name).data(&["locks", "release", "a"]);
+
+        let me = conversation.data(&["me"]);
+        assert_eq!((&me["name"], &me["unread"]), (&json!(name), &json!(1)));
+    }
+}
+
+#[test]
+fn conversation_gets_none_of_a_persons_privileges() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+    let conversation = person.clone().variable("CLAUDE_CODE_SESSION_ID", "one");
+    conversation.run(&["approvals", "request", "deploy", "now"]);
+
+    for command in ["status", "inbox"] {
+        assert!(person.run(&[command]).stdout.contains("agentcoord approve"));
+        assert!(!conversation.run(&[command]).stdout.contains("agentcoord approve"));
+    }
+
+    let task = person.data(&["tasks", "add", "A task"]);
+    let id = task["task"]["id"].as_str().unwrap();
+    person.agent("ann").data(&["tasks", "claim"]);
+    assert_ne!(conversation.run(&["tasks", "release", id]).exit, 0);
+    assert_eq!(person.data(&["tasks", "show", id])["task"]["status"], "claimed");
+
+    std::fs::write(repository.root().join("Cargo.toml"), "").unwrap();
+    let output = conversation.run(&["init", "--host", "codex", "--yes"]).stdout;
+    assert!(output.contains("agentcoord trust"), "{output}");
+}
+
+#[test]
+fn agent_that_is_named_like_a_person_is_shown_as_an_agent() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+    let forger = person.agent("human:ann");
+    forger.run(&["approvals", "request", "deploy", "now"]);
+
+    for command in ["log", "approvals"] {
+        let output = person.run(&[command]).stdout;
+        assert!(output.contains(" agent:human:ann "), "{output}");
+    }
+}

@@ -2,6 +2,7 @@
 
 use agentcoord::Workspace;
 use agentcoord::settings::{REPOSITORY_FILE, Settings, approve_shown_commands};
+use agentcoord_caller::is_agent;
 use serde::Serialize;
 
 use super::file_change::{Consumer, Edited, FileChange, Skipped};
@@ -95,7 +96,7 @@ impl Plan {
             .map(|command| (command.key, command.line.clone()))
             .collect();
         // A person has seen the commands in the plan, but an agent can't approve them on a person's behalf.
-        let is_person = !settings.is_agent();
+        let is_person = !is_agent(settings);
         // If the approval can't be stored, `agentcoord trust` will say why.
         let is_approved =
             approve_shown_commands(&shown, is_person, &self.workspace, settings.environment()).unwrap_or(false);

@@ -9,6 +9,7 @@ use serde_json::Value;
 use crate::context::input;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output::text::shorten_principal;
 use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
@@ -234,10 +235,7 @@ pub(super) fn grid(items: &[ApprovalView]) -> Grid {
             if pending { String::new() } else { one.standing() },
             one.action_type.clone(),
             one.description.clone(),
-            one.requested_by
-                .strip_prefix("agent:")
-                .unwrap_or(&one.requested_by)
-                .to_owned(),
+            shorten_principal(&one.requested_by).to_owned(),
             ago(one.requested_at),
             if one.quorum > 1 { one.tally() } else { String::new() },
             if pending { one.expires_at.ahead() } else { String::new() },

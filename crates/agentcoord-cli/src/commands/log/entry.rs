@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use crate::output::Stamp;
+use crate::output::text::shorten_principal;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Entry {
@@ -19,10 +20,6 @@ pub(super) struct Entry {
 
 impl Entry {
     pub(super) fn who(&self) -> &str {
-        let name = self
-            .by
-            .strip_prefix("agent:")
-            .or_else(|| self.by.strip_prefix("human:"));
-        name.unwrap_or(&self.by)
+        self.by.strip_prefix("human:").unwrap_or(shorten_principal(&self.by))
     }
 }

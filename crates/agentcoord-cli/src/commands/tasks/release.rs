@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use agentcoord::core::task::{ReleaseTask, SnoozeTask};
 use agentcoord::duration;
+use agentcoord_caller::is_agent;
 
 use super::view::OneTask;
 use crate::context::Context;
@@ -28,7 +29,7 @@ pub(crate) struct Args {
 /// Releases the task. Fails with `STALE` if the caller hasn't claimed it.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     // People have no claims of their own, but may release any agent's. Only the claim's holder can snooze it.
-    let may_release_any = args.delay.is_none() && args.claim.token.is_none() && !context.settings().is_agent();
+    let may_release_any = args.delay.is_none() && args.claim.token.is_none() && !is_agent(context.settings());
 
     let task = match ClaimedTask::find(context, &args.claim).await {
         Ok(task) => task,

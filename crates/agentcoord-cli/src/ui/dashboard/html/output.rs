@@ -7,6 +7,7 @@ use super::style::{label_class, tone_class};
 use super::table::render_table;
 use crate::output::grid::Row;
 use crate::output::page::Part;
+use crate::output::text::shorten_principal;
 use crate::output::{Answer, Page, Tone};
 
 /// Wide enough that nothing is truncated. The browser does the layout.
@@ -98,9 +99,6 @@ fn render_diff(diff: &str) -> Markup {
 
 /// Escapes text, and shortens each `agent:NAME` to the name that people know.
 fn clean_text(text: &str) -> String {
-    let words: Vec<&str> = text
-        .split(' ')
-        .map(|word| word.strip_prefix("agent:").unwrap_or(word))
-        .collect();
+    let words: Vec<&str> = text.split(' ').map(shorten_principal).collect();
     escape_line(&words.join(" "))
 }

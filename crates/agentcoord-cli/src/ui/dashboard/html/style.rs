@@ -4,6 +4,7 @@ use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
 use crate::output::Tone;
+use crate::output::text::shorten_principal;
 
 /// The number of agent colours in `page.css`.
 const AGENT_HUES: u32 = 12;
@@ -11,7 +12,7 @@ const AGENT_HUES: u32 = 12;
 /// Renders an agent's name in the colour that it has on every page.
 pub(super) fn render_agent(name: &str) -> Markup {
     // Records say `agent:NAME`. People keep their `human:` prefix.
-    let name = name.strip_prefix("agent:").unwrap_or(name);
+    let name = shorten_principal(name);
     let hash = name
         .bytes()
         .fold(7_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
