@@ -8,6 +8,8 @@ pub(crate) struct Item {
     /// Its id in the tool that it comes from. Markdown items have none.
     pub(crate) id: Option<String>,
     pub(crate) state: ItemState,
+    /// Where its state comes from, if that was guessed from prose.
+    pub(crate) guessed_from: Option<Wording>,
     pub(crate) title: String,
     /// The headings and items that enclose it, as in `Shop > Login`.
     pub(crate) context: String,
@@ -20,6 +22,13 @@ pub(crate) struct Item {
     pub(crate) parts: Vec<usize>,
     /// The phases or steps before it. It waits for these as it does for its parts, unless a dependency says otherwise.
     pub(crate) predecessors: Vec<usize>,
+}
+
+/// Prose that may or may not be meant as a state. Each variant has the index of an item, which may be a section.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wording {
+    Title(usize),
+    Description(usize),
 }
 
 /// An item's state according to the plan.

@@ -75,6 +75,8 @@ pub enum SkipReason {
     OtherList,
     /// The dependency refers to an id that isn't in the file.
     MissingDependency,
+    /// A tracker's task seems to state a dependency in its text, or in a field that isn't understood.
+    UnreadDependency,
 }
 
 /// How a task differs from its plan. Warnings are reported in this order.
@@ -100,6 +102,10 @@ pub enum Mismatch {
     NewDependencies,
     /// The item waits for nothing, but its task does.
     RemovedDependencies,
+    /// The item's wording sounds like a state, but the task was created from that same wording.
+    DoubtfulState,
+    /// The item is closed, but other tasks wait for its task, which failed or was cancelled.
+    ClosedButAbandoned,
 }
 
 impl Warning {
@@ -162,6 +168,7 @@ impl SkipReason {
             Self::PhaseConflict => "the order of the phases where a dependency contradicts it",
             Self::OtherList => "other lists in the file",
             Self::MissingDependency => "dependencies that are not there",
+            Self::UnreadDependency => "what may be dependencies (to make a task wait, list them in `dependencies`)",
         }
     }
 }
@@ -182,6 +189,12 @@ impl Mismatch {
             Self::RemovedDependencies => {
                 format!("free to start in {file}, but their tasks keep the dependencies they were created with")
             }
+            Self::DoubtfulState => format!(
+                "left as they are, because only their wording in {file} suggests a state (mark them `[x]` or `[-]` to close them)"
+            ),
+            Self::ClosedButAbandoned => format!(
+                "closed in {file}, but their tasks failed or were cancelled and still hold up others (run `agentcoord tasks retry` on them, then import again)"
+            ),
             Self::Removed => format!("in the queue, but not in {file} any more"),
             Self::NewDependencies => {
                 format!("already in the queue, so they won't wait for these items as {file} says they should")

@@ -60,6 +60,10 @@ impl<'a> DiffBuilder<'a> {
                 self.record(Mismatch::RemovedDependencies, name);
                 Vec::new()
             }
+            Decision::KeepAbandoned => {
+                self.record(Mismatch::ClosedButAbandoned, name);
+                Vec::new()
+            }
             Decision::Suspend(other) => {
                 let reason = match other {
                     Some(other) => format!("waits for {}", self.name_item(other)),

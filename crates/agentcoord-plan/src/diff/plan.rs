@@ -11,7 +11,7 @@ use super::changes::{Diff, Edit};
 use super::queue::load_slots;
 use super::schedule::{Decision, schedule};
 use crate::error::PlanError;
-use crate::item::{Item, ItemState};
+use crate::item::{Item, ItemState, Wording};
 use crate::matching::{ImportedTask, Matches, find_imported_tasks};
 use crate::order::sort_topologically;
 use crate::progress::Progress;
@@ -37,15 +37,20 @@ impl Plan {
     }
 
     /// Works out which tasks have to be created, updated or closed, and warns about differences that will remain.
-    pub async fn diff(self, store: &Store, reporter: &dyn Reporter) -> Result<Diff, PlanError> {
+    pub async fn diff(mut self, store: &Store, reporter: &dyn Reporter) -> Result<Diff, PlanError> {
+        let (Matches { by_item, orphans }, mut ids) = find_imported_tasks(store, &self.key, &self.items).await?;
+        let doubtful = reopen_doubtful_items(&mut self.items, &by_item);
         let items = &self.items;
-        let (Matches { by_item, orphans }, mut ids) = find_imported_tasks(store, &self.key, items).await?;
 
         let records = Vec::from_iter(by_item.iter().map(|task| Some(&task.as_ref()?.record)));
         let order = sort_topologically(items);
         let schedule = schedule(items, &order, load_slots(store, &records).await?);
 
         let mut builder = DiffBuilder::new(&self.file, items, &schedule);
+        for description in doubtful {
+            builder.record(Mismatch::DoubtfulState, description);
+        }
+
         for index in order {
             let Some(task) = &by_item[index] else { continue };
             let item = &items[index];
@@ -90,6 +95,36 @@ impl Plan {
 
         builder.finish(store, reporter).await
     }
+}
+
+/// Reopens the items whose state was guessed from wording that's as old as their tasks, since it can't be news about
+/// them. Returns a description of each.
+fn reopen_doubtful_items(items: &mut [Item], tasks: &[Option<ImportedTask>]) -> Vec<String> {
+    let mut reopened = Vec::new();
+
+    for (index, task) in tasks.iter().enumerate() {
+        let (Some(task), Some(wording)) = (task, items[index].guessed_from) else {
+            continue;
+        };
+        if items[index].is_open() || matches!(task.progress(), Progress::Completed | Progress::Suspended) {
+            continue;
+        }
+
+        let (Wording::Title(source) | Wording::Description(source)) = wording;
+        let is_unchanged = match &tasks[source] {
+            Some(source_task) => {
+                source_task.has_text_of(&items[source])
+                    || (wording == Wording::Title(source) && source_task.record.title == items[source].title)
+            }
+            // A section has no task, but its heading is part of each description.
+            None => task.has_text_of(&items[index]),
+        };
+        if is_unchanged {
+            reopened.push(format!("{task}, {}", items[index].state.name()));
+            items[index].state = ItemState::Open;
+        }
+    }
+    reopened
 }
 
 /// Returns the edit that brings a task's text, tags and priority up to date, unless an agent has started it.

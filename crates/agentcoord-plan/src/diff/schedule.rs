@@ -25,6 +25,8 @@ pub(super) enum Decision {
     KeepUnordered(usize),
     /// The task keeps waiting, although its item has nothing to wait for.
     KeepBlocked,
+    /// The task failed or was cancelled, and keeps holding up others although its item is closed.
+    KeepAbandoned,
     /// The task is suspended, or stays that way.
     Suspend(Option<usize>),
     /// The suspended task is requeued.
@@ -116,12 +118,18 @@ impl Scheduler<'_> {
             let is_queued = progress == Progress::Queued;
             let is_awaited = self.schedule.is_awaited[index];
 
-            self.schedule.decisions[index] = match item.state {
+            let decision = match item.state {
                 ItemState::Done if is_queued || is_awaited => Decision::Complete,
                 // Only completion releases its parent or the next phase, neither of which needs it any more.
                 ItemState::Cancelled if is_awaited && !needed.contains(&index) => Decision::Complete,
                 ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked if is_queued => Decision::Suspend(None),
                 _ => Decision::Keep,
+            };
+
+            // It would have to be requeued to be completed, and a waiting worker would claim it first.
+            self.schedule.decisions[index] = match (decision, progress) {
+                (Decision::Complete, Progress::Abandoned) => Decision::KeepAbandoned,
+                _ => decision,
             };
         }
     }

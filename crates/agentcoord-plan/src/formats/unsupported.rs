@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag};
+
 use super::markdown::Document;
 use super::prose::strip_list_marker;
 
@@ -51,11 +53,19 @@ pub(super) fn detect_binary_format(head: &[u8]) -> Option<&'static str> {
 
 /// Names the format of a text that isn't Markdown, even though parsing it as a `document` may have found list items.
 pub(crate) fn detect_text_format(file: &str, text: &str, document: &Document) -> Option<&'static str> {
-    if is_org(text) {
+    // A plan can quote any format. Without tasks, though, the code may be what the user meant to import.
+    let has_tasks = document.tasks().next().is_some();
+    let own_text = if has_tasks {
+        strip_fenced_code(text)
+    } else {
+        text.to_owned()
+    };
+
+    if is_org(&own_text) {
         return Some("an Org file");
     }
 
-    let lines: Vec<&str> = text
+    let lines: Vec<&str> = own_text
         .lines()
         .filter(|line| !line.trim().is_empty() && !line.starts_with('#'))
         .take(SAMPLE_LINES)
@@ -63,7 +73,6 @@ pub(crate) fn detect_text_format(file: &str, text: &str, document: &Document) ->
     let first_line = lines.first()?.trim();
 
     // The cells of a table and the long strings of YAML can contain Markdown, checkboxes included.
-    let has_tasks = document.tasks().next().is_some();
     if has_tasks && is_table(text, has_tasks) {
         return Some(TABLE);
     }
@@ -96,6 +105,19 @@ pub(crate) fn detect_text_format(file: &str, text: &str, document: &Document) ->
     } else {
         by_extension
     }
+}
+
+fn strip_fenced_code(text: &str) -> String {
+    let mut stripped = String::new();
+    let mut start = 0;
+
+    for (event, range) in Parser::new(text).into_offset_iter() {
+        if matches!(event, Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(_)))) {
+            stripped.push_str(&text[start..range.start]);
+            start = range.end;
+        }
+    }
+    stripped + &text[start..]
 }
 
 fn name_by_extension(file: &str) -> Option<&'static str> {
@@ -233,6 +255,14 @@ mod tests {
             ("title: Login\npriority: 1", Some("YAML")),
             ("- title: Login\n  priority: 1\n- title: Bills", Some("YAML")),
             ("#+TITLE: Plan\n- [ ] Fix it", Some("an Org file")),
+            ("- [ ] Parse it\n\n```org\n** DONE Login\n```", None),
+            ("1. Parse it\n\n~~~\n{\"a\": 1}\n~~~", None),
+            ("Owner: Ann\n- [ ] Parse it\n```\nrun: |\n```", None),
+            ("* Plan\n** DONE Login\n- [ ] Fix it", Some("an Org file")),
+            (
+                "Here\n```\n[{\"title\": 1}]\n```",
+                Some("JSON with other text around it"),
+            ),
             ("<!DOCTYPE html>\n<p>", Some("an HTML page")),
             ("<?xml version=\"1.0\"?>", Some("XML")),
             ("Here you go\n[{\"title\": 1}]", Some("JSON with other text around it")),

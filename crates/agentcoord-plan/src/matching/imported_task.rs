@@ -7,7 +7,7 @@ use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::EditTask;
 
-use super::identity::{Fingerprint, has_edited_description};
+use super::identity::{Fingerprint, has_edited_description, hash_text};
 use crate::item::Item;
 use crate::progress::Progress;
 
@@ -39,6 +39,11 @@ impl ImportedTask {
     /// Whether it's still waiting for an agent, or for an import to requeue it.
     pub(crate) fn is_waiting(&self) -> bool {
         matches!(self.progress(), Progress::Queued | Progress::Suspended)
+    }
+
+    /// Whether the item has the same title and description as when an import last created or updated this task.
+    pub(crate) fn has_text_of(&self, item: &Item) -> bool {
+        self.fingerprint.text_hash == hash_text(item)
     }
 
     /// Builds the request that passes on what has changed in the item since the last import, if anything has. Whatever

@@ -1,16 +1,19 @@
 //! Loads the tasks that earlier imports of a plan created.
 
-use agentcoord::Store;
 use agentcoord::core::boxed;
-use agentcoord::core::ids::Id;
+use agentcoord::core::ids::{Id, IdPrefix};
+use agentcoord::{Backend, Store};
 
-use super::identity::{IdAllocator, derive_numbered_task_id, derive_task_id};
+use super::identity::{IdAllocator, derive_numbered_task_id, derive_task_id, hash_context};
 use super::imported_task::ImportedTask;
 use super::matcher::{Matches, match_by_text};
 use crate::item::Item;
 
 /// The number of tasks in one lookup.
 const LOOKUP_BATCH_TASKS: usize = 1_000;
+
+/// The most tasks whose descriptions are read to find out whether someone changed their titles.
+const MAX_RETITLED_TASKS: usize = 50;
 
 /// The tasks of items that have no ids of their own.
 #[derive(Debug, Default)]
@@ -38,8 +41,41 @@ pub(crate) async fn find_imported_tasks(
         NumberedTasks::default()
     };
 
-    let matches = match_by_text(items, matched_by_id, numbered.tasks);
+    let mut matches = match_by_text(items, matched_by_id, numbered.tasks);
+    match_retitled_tasks(store, items, &mut matches).await?;
     Ok((matches, IdAllocator::new(plan_key, numbered.next_number)))
+}
+
+/// Matches the tasks that were given another title by hand, and whose items have a new description. An item's title and
+/// the task's description together still give the hash that the last import stored.
+async fn match_retitled_tasks(store: &Store, items: &[Item], matches: &mut Matches) -> agentcoord::Result<()> {
+    let mut unmatched: Vec<(usize, String)> = (0..items.len())
+        .filter(|&index| matches.by_item[index].is_none() && items[index].id.is_none() && !items[index].is_group())
+        .map(|index| (index, hash_context(&items[index])))
+        .collect();
+
+    // The newest tasks are the likeliest to belong to the current plan.
+    for orphan in (0..matches.orphans.len()).rev().take(MAX_RETITLED_TASKS) {
+        let task = &matches.orphans[orphan];
+        let is_neighbour = |context: &String| *context == task.fingerprint.context_hash;
+        if !unmatched.iter().any(|(_, context)| is_neighbour(context)) {
+            continue;
+        }
+
+        let id = IdPrefix::parse("id", &task.record.key)?;
+        let mut former = Item {
+            description: store.tasks().show(&id).await?.description,
+            ..Item::default()
+        };
+        let position = unmatched.iter().position(|(index, context)| {
+            former.title.clone_from(&items[*index].title);
+            is_neighbour(context) && task.has_text_of(&former)
+        });
+        if let Some(position) = position {
+            matches.by_item[unmatched.remove(position).0] = Some(matches.orphans.remove(orphan));
+        }
+    }
+    Ok(())
 }
 
 /// Returns one element per item, which is `None` if the item has no id or no task.

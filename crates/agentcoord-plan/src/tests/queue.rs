@@ -1,7 +1,7 @@
 //! How the queue follows a plan from one import to the next.
 
 use agentcoord::core::limits;
-use agentcoord::core::task::{CancelTask, EditTask, SettleTask, TaskStatus};
+use agentcoord::core::task::{CancelTask, EditTask, RedriveTask, SettleTask, TaskStatus};
 use serde_json::json;
 
 use super::workspace::Workspace;
@@ -103,7 +103,7 @@ async fn items_that_are_ticked_together_are_never_claimable_in_between() {
 }
 
 #[tokio::test]
-async fn a_new_task_waits_for_a_dependency_that_failed_until_its_item_is_ticked() {
+async fn a_new_task_waits_for_a_dependency_that_failed_and_ticking_never_requeues_it() {
     let workspace = Workspace::new().await;
     workspace.import("- [ ] a").await;
     let key = workspace.task("a").await.key;
@@ -112,7 +112,15 @@ async fn a_new_task_waits_for_a_dependency_that_failed_until_its_item_is_ticked(
     workspace.import("- [ ] a\n- [ ] b\n  Depends on: a").await;
     assert_eq!(workspace.claimable().await, NOTHING);
 
-    workspace.import("- [x] a\n- [ ] b\n  Depends on: a").await;
+    let ticked = "- [x] a\n- [ ] b\n  Depends on: a";
+    let changes = workspace.history().await.len();
+    workspace.import(ticked).await;
+    assert_eq!(workspace.history().await.len(), changes);
+    assert!(workspace.notes.take().contains("tasks retry"));
+
+    let key = workspace.task("a").await.key;
+    workspace.run(RedriveTask { key }).await;
+    workspace.import(ticked).await;
     assert_eq!(workspace.claimable().await, ["b"]);
 }
 
@@ -290,4 +298,53 @@ async fn json_lines_are_written_once_and_only_if_all_are_valid() {
 
     assert_eq!(workspace.import(lines).await, [2, 0, 0, 0]);
     assert_eq!(workspace.import(lines).await, [0, 0, 0, 2]);
+}
+
+#[tokio::test]
+async fn a_retitled_task_follows_its_item() {
+    let workspace = Workspace::new().await;
+    workspace.import("- [ ] Add a reader\n  Use serde.").await;
+    let id = workspace.task("Add a reader").await.id.clone();
+    workspace
+        .run(EditTask::new(id).title("Something quite different"))
+        .await;
+
+    assert_eq!(
+        workspace.import("- [ ] Buy milk\n- [ ] Add a reader\n  By hand.").await,
+        [1, 1, 0, 0]
+    );
+    assert!(workspace.description("Add a reader").await.starts_with("By hand."));
+}
+
+#[tokio::test]
+async fn the_wording_that_created_a_task_never_closes_it() {
+    for title in [
+        "Style badge (completed)",
+        "Tab - cancelled",
+        "Spinner (waiting for server response)",
+    ] {
+        let workspace = Workspace::new().await;
+        workspace.import_titles(&[title, "a"]).await;
+
+        let [created, _, closed, _] = workspace.import(&format!("- [ ] {title}\n- [ ] a")).await;
+        assert_eq!((created, closed), (0, 0), "{title}");
+        assert!(workspace.notes.take().contains("only their wording"), "{title}");
+
+        assert_eq!(
+            workspace.import(&format!("- [x] {title}\n- [ ] a")).await[2],
+            1,
+            "{title}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_new_remark_closes_a_task_and_its_parts() {
+    let workspace = Workspace::new().await;
+    workspace.import("- [ ] Login\n  - [ ] Form").await;
+
+    assert_eq!(
+        workspace.import("- [ ] Login (deferred)\n  - [ ] Form").await,
+        [0, 0, 2, 0]
+    );
 }

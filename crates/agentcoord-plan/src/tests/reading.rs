@@ -139,6 +139,14 @@ async fn phases_waves_and_steps_follow_one_another() {
             "a; b < a",
             PHASES,
         ),
+        (
+            "## Backend Phase 1\n- [ ] a\n## Backend Phase 2\n- [ ] b",
+            "a; b < a",
+            PHASES,
+        ),
+        ("## Phase 1\n- [ ] a\n## Ship - Phase 2\n- [ ] b", "a; b < a", PHASES),
+        ("**API Wave 1**\n- [ ] a\n\n**API Wave 2**\n- [ ] b", "a; b < a", PHASES),
+        ("- [ ] Fix step 1\n- [ ] Fix step 2", "Fix step 1; Fix step 2", ""),
         ("# Stage II\n- [ ] b\n# Stage I\n- [ ] a", "a; b < a", PHASES),
         (
             "## 🚀 Milestone 9\n- [ ] a\n## 🚀 Milestone 10\n- [ ] b",
@@ -268,6 +276,11 @@ async fn ordinary_words_are_not_taken_for_states() {
         ("## Blocked, muted and reported users\n- [ ] a", "a", ""),
         ("- [ ] a\n  - \"Waiting for players\" label", "a", ""),
         ("- [ ] a\n  - idle, waiting for input, running", "a", UNCLEAR),
+        (
+            "- [ ] Waiting for players screen",
+            "Waiting for players screen",
+            UNCLEAR,
+        ),
         // These are states.
         ("- [ ] a (deferred, needs a design)\n- [ ] b", "b", "(deferred)"),
         ("## Deferred to v2\n- [ ] a\n## Now\n- [ ] b", "b", "a (deferred)"),
@@ -351,4 +364,38 @@ async fn trackers_keep_their_order_and_their_states() {
         ),
     ];
     check(Phases::InOrder, &cases).await;
+}
+
+#[tokio::test]
+async fn whatever_may_be_a_dependency_in_a_tracker_is_followed_or_reported() {
+    let workspace = Workspace::new().await;
+    let cases = [
+        (r#""requires": [1]"#, "a; b < a", ""),
+        (r#""upstream": [1]"#, "a; b", "the field `upstream`"),
+        (r#""links": [{"to": "a"}]"#, "a; b", "the field `links`"),
+        (
+            r#""description": "Depends on task 1.""#,
+            "a; b",
+            "b (Depends on task 1.)",
+        ),
+        (r#""details": "Start after #1""#, "a; b", "b (Start after #1)"),
+        (r#""description": "Blocked by legal""#, "a; b", "b (Blocked by legal)"),
+        (r#""description": "Depends on task 1.", "deps": [1]"#, "a; b < a", ""),
+        (
+            r#""description": "Stop after 1 retry", "complexity": 1, "owner": "Ann""#,
+            "a; b",
+            "",
+        ),
+    ];
+
+    for (fields, expected, note) in cases {
+        let plan = format!(r#"[{{"id": 1, "title": "a"}}, {{"id": 2, "title": "b", {fields}}}]"#);
+        assert_eq!(workspace.preview(&plan).await.expect("a preview"), expected, "{fields}");
+
+        let notes = workspace.notes.take();
+        assert!(
+            notes.contains(note) && notes.is_empty() == note.is_empty(),
+            "{fields}: {notes}"
+        );
+    }
 }

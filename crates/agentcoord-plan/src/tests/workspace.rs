@@ -13,9 +13,10 @@ use agentcoord::{Config, Connection, Store, Style};
 use tempfile::TempDir;
 
 use super::{Notes, read};
-use crate::diff::Diff;
+use crate::diff::{Diff, Plan};
 use crate::error::PlanError;
 use crate::import::Import;
+use crate::item::Item;
 use crate::order::Phases;
 use crate::report::Report;
 use crate::stream::TaskIds;
@@ -87,6 +88,15 @@ impl Workspace {
     pub(super) async fn import(&self, text: &str) -> [usize; 4] {
         let report = self.try_import(text).await.expect("an import");
         [report.created, report.updated, report.closed, report.duplicates]
+    }
+
+    /// Imports open items without reading anything into their titles, as earlier releases did.
+    pub(super) async fn import_titles(&self, titles: &[&str]) {
+        let items = titles.iter().map(|title| Item::titled(title)).collect();
+        let plan = Plan::new("plan".to_owned(), "plan".to_owned(), Some("plan"), items);
+
+        let diff = self.diff(Import::Plan(plan)).await.expect("a diff");
+        diff.apply(&self.connection, &person()).await.expect("an import");
     }
 
     /// Every state that any task has been in, in order. A task that was deleted ends with `None`.

@@ -2,12 +2,12 @@
 //!
 //! A statement is about the task or section that it's in, unless it names another subject, as in `T5 depends on T3`.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use super::names::Names;
 use super::outline::{NodeKind, Outline};
 use crate::formats::prose::{Line, Reference, Relation, Statement, find_labels, find_statements, parse_references};
-use crate::item::Item;
+use crate::item::{Item, Wording};
 use crate::order::add_group;
 use crate::warning::excerpt;
 
@@ -18,8 +18,8 @@ const ARROWS: &[&str] = &["→", "->", "=>", "←", "<-", "⇒"];
 pub(super) struct Leftovers {
     /// A description of each statement that couldn't be followed.
     pub(super) unresolved: Vec<String>,
-    /// The nodes that are blocked by something outside the plan.
-    pub(super) blocked: BTreeSet<usize>,
+    /// The nodes that are blocked by something outside the plan, each with the prose that says so.
+    pub(super) blocked: BTreeMap<usize, Wording>,
 }
 
 /// Adds the stated dependencies to `items`.
@@ -29,7 +29,7 @@ pub(super) fn add_stated_dependencies(items: &mut Vec<Item>, outline: &Outline, 
         outline,
         names,
         unresolved: Vec::new(),
-        blocked: BTreeSet::new(),
+        blocked: BTreeMap::new(),
     };
 
     for (node, lines) in outline.nodes.iter().map(|node| &node.lines).enumerate() {
@@ -79,7 +79,7 @@ struct Linker<'a> {
     outline: &'a Outline,
     names: &'a Names<'a>,
     unresolved: Vec<&'a Line>,
-    blocked: BTreeSet<usize>,
+    blocked: BTreeMap<usize, Wording>,
 }
 
 impl<'a> Linker<'a> {
@@ -100,9 +100,20 @@ impl<'a> Linker<'a> {
             let is_listed = !place.is_title && statement.lead.trim_end().ends_with(',');
             let is_about_task =
                 statement.is_annotation() && !is_listed && field.is_none_or(|name| name.eq_ignore_ascii_case("status"));
-            let is_blocked = statement.relation == Relation::BlockedBy && is_about_task;
+            // A task called `Waiting for players screen` is about waiting.
+            let is_name = place.is_title
+                && self.outline.is_task(place.node)
+                && statement.lead.len() == text.len() - strip_checkbox(text).len()
+                && strip_checkbox(text).starts_with(['W', 'w']);
+            let is_blocked = statement.relation == Relation::BlockedBy && is_about_task && !is_name;
             if is_blocked && targets.is_incomplete {
-                self.blocked.extend(&subjects);
+                let wording = if place.is_title {
+                    Wording::Title
+                } else {
+                    Wording::Description
+                };
+                self.blocked
+                    .extend(subjects.iter().map(|&subject| (subject, wording(place.node))));
             }
             self.link(&subjects, statement.relation, targets, place);
 
@@ -267,4 +278,8 @@ impl<'a> Linker<'a> {
                 .extend(dependencies.iter().filter(is_other));
         }
     }
+}
+
+fn strip_checkbox(title: &str) -> &str {
+    title.trim_start_matches("[ ]").trim_start()
 }

@@ -60,8 +60,11 @@ pub(super) fn link_items(
     open_waiting_items(items);
 
     for (task, item) in items[..outline.task_count].iter_mut().enumerate() {
-        let is_blocked = blocked.contains(&task) || outline.ancestors(task).any(|outer| blocked.contains(&outer));
-        if is_blocked && item.is_open() {
+        let wording = blocked
+            .get(&task)
+            .or_else(|| outline.ancestors(task).find_map(|outer| blocked.get(&outer)));
+        if wording.is_some() && item.is_open() {
+            item.guessed_from = wording.copied();
             item.state = ItemState::Blocked;
         }
     }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use pulldown_cmark::HeadingLevel;
 
 use super::blocks::{Block, BlockKind, Blocks};
-use crate::formats::prose::{Label, Line, join_lines, parse_label, parse_title_label};
+use crate::formats::prose::{Label, Line, find_phase, join_lines, parse_label, parse_title_label};
 use crate::order::ancestors;
 
 /// A task, or a section that contains tasks.
@@ -206,10 +206,21 @@ impl Node {
             return None;
         }
 
-        let (label, rest) = parse_title_label(line)?;
-        let is_sentence = rest.trim_start().starts_with(char::is_lowercase);
+        let is_bold = line.starts_with("**") && line.trim_end().trim_end_matches(':').ends_with("**");
+        let label = match parse_title_label(line) {
+            Some((label, rest)) => {
+                let is_sentence = rest.trim_start().starts_with(char::is_lowercase);
+                (label.is_phase() && !is_sentence).then_some(label)
+            }
+            None if is_bold => find_phase(line),
+            None => None,
+        }?;
+
         let title: String = line.chars().filter(|&c| c != '*').take(120).collect();
-        (label.is_phase() && !is_sentence).then(|| Self::new(NodeKind::Heading, title.trim(), offset))
+        Some(Self {
+            label: Some(label),
+            ..Self::new(NodeKind::Heading, title.trim(), offset)
+        })
     }
 }
 

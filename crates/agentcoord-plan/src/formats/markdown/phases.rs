@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::outline::{Node, NodeKind, Outline};
 use super::status::bracketed;
-use crate::formats::prose::{Label, parse_label};
+use crate::formats::prose::{Label, find_phase, parse_label};
 
 /// Phases that follow one another, by their numbers. Each has the indices of its nodes.
 pub(super) type Series = BTreeMap<Vec<u32>, Vec<usize>>;
@@ -62,6 +62,13 @@ fn phase_label(outline: &Outline, index: usize) -> Option<Label> {
 
     if node.kind == NodeKind::Heading
         && let Some(label) = parse_final_phase(&node.title)
+    {
+        return Some(label);
+    }
+
+    if !outline.is_task(index)
+        && !bracketed(&node.title).any(|remark| find_phase(remark).is_some())
+        && let Some(label) = find_phase(&node.title)
     {
         return Some(label);
     }

@@ -1,7 +1,7 @@
 //! Reads the states that a Markdown plan gives in words, as in `(deferred)`, `Status: done` or a `Cancelled` heading.
 
-use super::outline::{Node, NodeKind, Outline};
-use crate::item::{Item, ItemState};
+use super::outline::{NodeKind, Outline};
+use crate::item::{Item, ItemState, Wording};
 
 const SYMBOLS: &[(char, ItemState)] = &[
     ('✅', ItemState::Done),
@@ -18,21 +18,20 @@ const CONTINUATIONS: &[&str] = &[",", " until ", " to ", " for "];
 /// Refines the state that each task has from its checkbox. Returns the tasks that are done without being
 /// ticked.
 pub(super) fn apply_stated_states(items: &mut [Item], outline: &Outline, has_checkboxes: bool) -> Vec<usize> {
-    let stated: Vec<Option<ItemState>> = (0..outline.nodes.len())
-        .map(|node| find_state(&outline.nodes[node], outline.is_task(node)))
-        .collect();
+    let stated: Vec<Option<(ItemState, Option<Wording>)>> =
+        (0..outline.nodes.len()).map(|node| find_state(outline, node)).collect();
     let mut unticked = Vec::new();
 
     for task in 0..outline.task_count {
         // An empty checkbox is better evidence than a heading that says its phase is done or has begun.
-        let is_inherited = |state: &ItemState| match state {
+        let is_inherited = |(state, _): &(ItemState, _)| match state {
             ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked => true,
             ItemState::Done => !has_checkboxes,
             _ => false,
         };
         let state_of = |outer: usize| {
             if outline.is_task(outer) {
-                Some(items[outer].state)
+                Some((items[outer].state, items[outer].guessed_from))
             } else {
                 stated[outer]
             }
@@ -40,19 +39,23 @@ pub(super) fn apply_stated_states(items: &mut [Item], outline: &Outline, has_che
         let inherited = outline.ancestors(task).filter_map(state_of).find(is_inherited);
 
         let item = &mut items[task];
-        match (item.state, stated[task].or(inherited)) {
-            (ItemState::Open, Some(ItemState::Done)) => {
-                item.state = ItemState::Done;
+        if matches!(item.state, ItemState::Open | ItemState::Unknown)
+            && let Some((state, wording)) = stated[task].or(inherited)
+        {
+            if (item.state, state) == (ItemState::Open, ItemState::Done) {
                 unticked.push(task);
             }
-            (ItemState::Open | ItemState::Unknown, Some(state)) => item.state = state,
-            _ => {}
+            item.state = state;
+            item.guessed_from = wording;
         }
     }
     unticked
 }
 
-fn find_state(node: &Node, is_task: bool) -> Option<ItemState> {
+/// Returns a node's state, along with its source if it's only a guess.
+fn find_state(outline: &Outline, index: usize) -> Option<(ItemState, Option<Wording>)> {
+    let (node, is_task) = (&outline.nodes[index], outline.is_task(index));
+
     // The status of a whole document says whether the plan is approved, not what to do with its tasks.
     if node.kind == NodeKind::Document && node.label.is_none() && !is_task {
         return None;
@@ -73,12 +76,17 @@ fn find_state(node: &Node, is_task: bool) -> Option<ItemState> {
     // `Blocked, muted and reported users` is a topic.
     let whole_title = (!is_task && !cut_at(title, EXPLANATIONS).contains(',')).then_some(title);
 
-    let mut remarks = bracketed(title).chain(last_part).chain(first_part).chain(whole_title);
+    let mut remarks = bracketed(title).chain(last_part).chain(first_part);
+    let stated = |state| (state, None);
+    let guessed = |state| (state, Some(Wording::Title(index)));
+
     field
         .and_then(parse_status)
-        .or_else(|| remarks.find_map(parse_remark))
-        .or_else(|| find_symbol(title, node.kind))
-        .or_else(|| find_symbol(field?, NodeKind::Heading))
+        .map(stated)
+        .or_else(|| remarks.find_map(parse_remark).map(guessed))
+        .or_else(|| whole_title.and_then(parse_remark).map(stated))
+        .or_else(|| find_symbol(title, node.kind).map(guessed))
+        .or_else(|| find_symbol(field?, NodeKind::Heading).map(stated))
 }
 
 /// Parses a part of a title. Completing a task can't be undone, so a word for "done" only counts on its own.

@@ -4,6 +4,6 @@ mod label;
 mod reference;
 mod statement;
 
-pub(crate) use self::label::{Label, find_labels, parse_label, parse_title_label};
+pub(crate) use self::label::{Label, find_labels, find_phase, parse_label, parse_title_label};
 pub(crate) use self::reference::{Reference, parse_references};
 pub(crate) use self::statement::{Line, Relation, Statement, find_statements, join_lines, strip_list_marker};

@@ -3,7 +3,7 @@
 use agentcoord::priority::{self, PriorityError};
 use serde_json::Value;
 
-use super::fields::{Object, elements, find_fields, scalar_to_string};
+use super::fields::{Object, elements, find_fields, is_spelling_of, scalar_to_string};
 use crate::formats::prose::{Label, parse_label, parse_title_label};
 use crate::item::{Item, ItemState};
 
@@ -29,6 +29,9 @@ const DEPENDENCY_FIELDS: &[&str] = &[
     "prerequisites",
     "after",
     "needs",
+    "requires",
+    "waitsfor",
+    "predecessors",
 ];
 const PARENT_FIELDS: &[&str] = &["parent", "parentid", "parenttaskid"];
 const SUBTASK_FIELDS: &[&str] = &["subtasks", "tasks", "children"];
@@ -67,6 +70,8 @@ pub(super) struct Entry {
     /// The index of the entry that lists it among its subtasks.
     pub(super) nested_in: Option<usize>,
     pub(super) phase: Option<Label>,
+    /// The fields that weren't read, by name.
+    pub(super) unknown_fields: Vec<(String, Value)>,
 }
 
 /// The ids that an entry refers to.
@@ -183,7 +188,32 @@ fn parse_entry(value: &Value, id_prefix: &str, parent: Option<Parent<'_>>) -> Re
         status,
         nested_in: parent.map(|parent| parent.index),
         phase: read_phase(object, title),
+        unknown_fields: object
+            .iter()
+            .filter(|(key, _)| !is_known_field(key))
+            .map(|(key, value)| (key.clone(), value.clone()))
+            .collect(),
     })
+}
+
+fn is_known_field(key: &str) -> bool {
+    let lists = [
+        &["id", "status", "state", "priority", "blocks"],
+        TITLE_FIELDS,
+        DEPENDENCY_FIELDS,
+        PARENT_FIELDS,
+        SUBTASK_FIELDS,
+        PHASE_FIELDS,
+        TAG_FIELDS,
+    ];
+    let flags = STATUS_FLAGS.iter().map(|&(_, names)| names);
+
+    lists
+        .into_iter()
+        .chain(flags)
+        .flatten()
+        .any(|name| is_spelling_of(key, name))
+        || DESCRIPTION_FIELDS.iter().any(|&(name, _)| key == name)
 }
 
 fn read_id(object: &Object, id_prefix: &str, parent: Option<Parent<'_>>) -> Option<String> {

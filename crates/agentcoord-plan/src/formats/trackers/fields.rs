@@ -7,15 +7,15 @@ pub(super) type Object = Map<String, Value>;
 /// Iterates over the fields that have one of these lowercase `names`, whether it's written as `depends_on`, `dependsOn`
 /// or `Depends On`. Fields that are null don't count.
 pub(super) fn find_fields<'a>(object: &'a Object, names: &'a [&str]) -> impl Iterator<Item = &'a Value> {
-    let is_spelling_of = |key: &str, name: &str| {
-        let letters = key.chars().filter(|c| !matches!(c, '_' | '-' | ' '));
-        letters.map(|c| c.to_ascii_lowercase()).eq(name.chars())
-    };
-
     names.iter().flat_map(move |name| {
         let fields = object.iter().filter(move |(key, _)| is_spelling_of(key, name));
         fields.map(|(_, value)| value).filter(|value| !value.is_null())
     })
+}
+
+pub(super) fn is_spelling_of(key: &str, name: &str) -> bool {
+    let letters = key.chars().filter(|c| !matches!(c, '_' | '-' | ' '));
+    letters.map(|c| c.to_ascii_lowercase()).eq(name.chars())
 }
 
 /// Returns the elements of an array, or else the value itself.

@@ -13,13 +13,13 @@ use crate::warning::excerpt;
 type IndexById = BTreeMap<String, usize>;
 
 /// Turns entries into linked items. Also returns a description of each reference that doesn't lead anywhere.
-pub(super) fn link_entries(mut entries: Vec<Entry>, phases: Phases) -> (Vec<Item>, Vec<String>) {
-    let index_by_id = assign_unique_ids(&mut entries);
-    let mut missing = resolve_dependencies(&mut entries, &index_by_id);
-    let parents = resolve_parents(&entries, &index_by_id, &mut missing);
-    let series = find_series(&entries, &parents);
+pub(super) fn link_entries(entries: &mut [Entry], phases: Phases) -> (Vec<Item>, Vec<String>) {
+    let index_by_id = assign_unique_ids(entries);
+    let mut missing = resolve_dependencies(entries, &index_by_id);
+    let parents = resolve_parents(entries, &index_by_id, &mut missing);
+    let series = find_series(entries, &parents);
 
-    let mut items = Vec::from_iter(entries.into_iter().map(|entry| entry.item));
+    let mut items = Vec::from_iter(entries.iter().map(|entry| entry.item.clone()));
     for index in 0..items.len() {
         items[index].context = describe_context(&items, &parents, index);
     }

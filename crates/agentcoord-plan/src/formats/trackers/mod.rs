@@ -3,6 +3,7 @@
 mod entry;
 mod fields;
 mod links;
+mod unread;
 
 use serde_json::Value;
 
@@ -57,11 +58,13 @@ pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<Track
         .filter(|entry| ItemState::from_status(&entry.status) == ItemState::Unknown)
         .map(|entry| format!("{} ({})", entry.item.title, entry.status))
         .collect();
-    let (items, missing_dependencies) = links::link_entries(entries, phases);
+    let (items, missing_dependencies) = links::link_entries(&mut entries, phases);
+    let unread_dependencies = unread::find_unread_dependencies(&entries, &items);
 
     let warnings = [
         Warning::skipped(SkipReason::OtherStatus, unknown_statuses),
         Warning::skipped(SkipReason::MissingDependency, missing_dependencies),
+        Warning::skipped(SkipReason::UnreadDependency, unread_dependencies),
     ];
     Ok(TrackerExport {
         items,
