@@ -4,6 +4,9 @@ use std::rc::Rc;
 
 use crate::syntax::word::{UNKNOWN, Word, escape, find_unescaped, is_variable_name, push_escaped};
 
+/// Variables that only the system sets. If the environment lacks one, it really is unset.
+const SYSTEM_VARIABLES: &[&str] = &["RUNNER_TEMP", "TEMP", "TMP", "TMPDIR", "XDG_RUNTIME_DIR"];
+
 /// A variable's value. Only an array has other than one item.
 pub(super) type Value = Rc<[String]>;
 
@@ -38,10 +41,7 @@ pub(super) fn expand_variables(word: &str, splitting: Splitting, lookup: impl Fn
             Some(name) => (name, splitting),
             None => (reference.trim_start_matches('{'), Splitting::Never),
         };
-        words.push_value(
-            Some(name).filter(|name| is_variable_name(name)).and_then(&lookup),
-            splitting,
-        );
+        words.push_value(evaluate(name, &lookup), splitting);
         rest = after;
     }
 
@@ -51,6 +51,21 @@ pub(super) fn expand_variables(word: &str, splitting: Splitting, lookup: impl Fn
     }
     words.end_word();
     words.finished
+}
+
+/// Returns the value of `NAME` or `NAME:-default`.
+fn evaluate(reference: &str, lookup: impl Fn(&str) -> Option<Value>) -> Option<Value> {
+    let lookup = |name: &str| Some(name).filter(|name| is_variable_name(name)).and_then(&lookup);
+    let Some((name, default)) = reference.split_once(":-") else {
+        return lookup(reference);
+    };
+
+    match lookup(name) {
+        Some(value) if value.iter().any(|item| !item.is_empty()) => Some(value),
+        // An earlier command or a sourced file may have set it.
+        None if !SYSTEM_VARIABLES.contains(&name) => None,
+        _ => Some(Rc::from([default.to_owned()])),
+    }
 }
 
 #[derive(Default)]

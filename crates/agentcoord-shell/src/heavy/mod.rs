@@ -8,7 +8,7 @@ mod tools;
 
 use self::task_names::{TaskKind, classify_task};
 use self::tools::{BUILD_TOOLS, BuildTool, LIGHT_OPTIONS, Tasks};
-use crate::programs::options::Arguments;
+use crate::programs::options::{Arguments, Syntax};
 use crate::programs::shells::{ScriptSource, find_script};
 use crate::programs::wrappers::{Call, list_calls};
 use crate::syntax::word::{UNKNOWN, Word, split_assignment, unescape};
@@ -40,6 +40,7 @@ impl Search<'_> {
             Node::Subshell(body) | Node::Branch(body) | Node::While(body) | Node::For { body, .. } => {
                 self.in_nodes(body)
             }
+            Node::Function(function) => self.in_nodes(&function.body),
             Node::Array { .. } | Node::Background | Node::Resume => None,
         })
     }
@@ -59,7 +60,7 @@ impl Search<'_> {
 
         let call = calls.last()?;
         let Some(dialect) = Dialect::for_shell(&call.program) else {
-            return match_build_tool(call);
+            return match_build_tool(find_launched_tool(call).as_ref().unwrap_or(call));
         };
 
         match find_script(dialect, &call.arguments) {
@@ -85,6 +86,16 @@ fn match_custom_command<'a>(command: &str, custom_commands: &'a [String]) -> Opt
                 .strip_prefix(custom)
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
         })
+}
+
+/// Returns the project's own tool in `python manage.py test` or `cargo xtask test`.
+fn find_launched_tool(call: &Call) -> Option<Call> {
+    let operands = Arguments::parse(&call.arguments, &Syntax::new("+W:X:", "")).operands;
+    let is_launcher = match call.program.as_str() {
+        "cargo" => operands.first() == Some(&"xtask"),
+        program => program == "py" || program.starts_with("python"),
+    };
+    Call::from_words(&operands).filter(|_| is_launcher)
 }
 
 fn find_tool(program: &str) -> Option<&'static BuildTool> {
@@ -121,22 +132,31 @@ fn match_build_tool(call: &Call) -> Option<String> {
             .filter(|word| heavy.contains(word))?,
         Tasks::Targets => {
             let kinds: Vec<TaskKind> = operands.map(classify_task).collect();
-            // In `make up test`, `up` has to finish for `test` to run.
-            let is_light = kinds.last() == Some(&TaskKind::Endless)
+            // Targets run in order, so `make build server` does build, and in `make up test`, `up` has to finish.
+            let is_light = (kinds.last() == Some(&TaskKind::Endless) && !kinds.contains(&TaskKind::Heavy))
                 || (!kinds.is_empty() && kinds.iter().all(|kind| *kind == TaskKind::Quick));
             return (!is_light).then(|| program.to_owned());
         }
+        Tasks::Recipes => operands
+            .skip_while(|word| *word == "run")
+            .take_while(|word| classify_task(word) != TaskKind::Endless)
+            .find(|word| classify_task(word) == TaskKind::Heavy)?,
         Tasks::Named { options, max_operands } => {
             let selected = arguments.values(options).flat_map(|list| list.split(','));
             // In `turbo run build`, `run` isn't a task.
             let mut operands = operands.peekable();
-            operands.next_if(|first| matches!(*first, "run" | "run-many"));
+            let verb = operands.next_if(|first| matches!(*first, "run" | "run-many"));
+            // In `nx run test-app:dev`, the task follows the name of its project.
+            let classify = |task: &str| match task.split_once(':') {
+                Some((_, target)) if program == "nx" && verb == Some("run") => classify_task(target),
+                _ => classify_task(task),
+            };
 
             let tasks: Vec<&str> = operands.take(max_operands).chain(selected).collect();
-            if tasks.iter().any(|task| classify_task(task) == TaskKind::Endless) {
+            if tasks.iter().any(|task| classify(task) == TaskKind::Endless) {
                 return None;
             }
-            tasks.into_iter().find(|task| classify_task(task) == TaskKind::Heavy)?
+            tasks.into_iter().find(|task| classify(task) == TaskKind::Heavy)?
         }
         Tasks::Script => {
             let script = find_script_name(operands)?;
@@ -163,6 +183,9 @@ fn match_build_tool(call: &Call) -> Option<String> {
 fn is_light_by_option(tool: &BuildTool, words: &[String], arguments: &Arguments<'_>) -> bool {
     // Only a package manager passes these on to another tool, as in `npm test -- --watch`.
     let passes_options_on = matches!(tool.tasks, Tasks::Script);
+    if passes_options_on && opens_ui(words) {
+        return true;
+    }
     let mut words = words.iter().take_while(|word| passes_options_on || *word != "--");
 
     let is_light = |word: &String| {
@@ -170,6 +193,16 @@ fn is_light_by_option(tool: &BuildTool, words: &[String], arguments: &Arguments<
         LIGHT_OPTIONS.contains(&option) || tool.light_words.contains(&option)
     };
     words.any(is_light) || arguments.has(tool.light_flags)
+}
+
+/// Returns whether `--ui` opens a test runner's window. For Mocha and turbo, it takes a value and means something else.
+fn opens_ui(words: &[String]) -> bool {
+    let mut rest = words.iter().map(String::as_str).skip_while(|word| *word != "--ui");
+    rest.next().is_some()
+        && !matches!(
+            rest.next(),
+            Some("bdd" | "exports" | "qunit" | "stream" | "tdd" | "tui")
+        )
 }
 
 /// Looks past the extra words in `npm run test` and `yarn workspace web test`.

@@ -14,6 +14,9 @@ const SERVER_WORDS: &[&str] = &[
     "storybook", "up",
 ];
 
+/// Heavy words that can also name the environment of a server, as in `dev:e2e`.
+const ENVIRONMENT_WORDS: &[&str] = &["ci", "e2e", "test"];
+
 /// Words that always mean that a task keeps running.
 const ENDLESS_WORDS: &[&str] = &["serve", "watch"];
 
@@ -41,11 +44,18 @@ pub(super) enum TaskKind {
 pub(super) fn classify_task(name: &str) -> TaskKind {
     // In Gradle's `:test-app:bootRun`, only the last part names the task.
     let task = name.strip_prefix(':').and_then(|path| path.rsplit(':').next());
+    // The same goes for turbo's `test-app#dev`.
+    let task = task.or_else(|| name.rsplit('#').next());
     let words = split_task_name(task.unwrap_or(name));
-    let starts_server = words
-        .first()
-        .is_some_and(|first| matches!(first.as_str(), "preview" | "start"));
     let has_any = |wanted: &[&str]| words.iter().any(|word| wanted.contains(&word.as_str()));
+
+    let is_job = |word: &String| HEAVY_WORDS.contains(&word.as_str()) && !ENVIRONMENT_WORDS.contains(&word.as_str());
+    let starts_server = match words.first().map(String::as_str) {
+        Some("preview" | "start") => true,
+        Some("dev") => !words.iter().any(is_job),
+        // Spring Boot has `bootTestRun` and `spring-boot:test-run`.
+        _ => has_any(&["boot"]) && has_any(&["run"]),
+    };
 
     // sbt repeats a task that starts with a tilde.
     if name.starts_with('~') || starts_server || has_any(ENDLESS_WORDS) {

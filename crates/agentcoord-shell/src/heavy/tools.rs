@@ -38,6 +38,8 @@ pub(super) enum Tasks {
     },
     /// The operands are targets, which are heavy unless their names say otherwise.
     Targets,
+    /// The operands are tasks that run in order, or their arguments. A heavy one counts unless a server comes first.
+    Recipes,
     /// The first `max_operands` operands and the values of `options` are tasks, which are heavy if their names say so.
     Named { options: &'static str, max_operands: usize },
     /// The first operand is a script or an installed tool. The rest are its arguments.
@@ -103,7 +105,7 @@ pub(super) const BUILD_TOOLS: &[BuildTool] = &[
     // Task runners
     tool(&["make", "gmake"], Tasks::Targets, "C:f:I:j::l::o:O::W:", "directory= file=").light_with("-n -q -v --just-print"),
     tool(&["ninja"], Tasks::Always { except: &["clean", "help"] }, "C:d:f:j:k:l:t:", "").light_with("-n -t"),
-    tool(&["just", "task", "mise", "rake", "rails"], NAMED, "d:f:", "justfile="),
+    tool(&["just", "task", "mise", "rake", "rails", "xtask"], Tasks::Recipes, "d:f:", "justfile="),
 
     // The JVM
     tool(
@@ -139,6 +141,7 @@ pub(super) const BUILD_TOOLS: &[BuildTool] = &[
 
     // Python, Ruby and PHP
     tool(&["pytest", "py.test"], ALWAYS, "c:k:m:n:o:p:r:W:", "").light_with("-f -V --looponfail --collect-only --co"),
+    tool(&["manage.py", "django-admin", "django"], subcommands(&["test"]), "", ""),
     tool(&["tox", "nox"], Tasks::Always { except: &["list"] }, "e:s:", "").light_with("-l"),
     tool(&["unittest", "mypy", "rspec", "phpunit", "pest"], ALWAYS, "", ""),
     tool(&["pyright"], ALWAYS, "", "").light_with("-w"),

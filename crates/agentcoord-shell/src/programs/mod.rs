@@ -27,6 +27,7 @@ pub(crate) fn add_effects(call: &Call, command: &Command, scope: &Scope<'_>, eff
             .files
             .extend(patching::predict_apply_patch(words, command, scope)),
         "find" => find::check_actions(words, scope),
+        "fd" | "fdfind" => find::check_fd_commands(words, scope),
         program => {
             writers::add_effects(program, words, scope, effects);
             effects.files.extend(formatters::formatted_files(program, words, scope));

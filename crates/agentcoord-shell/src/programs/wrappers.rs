@@ -98,6 +98,14 @@ impl Call {
 
         match self.program.as_str() {
             "mise" | "dotenv" => return Self::from_words(&words[words.iter().position(|word| word == "--")? + 1..]),
+            "nix" if words.iter().any(|word| word == "develop" || word == "shell") => {
+                let option = words.iter().position(|word| word == "-c" || word == "--command")?;
+                return Self::from_words(&words[option + 1..]);
+            }
+            "nix-shell" => {
+                let option = words.iter().position(|word| word == "--run" || word == "--command")?;
+                return Self::from_words(&["sh", "-c", words.get(option + 1)?]);
+            }
             // `uv tool run` takes the same options as `uv run`.
             "uv" if words.first().is_some_and(|first| first == "tool") => {
                 return Some(Self {

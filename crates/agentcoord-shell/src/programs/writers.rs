@@ -1,6 +1,8 @@
 //! Programs that write the files named in their arguments, such as `rm`, `cp` and `sed -i`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use agentcoord_git::checkout_roots;
 
 use super::copying::Transfer;
 use super::options::{Arguments, Syntax};
@@ -19,6 +21,11 @@ struct Writer {
 enum Action {
     /// Writes each operand.
     Write,
+    /// Rewrites the operands after the first `skip`, unless it's given one of the `read_only` options.
+    Rewrite {
+        skip: usize,
+        read_only: &'static str,
+    },
     Remove,
     /// Copies or links the operands to the last one.
     Copy,
@@ -45,13 +52,27 @@ const fn writer(names: &'static [&'static str], action: Action, short: &'static 
 /// No file name is longer than this.
 const MAX_SUFFIX_BYTES: usize = 255;
 
+/// The entries of `.git` that a repository can't do without.
+const VITAL_GIT_ENTRIES: &[&str] = &["HEAD", "objects", "refs"];
+
+/// What listing a repository's checkouts takes from the budget.
+const LIST_CHECKOUTS_COST: usize = 4_096;
+
 const COPY_OPTIONS: &str = "target-directory= no-target-directory suffix= mode= owner= group=";
 
 #[rustfmt::skip]
 const WRITERS: &[Writer] = &[
     writer(&["rm", "unlink", "rimraf", "trash"], Action::Remove, "", ""),
     writer(&["shred"], Action::Remove, "n:s:", "iterations= size="),
-    writer(&["tee", "sponge", "dos2unix", "unix2dos"], Action::Write, "", ""),
+    writer(&["tee", "sponge"], Action::Write, "", ""),
+    writer(
+        &["dos2unix", "unix2dos", "mac2unix", "unix2mac"],
+        Action::Rewrite { skip: 0, read_only: "-i --info -O --to-stdout --help --version" },
+        // `a::` keeps the letters of `-ascii` from counting as options.
+        "a::c:i::",
+        "convmode=",
+    ),
+    writer(&["sd"], Action::Rewrite { skip: 2, read_only: "-p --preview" }, "f:n:", "flags= max-replacements="),
     writer(&["ed", "ex"], Action::Write, "c:p:", ""),
     writer(&["touch"], Action::Write, "d:r:t:", "date= reference= time="),
     writer(&["truncate"], Action::Write, "r:s:", "reference= size="),
@@ -86,6 +107,12 @@ pub(super) fn add_effects(program: &str, words: &[String], scope: &Scope<'_>, ef
 
     match writer.action {
         Action::Write => effects.files.extend(resolve(operands, scope)),
+        Action::Rewrite { skip, read_only } => {
+            // `dos2unix -iso` selects a character set.
+            if !arguments.has(read_only) || arguments.value("-i") == Some("so") {
+                effects.files.extend(resolve(operands.skip(skip), scope));
+            }
+        }
         Action::Remove => add_removed(&arguments.operands, scope, effects),
         // `install -d` only creates directories.
         Action::Copy if program == "install" && arguments.has("-d --directory") => {}
@@ -141,8 +168,21 @@ pub(super) fn add_removed(names: &[&str], scope: &Scope<'_>, effects: &mut Effec
         if metadata.is_dir() {
             effects.removed_dirs.push(path.clone());
         }
+        if let Some(git_dir) = find_ruined_git_dir(&path) {
+            effects.files.extend(git_dir.parent().map(Path::to_owned));
+            if scope.budget().try_spend(LIST_CHECKOUTS_COST) {
+                effects.files.extend(checkout_roots(git_dir));
+            }
+        }
         effects.files.push(path);
     }
+}
+
+/// Returns the `.git` that stops working without `path`. Its checkouts lose their history and their locks.
+fn find_ruined_git_dir(path: &Path) -> Option<&Path> {
+    let is_vital = VITAL_GIT_ENTRIES.iter().any(|entry| path.ends_with(entry));
+    let git_dir = if is_vital { path.parent()? } else { path };
+    git_dir.ends_with(".git").then_some(git_dir)
 }
 
 fn add_rsync_effects(arguments: &Arguments<'_>, scope: &Scope<'_>, effects: &mut Effects) {

@@ -8,4 +8,4 @@ pub(crate) mod word;
 
 pub use self::dialect::Dialect;
 pub(crate) use self::dialect::MAX_SCRIPT_DEPTH;
-pub(crate) use self::tree::{Command, Input, Node};
+pub(crate) use self::tree::{Command, Function, Input, Node};

@@ -37,10 +37,19 @@ pub(crate) enum Node {
     },
     /// Steps that run an unknown number of times.
     While(Vec<Node>),
+    /// Defines a function.
+    Function(Rc<Function>),
     /// The previous step runs in the background.
     Background,
     /// The end of the steps that `&&` joins to a `cd`. If it has failed, the script resumes here.
     Resume,
+}
+
+/// Steps that run wherever their name is used as a command.
+#[derive(Debug)]
+pub(crate) struct Function {
+    pub(crate) name: String,
+    pub(crate) body: Vec<Node>,
 }
 
 /// A simple command and its redirections.

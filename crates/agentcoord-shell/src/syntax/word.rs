@@ -4,6 +4,7 @@
 /// can still tell `'*'` from `*`.
 ///
 /// A variable is written `${NAME}`, or `${=NAME}` if it was unquoted, so that its value is split and used as a glob.
+/// The name may be followed by `:-` and a default.
 pub(crate) type Word = String;
 
 /// Stands for text that's only known once the command runs, in a word or in what it expands to. No real argument can

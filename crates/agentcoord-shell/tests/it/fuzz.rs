@@ -14,7 +14,8 @@ const FRAGMENTS: &[&str] = &[
     "\nE\n", "\n", "\r\n", ">", "<", "&", "|", "&&", "||", ";", ";;", "(", ")", "()", "é", "\0", " ", "a", "/", "~", "#", "=",
     ",", "-", "$a", "$'", "a=$a$a;", "a=(", "a+=", " rm ", " cp -t ", " sed -i", "cd a;", "pushd .;", "eval ", "sh -c ", "sudo ",
     "xargs -I", "find -exec ", "cat ", "echo ", "make ", "yarn ", "if a;then ", "fi;", "for a in * b;do ", "while a;do ",
-    "done;", "case a in ", "esac;", "[[ ", " ]]", "function ", " @", "@'\n", "\n'@", "<#", ";$a=", "foreach($a in 1,2)",
+    "done;", "case a in ", "esac;", "[[ ", " ]]", "function ", "a(){ a;a;};", "trap ",
+    " @", "@'\n", "\n'@", "<#", ";$a=", "foreach($a in 1,2)",
     "Rename-Item ", "Join-Path ", ".Path", "--- a\n", "+++ b\n", "@@\n", "*** Begin Patch\n", "*** Add File: ", "apply_patch ",
 ];
 

@@ -44,6 +44,12 @@ fn tree_wide_commands_are_found() {
         "sh -c 'git stash'",
         "gh pr checkout 7",
         "git bisect start",
+        "git bisect run ls -h",
+        "git stash -m --help",
+        "git clean -fd .",
+        "git clean -f '*.rs'",
+        "git clean -fd src $UNSET",
+        "git clean -fd -e src",
     ] {
         assert_eq!(project.effects(command).tree_wide.len(), 1, "{command}");
     }
@@ -75,6 +81,12 @@ fn other_commands_are_not_tree_wide() {
         "echo git stash",
         "git",
         "git switch",
+        "git stash --help",
+        "git --help stash",
+        "git clean -h",
+        "git reset --hard -h",
+        "git bisect --help",
+        "git clean -fd src",
     ] {
         assert_eq!(project.effects(command).tree_wide, [], "{command}");
     }

@@ -74,6 +74,11 @@ fn written_files_are_predicted() {
             "a.rs",
         ),
         ("git worktree remove --force src", "src"),
+        ("sd -f i a.rs x b.rs", "b.rs"),
+        ("sd -p x y a.rs; sd x y < b.rs", ""),
+        ("dos2unix -i a.rs; dos2unix -ih a.rs; unix2dos --info=c a.rs", ""),
+        ("dos2unix -ascii a.rs; dos2unix -iso b.rs", "a.rs | b.rs"),
+        ("git clean -fd src missing", "src"),
         // Wrappers
         ("sudo FOO=1 mv a.rs x", "a.rs | x"),
         ("timeout 60 rm a.rs", "a.rs"),
@@ -99,7 +104,22 @@ fn written_files_are_predicted() {
         ("eval 'rm a.rs'", "a.rs"),
         ("echo \"$(rm a.rs)\" `rm b.rs`", "a.rs | b.rs"),
         ("cat > new <<'EOF'\nrm a.rs\nEOF\nrm b.rs", "b.rs | new"),
+        // Functions and traps
+        ("f() { rm a.rs; }; cd src; f", "src/a.rs"),
+        ("function f { rm $F; }; F=a.rs f; F=b.rs; f", "a.rs | b.rs"),
+        ("f() { rm a.rs; }; g() { cd src; f; }; g", "src/a.rs"),
+        ("f() { rm a.rs; }; $UNSET", "a.rs"),
+        ("(rm() { :; }); rm a.rs", "a.rs"),
+        ("f() { rm a.rs; f; f; }; f", "a.rs"),
+        ("F=a.rs; f() { local F=none; }; f; rm $F", "a.rs"),
+        ("trap 'rm a.rs' EXIT", "a.rs"),
+        ("trap -- 'rm $F' INT EXIT; F=a.rs; cd src", "src/a.rs"),
+        ("(trap 'rm a.rs' EXIT); cd src", "a.rs"),
+        ("f() { rm a.rs; }; trap f EXIT; cd src", "src/a.rs"),
+        ("trap - EXIT; trap '' INT; trap -p", ""),
         // Directories
+        ("rm -r src; cmake -B src; cd src; ls > a.rs", "src | src/a.rs"),
+        ("make; rm -r src; sleep 1; cd src; ls > a.rs", "a.rs | src"),
         ("cd src && rm a.rs", "src/a.rs"),
         ("cd missing; rm a.rs", "a.rs"),
         ("cd missing && rm a.rs", ""),
@@ -155,6 +175,10 @@ fn variables_come_from_the_environment_unless_the_command_sets_them() {
     for (command, expected) in [
         ("touch ~/x $HOME/y", "home/x | home/y"),
         ("touch ~other/x", ""),
+        ("touch ${OUT_DIR:-src}/x", "out/x"),
+        ("touch \"${TMPDIR:-/tmp}/x\"", "/tmp/x"),
+        ("F=; rm ${F:-a.rs}", "a.rs"),
+        ("TMPDIR=src; rm ${TMPDIR:-/tmp}/a.rs", "src/a.rs"),
         ("touch $OUT_DIR/x $UNSET/y", "out/x"),
         ("OUT_DIR=src; touch $OUT_DIR/x", "src/x"),
         ("read OUT_DIR; touch $OUT_DIR/x", ""),
@@ -221,6 +245,17 @@ fn only_unknown_targets_of_writes_raise_a_doubt() {
         "git restore $(git diff --name-only)",
         "curl localhost | sh",
         "rm !(a.rs)",
+        "fd -e rs -x rm",
+        "fd -HX sd a b",
+        "fd --exec=rm",
+        "fd -x echo \\; --exec-batch mv {} {.}.bak",
+        "rm ${UNSET:-/tmp}/x",
+        "find . -name '*.rs' -delete",
+        "find . ! -name '*.pyc' -delete",
+        "find . -delete -name '*.pyc'",
+        "find . -name '*.pyc' -o -delete",
+        "find . -name '*.pyc' -exec rm {} a.rs \\;",
+        "rm -r src; cmake -B src; cd src; ls > a.rs",
         "for f in a b c d e f; do test -f $f || gone=$gone$f; done; rm $gone",
         "IFS=,; F=a.rs,b.rs; rm $F",
     ] {
@@ -235,6 +270,12 @@ fn only_unknown_targets_of_writes_raise_a_doubt() {
         "d=$(mktemp -d /tmp/x.XXXX); echo x > $d/a",
         "for f in a b c d e f; do test -f $f || gone=$gone$f; done; echo $gone",
         "find . -exec grep x {} +",
+        "fd -tx rm",
+        "fd -e rs -x wc -l",
+        "echo x > ${TMPDIR:-/tmp}/x",
+        "find -name '*.pyc' -delete",
+        "find . -type d -name __pycache__ -exec rm -rf {} +",
+        "trap 'rm -r $t' EXIT; t=$(mktemp -d)",
         "git commit -m \"$(date)\"",
     ] {
         assert_eq!(project.effects(command).doubt, None, "{command}");
@@ -254,6 +295,24 @@ fn partly_known_name_only_raises_a_doubt_if_it_could_be_in_the_project() {
     assert_eq!(doubt(&elsewhere.path().join("log")), None);
     assert_eq!(doubt(&project.root().join("src/log")), Some(Doubt::UnknownTargets));
     assert_eq!(doubt(project.root()), Some(Doubt::UnknownTargets));
+}
+
+#[test]
+fn removing_the_repository_affects_the_whole_checkout() {
+    let project = Project::new(Dialect::Sh);
+    project.write(".git/HEAD", "");
+    project.write(".git/index.lock", "");
+
+    for (command, expected) in [
+        ("rm -rf .git", true),
+        ("rm -rf ./.git/", true),
+        ("rm -rf .git/*", true),
+        ("mv .git old", true),
+        ("rm .git/index.lock", false),
+    ] {
+        let files = project.effects(command).files;
+        assert_eq!(files.iter().any(|file| file == project.root()), expected, "{command}");
+    }
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Parses a git command line into its directory, subcommand and arguments.
 
+use std::path::PathBuf;
+
 use super::queries::Repository;
 use crate::effects::{Doubt, RepoCommand};
 use crate::expansion::Scope;
@@ -43,7 +45,7 @@ pub(super) struct GitCall<'a> {
 }
 
 impl<'a> GitCall<'a> {
-    /// Returns `None` if the subcommand changes nothing, or if it or the directory is unknown.
+    /// Returns `None` if the call changes nothing, or if its subcommand or directory is unknown.
     pub(super) fn parse(words: &'a [String], scope: &Scope<'a>) -> Option<Self> {
         let global = Arguments::parse(words, &GLOBAL_SYNTAX);
         let (subcommand, rest) = words[words.len() - global.operands.len()..].split_first()?;
@@ -53,6 +55,14 @@ impl<'a> GitCall<'a> {
         let (_, syntax) = SUBCOMMANDS
             .iter()
             .find(|(names, _)| names.contains(&subcommand.as_str()))?;
+
+        let arguments = Arguments::parse(rest, syntax);
+        // `git bisect run` passes its options on to another program.
+        let is_passed_on = subcommand == "bisect" && arguments.operands.first() == Some(&"run");
+        let asks_for_help = arguments.has("-h --help") && rest.iter().any(|word| word == "-h" || word == "--help");
+        if global.has("-h --help") || (asks_for_help && !is_passed_on) {
+            return None;
+        }
 
         let mut scope = scope.clone();
         for dir in global.values("-C").chain(global.value("--work-tree")) {
@@ -66,7 +76,7 @@ impl<'a> GitCall<'a> {
             },
             scope,
             subcommand,
-            arguments: Arguments::parse(rest, syntax),
+            arguments,
         })
     }
 
@@ -78,6 +88,15 @@ impl<'a> GitCall<'a> {
     pub(super) fn is_path(&self, operand: &str) -> bool {
         let path = self.scope.resolve_target(operand);
         path.is_some_and(|path| path.exists() || !self.repository.tracked_files(operand).is_empty())
+    }
+
+    /// Resolves the operands if each one names a file or directory, rather than a pattern.
+    pub(super) fn named_paths(&self) -> Option<Vec<PathBuf>> {
+        let resolve = |pathspec: &&str| {
+            let is_plain = !MATCH_ALL_PATHSPECS.contains(pathspec) && !is_pattern(pathspec) && !pathspec.is_empty();
+            self.scope.resolve_path(pathspec).filter(|_| is_plain)
+        };
+        self.arguments.operands.iter().map(resolve).collect()
     }
 
     /// Lists the files that pathspecs match. Returns `None` if they match every file.
@@ -92,8 +111,7 @@ impl<'a> GitCall<'a> {
         }
 
         for &pathspec in pathspecs {
-            let is_pattern = pathspec.starts_with(':') || pathspec.contains(['*', '?', '[']);
-            if is_pattern && self.scope.resolve_path(pathspec).is_some_and(|path| !path.exists()) {
+            if is_pattern(pathspec) && self.scope.resolve_path(pathspec).is_some_and(|path| !path.exists()) {
                 files.extend(self.repository.tracked_files(pathspec));
             } else {
                 files.push(pathspec.to_owned());
@@ -114,4 +132,8 @@ impl<'a> GitCall<'a> {
             command,
         }
     }
+}
+
+fn is_pattern(pathspec: &str) -> bool {
+    pathspec.starts_with(':') || pathspec.contains(['*', '?', '['])
 }

@@ -171,7 +171,10 @@ fn predict_change(call: &GitCall<'_>, read_stdin: impl FnOnce() -> String) -> Ch
         // Without the pre-commit hook, the commit could include other agents' unfinished work.
         "commit" if arguments.has("-n --no-verify") => TreeWide(call.describe(Some("--no-verify"))),
         "pull" | "rebase" | "merge" if uses_autostash(call) => TreeWide(call.describe(Some("--autostash"))),
-        "clean" if !arguments.has("-n --dry-run") => TreeWide(call.describe(None)),
+        "clean" if !arguments.has("-n --dry-run") => match call.named_paths() {
+            Some(paths) if !paths.is_empty() => Files(paths.into_iter().filter(|path| path.exists()).collect()),
+            _ => TreeWide(call.describe(None)),
+        },
         "bisect" if !matches!(action, Some("log" | "view" | "visualize" | "terms")) => TreeWide(call.describe(None)),
         "stash" => predict_stash(call),
         "mv" => Transfer::new(operands, None).map_or(Nothing, |transfer| Files(transfer.written_paths(scope))),

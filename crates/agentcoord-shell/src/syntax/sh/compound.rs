@@ -1,7 +1,9 @@
 //! Parses the commands that contain other commands: groups, conditions, loops and functions.
 
+use std::rc::Rc;
+
 use super::Parser;
-use crate::syntax::tree::{Command, Input, Node};
+use crate::syntax::tree::{Command, Function, Input, Node};
 use crate::syntax::word::{UNKNOWN, Word, is_variable_char};
 
 const OPENING_KEYWORDS: &[&str] = &["{", "if", "for", "select", "while", "until", "case", "function"];
@@ -134,17 +136,16 @@ impl Parser<'_> {
     /// Parses what follows the `function` keyword.
     fn parse_function(&mut self) {
         self.skip_blanks();
-        self.read_word();
+        let name = self.read_word().unwrap_or_default();
         self.skip_blanks();
         self.eat("()");
-        self.parse_function_body();
+        self.parse_function_body(name);
     }
 
-    /// Calls to a function aren't followed, so its body counts as something that may run where it's defined.
-    pub(super) fn parse_function_body(&mut self) {
+    pub(super) fn parse_function_body(&mut self, name: String) {
         self.skip_blank_lines();
         let body = self.parse_nested(|parser| parser.parse_command(Vec::new()));
-        self.nodes.push(Node::Branch(body));
+        self.nodes.push(Node::Function(Rc::new(Function { name, body })));
     }
 
     /// Skips the rest of `[[ … ]]`, where `>` is a comparison rather than a redirection.

@@ -20,7 +20,7 @@ impl Parser<'_> {
                 continue;
             }
             if command.words.len() == 1 && self.eat("()") {
-                return self.parse_function_body();
+                return self.parse_function_body(command.words.remove(0));
             }
 
             let Some(word) = self.read_word() else { break };

@@ -120,11 +120,15 @@ impl Parser<'_> {
         }
     }
 
-    /// Reads what follows `${`. With an operator, as in `${NAME:-default}`, the value is unknown.
+    /// Reads what follows `${`. With an operator other than a plain default, the value is unknown.
     fn read_braced_variable(&mut self, quoting: Quoting, word: &mut Word) {
         let name = self.eat_while(is_variable_char);
         if self.eat("}") || self.eat("[@]}") {
             return push_variable(word, name, quoting);
+        }
+        if let Some((default, rest)) = split_plain_default(self.rest) {
+            self.rest = rest;
+            return push_variable(word, &format!("{name}:-{default}"), quoting);
         }
         word.push(UNKNOWN);
 
@@ -186,6 +190,13 @@ fn push_variable(word: &mut Word, name: &str, quoting: Quoting) {
     word.push_str(if quoting == Quoting::Quoted { "${" } else { "${=" });
     word.push_str(name);
     word.push('}');
+}
+
+/// Splits `:-DEFAULT}REST` into the default and the rest, if there's nothing to expand in the default.
+fn split_plain_default(text: &str) -> Option<(&str, &str)> {
+    let text = text.strip_prefix(":-")?;
+    let (default, rest) = text.split_at(text.find(|c| !is_variable_char(c) && !"/.-".contains(c))?);
+    Some((default, rest.strip_prefix('}')?))
 }
 
 /// Splits `((EXPRESSION))REST` into the expression and the rest.

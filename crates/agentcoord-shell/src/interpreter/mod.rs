@@ -1,9 +1,12 @@
 //! Walks through a command line, tracking the shell's state and collecting the effects of each command.
 
+mod deferred;
+
 use std::mem;
 use std::path::Path;
 use std::rc::Rc;
 
+use self::deferred::Deferred;
 use crate::builtins::{apply_assignments, apply_builtin, apply_declaration};
 use crate::effects::{Doubt, Effects};
 use crate::expansion::{Budget, Scope, ShellEnv};
@@ -20,6 +23,9 @@ const MAX_SCOPES: usize = 16;
 
 /// The programs that commonly create a directory which the script then changes to.
 const DIR_MAKERS: &[&str] = &["git", "mkdir", "mktemp"];
+
+/// Programs that change something, but never create a directory.
+const FILE_TOOLS: &[&str] = &["chmod", "kill", "rm", "rmdir", "sed", "sleep", "tee", "touch"];
 
 /// Programs and git subcommands that commonly come before a `cd`, and never create a directory.
 const READERS: &[&str] = &[
@@ -47,8 +53,11 @@ pub fn effects(command: &str, dialect: Dialect, env: &ShellEnv<'_>) -> Effects {
         script_depth: 0,
         has_run_program: false,
         has_made_dirs: false,
+        doubtful_removals: 0,
+        deferred: Deferred::default(),
     };
-    interpreter.visit_script(command, dialect, Scope::new(env, &budget));
+    interpreter.visit_shell(command, dialect, Scope::new(env, &budget));
+    interpreter.visit_uncalled_functions();
 
     let mut effects = interpreter.effects;
     effects.doubt = budget.doubt();
@@ -62,11 +71,14 @@ type Scopes<'a> = Vec<Scope<'a>>;
 struct Interpreter<'a> {
     budget: &'a Budget,
     effects: Effects,
-    /// How many levels of `sh -c` or `eval` surround the script.
+    /// How many levels of `sh -c`, `eval` or function calls surround the script.
     script_depth: usize,
     /// Until a program other than a mere reader has run, the directories are exactly as we see them.
     has_run_program: bool,
     has_made_dirs: bool,
+    /// How many of the removed directories a later program may have created again.
+    doubtful_removals: usize,
+    deferred: Deferred<'a>,
 }
 
 impl<'a> Interpreter<'a> {
@@ -134,7 +146,8 @@ impl<'a> Interpreter<'a> {
             Node::Branch(body) => return self.visit_optional(body, 1, scope),
             // The second round reveals the variables that change from one round to the next.
             Node::While(body) => return self.visit_optional(body, 2, scope),
-            Node::Subshell(body) => self.visit_nodes(body, &mut vec![scope.clone()]),
+            Node::Subshell(body) => self.visit_subshell(body, scope.clone()),
+            Node::Function(function) => self.define_function(function, scope.clone()),
             Node::Array { name, items } => scope.set_variable(name, scope.expand_all(items)),
             Node::Background => self.effects.runs_in_background = true,
             Node::Resume => scope.resume(),
@@ -188,12 +201,20 @@ impl<'a> Interpreter<'a> {
             return vec![scope];
         }
 
-        let Some(call) = find_call(&scope.expand_all(words)) else {
+        let words = scope.expand_all(words);
+        let Some(call) = find_call(&words) else {
             return vec![scope];
         };
+        if call.program == "trap" {
+            self.set_trap(&call.arguments);
+            return vec![scope];
+        }
         if call.program == "eval" {
             return self.visit_script(&call.arguments.join(" "), Dialect::Sh, scope);
         }
+
+        // A function may not be defined here, or its changes may be local, so the name counts as a program too.
+        let function_outcomes = self.call_function(&words[0], assignments, &scope);
 
         // After `cd DIR &&`, the rest only runs if it has succeeded.
         let previous_dir = scope.cwd();
@@ -206,21 +227,22 @@ impl<'a> Interpreter<'a> {
         } else if !self.has_run_program && scope.cwd().is_some_and(|dir| !dir.is_dir()) {
             scope.resume_later_in(previous_dir);
         }
-        vec![scope]
+        [vec![scope], function_outcomes].concat()
     }
 
     /// Predicts whether a directory will exist at this point. If it doesn't, the script carries on in the wrong one.
     fn can_enter(&self, dir: &Path) -> bool {
         let removed = &self.effects.removed_dirs;
-        let is_removed = self.budget.try_spend(removed.len()) && removed.iter().any(|gone| dir.starts_with(gone));
-        if self.has_made_dirs || (dir.is_dir() && !is_removed) {
+        let find_removal = || removed.iter().rposition(|gone| dir.starts_with(gone));
+        let last_removal = self.budget.try_spend(removed.len()).then(find_removal).flatten();
+        if self.has_made_dirs || (dir.is_dir() && last_removal.is_none()) {
             return true;
         }
 
         if self.has_run_program {
             self.budget.raise_doubt(Doubt::UnknownTargets);
         }
-        self.has_run_program && !is_removed
+        self.has_run_program && last_removal.is_none_or(|index| index < self.doubtful_removals)
     }
 
     fn visit_program(&mut self, call: &Call, command: &Command, mut scope: Scope<'a>) {
@@ -231,13 +253,17 @@ impl<'a> Interpreter<'a> {
             self.budget.raise_doubt(Doubt::UnknownTargets);
         }
 
+        if !is_reader(call) && !FILE_TOOLS.contains(&call.program.as_str()) {
+            self.doubtful_removals = self.effects.removed_dirs.len();
+        }
+
         if let Some(dialect) = Dialect::for_shell(&call.program) {
             let script = match find_script(dialect, &call.arguments) {
                 ScriptSource::Inline(script) => script,
                 ScriptSource::Stdin => read_stdin(command, &scope),
                 ScriptSource::File => String::new(),
             };
-            self.visit_script(&script, dialect, scope);
+            self.visit_shell(&script, dialect, scope);
         } else {
             programs::add_effects(call, command, &scope, &mut self.effects);
         }
