@@ -94,8 +94,14 @@ impl TaskOutcome {
     /// [`Error::NoResult`] if the task didn't complete, and [`Error::Invalid`] if the result isn't a `T`.
     pub fn result<T: DeserializeOwned>(&self) -> Result<T> {
         let json = self.json()?;
-        serde_json::from_str(json)
-            .map_err(|error| Error::invalid("result", json, format!("the type you asked for; {error}")))
+        serde_json::from_str(json).map_err(|error| {
+            let expected = format!("JSON that decodes as `{}`", std::any::type_name::<T>());
+            Error::Invalid {
+                field: "result",
+                given: format!("{error}, in the result of task {}", self.id),
+                allowed: expected,
+            }
+        })
     }
 
     fn json(&self) -> Result<&str> {

@@ -17,7 +17,9 @@ pub(crate) async fn measure(bench: &mut Bench) {
         1.25,
         "hash tables grow in steps",
     );
-    bench.row("library-waits", memory, waits::measure_memory).await;
+    bench
+        .row("library-waits", memory.headline(), waits::measure_memory)
+        .await;
 
     let handoff = row(
         "release → next holder of a semaphore with 64 permits, Redis",
@@ -35,7 +37,7 @@ pub(crate) async fn measure(bench: &mut Bench) {
 
 async fn measure_beside_bullmq(bench: &mut Bench) {
     let peer = "BullMQ's `waitUntilFinished`";
-    let why = "the waiter reads the event, and then the task and its result";
+    let why = "the event doesn't carry the result, so the waiter has to read it";
     let rows = [
         row("completion → waiter wakes, p99, Redis", peer, Time, 1.0, why).headline(),
         row("completion → waiter wakes, p99, SQLite", peer, Time, 1.0, why).headline(),
@@ -53,7 +55,7 @@ async fn measure_beside_bullmq(bench: &mut Bench) {
 
     let python = bench.options.python.clone();
     let peer = "BullMQ's Python worker";
-    let why = "each task crosses between Rust's threads and the event loop twice";
+    let why = "with one slot, Redis's script takes half of each task's time";
     let rows = [
         row("Python worker, no-op tasks, one slot, Redis", peer, Rate, 2.0, why).headline(),
         row("Python worker, no-op tasks, 50 slots, Redis", peer, Rate, 2.0, why).headline(),
