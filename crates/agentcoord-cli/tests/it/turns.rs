@@ -285,13 +285,13 @@ fn command_that_loses_its_slot_is_killed_on_request() {
 }
 
 #[test]
-fn slot_cannot_be_shared() {
+fn sharing_a_slot_has_no_effect_and_says_so() {
     let (_repositories, [one, _]) = two();
 
     let said = one.run(&["locks", "run", "@machine/build", "--shared", "--", "true"]);
 
     assert!(
-        said.exit == 2 && said.stderr.contains("machine.build"),
+        said.exit == 0 && said.stderr.contains("machine.build"),
         "{}",
         said.stderr
     );

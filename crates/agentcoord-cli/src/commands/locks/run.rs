@@ -51,10 +51,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     }
     if let Some(slot_name) = find_slot_name(&args.paths)? {
         if args.shared {
-            return Err(CliError::invalid(format!(
-                "--shared doesn't apply to {SLOT_PREFIX}{slot_name}, because each command gets a slot of its own. To \
+            context.note(&format!(
+                "--shared has no effect on {SLOT_PREFIX}{slot_name}, because each command gets a slot of its own. To \
                  let more commands run at once, raise the setting machine.{slot_name}"
-            )));
+            ));
         }
 
         let queued = QueuedCommand {
