@@ -1,26 +1,14 @@
 //! Follows code that runs later than where it's written: functions and traps.
 
-use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
-use super::{Interpreter, Scopes};
+use super::state::{Interpreter, Scopes};
 use crate::builtins::apply_assignments;
 use crate::effects::Doubt;
 use crate::expansion::{Budget, Scope};
 use crate::programs::options::{Arguments, Syntax};
 use crate::syntax::word::Word;
 use crate::syntax::{Dialect, Function, MAX_SCRIPT_DEPTH, Node};
-
-#[derive(Default)]
-pub(super) struct Deferred<'a> {
-    /// Every definition of each name, since a branch may decide which one applies.
-    functions: HashMap<String, Vec<Rc<Function>>>,
-    /// Each function with the state that it was defined in.
-    definitions: Vec<(Rc<Function>, Scope<'a>)>,
-    called: HashSet<String>,
-    /// The scripts that the current shell and its ancestors run when they exit.
-    traps: Vec<String>,
-}
 
 impl<'a> Interpreter<'a> {
     pub(super) fn define_function(&mut self, function: &Rc<Function>, scope: Scope<'a>) {

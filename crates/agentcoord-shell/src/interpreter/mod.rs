@@ -1,12 +1,13 @@
 //! Walks through a command line, tracking the shell's state and collecting the effects of each command.
 
 mod deferred;
+mod state;
 
 use std::mem;
 use std::path::Path;
 use std::rc::Rc;
 
-use self::deferred::Deferred;
+use self::state::{Deferred, Interpreter, Scopes};
 use crate::builtins::{apply_assignments, apply_builtin, apply_declaration};
 use crate::effects::{Doubt, Effects};
 use crate::expansion::{Budget, Scope, ShellEnv};
@@ -63,22 +64,6 @@ pub fn effects(command: &str, dialect: Dialect, env: &ShellEnv<'_>) -> Effects {
     effects.doubt = budget.doubt();
     summarize(&mut effects);
     effects
-}
-
-/// The states that the shell may be in, depending on which branches it has taken. The last one has taken them all.
-type Scopes<'a> = Vec<Scope<'a>>;
-
-struct Interpreter<'a> {
-    budget: &'a Budget,
-    effects: Effects,
-    /// How many levels of `sh -c`, `eval` or function calls surround the script.
-    script_depth: usize,
-    /// Until a program other than a mere reader has run, the directories are exactly as we see them.
-    has_run_program: bool,
-    has_made_dirs: bool,
-    /// How many of the removed directories a later program may have created again.
-    doubtful_removals: usize,
-    deferred: Deferred<'a>,
 }
 
 impl<'a> Interpreter<'a> {

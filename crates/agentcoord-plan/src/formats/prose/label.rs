@@ -1,7 +1,5 @@
 //! The numbers by which a plan refers to its own parts, such as `T014`, `2.1`, `#7` and `Phase II`.
 
-use super::statement::find_statements;
-
 /// Words for parts of a plan that follow one another.
 const PHASE_WORDS: &[&str] = &[
     "phase",
@@ -104,14 +102,6 @@ pub(crate) fn find_labels(text: &str) -> Vec<Label> {
         }
     }
     labels
-}
-
-/// Finds the one phase that a heading names anywhere, as in `Backend Phase 1`. `After Phase 1` is outside that phase.
-pub(crate) fn find_phase(heading: &str) -> Option<Label> {
-    let mut phases = find_labels(heading).into_iter().filter(Label::is_phase);
-    let phase = phases.next()?;
-
-    (phases.next().is_none() && find_statements(heading).is_empty()).then_some(phase)
 }
 
 /// Splits off the word before a number, along with whatever separates the two.
