@@ -16,6 +16,23 @@ pub(crate) struct Chromium {
     session: String,
 }
 
+/// Returns the driver and its address, unless it exits before it listens.
+fn start_driver() -> Option<(Child, String)> {
+    let mut driver = Command::new("chromedriver")
+        .arg("--port=0")
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("chromedriver cannot be started; `cargo xtask setup` installs it");
+
+    for line in BufReader::new(driver.stdout.take().unwrap()).lines() {
+        if let Some((_, port)) = line.unwrap().split_once("successfully on port ") {
+            return Some((driver, format!("127.0.0.1:{}", port.trim_end_matches('.'))));
+        }
+    }
+    driver.wait().unwrap();
+    None
+}
+
 impl Chromium {
     /// Opens a window of this size, and signs in.
     pub(crate) fn open(server: &mut Server, width: u32, height: u32) -> Self {
@@ -24,23 +41,8 @@ impl Chromium {
 
     /// Like `open`, for a screen with several device pixels for each CSS pixel.
     pub(crate) fn open_scaled(server: &mut Server, width: u32, height: u32, scale: u32) -> Self {
-        let driver = Command::new("chromedriver")
-            .arg("--port=0")
-            .stdout(Stdio::piped())
-            .spawn();
-        let mut driver = driver.expect("chromedriver cannot be started; `cargo xtask setup` installs it");
-        let mut lines = BufReader::new(driver.stdout.take().unwrap())
-            .lines()
-            .map(Result::unwrap);
-        let port = lines.find_map(|line| {
-            Some(
-                line.split_once("successfully on port ")?
-                    .1
-                    .trim_end_matches('.')
-                    .to_owned(),
-            )
-        });
-        let address = format!("127.0.0.1:{}", port.unwrap());
+        // chromedriver picks a port that's free for IPv6, and exits if the same one is taken for IPv4.
+        let (driver, address) = (0..5).find_map(|_| start_driver()).expect("chromedriver keeps exiting");
         let mut browser = Self {
             driver,
             address,
