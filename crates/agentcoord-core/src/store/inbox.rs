@@ -47,6 +47,7 @@ impl Store {
     }
 
     /// Finds messages to people in open threads that no person has answered, one for each thread, the oldest first.
+    /// A person's inbox shows [the newest ones](crate::limits::QUESTIONS).
     ///
     /// # Errors
     /// `Unavailable`; `Corrupt` when a record cannot be decoded.
