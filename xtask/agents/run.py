@@ -271,7 +271,7 @@ def meeting(first, second, server):
     theirs = "fn work() { second() }"
     steps = second.edit(scene.file("a.rs"), ours, theirs) + second.edit(scene.file("b.rs"), line, theirs)
     scene.finish("task-two", scene.start(second, "task-two", steps))
-    scene.check_meeting("task-two", "(rotate the keys)")
+    scene.check_meeting("task-two", '("rotate the keys")')
     scene.go()
     scene.finish("task-one", one)
     scene.check_released()
