@@ -114,7 +114,7 @@ impl Drop for Delivery {
     }
 }
 
-/// A claimed task. Once it's accepted, it stays claimed until it is ended, its lease ends, or the session ends.
+/// A claimed task. Once it's accepted, it stays claimed until it's finished, or its lease or session expires.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Task {
     claim: Owned<Arc<Claim>>,

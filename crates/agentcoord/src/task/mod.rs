@@ -491,7 +491,7 @@ impl Task {
     /// Returns the task to the queue after `delay`, without counting the attempt. In a worker's handler, return
     /// [`Failure::snooze`] instead.
     ///
-    /// The claim and its locks end now. The task keeps its place in the queue, and shows `reason` as its note in the
+    /// This frees the claim's locks. The task keeps its place in the queue, and shows `reason` as its note in the
     /// meantime. It can be snoozed any number of times, so fail it outright if waiting won't help.
     ///
     /// # Errors
