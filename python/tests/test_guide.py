@@ -10,7 +10,7 @@ import pytest
 from conftest import Command
 
 ROOT = Path(__file__).parents[2]
-GUIDE = ROOT / "docs/python.md"
+GUIDE = ROOT / "docs/guides/python.md"
 
 
 def test_blocks_of_the_guide_run(

@@ -1,4 +1,4 @@
-"""Generates docs/python-reference.md from the package's sources, and fails if the page was out of date."""
+"""Generates docs/reference/python.md from the package's sources, and fails if the page was out of date."""
 
 import ast
 import inspect
@@ -9,7 +9,7 @@ import agentcoord
 import pytest
 
 ROOT = Path(__file__).parents[2]
-PAGE = ROOT / "docs/python-reference.md"
+PAGE = ROOT / "docs/reference/python.md"
 PACKAGE = ROOT / "python/agentcoord"
 
 INTRODUCTION = """\
@@ -17,7 +17,7 @@ INTRODUCTION = """\
 
 Everything here can be imported from `agentcoord`. The classes in `agentcoord.aio` have the same methods, which you
 await, apart from `locks`, `semaphore` and `EventStream.close`. Durations are in seconds, and `FileLock` is another name
-for `Lock`. The [guide](python.md) has examples.
+for `Lock`. The [guide](../guides/python.md) has examples.
 
 This page is generated from the package by `python/tests/test_reference.py`.
 """

@@ -10,7 +10,10 @@ use crate::{command, limits, lua, python, report, verbs};
 /// The path of a page, and the function that returns its text.
 type Page = (&'static str, fn() -> Result<String>);
 
-const PAGES: [Page; 2] = [("docs/verbs.md", verbs_page), ("docs/limits.md", limits::page)];
+const PAGES: [Page; 2] = [
+    ("docs/internals/verbs.md", verbs_page),
+    ("docs/reference/limits.md", limits::page),
+];
 
 /// Returns the path and the text of every generated file.
 fn generate() -> Result<Vec<(String, String)>> {

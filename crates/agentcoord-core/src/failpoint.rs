@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 static HOOK: OnceLock<fn(&'static str)> = OnceLock::new();
 
-/// Every place, in the order of the protocol; see `docs/failover.md`.
+/// Every place, in the order of the protocol; see `docs/internals/failover.md`.
 pub const ALL: [&str; 17] = [
     "request/intended",
     "request/answered",

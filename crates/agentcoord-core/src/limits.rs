@@ -1,6 +1,6 @@
 //! Every default and every bound, in one place.
 //!
-//! `cargo xtask docs` makes `docs/limits.md` from this file. The `//` line above constants is the heading of their table,
+//! `cargo xtask docs` makes `docs/reference/limits.md` from this file. The `//` line above constants is the heading of their table,
 //! the `///` lines of a constant are its row, and the comment behind it is its unit.
 
 // Agents

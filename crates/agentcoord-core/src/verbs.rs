@@ -1,4 +1,4 @@
-//! The table of all verbs. The machine, the library of scripts and `docs/verbs.md` are made from it.
+//! The table of all verbs. The machine, the library of scripts and `docs/internals/verbs.md` are made from it.
 
 /// Passes all verbs to a macro as `noun/verb: Request`. The request type is in the module of the noun, the rule is the
 /// function `machine::noun::verb`, and the script is `lua/noun/verb.lua`.

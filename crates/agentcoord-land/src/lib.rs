@@ -1,4 +1,4 @@
-//! A merge queue that runs on the developer's machine. `docs/landing.md` describes it for users.
+//! A merge queue that runs on the developer's machine. `docs/guides/landing.md` describes it for users.
 //!
 //! This crate is internal to AgentCoord, and its API may change in any release.
 //!

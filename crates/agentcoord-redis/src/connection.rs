@@ -294,7 +294,7 @@ impl Connection {
         }
         let (url, commands) = (&self.url, forbidden.join(", "));
         Err(Fault::login(format!(
-            "the Redis user at {url} must not run {commands} on the keys of agentcoord; docs/redis.md lists the permissions"
+            "the Redis user at {url} must not run {commands} on the keys of agentcoord; docs/guides/redis.md lists the permissions"
         )))
     }
 }

@@ -150,7 +150,7 @@ impl Fault {
                 detail,
             },
             "NOPERM" | "NOAUTH" => Self::login(format!(
-                "this Redis user needs the permissions that docs/redis.md lists ({code} {detail})"
+                "this Redis user needs the permissions that docs/guides/redis.md lists ({code} {detail})"
             )),
             "WRONGTYPE" | "CORRUPT" => Self::Corrupt {
                 key: key_in(&detail),

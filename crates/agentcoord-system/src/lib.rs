@@ -10,7 +10,7 @@
 //! - [`terminal`]: what a terminal or a pipe tells about its reader.
 //!
 //! `unix/` is for Linux and macOS. Where these two differ, it has a file for each. What Windows does in another way is
-//! in `docs/windows.md`.
+//! in `docs/guides/windows.md`.
 
 #[cfg(unix)]
 #[path = "unix/mod.rs"]

@@ -67,7 +67,7 @@
 //! | ask a person | [`CoordinationClient::request_approval`] | [`ApprovalWorkflow`] |
 //! | record a decision | [`CoordinationClient::log_decision`] | [`AuditLog`] |
 //!
-//! `docs/rust.md` in the repository is a longer guide. The [`core`] crate has the raw requests and records, which most
+//! `docs/guides/rust.md` in the repository is a longer guide. The [`core`] crate has the raw requests and records, which most
 //! programs never need.
 
 mod approval;
@@ -186,5 +186,5 @@ pub mod purge {
 
 /// Runs the code in the guide.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/rust.md")]
+#[doc = include_str!("../../../docs/guides/rust.md")]
 struct Guide;

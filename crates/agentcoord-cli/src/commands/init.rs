@@ -23,7 +23,7 @@ const PROMPTS_HINT: &str = "to answer permission prompts in the inbox or on your
     after_help = "The hooks lock each file that an agent edits, and refuse edits of files that another agent holds. \
      The MCP server offers tools for tasks, messages and approvals. `agentcoord try` gets the project's check, such \
      as `make test`, if there is one. Everything else in the files stays as it is. The \
-     hooks do nothing where `agentcoord` is not installed, so you can commit them. Guide: docs/coding-agents.md"
+     hooks do nothing where `agentcoord` is not installed, so you can commit them. Guide: docs/guides/coding-agents.md"
 )]
 pub(crate) struct Args {
     /// The program, such as claude-code; repeat for several [default: those that are found]

@@ -229,9 +229,9 @@ fn anchor_in_a_git_note_is_found_without_being_named() {
     );
 }
 
-/// Returns the fenced block of a language in `docs/audit.md`.
+/// Returns the fenced block of a language in `docs/guides/audit.md`.
 fn documented(language: &str) -> String {
-    let page = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../docs/audit.md");
+    let page = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../docs/guides/audit.md");
     let page = std::fs::read_to_string(page).unwrap();
     let (_, rest) = page.split_once(&format!("```{language}\n")).unwrap();
     rest.split_once("```").unwrap().0.to_owned()
@@ -253,7 +253,7 @@ fn export_can_be_verified_by_others() {
         std::fs::read_to_string(repository.root().join("log.jsonl")).unwrap(),
         said.stdout
     );
-    // The hashes, computed by the rule in docs/audit.md.
+    // The hashes, computed by the rule in docs/guides/audit.md.
     let mut hash = "0".repeat(64);
     for (line, seq) in said.stdout.lines().zip(1..) {
         let line: Value = serde_json::from_str(line).unwrap();
@@ -264,7 +264,7 @@ fn export_can_be_verified_by_others() {
         assert!(serde_json::from_str::<Value>(line["entry"].as_str().unwrap()).unwrap()["context"].is_string());
     }
     assert_eq!(hash, head);
-    // The program in docs/audit.md computes the same.
+    // The program in docs/guides/audit.md computes the same.
     let program = documented("python");
     let run = |export: &str| {
         std::fs::write(repository.root().join("log.jsonl"), export).unwrap();

@@ -18,21 +18,21 @@ fn repository() -> PathBuf {
 
 /// The guides whose console blocks run on both backends.
 const PAGES: [&str; 5] = [
-    "docs/coding-agents.md",
-    "docs/tasks.md",
-    "docs/approvals.md",
-    "docs/people.md",
-    "docs/audit.md",
+    "docs/guides/coding-agents.md",
+    "docs/guides/tasks.md",
+    "docs/guides/approvals.md",
+    "docs/guides/supervising.md",
+    "docs/guides/audit.md",
 ];
 
 const README: &str = "README.md";
-const TUTORIAL: &str = "docs/tutorial.md";
+const TUTORIAL: &str = "docs/getting-started/tutorial.md";
 /// The address of the server that `docker compose` starts. The tests put their own server in its place.
 const COMPOSE_URL: &str = "redis://127.0.0.1:6379";
 
 /// The guide for several hosts. Its console blocks need a server.
-const HOSTS: &str = "docs/hosts.md";
-const REDIS: &str = "docs/redis.md";
+const HOSTS: &str = "docs/guides/multiple-machines.md";
+const REDIS: &str = "docs/guides/redis.md";
 
 /// Returns the text of a file of the repository.
 fn text(path: &str) -> String {
@@ -308,7 +308,7 @@ fn redis_user_with_the_permissions_of_the_guide_can_do_everything() {
 #[test]
 fn every_tampering_of_the_audit_guide_has_its_test() {
     let tests = text("crates/agentcoord/tests/it/tampering.rs");
-    let guide = text("docs/audit.md");
+    let guide = text("docs/guides/audit.md");
     let (_, table) = guide.split_once("| `audit verify` says | Test |").unwrap();
     let rows: Vec<&str> = table
         .lines()

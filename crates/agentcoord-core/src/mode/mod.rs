@@ -1,7 +1,7 @@
 //! The row that says which engine serves a workspace, and [`decide`], which chooses the next one: values and pure functions.
 //!
 //! The file engine keeps the row and its published word, and the crate `agentcoord` carries the decision out. The model in
-//! the testkit runs the same function through every order of events. The protocol and its proof are in `docs/failover.md`.
+//! the testkit runs the same function through every order of events. The protocol and its proof are in `docs/internals/failover.md`.
 
 mod decide;
 

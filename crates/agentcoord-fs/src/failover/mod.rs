@@ -1,4 +1,4 @@
-//! This host's part of the failover between Redis and the files; `docs/failover.md` describes the protocol.
+//! This host's part of the failover between Redis and the files; `docs/internals/failover.md` describes the protocol.
 //!
 //! While Redis serves, each process writes its answers to a [`journal`], and a [`replica`] follows the log of Redis.
 //! [`watermarks`] tell how far both go. Without journals, [`seen_changes`] tells what the host has seen. [`mode`]

@@ -1,4 +1,4 @@
-//! Failover between Redis and files without loss of data; the protocol is in `docs/failover.md`.
+//! Failover between Redis and files without loss of data; the protocol is in `docs/internals/failover.md`.
 //!
 //! [`journaled`] journals the answers of Redis on this host before callers get them. [`replicate`] applies the log of
 //! Redis to the files. [`failback`] copies the files back to Redis, and [`resync`] data from Redis that the files lack.

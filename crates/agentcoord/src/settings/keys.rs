@@ -1,4 +1,4 @@
-//! The table of all settings. Parsing, validation, `agentcoord config` and docs/settings.md are all driven by it.
+//! The table of all settings. Parsing, validation, `agentcoord config` and docs/reference/settings.md are all driven by it.
 
 use std::fmt;
 use std::time::Duration;

@@ -132,5 +132,5 @@ async fn several_schedulers_create_each_run_once() {
 fn the_guide_shows_the_tested_recipe() {
     let example = include_str!("../../../../examples/recurring.rs");
     let (_, function) = example.split_once("pub(crate) ").unwrap();
-    assert!(include_str!("../../../../docs/rust.md").contains(function));
+    assert!(include_str!("../../../../docs/guides/rust.md").contains(function));
 }

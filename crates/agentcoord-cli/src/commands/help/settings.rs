@@ -34,7 +34,7 @@ build = 2
 
 /// What stands after the table.
 const AFTER: &str = "\
-| `machine.NAME` | how many commands may use `@machine/NAME` [at once](turns.md); 0 is off | a whole number up to 64 | 1; for `build` \
+| `machine.NAME` | how many commands may use `@machine/NAME` [at once](../guides/build-queue.md); 0 is off | a whole number up to 64 | 1; for `build` \
 by cores and memory | no |
 
 The last column says when a repository's value counts. `yes`: in every clone. `after agentcoord trust`: for each \
@@ -53,8 +53,8 @@ still needs `agentcoord trust`, it fails to open with `Refused`.
 |---|---|
 | `AGENTCOORD_LOCK` | [`--under-lock`](cli.md#global-options): refuse writes when this lock has ended |
 | `AGENTCOORD_TRUST` | the digest of a repository's settings, where no person can run [`agentcoord trust`](cli.md#agentcoord-trust) |
-| `AGENTCOORD_SERVE_TOKEN`, `AGENTCOORD_MCP_TOKEN` | the token that [`serve`](serve.md) and `mcp --http` ask for, instead of a new one |
-| `AGENTCOORD_NTFY_TOKEN` | the access token of your [ntfy server](notify.md) |
+| `AGENTCOORD_SERVE_TOKEN`, `AGENTCOORD_MCP_TOKEN` | the token that [`serve`](../guides/dashboard.md) and `mcp --http` ask for, instead of a new one |
+| `AGENTCOORD_NTFY_TOKEN` | the access token of your [ntfy server](../guides/notifications.md) |
 
 | A command gets | From |
 |---|---|
@@ -65,7 +65,7 @@ still needs `agentcoord trust`, it fails to open with `Refused`.
 | `AGENTCOORD_SESSION` | `run` and `tasks work`: the session for which it acts there |
 | `AGENTCOORD_TASK`, `AGENTCOORD_TASK_ID` | [`tasks work`](cli.md#agentcoord-tasks-work): the task as JSON, and its id |
 | `AGENTCOORD_SLOT_TOKENS` | `locks run @machine/NAME` and checks: lets the commands inside use the same slot |
-| `AGENTCOORD_SLOT` | `locks run @machine/NAME`: the number of the [slot](turns.md), for ports and databases |
+| `AGENTCOORD_SLOT` | `locks run @machine/NAME`: the number of the [slot](../guides/build-queue.md), for ports and databases |
 ";
 
 /// Returns the page.
