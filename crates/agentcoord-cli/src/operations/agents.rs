@@ -1,4 +1,4 @@
-//! Lists agents for the commands that show them, without the ones whose process has died.
+//! Lists agents for the commands that show them, leaving out any whose process has died.
 
 use agentcoord::core::agent::Agent;
 use agentcoord::core::store::Backend;

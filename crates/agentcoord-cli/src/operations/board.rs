@@ -37,7 +37,7 @@ pub(crate) async fn send_post(context: &Context, request: impl Verb<Reply = Post
     })
 }
 
-/// Finds a thread by the id that a user typed.
+/// Finds a thread by the ID that a user typed.
 pub(crate) async fn find_thread(context: &Context, typed_id: &str) -> Result<Thread, CliError> {
     let prefix = IdPrefix::parse("id", typed_id)?;
     Ok(Board::find(&context.store().await?, &prefix).await?)
@@ -48,7 +48,7 @@ async fn explain_unknown_addressee(context: &Context, addressee: &str) -> CliErr
         noun: Noun::Agent,
         id: addressee.to_owned(),
     });
-    error.message = format!("unknown addressee `{addressee}`: no agent has this name, and no live agent has this role");
+    error.message = format!("unknown recipient `{addressee}`: no agent has this name, and no live agent has this role");
 
     // The suggestion is optional, and a second failure mustn't hide the first.
     let agents = match context.store().await {
@@ -64,5 +64,5 @@ async fn explain_unknown_addressee(context: &Context, addressee: &str) -> CliErr
             .details(json!({"noun": "agent", "id": addressee, "did_you_mean": closest}))
             .next("did you mean", format!("--to {}", shell_quote(&format!("@{closest}"))));
     }
-    error.next("the people here", "--to @human")
+    error.next("send it to a person", "--to @human")
 }

@@ -1,4 +1,5 @@
-//! The command line's side of a check: explains a missing one, waits for a build slot and the lock, and shows the output.
+//! The CLI's side of running a check: explains how to set one up, waits for a build slot and the lock, and shows the
+//! output.
 
 use std::convert::Infallible;
 use std::fs::File;
@@ -31,7 +32,7 @@ const MAX_SHOWN_BYTES: u64 = 4_000;
 /// The result of a check, as far as a command is concerned.
 pub(crate) enum Checked {
     Passed(TreeId),
-    /// The command should exit like this. The check's output has been shown.
+    /// The check failed, and the command should exit with this status. The check's output has already been shown.
     Failed(Exit),
 }
 
@@ -52,7 +53,10 @@ pub(crate) fn require_recipe(
     );
     let found = detect_check(&checkout.root);
     if let Some(found) = found {
-        error = error.next(format!("set it to `{found}`, which was found here"), "agentcoord init");
+        error = error.next(
+            format!("set it to `{found}`, which was detected in this repository"),
+            "agentcoord init",
+        );
     }
     Err(error
         .next(
@@ -154,7 +158,7 @@ impl Reporter for Context {
     }
 }
 
-/// Returns the last lines of a log, without colours. A log that's gone has none.
+/// Returns the last lines of a log with colors stripped, or nothing if the log is gone.
 pub(crate) fn last_lines(log: &Path) -> Vec<String> {
     let end = read_end(log).unwrap_or_default();
     let text = strip_str(&String::from_utf8_lossy(&end)).to_string();

@@ -7,7 +7,7 @@ use agentcoord_git::Checkout;
 
 use crate::context::Context;
 
-/// Finds the changed files among `paths`, or if there are none, among the files that `owner` has locked.
+/// Finds the changed files among `paths`, or if `paths` is empty, among the files that `owner` has locked.
 pub(crate) async fn select_files(
     context: &Context,
     owner: Option<&LockOwner>,

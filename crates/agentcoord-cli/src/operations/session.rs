@@ -8,7 +8,7 @@ use crate::output;
 pub(crate) async fn close_session(client: &CoordinationClient, consequence: &str) {
     if let Err(error) = client.close().await {
         output::complain(&format!(
-            "warning: the session was not closed ({error}); {consequence}\n"
+            "warning: could not close the session ({error}); {consequence}\n"
         ));
     }
 }

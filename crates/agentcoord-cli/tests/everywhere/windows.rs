@@ -109,7 +109,7 @@ fn script_that_loses_its_lock_ends_with_the_programs_that_it_has_started() {
     assert!(lines.any(|line| line.contains("http://")));
     repository.said("", &["locks", "revoke", "src/a.rs", "-m", "enough"]);
     // The pipe ends with the last process that has it.
-    assert!(lines.collect::<String>().contains("is lost"));
+    assert!(lines.collect::<String>().contains("was lost"));
     assert_eq!(run.wait().unwrap().code(), Some(143));
     let log = repository.said("", &["audit"]);
     assert!(log.contains(&std::env::var("USERNAME").unwrap()), "{log}");

@@ -120,7 +120,7 @@ fn answer_to_a_question_reaches_the_agent_with_its_next_action_and_at_the_end_of
     let said = person.run(&["agents", "tell", &agent.name(), "go on"]);
     assert!(
         said.stderr
-            .contains("has ended its turn, and reads this with its next prompt"),
+            .contains("has ended its turn and won't see this until its next prompt"),
         "{}",
         said.stderr
     );

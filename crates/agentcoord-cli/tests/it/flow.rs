@@ -34,7 +34,7 @@ fn end_of_a_task_answers_with_the_next_one() {
         .to_owned();
     let last = ann.run(&["tasks", "done", &second, "--next"]);
     assert!(
-        last.exit == 0 && last.stdout.contains("2 tasks done, none is left"),
+        last.exit == 0 && last.stdout.contains("2 tasks done, none left"),
         "{}",
         last.stdout
     );
@@ -61,7 +61,8 @@ fn answer_without_a_task_says_what_is_left() {
     ann.data(&["tasks", "done", &one]);
     let left = ben.run(&["tasks", "claim", "--tag", "backend"]);
     assert!(
-        left.stdout.contains("1 task pending, for other tags or capabilities"),
+        left.stdout
+            .contains("1 task pending, but only for other tags or capabilities"),
         "{}",
         left.stdout
     );
@@ -77,7 +78,7 @@ fn wait_for_a_task_ends_when_none_can_come() {
     ann.data(&["tasks", "done", &one]);
     let said = waiting.finish();
     assert!(
-        said.exit == 6 && said.stdout.contains("1 task done, none is left"),
+        said.exit == 6 && said.stdout.contains("1 task done, none left"),
         "{}{}",
         said.stdout,
         said.stderr

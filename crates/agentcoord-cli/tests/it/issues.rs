@@ -161,8 +161,8 @@ fn wrong_issues_are_named_and_nothing_is_written() {
     let said = terminal.run(&["tasks", "import", "cut.json"]);
     assert_eq!(said.exit, 2, "{}", said.stderr);
     for (typed, expected) in [
-        ("#43", "no task comes from issue #43"),
-        ("#x", "the number of an issue, such as #42"),
+        ("#43", "no task was imported from issue #43"),
+        ("#x", "an issue number, such as #42"),
     ] {
         let said = terminal.run(&["tasks", "claim", typed]);
         assert!(said.stderr.contains(expected), "{}", said.stderr);

@@ -98,7 +98,7 @@ fn command_that_must_not_outlive_its_lock_is_ended_when_a_person_revokes_it() {
     let said = revoked(&repository.terminal(), &["--on-loss", "kill"]).finish();
     assert_eq!(said.exit, 143, "{}", said.stderr);
     assert_eq!(
-        said.stderr.matches("warning: the lock on src/ is lost").count(),
+        said.stderr.matches("warning: the lock on src/ was lost").count(),
         1,
         "{}",
         said.stderr
@@ -111,7 +111,7 @@ fn command_goes_on_without_its_lock_and_a_warning_tells_at_once() {
     let mut running = revoked(&repository.terminal(), &[]);
     let mut lines = BufReader::new(running.child().stderr.take().unwrap()).lines();
     let warning = lines.next().unwrap().unwrap();
-    assert!(warning.starts_with("warning: the lock on src/ is lost"), "{warning}");
+    assert!(warning.starts_with("warning: the lock on src/ was lost"), "{warning}");
     running.signal(Signal::TERM);
     assert_eq!(running.finish().exit, 143, "it has run until now");
     assert_eq!(lines.count(), 0, "it is told once");

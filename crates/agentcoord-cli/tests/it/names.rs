@@ -30,7 +30,7 @@ fn directory_without_a_slash_is_locked_with_everything_in_it() {
     let said = amber.run(&["locks", "acquire", "packages"]);
     assert!(
         said.stdout
-            .starts_with("locked packages/ (the directory with everything in it"),
+            .starts_with("locked packages/ (the directory and everything in it"),
         "{}",
         said.stdout
     );

@@ -222,7 +222,7 @@ fn lock_of_another_command_of_the_same_agent_is_called_that() {
             &script,
         ]);
         assert!(
-            said.exit == 4 && said.stderr.contains("a is locked by another command of amber ("),
+            said.exit == 4 && said.stderr.contains("a is locked by another command run by amber ("),
             "{}",
             said.stderr
         );

@@ -103,7 +103,7 @@ fn plan_is_followed(repository: &Repository, terminal: &Terminal) {
     );
 
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);
-    assert_eq!(said.stdout, "1 task created, 1 updated, 1 closed, 2 existed already\n");
+    assert_eq!(said.stdout, "1 task created, 1 updated, 1 closed, 2 already existed\n");
     assert!(
         said.stderr
             .contains("changed in PLAN.md, but an agent has begun or finished them: Write the form")
@@ -117,7 +117,7 @@ fn plan_is_followed(repository: &Repository, terminal: &Terminal) {
     // Finished tasks are recognised, too.
     ann.data(&["tasks", "done", form.as_str().unwrap()]);
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);
-    assert_eq!(said.stdout, "0 tasks created, 4 existed already\n");
+    assert_eq!(said.stdout, "0 tasks created, 4 already existed\n");
     write(repository, "PLAN.md", PLAN.replace("- [ ] Invoices\n  As PDF.\n", ""));
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);
     assert!(
@@ -269,7 +269,7 @@ fn tasks_of_task_master_keep_their_order_and_their_parts() {
     file["master"]["tasks"][2]["subtasks"][0]["status"] = json!("done");
     assert_eq!(
         import(&file).stdout,
-        "0 tasks created, 3 updated, 1 closed, 1 existed already\n"
+        "0 tasks created, 3 updated, 1 closed, 1 already existed\n"
     );
 }
 
@@ -400,7 +400,7 @@ fn plan_without_check_boxes_says_what_was_taken() {
     );
     assert_eq!(
         import_from_stdin(&terminal, plan.as_bytes()).stdout,
-        "0 tasks created, 2 existed already\n"
+        "0 tasks created, 2 already existed\n"
     );
     write(&repository, "PLAN.md", "# Plan\n\nNothing yet.\n");
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);

@@ -94,7 +94,7 @@ fn slots_limit_commands_and_a_killed_one_frees_its_slot() {
 
     let refused = terminal.run(&["locks", "run", "@gpu", "--slots", "2", "--wait", "0", "--", "true"]);
     assert_eq!(refused.exit, 4);
-    assert!(refused.stderr.contains("in use, by amber, heron"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("in use by amber, heron"), "{}", refused.stderr);
 
     let mut waiter = start_holder(&terminal, "raven");
     heron.signal(Signal::KILL);

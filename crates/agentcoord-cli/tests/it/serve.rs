@@ -203,7 +203,10 @@ fn vote_counts_for_the_action_that_was_shown() {
     let without = server.post(&path, &json!({"action": "approve"}));
     assert!(without.status == 409 && without.body.contains("digest"), "{without:?}");
     let other = server.post(&path, &json!({"action": "approve", "digest": "0".repeat(24)}));
-    assert!(other.status == 409 && other.body.contains("read it again"), "{other:?}");
+    assert!(
+        other.status == 409 && other.body.contains("review it again"),
+        "{other:?}"
+    );
     assert_eq!(
         server
             .post(&path, &json!({"action": "reject", "digest": digest, "text": "-1"}))

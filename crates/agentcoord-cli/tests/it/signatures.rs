@@ -356,7 +356,7 @@ fn vote_is_refused_when_the_action_is_not_the_one_that_was_seen() {
     let id = project.ask(&[]);
     let refused = ada.run(&["approve", &id, "--digest", "0000"]);
     assert!(
-        refused.exit == 5 && refused.stderr.contains("read it again"),
+        refused.exit == 5 && refused.stderr.contains("review it again"),
         "{}",
         refused.stderr
     );

@@ -138,7 +138,7 @@ fn command_runs_at_once_where_no_turn_can_be_taken() {
     let sandbox = one.variable("XDG_STATE_HOME", "/dev/null/state");
     let said = sandbox.run(&["locks", "run", "@machine/build", "--", "echo", "ran"]);
     assert_eq!((said.exit, said.stdout.as_str()), (0, "ran\n"), "{}", said.stderr);
-    assert!(said.stderr.contains("without a turn"), "{}", said.stderr);
+    assert!(said.stderr.contains("without a build slot"), "{}", said.stderr);
 }
 
 #[test]
@@ -281,7 +281,7 @@ fn command_that_loses_its_slot_is_killed_on_request() {
 
     let said = running.finish();
     assert_eq!(said.exit, 143, "{}", said.stderr);
-    assert!(said.stderr.contains("lost its slot"), "{}", said.stderr);
+    assert!(said.stderr.contains("lost its @machine/build slot"), "{}", said.stderr);
 }
 
 #[test]

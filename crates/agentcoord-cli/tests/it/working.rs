@@ -118,7 +118,7 @@ fn worker_until_empty_names_each_failure_and_ends_with_8_when_a_task_has_failed_
     let said = work(&terminal, &["--until-empty"], script).finish();
     assert_eq!(said.exit, 8, "{}", said.stderr);
     let told =
-        ["next attempt in about 0s", "no further attempt"].map(|fate| format!("{bad} bad one: exit code 7 ({fate})\n"));
+        ["next attempt in about 0s", "won't be retried"].map(|fate| format!("{bad} bad one: exit code 7 ({fate})\n"));
     assert_eq!(said.stderr, told.concat() + "0 done, 1 retried, 1 failed\n");
     assert_eq!(show(&terminal, &bad)["status"], "dead");
 }
@@ -316,7 +316,7 @@ fn command_that_cannot_be_started_burns_no_task() {
     for (program, code) in [("no-such-command", 127), ("./plain", 126)] {
         let said = terminal.run(&["tasks", "work", "--", program]);
         assert_eq!(said.exit, code, "{}", said.stderr);
-        assert!(said.stderr.contains("cannot be started"), "{}", said.stderr);
+        assert!(said.stderr.contains("could not start"), "{}", said.stderr);
     }
     let task = show(&terminal, &id);
     assert_eq!((&task["status"], &task["attempt"]), (&json!("pending"), &json!(0)));

@@ -7,10 +7,10 @@ use super::detail::AgentDetail;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Why.
+/// Arguments for `agents deregister`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Reason, for the log
+    /// Why the session is ending; recorded in the log
     #[arg(short = 'm', long, value_name = "TEXT")]
     reason: Option<String>,
 }
@@ -18,7 +18,7 @@ pub(crate) struct Args {
 /// Ends the session.
 ///
 /// # Errors
-/// `NOT_FOUND` for an unknown agent, `STALE` when its session has ended already.
+/// `NOT_FOUND` if the agent is unknown, or `STALE` if its session has already ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     let caller = context.invocation().caller(IfUnknown::Fail).await?;
     context

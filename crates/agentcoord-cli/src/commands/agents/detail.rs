@@ -1,4 +1,4 @@
-//! One agent in full, as `agents show` and the verbs that change an agent print it.
+//! The detailed view of one agent, printed by `agents show` and by the subcommands that change an agent.
 
 use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::STUCK_AFTER;
@@ -25,7 +25,7 @@ impl Render for AgentDetail {
 }
 
 impl AgentDetail {
-    /// Looks up an agent by its name, its id, or a unique prefix of its id.
+    /// Looks up an agent by name, ID or unique ID prefix.
     pub(super) async fn find(context: &Context, name_or_id: &str) -> Result<Self, CliError> {
         let agent = context.store().await?.agents().find(name_or_id).await?;
         let stuck_after = context.settings().duration(STUCK_AFTER);

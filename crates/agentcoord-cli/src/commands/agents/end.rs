@@ -1,4 +1,4 @@
-//! The end of an agent's process, after a person has ended its session.
+//! Stops an agent's process after a person has evicted the agent.
 
 use std::time::{Duration, Instant};
 
@@ -10,10 +10,10 @@ use agentcoord_system::signals::{self, Signal};
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Time between the signal that ends a process and its kill.
+/// How long a process gets to exit after SIGTERM before it's killed.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Returns whether the process of an agent runs on this machine.
+/// Returns whether the agent's process is running on this machine.
 pub(super) fn runs(agent: &Agent) -> bool {
     agent
         .process
@@ -21,19 +21,19 @@ pub(super) fn runs(agent: &Agent) -> bool {
         .is_some_and(|process| process::is_alive(process) == Liveness::Alive)
 }
 
-/// Ends the process of an agent, or says that it goes on. `agents` are those that lived before. A process that has other
-/// agents too is left alone.
+/// Stops the agent's process if `kill` is set, and otherwise notes that it's still running. A process that's shared
+/// with other agents is left alone. `agents` lists the agents that were live before the eviction.
 ///
 /// # Errors
-/// When no thread can wait for the end.
+/// Fails if the blocking task that waits for the process to exit can't complete.
 pub(super) async fn process(context: &Context, agent: &Agent, agents: &[Agent], kill: bool) -> Result<(), CliError> {
     let Some(process) = agent.process.as_ref().filter(|_| runs(agent)) else {
         match &agent.process {
             Some(_) if kill && agent.host != agentcoord::machine_name() => {
-                context.note(&format!("its process runs on {}; end it there", agent.host));
+                context.note(&format!("the agent's process is on {}; stop it there", agent.host));
             }
             None if kill => {
-                context.note("no process is known for it, so none was ended");
+                context.note("the agent has no known process, so nothing was killed");
             }
             _ => {}
         }
@@ -47,37 +47,37 @@ pub(super) async fn process(context: &Context, agent: &Agent, agents: &[Agent], 
     let (pid, name) = (process.pid, &agent.name);
     if !others.is_empty() {
         context.note(&format!(
-            "its process {pid} goes on, because it also runs {}",
+            "left process {pid} running, because it also runs {}",
             others.join(", ")
         ));
     } else if kill {
         let process = process.clone();
         let ended = tokio::task::spawn_blocking(move || end(&process)).await;
-        ended.map_err(|cause| CliError::internal("the process was not ended", cause))?;
+        ended.map_err(|cause| CliError::internal("could not stop the process", cause))?;
     } else {
         let name = shell_quote(name);
         context.note(&format!(
-            "its process {pid} still runs; to end it: agentcoord agents evict {name} --kill -m WHY"
+            "the agent's process {pid} is still running; to stop it: agentcoord agents evict {name} --kill -m WHY"
         ));
     }
     Ok(())
 }
 
-/// Asks a process to end, and kills what still runs of it and below it after [`PATIENCE`].
+/// Asks a process to exit, then kills it and any of its descendants that are still running after [`PATIENCE`].
 fn end(process: &ProcessIdentity) {
     let mut family = vec![process.clone()];
-    // Listed before the signal: the children of an ended process get another parent.
+    // List the descendants before sending the signal, because they're reparented when the process exits.
     extend(&mut family, |_| {});
     send(process, Signal::TERM);
-    // All of them share one deadline. With one for each, a large family would take minutes.
+    // They all share one deadline. With a deadline each, a large process tree would take minutes.
     let until = Instant::now() + PATIENCE;
     family.retain(|one| !process::ends_within(one, until.saturating_duration_since(Instant::now())));
-    // A stopped process starts no other, so none escapes.
+    // A stopped process can't spawn children, so nothing escapes.
     extend(&mut family, |one| send(one, Signal::STOP));
     family.iter().for_each(|one| send(one, Signal::KILL));
 }
 
-/// Adds the processes below those of a family. `before` gets each one before its children are listed.
+/// Adds all descendants of the processes in `family`. Calls `before` on each process before listing its children.
 fn extend(family: &mut Vec<ProcessIdentity>, before: impl Fn(&ProcessIdentity)) {
     let mut at = 0;
     while let Some(parent) = family.get(at) {
@@ -94,9 +94,9 @@ fn extend(family: &mut Vec<ProcessIdentity>, before: impl Fn(&ProcessIdentity)) 
     }
 }
 
-/// Sends a signal to a process, unless it has ended.
+/// Sends a signal to a process, unless it has exited.
 fn send(process: &ProcessIdentity, signal: Signal) {
-    // The identity has the start time of the process. An id alone may belong to another process by now.
+    // The identity includes the process's start time, because the PID alone may have been reused by now.
     if process::is_alive(process) == Liveness::Alive {
         signals::send(process.pid, signal);
     }

@@ -1,4 +1,4 @@
-//! `agents evict`: a person ends the session of an agent that hangs.
+//! `agents evict`: lets a person end a hung agent's session.
 
 use agentcoord::audit::Entry;
 use agentcoord::core::agent::{AgentState, EvictAgent};
@@ -11,18 +11,18 @@ use super::end;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Which agent, and why.
+/// Arguments for `agents evict`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// A name, an id, or a unique id prefix
+    /// Agent name, ID or unique ID prefix
     agent: String,
-    /// Reason; shown to the agent and recorded in the audit log
+    /// Why you're evicting the agent; shown to the agent and recorded in the audit log
     #[arg(short = 'm', long, value_name = "TEXT")]
     reason: String,
-    /// End its process too, if it runs on this machine
+    /// Also kill the agent's process, if it's running on this machine
     #[arg(long)]
     kill: bool,
-    /// Your name [default: the login name]
+    /// Your name [default: your login name]
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
 }
@@ -30,19 +30,20 @@ pub(crate) struct Args {
 /// Evicts the agent.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND`, `AMBIGUOUS`, and `WRONG_STATE` when the agent has ended already.
+/// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` or `AMBIGUOUS` for a bad name, or `WRONG_STATE` if the agent has
+/// already left.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     require_person(context.settings(), "agents evict")?;
     let agents = context.store().await?.agents().list(false).await?;
     let agent = context.store().await?.agents().find(&args.agent).await?;
-    // Its session may have ended before its process.
+    // The process may have outlived its session.
     if args.kill && agent.state == AgentState::Gone && end::runs(&agent) {
         end::process(context, &agent, &agents, true).await?;
         return AgentDetail::find(context, &agent.key).await;
     }
     let by = args.by.unwrap_or_else(|| login_name(context.environment()));
     let about = format!("agent {} ({})", agent.name, agent.key);
-    // The entry is a part of the request, so that no eviction goes without one.
+    // The audit entry is part of the request, so an eviction can't go unrecorded.
     let audit = Entry::new(format!("human:{by}"), "eviction", about, &args.reason).encode()?;
     let body = EvictAgent {
         session: None,

@@ -1,4 +1,4 @@
-//! `agents heartbeat`: extends the session of a shell agent.
+//! `agents heartbeat`: keeps a shell agent's session alive.
 
 use agentcoord::core::agent::Heartbeat;
 use agentcoord::duration;
@@ -8,17 +8,17 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Fact;
 
-/// No arguments.
+/// `agents heartbeat` takes no arguments.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args;
 
 /// Sends a heartbeat.
 ///
 /// # Errors
-/// `NOT_FOUND` for an unknown agent, `STALE` when its session has ended.
+/// `NOT_FOUND` if the agent is unknown, or `STALE` if its session has ended.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let caller = context.invocation().caller(IfUnknown::Fail).await?;
-    // A heartbeat sent by a command counts as progress, unlike one of a background thread.
+    // Unlike a background thread's heartbeat, one that's sent by a command counts as progress.
     let beat = context
         .connection()
         .await?
@@ -26,7 +26,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
         .await?;
     let (name, ttl_s) = (caller.name, beat.ttl / 1_000);
     let line = format!(
-        "the session of {name} stays open for {} without another call",
+        "{name}'s session will stay open for {} without another heartbeat",
         duration::format_short(ttl_s * 1_000)
     );
     let agent = caller.agent;

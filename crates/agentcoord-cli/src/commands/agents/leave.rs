@@ -1,4 +1,4 @@
-//! `agents leave`: a person knows why an agent makes no progress, and wants no alarm for a time.
+//! `agents leave`: snoozes the "stuck" alerts for an agent, when a person knows why it isn't making progress.
 
 use std::time::Duration;
 
@@ -12,21 +12,22 @@ use super::detail::AgentDetail;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Which agent, and for how long.
+/// Arguments for `agents leave`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// A name, an id, or a unique id prefix
+    /// Agent name, ID or unique ID prefix
     agent: String,
-    /// For how long it does not count as stuck
+    /// How long to snooze the alerts
     #[arg(long = "for", value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
     #[arg(allow_hyphen_values = true)]
     time: Duration,
 }
 
-/// Leaves the agent alone.
+/// Snoozes the agent's "stuck" alerts.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND`, `AMBIGUOUS`, and `WRONG_STATE` when the agent has ended.
+/// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` or `AMBIGUOUS` for a bad name, or `WRONG_STATE` if the agent has
+/// left.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     require_person(context.settings(), "agents leave")?;
     let agent = context.store().await?.agents().find(&args.agent).await?.key;

@@ -18,7 +18,7 @@ pub(crate) struct Args {
     all: bool,
 }
 
-/// Agents, by name.
+/// A list of agents, sorted by name.
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     items: Vec<AgentView>,
@@ -37,7 +37,7 @@ impl Render for View {
 /// Lists agents.
 ///
 /// # Errors
-/// When the engine cannot be reached.
+/// Fails if the backend is unreachable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let scope = if args.all { AgentScope::All } else { AgentScope::Live };
     let agents = list_agents(context, scope).await?;

@@ -1,4 +1,4 @@
-//! `agents`: the registered agents, and what a shell agent reports about itself.
+//! `agents`: lists and manages registered agents, and lets a shell agent report its own status.
 
 mod deregister;
 mod detail;
@@ -14,26 +14,26 @@ mod update;
 pub(crate) mod view;
 
 super::noun! {
-    /// What to do with agents.
+    /// The `agents` subcommands.
     enum Verb {
         /// List agents
         List(list),
         /// Register this shell as an agent
         Register(register),
-        /// Send a heartbeat of this agent
+        /// Send a heartbeat to keep this agent's session alive
         Heartbeat(heartbeat),
-        /// Update the status of this agent
+        /// Update this agent's status
         Update(update),
-        /// End this agent's session: releases its locks, returns its tasks to the queue
+        /// End this agent's session, releasing its locks and returning its tasks to the queue
         Deregister(deregister),
-        /// Write to an agent
+        /// Send a message to an agent
         #[command(alias = "message")]
         Tell(tell),
-        /// Expect no progress of an agent for a time: it does not count as stuck; for people only
+        /// Snooze "stuck" alerts for an agent (people only)
         Leave(leave),
-        /// End the session of an agent that hangs, and with --kill its process; for people only
+        /// End a hung agent's session, and optionally kill its process (people only)
         Evict(evict),
-        /// Show one agent
+        /// Show an agent's details
         Show(show),
     }
 }

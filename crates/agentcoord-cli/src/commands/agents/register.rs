@@ -1,4 +1,4 @@
-//! `agents register`: registers a shell agent, or continues one of the same name and host session.
+//! `agents register`: registers a shell agent, or resumes the one with the same name and coding agent session.
 
 use std::collections::BTreeSet;
 
@@ -16,18 +16,18 @@ use crate::exit::Exit;
 /// What to register.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Name of the agent [default: the value of --as, or a generated name]
+    /// The agent's name [default: the value of --as, or a generated name]
     name: Option<String>,
-    /// What the agent does, as in "Engineer" [default: agent]
+    /// The agent's role, such as "Engineer" [default: agent]
     #[arg(long, value_name = "ROLE")]
     role: Option<String>,
-    /// A capability, which tasks may require; repeat for several
+    /// Declare a capability that tasks can require (repeatable)
     #[arg(long = "capability", value_name = "WORD")]
     capabilities: Vec<String>,
-    /// Current work, in one line
+    /// What the agent is working on, in one line
     #[arg(long, value_name = "TEXT")]
     working_on: Option<String>,
-    /// End the session when this process ends, such as $PPID
+    /// End the session when this process exits (for example, $PPID)
     #[arg(long, value_name = "PID")]
     watch_pid: Option<u32>,
 }
@@ -35,7 +35,7 @@ pub(crate) struct Args {
 /// Registers the agent.
 ///
 /// # Errors
-/// `INVALID` for invalid names; `REFUSED` when the agent is live with another role or other capabilities.
+/// `INVALID` for an invalid name, or `REFUSED` if the agent is already live with a different role or capabilities.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     let named = args
         .name
@@ -60,7 +60,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, Cl
         .invocation()
         .new_registration(&name, args.role.as_deref().unwrap_or("agent"));
     if let Some(here) = here {
-        // A name and a key are one agent. With them, this call continues the session and registers no second agent.
+        // The name and key together identify an agent, so reusing them resumes its session instead of registering a
+        // second agent.
         (body.name, body.key) = (here.name, here.host_key);
     }
     body.capabilities = args.capabilities;
@@ -81,7 +82,7 @@ impl Args {
     }
 }
 
-/// Returns the error for a changed role or changed capabilities: both are fixed until the session ends.
+/// Builds the error for an attempt to change the role or capabilities, which are fixed until the session ends.
 fn unchangeable(here: &Identity) -> CliError {
     let can = if here.capabilities.is_empty() {
         "none".to_owned()
@@ -95,13 +96,14 @@ fn unchangeable(here: &Identity) -> CliError {
     CliError::new(Exit::Refused, "REFUSED", message)
         .details(json!({"agent": key, "role": role, "capabilities": here.capabilities}))
         .next(
-            "end it, with its locks and claims",
+            "end it and release its locks and claims",
             format!("agentcoord --as {key} agents deregister"),
         )
 }
 
-/// Returns the identity of a running process. An ended one is refused: it would end the session at once.
+/// Returns the identity of a running process. One that has exited is refused, because it would end the session
+/// immediately.
 fn watched(pid: u32) -> Result<ProcessIdentity, CliError> {
     let found = process::of(pid).filter(|found| process::is_alive(found) == Liveness::Alive);
-    Ok(found.ok_or_else(|| Error::invalid("watch-pid", pid.to_string(), "the id of a running process"))?)
+    Ok(found.ok_or_else(|| Error::invalid("watch-pid", pid.to_string(), "the ID of a running process"))?)
 }

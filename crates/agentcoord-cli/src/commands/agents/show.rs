@@ -7,14 +7,14 @@ use crate::error::CliError;
 /// Which agent to show.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// A name, an id, or a unique id prefix
+    /// Agent name, ID or unique ID prefix
     agent: String,
 }
 
 /// Shows an agent.
 ///
 /// # Errors
-/// `NOT_FOUND`, `AMBIGUOUS`.
+/// `NOT_FOUND` if no agent matches, or `AMBIGUOUS` if several do.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     AgentDetail::find(context, &args.agent).await
 }

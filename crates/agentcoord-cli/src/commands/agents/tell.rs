@@ -1,4 +1,4 @@
-//! `agents tell`: writes to an agent. Coding agents read it with their next action or prompt.
+//! `agents tell`: sends a message to an agent. A coding agent sees it on its next action or prompt.
 
 use agentcoord::core::board::{OpenThread, ThreadPriority};
 use agentcoord::core::limits;
@@ -10,12 +10,12 @@ use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::operations::board::send_post;
 
-/// To which agent, and what.
+/// Arguments for `agents tell`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// The agent's name
     agent: String,
-    /// The message; - reads stdin
+    /// The message, or - to read it from stdin
     message: String,
 }
 
@@ -30,7 +30,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
         .find(|line| !line.trim().is_empty())
         .unwrap_or_default()
         .trim();
-    // The limit is in bytes, and a cut inside a character would panic.
+    // The limit is in bytes, and slicing in the middle of a character would panic.
     let end = line
         .char_indices()
         .map(|(at, c)| at + c.len_utf8())

@@ -13,13 +13,13 @@ use crate::error::CliError;
 /// What to report.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Short status text
+    /// Set a short status message
     #[arg(long, value_name = "TEXT")]
     status: Option<String>,
-    /// Current work, in one line
+    /// What the agent is working on, in one line
     #[arg(long, value_name = "TEXT")]
     working_on: Option<String>,
-    /// Announce a long job: the agent does not count as stuck for this long; 0 ends it
+    /// Announce a long-running job, so the agent isn't reported as stuck for this long; 0 clears it
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     busy_for: Option<Duration>,
 }
@@ -27,7 +27,7 @@ pub(crate) struct Args {
 /// Updates the agent.
 ///
 /// # Errors
-/// `NOT_FOUND` for an unknown agent, `STALE` when its session has ended.
+/// `NOT_FOUND` if the agent is unknown, or `STALE` if its session has ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     let caller = context.invocation().caller(IfUnknown::Fail).await?;
     let body = UpdateAgent {

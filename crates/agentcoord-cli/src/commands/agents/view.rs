@@ -1,4 +1,4 @@
-//! An agent as answers show it.
+//! How agents appear in command output.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,18 +14,18 @@ use crate::output::{Grid, Page, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct AgentView {
-    /// Short id.
+    /// The short ID.
     pub(crate) id: String,
     pub(crate) name: String,
     pub(crate) role: String,
-    /// The status that it reports.
+    /// The status that the agent reports.
     pub(crate) status: Option<String>,
-    /// The state that the system derives.
+    /// The state that AgentCoord derives.
     pub(crate) state: AgentState,
     pub(crate) working_on: Option<String>,
-    /// The title of its task, else what it works on, else the reason of its lock.
+    /// The title of the agent's task, falling back to `working_on` and then to its lock's intent.
     pub(crate) doing: Option<String>,
-    /// Its newest session.
+    /// The agent's most recent session.
     pub(crate) session: String,
     pub(crate) last_heartbeat: Stamp,
     pub(crate) last_progress: Stamp,
@@ -33,9 +33,9 @@ pub(crate) struct AgentView {
     pub(crate) started_at: Stamp,
     pub(crate) host: String,
     pub(crate) pid: Option<u32>,
-    /// The root of its checkout.
+    /// The root of the agent's checkout.
     pub(crate) directory: Option<String>,
-    /// The branch of the checkout, if it is on this machine.
+    /// The checkout's branch, if the checkout is on this machine.
     pub(crate) branch: Option<String>,
     pub(crate) terminal: Option<String>,
     #[serde(skip)]
@@ -44,17 +44,17 @@ pub(crate) struct AgentView {
     pub(crate) tasks: usize,
     pub(crate) waiting_for: Option<String>,
     pub(crate) capabilities: Vec<String>,
-    /// Seconds that remain of a declared long job.
+    /// The seconds left in a long-running job that the agent announced.
     pub(crate) busy_for_s: Option<u64>,
     pub(crate) ended_at: Option<Stamp>,
     pub(crate) ended_because: Option<String>,
 }
 
 impl AgentView {
-    /// Creates the view of an agent, which counts as stuck after this time without progress.
+    /// Builds the view of an agent, which counts as stuck after `stuck_after` without progress.
     pub(crate) fn new(agent: Agent, stuck_after: Duration) -> Self {
         let agent = agent.stuck_after(duration::millis(stuck_after));
-        // An agent that waits for its person cannot go on, so it makes no progress.
+        // An agent that's waiting for a person can't make progress until they respond.
         let asks = WaitingFor::from_agent(&agent).map(|asks| match asks {
             WaitingFor::Answer(what) => format!("you: {what}"),
             WaitingFor::NextPrompt => "you".to_owned(),
@@ -94,7 +94,7 @@ impl AgentView {
         }
     }
 
-    /// Returns what it does: the command that runs and for how long, and its work.
+    /// Describes what the agent is doing: the command it's running and for how long, and what it's working on.
     fn does(&self) -> String {
         let command = self.status.as_ref().filter(|status| {
             self.state == AgentState::Busy && matches!(Activity::from_status(status), Some(Activity::Running(_)))
@@ -111,7 +111,8 @@ impl AgentView {
     }
 }
 
-/// Says which command is waiting for a build slot. If its hook was killed, the agent soon stops counting as busy.
+/// Describes the command that's waiting for a build slot. If its hook was killed, the agent soon stops counting as
+/// busy.
 fn describe_slot_wait(agent: &Agent) -> Option<String> {
     match Activity::from_agent(agent)? {
         Activity::WaitingForSlot(command) if agent.state == AgentState::Busy => {
@@ -121,7 +122,7 @@ fn describe_slot_wait(agent: &Agent) -> Option<String> {
     }
 }
 
-/// Returns the place of a state, the most urgent first, its word and its tone.
+/// Returns a state's rank (most urgent first), label and tone.
 fn look(state: AgentState) -> (u8, &'static str, Tone) {
     match state {
         AgentState::Silent => (0, "silent", Tone::Bad),
@@ -134,13 +135,13 @@ fn look(state: AgentState) -> (u8, &'static str, Tone) {
     }
 }
 
-/// Returns agents with those first that need attention: hanging ones, then waiting ones, then working ones.
+/// Sorts agents so that the ones that need attention come first: hung, then waiting, then working.
 pub(crate) fn by_urgency(mut agents: Vec<AgentView>) -> Vec<AgentView> {
     agents.sort_by_key(|agent| look(agent.state).0);
     agents
 }
 
-/// The role of agents that have named none.
+/// The role of an agent that didn't specify one.
 const DEFAULT_ROLE: &str = "agent";
 
 /// Returns the number of agents in each state, as in `3: 1 waiting, 2 active`.
@@ -162,7 +163,7 @@ pub(crate) fn grid(agents: &[AgentView]) -> Grid {
     let mut grid = Grid::new(header)
         .prose(["DOING", "WAITS FOR", "FILES", "WHERE"])
         .path("FILES");
-    // In one checkout, the place tells nothing.
+    // If all agents share one checkout, the location adds nothing.
     let mut directories = agents.iter().filter_map(|agent| agent.directory.as_ref());
     let first = directories.next();
     let is_one_place = directories.all(|other| Some(other) == first);
@@ -198,12 +199,12 @@ pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
         ("state", Some(state.to_owned())),
         ("status", agent.status.clone()),
         ("doing", agent.doing.clone()),
-        // Both are often the same, because `doing` falls back on it.
+        // These two are often the same, because `doing` falls back to `working_on`.
         (
             "working on",
             agent.working_on.clone().filter(|_| agent.working_on != agent.doing),
         ),
-        // The seconds were rounded down, and a job in its last second still runs.
+        // The seconds were rounded down, but a job in its last second is still running.
         (
             "busy for",
             agent
@@ -235,5 +236,10 @@ pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
 /// Warns that an idle agent won't read a message until its next prompt.
 pub(crate) fn idle_hint(agent: &Agent) -> Option<String> {
     let is_idle = Activity::from_agent(agent) == Some(Activity::Idle);
-    is_idle.then(|| format!("{} has ended its turn, and reads this with its next prompt", agent.name))
+    is_idle.then(|| {
+        format!(
+            "{} has ended its turn and won't see this until its next prompt",
+            agent.name
+        )
+    })
 }

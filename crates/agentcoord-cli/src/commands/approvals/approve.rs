@@ -1,4 +1,4 @@
-//! `approve`: a person's vote for an action.
+//! `approve`: casts a person's vote in favor of an action.
 
 use agentcoord::core::approval::Verdict;
 
@@ -12,7 +12,7 @@ use crate::error::CliError;
 pub(crate) struct Args {
     #[command(flatten)]
     voting: Voting,
-    /// A remark
+    /// Add a note to your vote
     #[arg(short = 'm', long = "note", value_name = "NOTE")]
     note: Option<String>,
 }
@@ -20,7 +20,7 @@ pub(crate) struct Args {
 /// Approves the actions.
 ///
 /// # Errors
-/// As [`vote::cast`].
+/// See [`vote::cast`].
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     vote::cast(context, Verdict::Approve, args.voting, args.note).await
 }

@@ -8,17 +8,17 @@ use super::view::OneApproval;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Which approval.
+/// Arguments for `approvals cancel`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Approval ID or unique prefix
     id: String,
 }
 
-/// Cancels a request of the caller.
+/// Cancels one of the caller's requests.
 ///
 /// # Errors
-/// `STALE` when another principal made the request, `WRONG_STATE` when it is decided.
+/// `STALE` if someone else made the request, or `WRONG_STATE` if it has already been decided.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     let key = find_approval(context, &args.id).await?.approval.key;
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;

@@ -11,15 +11,15 @@ use crate::error::CliError;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Only this state
+    /// Only list approvals in this state
     #[arg(long, value_name = "STATE", value_parser = status, default_value = "pending")]
     status: ApprovalStatus,
-    /// All states
+    /// List approvals in any state
     #[arg(long, conflicts_with = "status")]
     all: bool,
     #[command(flatten)]
     whose: AgentFilter,
-    /// Maximum number of rows
+    /// Show at most this many approvals
     #[arg(long, value_name = "N", default_value = "50")]
     limit: usize,
 }
@@ -30,14 +30,14 @@ fn status(word: &str) -> Result<ApprovalStatus, String> {
         .find(|status| status.word() == word)
         .ok_or_else(|| {
             let known: Vec<&str> = ApprovalStatus::ALL.iter().map(|status| status.word()).collect();
-            format!("use one of {}", known.join(", "))
+            format!("expected one of {}", known.join(", "))
         })
 }
 
 /// Lists approvals.
 ///
 /// # Errors
-/// When the engine cannot be reached.
+/// Fails if the backend is unreachable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<ApprovalList, CliError> {
     let status = if args.all { None } else { Some(args.status) };
     let requester = args.whose.agent(context).await?.map(|name| format!("agent:{name}"));

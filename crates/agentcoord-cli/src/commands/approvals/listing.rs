@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, Total, items};
 
-/// Approvals: the pending ones, oldest first, then the others, newest first.
+/// A list of approvals. Pending ones come first, oldest to newest, followed by the rest, newest to oldest.
 #[derive(Debug, Serialize)]
 pub(crate) struct ApprovalList {
     items: Vec<ApprovalView>,

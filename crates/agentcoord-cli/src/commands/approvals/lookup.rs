@@ -1,4 +1,4 @@
-//! Finds an approval by the id that a user typed, or waits for its verdict.
+//! Finds an approval by the ID that a user typed, or waits for its verdict.
 
 use std::time::Duration;
 

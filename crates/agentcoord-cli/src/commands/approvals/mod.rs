@@ -1,4 +1,4 @@
-//! `approvals`: an agent requests an approval and waits, a person decides (`approve`, `reject`).
+//! `approvals`: an agent requests approval and waits, and a person decides with `approve` or `reject`.
 
 pub(crate) mod approve;
 mod cancel;
@@ -15,17 +15,17 @@ mod vote;
 mod wait;
 
 super::noun! {
-    /// What to do with approvals.
+    /// The `approvals` subcommands.
     enum Verb {
-        /// List approvals, by default the pending ones
+        /// List approvals (only pending ones by default)
         List(list),
         /// Ask people to approve an action
         Request(request),
-        /// Wait for the decision; an approval can be used once, and the first call that returns it uses it up
+        /// Wait for a decision; an approval is single-use, so the first call that returns it uses it up
         Wait(wait),
         /// Show the exact action that needs approval
         Show(show),
-        /// Print the text that a signed vote signs
+        /// Print the text to sign for a signed vote
         Statement(statement),
         /// Cancel your own request
         Cancel(cancel),

@@ -1,4 +1,4 @@
-//! `reject`: a person's vote against an action.
+//! `reject`: casts a person's vote against an action.
 
 use agentcoord::core::approval::Verdict;
 
@@ -12,7 +12,7 @@ use crate::error::CliError;
 pub(crate) struct Args {
     #[command(flatten)]
     voting: Voting,
-    /// Reason; it may also stand after the id
+    /// Why you're rejecting the action (can also follow the ID)
     #[arg(short = 'm', long = "reason", value_name = "REASON")]
     reason: Option<String>,
 }
@@ -20,11 +20,11 @@ pub(crate) struct Args {
 /// Rejects the actions.
 ///
 /// # Errors
-/// As [`vote::cast`]; `INVALID` without a reason.
+/// The same as [`vote::cast`], plus `INVALID` if no reason is given.
 pub(crate) async fn run(context: &Context, mut args: Args) -> Result<View, CliError> {
     let Some(reason) = args.reason.or_else(|| args.voting.words_after_ids()) else {
         let command = format!("agentcoord reject {} -m \"REASON\"", args.voting.ids());
-        return Err(CliError::invalid("a rejection needs a reason").next("say why", command));
+        return Err(CliError::invalid("a rejection needs a reason").next("give a reason", command));
     };
     vote::cast(context, Verdict::Reject, args.voting, Some(reason)).await
 }

@@ -11,31 +11,31 @@ use super::view::OneApproval;
 use crate::context::{Context, input};
 use crate::error::CliError;
 
-/// The request.
+/// Arguments for `approvals request`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Exit codes: 0 approved, 5 rejected, 6 not decided yet, 11 expired or cancelled.")]
 pub(crate) struct Args {
-    /// Kind of action, such as "deploy"
+    /// The kind of action, such as "deploy"
     #[arg(value_name = "TYPE")]
     action_type: String,
-    /// The action, and the reason for it
+    /// What you want to do, and why
     description: String,
-    /// The exact action: text or JSON; @FILE reads a file, - reads stdin
+    /// The exact action, as text or JSON; use @FILE to read a file, or - for stdin
     #[arg(long, value_name = "TEXT|JSON", allow_hyphen_values = true)]
     payload: Option<String>,
-    /// The diff to approve; @FILE reads a file, - reads stdin
+    /// The diff to approve; use @FILE to read a file, or - for stdin
     #[arg(long, value_name = "DIFF", allow_hyphen_values = true)]
     diff: Option<String>,
-    /// Number of people that must approve
+    /// How many people must approve the request
     #[arg(long, value_name = "N", default_value = "1")]
     quorum: u32,
-    /// Number of people that must reject to end the request
+    /// How many people must vote against the request to reject it
     #[arg(long, value_name = "N", default_value = "1")]
     rejections: u32,
-    /// Name of a person with a vote; repeat for several [default: any person]
+    /// Only let this person vote (repeatable) [default: any person]
     #[arg(long, value_name = "NAME")]
     eligible: Vec<String>,
-    /// The request expires if nobody has decided within this time
+    /// Let the request expire if it isn't decided within this time
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
     #[arg(alias = "timeout", allow_hyphen_values = true)]
     ttl: Duration,
@@ -43,7 +43,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "DURATION", default_value = "0", value_parser = duration::parse)]
     #[arg(allow_hyphen_values = true)]
     wait: Duration,
-    /// Idempotency key: a second call with the same key returns the same approval
+    /// Idempotency key; repeating the call with the same key returns the original approval
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
 }
@@ -51,7 +51,7 @@ pub(crate) struct Args {
 /// Requests an approval, and waits up to `--wait` for the verdict.
 ///
 /// # Errors
-/// `INVALID` for bad input; `REFUSED` when the key belongs to another request.
+/// `INVALID` for bad input, or `REFUSED` if the key belongs to a different request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     let mut body = RequestApproval::new(args.action_type, args.description);
     body.payload = args
@@ -67,7 +67,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
     body.eligible = args.eligible;
     body.expires_in = duration::millis(args.ttl);
     body.key = args.key;
-    // Before the first connection: that one waits for an engine that is away, as long as the command may wait.
+    // Set this before connecting, so that the first connection waits for an unavailable backend for up to `--wait`.
     context.allow_backend_wait(args.wait);
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let asked = context.connection().await?.request_approval(&actor, body).await?;

@@ -5,17 +5,17 @@ use super::view::OneApproval;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Which approval.
+/// Arguments for `approvals show`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Approval ID or unique prefix
     id: String,
 }
 
 /// Shows an approval.
 ///
 /// # Errors
-/// `NOT_FOUND`, `AMBIGUOUS`.
+/// `NOT_FOUND` if no approval matches, or `AMBIGUOUS` if several do.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     view_approval(context, &args.id).await
 }

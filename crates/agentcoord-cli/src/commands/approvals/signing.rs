@@ -1,5 +1,4 @@
-//! Signatures on votes. `ssh-keygen` makes them, because it supports key files, passphrases, SSH agents and security
-//! keys.
+//! Signs votes. We use `ssh-keygen`, because it supports key files, passphrases, SSH agents and security keys.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -17,25 +16,27 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Stamp, is_watched};
 
-/// Key files to try by default, in the order of `ssh`.
+/// The key files to try by default, in the same order as `ssh`.
 const USUAL: &[&str] = &["id_ed25519", "id_ed25519_sk", "id_ecdsa", "id_ecdsa_sk", "id_rsa"];
 
 /// A key that can sign.
 pub(super) struct Key {
     path: PathBuf,
-    /// The public key as a line, when it can be read.
+    /// The public key line, if it's readable.
     line: Option<String>,
-    /// The file with the public key, for a key in the SSH agent.
+    /// A temporary file holding the public key, for a key that's in the SSH agent.
     _public: Option<NamedTempFile>,
 }
 
 impl Key {
-    /// Returns the key of `--key`, else of the setting `signing_key`, else the first of the SSH agent's keys and of the
-    /// usual files that belongs to an approver; and the voter that it signs for. That is `wanted`, unless this is only the
-    /// login name and the key is listed under another one.
+    /// Returns the signing key and the name of the voter it signs for.
+    ///
+    /// The key comes from `--key`, then the `signing_key` setting, then the first key in the SSH agent or the default
+    /// key files that belongs to an approver. The voter is `wanted`, unless that's just the login name and the key is
+    /// listed under a different name.
     ///
     /// # Errors
-    /// `NO_KEY` when no key is named and none fits; `INVALID` for a missing key file.
+    /// `NO_KEY` if no key was specified and none is suitable, or `INVALID` if the key file doesn't exist.
     pub(super) fn find(
         settings: &Settings,
         named: Option<&Path>,
@@ -51,7 +52,7 @@ impl Key {
         let listed = |key: &Self| roll?.voter(key.line.as_deref()?, &[wanted], now);
         if let Some(path) = named {
             let key = Self::file(path)?;
-            // An explicit name stays, even if the key is listed under another one: the vote is refused then.
+            // Keep an explicit name even if the key is listed under a different one. In that case, the vote is refused.
             let name = listed(&key)
                 .filter(|_| !is_explicit)
                 .unwrap_or_else(|| wanted.to_owned());
@@ -59,7 +60,7 @@ impl Key {
         }
 
         let mut keys = Self::of_agent().into_iter().chain(Self::usual());
-        // The requester demands signatures, and this machine has no list that could choose a key. It takes the first
+        // The requester requires signatures, but this machine has no approver list to pick a key from, so use the first
         // one.
         if roll.is_none() {
             return keys
@@ -80,15 +81,16 @@ impl Key {
         Err(no_key(&format!("none of your SSH keys belongs to {whose}")))
     }
 
-    /// Signs a text.
+    /// Signs `text`.
     ///
     /// # Errors
-    /// `NOT_SIGNED` with the message of `ssh-keygen`.
+    /// `NOT_SIGNED`, with the error message from `ssh-keygen`.
     pub(super) fn sign(&self, text: &str) -> Result<String, CliError> {
-        // On a terminal, `ssh-keygen` may ask for a touch. Without one, its message becomes part of the error.
+        // On a terminal, `ssh-keygen` may ask the user to touch a security key. Otherwise, its stderr goes in the
+        // error.
         let watched = is_watched();
         let failed = |why: String| {
-            let message = format!("{} did not sign: {why}", self.path.display());
+            let message = format!("could not sign with {}: {why}", self.path.display());
             CliError::new(Exit::Failed, "NOT_SIGNED", message)
         };
         let mut child = Command::new("ssh-keygen")
@@ -100,11 +102,11 @@ impl Key {
             .spawn()
             .map_err(|e| {
                 failed(format!(
-                    "ssh-keygen cannot be started ({e}); it comes with the OpenSSH client"
+                    "could not start ssh-keygen ({e}); it comes with the OpenSSH client"
                 ))
             })?;
         if let Some(mut stdin) = child.stdin.take() {
-            // `ssh-keygen` may end before it has read everything; its own message says why.
+            // `ssh-keygen` may exit before it has read everything, in which case its own message explains why.
             drop(stdin.write_all(text.as_bytes()));
         }
         let output = child.wait_with_output().map_err(|e| failed(e.to_string()))?;
@@ -120,13 +122,13 @@ impl Key {
         }))
     }
 
-    /// Returns the key of a file, private or public. For a public one, `ssh-keygen` finds the private key in the SSH agent
-    /// or beside the file.
+    /// Loads a private or public key file. Given a public key, `ssh-keygen` looks for the private key in the SSH agent
+    /// or next to the file.
     fn file(key: PathBuf) -> Result<Self, CliError> {
         if !key.is_file() {
             return Err(CliError::invalid(format!("there is no key file {}", key.display())));
         }
-        // This function refuses a pipe or a device, from which a read would never return.
+        // `read_named` refuses pipes and devices, where a read could block forever.
         let line = agentcoord::read_named("signing_key", &public_of(&key))
             .ok()
             .and_then(|b| String::from_utf8(b).ok());
@@ -161,7 +163,7 @@ impl Key {
     }
 
     fn in_agent(line: &str) -> Option<Self> {
-        // `ssh-keygen` signs with a key of the SSH agent when it gets the public key as a file.
+        // To sign with a key in the SSH agent, `ssh-keygen` needs the public key in a file.
         let mut file = NamedTempFile::with_suffix(".pub").ok()?;
         writeln!(file, "{line}").ok()?;
         Some(Self {

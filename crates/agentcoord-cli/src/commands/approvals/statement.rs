@@ -1,4 +1,4 @@
-//! `approvals statement`: the text of a vote, for a signature that is made elsewhere.
+//! `approvals statement`: prints the text of a vote, so that it can be signed elsewhere.
 
 use agentcoord::approver::{self, SIGNATURE_NAMESPACE};
 use agentcoord::core::approval::Verdict;
@@ -8,14 +8,14 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Fact;
 
-/// Which approval, and which verdict.
+/// Arguments for `approvals statement`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "To vote with a key that is not on this machine:\n  \
+#[command(after_help = "To vote with a key that isn't on this machine:\n  \
 agentcoord approvals statement ID > vote\n  \
 ssh-keygen -Y sign -n agentcoord-approval -f KEY vote\n  \
 agentcoord approve ID --by NAME --signature vote.sig")]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Approval ID or unique prefix
     id: String,
     /// The decision to sign
     #[arg(value_name = "VERDICT", value_parser = verdict, default_value = "approve")]
@@ -26,14 +26,14 @@ fn verdict(word: &str) -> Result<Verdict, String> {
     match word {
         "approve" => Ok(Verdict::Approve),
         "reject" => Ok(Verdict::Reject),
-        _ => Err("use approve or reject".to_owned()),
+        _ => Err("expected approve or reject".to_owned()),
     }
 }
 
 /// Shows the text to sign.
 ///
 /// # Errors
-/// `NOT_FOUND`, `AMBIGUOUS`.
+/// `NOT_FOUND` if no approval matches, or `AMBIGUOUS` if several do.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let approval = find_approval(context, &args.id).await?.approval;
     let statement = approver::statement(context.connection().await?.namespace(), &approval, args.verdict);

@@ -1,4 +1,4 @@
-//! An approval as answers show it, and the exit code of its state.
+//! How approvals appear in command output, and the exit code for each state.
 
 use agentcoord::Connection;
 use agentcoord::approver::Doubt;
@@ -14,7 +14,7 @@ use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct ApprovalView {
-    /// Short id.
+    /// The short ID.
     pub(super) id: String,
     action_type: String,
     description: String,
@@ -50,14 +50,14 @@ struct VoteView {
 struct Long {
     payload: Option<Value>,
     diff: Option<String>,
-    /// True when the stored action does not match the digest.
+    /// True if the stored action doesn't match the digest.
     changed: bool,
 }
 
 impl VoteView {
-    /// Creates the view of a vote. `doubt` says why it does not count.
+    /// Builds the view of a vote. If the vote doesn't count, `doubt` explains why.
     fn new(vote: Vote, doubt: Option<Doubt>) -> Self {
-        // A signature that was found wrong must not look like a good one.
+        // An invalid signature must not look like a valid one.
         let signed = vote.signature.is_some() && doubt.is_none();
         let refused = doubt.map(|doubt| doubt.to_string());
         Self {
@@ -72,12 +72,12 @@ impl VoteView {
 }
 
 impl ApprovalView {
-    /// Creates the view of an approval. Its votes are checked when approvers are configured.
+    /// Builds the view of an approval, verifying its votes if approvers are configured.
     ///
     /// # Errors
-    /// `INVALID` for approvers that cannot be read.
+    /// `INVALID` if the list of approvers can't be read.
     pub(super) fn new(connection: &Connection, approval: Approval) -> Result<Self, CliError> {
-        // One for each vote; none at all when no approvers are configured.
+        // There's one entry per vote, or none if no approvers are configured.
         let mut doubts = connection.doubts(&approval)?.into_iter().flatten();
         let deciding = approval.deciding_vote().cloned();
         let Approval { key, record: approval } = approval;
@@ -106,10 +106,10 @@ impl ApprovalView {
         })
     }
 
-    /// Creates the view of an approval with the exact action.
+    /// Builds the view of an approval, including the exact action.
     ///
     /// # Errors
-    /// As [`ApprovalView::new`].
+    /// See [`ApprovalView::new`].
     pub(super) fn whole(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
         let changed = detail.digest() != detail.approval.digest;
         let long = Long {
@@ -139,7 +139,7 @@ impl ApprovalView {
         format!("{}{used}", self.status.word())
     }
 
-    /// Prints the exact action that people decide about.
+    /// Prints the exact action that people are voting on.
     pub(super) fn action(&self, page: &mut Page) {
         page.set_state(self.status.word());
         page.fields([
@@ -195,7 +195,7 @@ impl ApprovalView {
 
     fn exit(&self) -> Exit {
         match self.status {
-            // Only an approval is a success, so that `approvals request ... && deploy` is safe.
+            // Only "approved" counts as success, so that `approvals request ... && deploy` is safe.
             ApprovalStatus::Approved => Exit::Done,
             ApprovalStatus::Rejected => Exit::Refused,
             ApprovalStatus::Pending => Exit::Nothing,
@@ -204,7 +204,7 @@ impl ApprovalView {
     }
 }
 
-/// Prints a payload. Texts of several lines in an object are printed again beside it, so that their lines can be read.
+/// Prints a payload. An object's multiline strings are repeated below it, so that they can be read line by line.
 fn show_payload(page: &mut Page, payload: &Value) {
     page.gap();
     page.line("payload");
@@ -222,8 +222,8 @@ fn show_payload(page: &mut Page, payload: &Value) {
     }
 }
 
-/// Returns approvals as a table. What most of them have in common is left out: that they are pending, that an agent
-/// has asked, and that one vote decides.
+/// Builds a table of approvals. It leaves out what most of them have in common: that they're pending, were requested by
+/// an agent, and need only one vote.
 pub(super) fn grid(items: &[ApprovalView]) -> Grid {
     let header = ["ID", "STATUS", "ACTION", "WHAT", "ASKED BY", "AGE", "VOTES", "EXPIRES"];
     let mut grid = Grid::new(header).prose(["WHAT"]);
@@ -231,7 +231,7 @@ pub(super) fn grid(items: &[ApprovalView]) -> Grid {
         let pending = one.status == ApprovalStatus::Pending;
         let cells = [
             one.id.clone(),
-            // Columns without any text are not shown.
+            // Empty columns are hidden.
             if pending { String::new() } else { one.standing() },
             one.action_type.clone(),
             one.description.clone(),
@@ -247,12 +247,13 @@ pub(super) fn grid(items: &[ApprovalView]) -> Grid {
     grid
 }
 
-/// The purpose of an answer with one approval.
+/// Why a command is printing an approval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Purpose {
-    /// Display: the exit code says only that the command worked.
+    /// To display it. The exit code only indicates that the command worked.
     Look,
-    /// Verdict: the exit code reports it. False when an earlier call consumed the approval.
+    /// To report the verdict, which determines the exit code. The flag is false if an earlier call consumed the
+    /// approval.
     Verdict(bool),
 }
 
@@ -267,7 +268,7 @@ impl OneApproval {
     /// Returns an approval for display.
     ///
     /// # Errors
-    /// As [`ApprovalView::new`].
+    /// See [`ApprovalView::new`].
     pub(super) fn look(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
         Ok(Self {
             approval: ApprovalView::whole(connection, detail)?,
@@ -275,12 +276,12 @@ impl OneApproval {
         })
     }
 
-    /// Returns the outcome of a wait. `taken_up` says that this call consumed the approval.
+    /// Returns the outcome of a wait. `taken_up` is true if this call consumed the approval.
     ///
     /// # Errors
-    /// As [`ApprovalView::new`].
+    /// See [`ApprovalView::new`].
     pub(super) fn verdict(connection: &Connection, detail: ApprovalDetail, taken_up: bool) -> Result<Self, CliError> {
-        // Only an approval can be used up. Each call may learn of a rejection.
+        // Only a granted approval can be used up. A rejection is reported to every call.
         let first = taken_up || detail.approval.status != ApprovalStatus::Approved;
         let approval = ApprovalView::whole(connection, detail)?;
         Ok(Self {
@@ -311,7 +312,7 @@ impl Render for OneApproval {
             .unwrap_or_default();
         page.line(format!("{}  {}{by}{note}", approval.id, approval.status.word()));
         if self.purpose == Purpose::Verdict(false) {
-            page.line("this approval was used before; each approval is for one action");
+            page.line("this approval has already been used; each approval covers one action");
         }
         if approval.status == ApprovalStatus::Pending {
             // Only the requester sees this, and a model tends to run whichever command it's shown.
@@ -330,7 +331,7 @@ impl Render for OneApproval {
         match self.purpose {
             Purpose::Look => Exit::Done,
             Purpose::Verdict(true) => self.approval.exit(),
-            // `approvals wait ID && deploy` must deploy once, however often it is called.
+            // `approvals wait ID && deploy` must deploy only once, no matter how often it's run.
             Purpose::Verdict(false) => Exit::Refused,
         }
     }

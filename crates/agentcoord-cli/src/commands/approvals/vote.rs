@@ -1,4 +1,4 @@
-//! Votes of people: the common part of `approve` and `reject`.
+//! Voting logic shared by `approve` and `reject`.
 
 use std::path::PathBuf;
 
@@ -16,39 +16,38 @@ use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::output::{Page, Render, items};
 
-/// What the help of both says.
-pub(crate) const PEOPLE_ONLY: &str = "For people only: refused in shells that belong to agents. This does not protect \
-                                      against a process of the same user account, which can change its environment; \
-                                      signed votes do.";
+/// Help text shared by both commands.
+pub(crate) const PEOPLE_ONLY: &str = "Only people can vote, so this command is refused in an agent's shell. That check \
+    won't stop a process running under your user account, which can change its own environment. Signed votes will.";
 
 /// The approvals, the voter, and the signature.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Voting {
-    /// Approvals, by id or unique prefix
+    /// Approval IDs or unique prefixes
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
-    /// Name of the voter [default: the login name, else the name that the key is listed under]
+    /// Vote under this name [default: your login name, or the name your key is listed under]
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
-    /// Vote only if the action has this digest; its first digits are enough
+    /// Only vote if the action has this digest; a prefix is enough
     #[arg(long, value_name = "DIGEST")]
     digest: Option<String>,
-    /// Sign with this SSH key [env: AGENTCOORD_SIGNING_KEY] [default: your key that belongs to an approver]
+    /// Sign with this SSH key [env: AGENTCOORD_SIGNING_KEY] [default: whichever of your keys belongs to an approver]
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// A file with a signature made elsewhere (see `agentcoord approvals statement`); - reads stdin
+    /// Use a signature made elsewhere (see `agentcoord approvals statement`); - reads it from stdin
     #[arg(long, value_name = "FILE", conflicts_with = "key")]
     signature: Option<String>,
 }
 
 impl Voting {
-    /// Returns the ids as they were typed.
+    /// Returns the IDs as they were typed.
     pub(crate) fn ids(&self) -> String {
         self.ids.join(" ")
     }
 
-    /// Takes the text that stands after the ids: from the second word on, the first one that is no id begins it. A word
-    /// without any digit, such as `bad`, is one.
+    /// Removes and returns the text that follows the IDs. The first argument is always an ID, and the text starts at
+    /// the next one that isn't. A word with no digits, such as `bad`, counts as text even if it's valid hex.
     pub(crate) fn words_after_ids(&mut self) -> Option<String> {
         let is_id = |word: &String| IdPrefix::parse("id", word).is_ok() && word.contains(|c: char| c.is_ascii_digit());
         let first = self.ids.iter().skip(1).position(|word| !is_id(word))?;
@@ -77,8 +76,8 @@ impl Render for View {
 /// Casts a person's vote on each approval.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell; `WRONG_STATE` for decided approvals; `NO_KEY` when no key belongs to an approver;
-/// `REFUSED` for own requests and for votes that would not count.
+/// `HUMANS_ONLY` in an agent's shell, `WRONG_STATE` if an approval is already decided, `NO_KEY` if no key belongs to an
+/// approver, or `REFUSED` for the voter's own request or a vote that wouldn't count.
 pub(crate) async fn cast(
     context: &Context,
     verdict: Verdict,
@@ -90,15 +89,15 @@ pub(crate) async fn cast(
         Verdict::Reject => "reject",
     };
     let checked = context.settings().value(APPROVERS).is_some();
-    // A signature that was made elsewhere identifies a person, but only if it is verified.
+    // A signature made elsewhere identifies a person, but only if it's verified.
     if voting.signature.is_none() || !checked {
         require_person(context.settings(), verb)?;
     }
     let name = person_name(voting.by.as_deref(), context.environment())?;
-    // All approvals are looked up first, so that one mistyped id prevents every vote. Each vote carries the digest that
-    // was read here, and is refused if the id belongs to another action by then.
+    // Look up all the approvals first, so that no votes are cast if one ID is mistyped. Each vote carries the digest we
+    // read here, and is refused if the ID refers to a different action by then.
     let seen = look_up(context, &voting).await?;
-    // The option names a file, and other values do so only after an `@`.
+    // This option takes a file name, but `text_or_file` only reads a file if the value starts with `@`.
     let file = voting
         .signature
         .as_ref()
@@ -126,7 +125,7 @@ pub(crate) async fn cast(
             Ok::<_, CliError>(connection.vote(&name, approval, ballot).await?)
         };
         if let Err(error) = vote.await {
-            // The earlier votes have counted, and a second one for them would be refused.
+            // The earlier votes have been counted, and repeating them would be refused.
             let done: Vec<&str> = items.iter().map(|approval| approval.id.as_str()).collect();
             if done.is_empty() {
                 return Err(error);
@@ -164,11 +163,11 @@ async fn look_up(context: &Context, voting: &Voting) -> Result<Vec<ApprovalDetai
             .into());
         }
         let expected = voting.digest.as_deref().unwrap_or_default();
-        // The second condition finds a stored action that was changed after the request: the person would vote on
-        // another text.
+        // The second condition catches a stored action that was changed after the request. Without it, the person would
+        // be voting on something other than what they read.
         if !approval.digest.starts_with(expected) || detail.digest() != approval.digest {
             let reason = format!(
-                "the action of approval {} does not match the digest; read it again",
+                "the action in approval {} does not match the digest; review it again",
                 approval.key
             );
             return Err(Error::Refused {
@@ -189,7 +188,7 @@ async fn look_up(context: &Context, voting: &Voting) -> Result<Vec<ApprovalDetai
     Ok(seen)
 }
 
-/// Returns the key that signs the votes, if they need a signature, and the name of the voter.
+/// Returns the key to sign the votes with, if they need signing, and the voter's name.
 async fn signer(
     context: &Context,
     voting: &Voting,
@@ -197,7 +196,7 @@ async fn signer(
     seen: &[ApprovalDetail],
 ) -> Result<(Option<Key>, String), CliError> {
     let approvers = context.connection().await?.config().approvers.as_ref();
-    // The requester may have approvers that this machine does not know, and then counts signed votes only.
+    // The requester may have approvers that this machine doesn't know about, in which case only signed votes count.
     let is_demanded = seen.iter().any(|detail| detail.approval.signed == Some(true));
     if approvers.is_none() && voting.key.is_none() && !is_demanded {
         return Ok((None, name));

@@ -11,15 +11,15 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 
-/// Which approval, and how long.
+/// Arguments for `approvals wait`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Exit codes: 0 approved, 5 rejected (or used before), 6 not decided in time, 11 expired or cancelled."
+    after_help = "Exit codes: 0 approved, 5 rejected (or already used), 6 not decided in time, 11 expired or cancelled."
 )]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Approval ID or unique prefix
     id: String,
-    /// Wait up to this long [default: until it is decided or expires]
+    /// Wait up to this long [default: until the request is decided or expires]
     #[arg(long, alias = "timeout", value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
 }
@@ -27,7 +27,7 @@ pub(crate) struct Args {
 /// Waits for the decision.
 ///
 /// # Errors
-/// `NOT_FOUND`, `AMBIGUOUS`; `NOT_YOURS` when another principal made the request.
+/// `NOT_FOUND` or `AMBIGUOUS` for a bad ID, or `NOT_YOURS` if someone else made the request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     context.allow_backend_wait(args.wait.unwrap_or(Duration::MAX));
     let approval = find_approval(context, &args.id).await?.approval;
@@ -39,7 +39,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
             approval.requested_by
         );
         let error = CliError::new(Exit::Refused, "NOT_YOURS", message);
-        return Err(error.next("to read it", format!("agentcoord approvals show {}", approval.key)));
+        return Err(error.next("show it", format!("agentcoord approvals show {}", approval.key)));
     }
     wait_for_verdict(context, &speaker.actor, &Asked::known_as(approval.key), args.wait).await
 }

@@ -1,4 +1,4 @@
-//! Parses the addressees of a message, and warns about mentions that reach nobody.
+//! Parses a message's recipients, and warns about mentions that won't reach anyone.
 
 use agentcoord::core::board::address;
 use agentcoord::core::store::Backend;
@@ -6,13 +6,13 @@ use agentcoord::core::store::Backend;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// The address of the people here.
+/// The address that reaches any person in the workspace.
 const PEOPLE: &str = "human:anyone";
 
-/// Parses an address, for clap; a leading `@` is optional, and `human` means the people here.
+/// Parses an address for clap. The leading `@` is optional, and `human` means any person in the workspace.
 ///
 /// # Errors
-/// A message for the user.
+/// Returns a message for the user if the address has no name.
 pub(super) fn parse(typed: &str) -> Result<String, String> {
     let address = address::plain(typed);
     if address == "human" {
@@ -24,10 +24,10 @@ pub(super) fn parse(typed: &str) -> Result<String, String> {
     Ok(address)
 }
 
-/// Prints a note for each mention that matches no agent and no role: it may be a typo, or no mention at all.
+/// Prints a note for each mention that doesn't match an agent or role. It may be a typo, or not meant as a mention.
 ///
 /// # Errors
-/// When the store cannot be read.
+/// Fails if the backend can't be read.
 pub(super) async fn tell_of_unknown(context: &Context, text: &str) -> Result<(), CliError> {
     let mut mentions = address::mentions(text);
     if mentions.is_empty() {
@@ -39,7 +39,7 @@ pub(super) async fn tell_of_unknown(context: &Context, text: &str) -> Result<(),
         kind != Some("human") && !agents.iter().any(|agent| agent.name == name || agent.role == name)
     });
     for word in mentions {
-        context.note(&format!("@{word} receives nothing: no agent or role has this name"));
+        context.note(&format!("@{word} won't be notified: no agent or role has this name"));
     }
     Ok(())
 }

@@ -14,31 +14,31 @@ use crate::output::{Page, Render, Total, items};
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Only this state; repeat for several [default: active and waiting]
+    /// Only list threads in this state (repeatable) [default: active and waiting]
     #[arg(long = "status", value_name = "STATE", value_parser = status)]
     statuses: Vec<ThreadStatus>,
-    /// Only threads with this tag
+    /// Only list threads with this tag
     #[arg(long, value_name = "TAG")]
     tag: Option<String>,
-    /// Only threads about this path or task
+    /// Only list threads about this path or task
     #[arg(long, value_name = "PATH|ID")]
     link: Option<String>,
-    /// Only threads opened by this agent or person, such as amber or human:ada
+    /// Only list threads started by this agent or person, such as amber or human:ada
     #[arg(long = "agent", alias = "by", value_name = "NAME")]
     by: Option<String>,
-    /// Maximum number of rows
+    /// Show at most this many threads
     #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u16).range(1..=1000))]
     limit: u16,
-    /// Continue after an earlier page: the cursor that it printed
+    /// Continue from the cursor printed with the previous page
     #[arg(long, value_name = "CURSOR")]
     cursor: Option<String>,
 }
 
 pub(super) fn status(word: &str) -> Result<ThreadStatus, String> {
-    ThreadStatus::parse(word).map_err(|_| "use active, waiting or resolved".to_owned())
+    ThreadStatus::parse(word).map_err(|_| "expected active, waiting or resolved".to_owned())
 }
 
-/// Counting of the threads that match a filter stops at this number.
+/// We stop counting matching threads at this number.
 const COUNTED: usize = 1_000;
 
 #[derive(Debug, Serialize)]
@@ -81,7 +81,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let (items, cursor) = read(&store, filter.clone()).await?;
     let total = match (&filter.cursor, &cursor) {
         (None, None) => Total::exactly(items.len()),
-        // A cursor does not say how many threads came before it, so they are counted from the first one.
+        // A cursor doesn't record how many threads came before it, so count from the beginning.
         _ => {
             let (found, rest) = read(
                 &store,
@@ -110,7 +110,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 async fn read(store: &Store, mut filter: ThreadFilter) -> Result<(Vec<Thread>, Option<String>), CliError> {
     let mut items = Vec::new();
     loop {
-        // The store looks at a limited number of threads for each page, so a short page need not be the last one.
+        // The backend scans a limited number of threads per page, so a short page isn't necessarily the last.
         let page = store.board().list(&filter).await?;
         filter.limit -= page.items.len();
         items.extend(page.items);

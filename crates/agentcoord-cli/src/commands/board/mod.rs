@@ -1,4 +1,5 @@
-//! `board`: threads that all agents and people can read, and the caller's inbox. A post never changes earlier messages.
+//! `board`: threads that every agent and person can read, and the caller's inbox. Posting never changes earlier
+//! messages.
 
 mod addressee;
 mod list;
@@ -14,19 +15,19 @@ pub(super) mod view;
 use agentcoord::core::board::ThreadStatus;
 
 super::noun! {
-    /// What to do with the board.
+    /// The `board` subcommands.
     enum Verb {
-        /// List threads by priority, then the newest first
+        /// List threads by priority, then newest first
         List(list),
-        /// Open a thread
+        /// Start a new thread
         Post(post),
-        /// Reply in a thread; all its participants receive the message
+        /// Reply to a thread and notify its participants
         Reply(reply),
-        /// Show new messages for you, and mark them as read
+        /// Show your unread messages and mark them as read
         Read(read),
-        /// Show a thread with its messages
+        /// Show a thread and its messages
         Show(show),
-        /// Find threads by words in titles, tags and messages
+        /// Search thread titles, tags and messages
         Search(search),
         /// Resolve a thread
         Resolve(state, ThreadStatus::Resolved),

@@ -8,41 +8,41 @@ use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::operations::board::send_post;
 
-/// The thread.
+/// Arguments for `board post`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The title: one line
+    /// A one-line title
     title: String,
-    /// The first message; - reads stdin. Agents and roles that it mentions as @NAME receive it
+    /// The first message, or - to read it from stdin; agents and roles mentioned as @NAME are notified
     message: Option<String>,
-    /// Addressee: @NAME is an agent, or else all agents with that role; human:NAME is a person; repeat for several
+    /// Send to an agent (@NAME), all agents with a role (@ROLE), or a person (human:NAME) (repeatable)
     #[arg(long, value_name = "@WHO", value_parser = addressee::parse)]
     to: Vec<String>,
-    /// high, normal or low
+    /// Set the priority: high, normal or low
     #[arg(long, value_name = "WORD", default_value = "normal", value_parser = priority)]
     priority: ThreadPriority,
-    /// A tag; repeat for several
+    /// Add a tag (repeatable)
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
-    /// A related path or task
+    /// Link the thread to a path or task
     #[arg(long, value_name = "PATH|ID")]
     link: Option<String>,
-    /// Idempotency key: the same key within 24 h returns the first thread
+    /// Idempotency key; reusing it within 24 hours returns the original thread
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
 }
 
 pub(super) fn priority(word: &str) -> Result<ThreadPriority, String> {
-    ThreadPriority::parse(word).map_err(|_| "use high, normal or low".to_owned())
+    ThreadPriority::parse(word).map_err(|_| "expected high, normal or low".to_owned())
 }
 
-/// Opens a thread.
+/// Starts a thread.
 ///
 /// # Errors
-/// `INVALID` for bad input; `NOT_FOUND` for an unknown addressee.
+/// `INVALID` for bad input, or `NOT_FOUND` for an unknown recipient.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let text = args.message.map(|typed| input::text("message", typed)).transpose()?;
-    // Addressees receive a message; the title is the message when there is no other.
+    // Recipients need a message to receive, so fall back to the title.
     let text = text.or_else(|| (!args.to.is_empty()).then(|| args.title.clone()));
     if let Some(text) = &text {
         addressee::tell_of_unknown(context, text).await?;

@@ -1,4 +1,4 @@
-//! `board read`: the caller's inbox. Only messages that were written out count as read.
+//! `board read`: shows the caller's inbox. Messages only count as read once they've been printed.
 
 use std::time::Duration;
 
@@ -15,17 +15,17 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Page, Receipt, Render, Tone, ago, items};
 
-/// How much, and whether it counts as read.
+/// Arguments for `board read`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Exit codes: 0, also without a new message; 6 when none came within --wait.")]
+#[command(after_help = "Exit codes: 0 even if there are no unread messages, or 6 if none arrive within --wait.")]
 pub(crate) struct Args {
-    /// Do not mark the messages as read
+    /// Don't mark the messages as read
     #[arg(long)]
     peek: bool,
-    /// Maximum number of messages, oldest first
+    /// Show at most this many messages, oldest first
     #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u16).range(1..=500))]
     limit: u16,
-    /// Wait up to this long when there is no new message
+    /// Wait up to this long if there are no unread messages
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
 }
@@ -101,7 +101,7 @@ impl Render for View {
 /// Reads the inbox.
 ///
 /// # Errors
-/// `NO_AGENT` when an agent's shell does not name its agent.
+/// `NO_AGENT` in an agent's shell that doesn't identify its agent.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     context.allow_backend_wait(args.wait.unwrap_or_default());
     let Principal { actor, name: reader } = context.invocation().principal(IfUnknown::Register).await?;
@@ -114,7 +114,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             connection.inbox(&reader, args.limit.into(), deadline),
         )
         .await?;
-    // The request goes out only after the answer was written. What a closed pipe has swallowed stays unread.
+    // The receipt is only sent after the output is written, so messages lost to a closed pipe stay unread.
     let receipt = (!args.peek && !inbox.items.is_empty()).then_some(Receipt {
         actor,
         up_to: inbox.up_to,

@@ -8,20 +8,20 @@ use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::operations::board::{find_thread, send_post};
 
-/// What to say, and where.
+/// Arguments for `board reply`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The thread's id, or a unique prefix
+    /// Thread ID or unique prefix
     id: String,
-    /// The message; - reads stdin. Agents and roles that it mentions as @NAME receive it
+    /// The message, or - to read it from stdin; agents and roles mentioned as @NAME are notified
     message: String,
-    /// Further addressee beside the participants, as in `board post`; repeat for several
+    /// Also send to someone who isn't in the thread, as in `board post` (repeatable)
     #[arg(long, value_name = "@WHO", value_parser = addressee::parse)]
     to: Vec<String>,
-    /// Resolve the thread as well
+    /// Also resolve the thread
     #[arg(long)]
     resolve: bool,
-    /// Idempotency key: the same key within 24 h returns the first message
+    /// Idempotency key; reusing it within 24 hours returns the original message
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
 }
@@ -29,10 +29,10 @@ pub(crate) struct Args {
 /// Appends a message.
 ///
 /// # Errors
-/// `NOT_FOUND`, for the thread and for an addressee; `AMBIGUOUS`.
+/// `NOT_FOUND` for an unknown thread or recipient, or `AMBIGUOUS` if several threads match.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let text = input::text("message", args.message)?;
-    // Short prefixes are resolved here; the engine accepts prefixes only from eight digits on.
+    // Resolve short prefixes here, because the backend needs at least eight digits.
     let thread = find_thread(context, &args.id).await?;
     addressee::tell_of_unknown(context, &text).await?;
     let status = args.resolve.then_some(ThreadStatus::Resolved);

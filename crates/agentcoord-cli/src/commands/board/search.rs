@@ -9,22 +9,22 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Grid, Page, Render, Tone, items};
 
-/// Pages of the board that one call reads at most; the next call continues after them.
+/// The maximum number of pages that one call reads. The next call can continue from there.
 const PAGES: usize = 10;
 
 /// What to look for.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Searches titles, tags and messages of open and resolved threads for this exact text, ignoring case. \
-     One call reads at most 10,000 messages, then prints how to continue."
+    after_help = "Searches the titles, tags and messages of open and resolved threads for this exact text, ignoring \
+     case. Each call scans up to 10,000 messages, then prints a cursor to continue from."
 )]
 pub(crate) struct Args {
     /// The text to find
     text: String,
-    /// Maximum number of threads
+    /// Show at most this many threads
     #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u16).range(1..=1000))]
     limit: u16,
-    /// Continue after an earlier call: the cursor that it printed
+    /// Continue from the cursor printed by the previous search
     #[arg(long, value_name = "CURSOR")]
     cursor: Option<String>,
 }
@@ -113,7 +113,7 @@ impl Render for View {
 /// Searches the board.
 ///
 /// # Errors
-/// `INVALID` for an empty text and for an invalid cursor.
+/// `INVALID` if the search text is empty or the cursor is invalid.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let store = context.store().await?;
     let mut search = Search {
@@ -122,7 +122,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         cursor: args.cursor,
     };
     let mut items = Vec::new();
-    // The store reads a limited number of messages for each page, and a rare text may be far down.
+    // The backend scans a limited number of messages per page, and a rare match may be several pages in.
     for _ in 0..PAGES {
         let page = store.board().search(&search).await?;
         search.limit -= page.items.len();

@@ -7,17 +7,17 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::board::find_thread;
 
-/// Which thread.
+/// Arguments for `board show`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Thread ID or unique prefix
     id: String,
 }
 
 /// Shows a thread.
 ///
 /// # Errors
-/// `NOT_FOUND`, `AMBIGUOUS`.
+/// `NOT_FOUND` if no thread matches, or `AMBIGUOUS` if several do.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneThread, CliError> {
     let thread = find_thread(context, &args.id).await?;
     let most = usize::try_from(thread.count).unwrap_or(usize::MAX);

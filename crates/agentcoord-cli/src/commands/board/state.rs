@@ -7,12 +7,12 @@ use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::operations::board::{find_thread, send_post};
 
-/// Which thread.
+/// Arguments for `board resolve` and `board reopen`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Thread ID or unique prefix
     id: String,
-    /// Post this message in the thread as well; - reads stdin
+    /// Also post this message to the thread; - reads it from stdin
     #[arg(short, long, value_name = "TEXT")]
     message: Option<String>,
 }
@@ -20,7 +20,7 @@ pub(crate) struct Args {
 /// Moves a thread to another state.
 ///
 /// # Errors
-/// `NOT_FOUND`, `AMBIGUOUS`.
+/// `NOT_FOUND` if no thread matches, or `AMBIGUOUS` if several do.
 pub(super) async fn run(context: &Context, args: Args, status: ThreadStatus) -> Result<PostedView, CliError> {
     let text = args.message.map(|typed| input::text("message", typed)).transpose()?;
     let thread = find_thread(context, &args.id).await?;

@@ -13,15 +13,15 @@ use crate::operations::board::{find_thread, send_post};
 #[group(skip)]
 #[command(group = clap::ArgGroup::new("change").required(true).multiple(true).args(["status", "priority", "tags"]))]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Thread ID or unique prefix
     id: String,
-    /// active, waiting or resolved
+    /// Set the state: active, waiting or resolved
     #[arg(long, value_name = "STATE", value_parser = list::status)]
     status: Option<ThreadStatus>,
-    /// high, normal or low
+    /// Set the priority: high, normal or low
     #[arg(long, value_name = "WORD", value_parser = post::priority)]
     priority: Option<ThreadPriority>,
-    /// A new tag; replaces the present tags; repeat for several
+    /// Replace the thread's tags (repeatable)
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
 }
@@ -29,7 +29,7 @@ pub(crate) struct Args {
 /// Changes a thread.
 ///
 /// # Errors
-/// `NOT_FOUND`, `AMBIGUOUS`.
+/// `NOT_FOUND` if no thread matches, or `AMBIGUOUS` if several do.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let thread = find_thread(context, &args.id).await?;
     let tags = (!args.tags.is_empty()).then_some(args.tags);

@@ -1,4 +1,4 @@
-//! A thread as answers show it.
+//! How threads appear in command output.
 
 use agentcoord::core::board::{Message, Thread, ThreadPriority, ThreadStatus};
 use agentcoord::escape::mention_author;
@@ -9,7 +9,7 @@ use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct ThreadView {
-    /// Short id.
+    /// The short ID.
     pub(crate) id: String,
     pub(super) title: String,
     status: ThreadStatus,
@@ -79,7 +79,7 @@ pub(super) fn grid(items: &[ThreadView]) -> Grid {
         let active = thread.status == ThreadStatus::Active;
         let cells = [
             thread.id.clone(),
-            // Columns without any text are not shown, so the usual priority and state take no room.
+            // Empty columns are hidden, so the default priority and state take up no space.
             if normal {
                 String::new()
             } else {
@@ -161,9 +161,9 @@ impl Render for OneThread {
 #[derive(Debug, Serialize)]
 pub(crate) struct PostedView {
     thread: ThreadView,
-    /// The agent or person that acted.
+    /// The agent or person who posted or made the change.
     author: String,
-    /// Number of messages in the thread, which is also the number of a posted message.
+    /// The number of messages in the thread. After a post, this is also the new message's number.
     number: u64,
     duplicate: bool,
     away: Vec<String>,
@@ -194,7 +194,7 @@ impl Render for PostedView {
             let who = self.away.join(", ");
             page.toned(
                 Tone::Warn,
-                format!("no live session: {who} (the message waits for the next one)"),
+                format!("no live session: {who} (the message will be delivered when one starts)"),
             );
         }
     }

@@ -1,4 +1,4 @@
-//! `locks acquire`: locks files for a shell agent: all or none, or with `--any` those that are free.
+//! `locks acquire`: locks files for a shell agent. It takes all or none of them, or with `--any`, whichever are free.
 
 use std::time::{Duration, Instant};
 
@@ -23,25 +23,27 @@ use crate::output::{Page, Render, Stamp, Taken, Tone, ago};
 
 /// What to lock, and how long to wait for it.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Short: `agentcoord lock PATH`. If a file has the name of a verb: `agentcoord lock ./run`.")]
+#[command(
+    after_help = "Shorthand: `agentcoord lock PATH`. For a file named like a subcommand: `agentcoord lock ./run`."
+)]
 pub(crate) struct Args {
-    /// Paths in the worktree, or @names; `src/` includes everything below it, '*.rs' means the files that match now
+    /// Worktree paths or @names; `src/` covers everything under it, and '*.rs' covers the files that match right now
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<String>,
-    /// Lock those that are free; wait only if none is, for the first one
+    /// Lock whichever files are free; if none are, wait for the first one to become free
     #[arg(long)]
     any: bool,
-    /// Wait up to this long; 0 = fail at once
+    /// Wait up to this long for the locks; 0 fails immediately
     #[arg(long, value_name = "DURATION", default_value = "0", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Duration,
-    /// Lease: the lock expires after this time unless renewed
+    /// Let the lock expire after this long unless it's renewed
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
     #[arg(allow_hyphen_values = true)]
     ttl: Duration,
-    /// Take shared locks; they exclude only exclusive ones
+    /// Take shared locks, which only conflict with exclusive ones
     #[arg(long)]
     shared: bool,
-    /// Reason; shown to other agents that want the files
+    /// Why you need the files; shown to other agents that want them
     #[arg(short = 'm', long, value_name = "TEXT")]
     intent: Option<String>,
 }
@@ -55,7 +57,7 @@ pub(crate) struct View {
     /// Commits that changed the files during the wait.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     commits: Vec<String>,
-    /// What blocks the other files of `--any`.
+    /// What blocks the files that `--any` skipped.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     conflicts: Vec<ConflictView>,
 }
@@ -79,7 +81,7 @@ impl Render for View {
             page.toned(
                 Tone::Faint,
                 format!(
-                    "locked {}{why}; if that was not you, another shell uses the same agent name",
+                    "locked {}{why}; if that wasn't you, another shell is using the same agent name",
                     ago(since)
                 ),
             );
@@ -109,7 +111,7 @@ impl Render for View {
 /// Locks the files.
 ///
 /// # Errors
-/// `LOCK_HELD` with the agents that block the request; `INVALID` for a word that is no path.
+/// `LOCK_HELD`, naming the agents that block the request, or `INVALID` if an argument isn't a valid path.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Invalid paths are refused before an agent is registered.
     let paths = context.lock_paths(&args.paths)?;
@@ -136,7 +138,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         .await?
         .map_err(|refusal| explain_refusal(&refusal, &args))?;
     let grant = GrantView::new(context, granted);
-    // A lock on a file that is not there may be a slip in the path.
+    // If a locked file doesn't exist, its path may have a typo.
     if grant.locks.iter().any(|lock| lock.is_new || lock.path.starts_with('@')) {
         warn_about_typos(context, &args.paths).await?;
     }
@@ -151,7 +153,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             conflicts,
         });
     }
-    // Another shell may use the same agent name, so the answer says when and why the files were locked.
+    // Another shell may be using the same agent name, so report when and why the files were locked.
     let held = context.store().await?.locks().of_session(&owner.owner.session).await?;
     let lock = held.into_iter().find(|lock| lock.number == grant.number);
     let (since, intent) = lock.map_or((None, None), |lock| (Some(Stamp(lock.since)), lock.record.intent));
@@ -188,7 +190,7 @@ async fn send_request(
         return Ok(connection.acquire(&actor, body).await.map_err(explain)?.into());
     }
 
-    // The backend can't see a deadlock with the command that started this one, because that waits outside of it.
+    // The backend can't detect a deadlock with our parent command, because that command isn't waiting in the backend.
     let store = connection.store().await?;
     owner.check_for_deadlock(&store, &body.paths).await?;
 
@@ -205,7 +207,7 @@ async fn send_request(
 
     // With `--any`, the first outcome ends the wait, and the requests for the other files are still queued.
     if let Err(error) = connection.settle().await {
-        tracing::warn!(%error, "requests for other files could not be withdrawn; they expire by themselves");
+        tracing::warn!(%error, "could not withdraw the requests for the other files; they'll expire on their own");
     }
 
     match outcome.map_err(explain)? {

@@ -11,7 +11,7 @@ use crate::error::CliError;
 pub(crate) struct Args {
     #[command(flatten)]
     whose: AgentFilter,
-    /// Maximum number of rows
+    /// Show at most this many locks
     #[arg(long, value_name = "N", default_value = "50")]
     limit: usize,
 }
@@ -19,7 +19,7 @@ pub(crate) struct Args {
 /// Lists locks.
 ///
 /// # Errors
-/// When the engine cannot be reached.
+/// Fails if the backend is unreachable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<LockList, CliError> {
     LockList::read(context, args.whose.agent(context).await?.as_deref(), args.limit).await
 }

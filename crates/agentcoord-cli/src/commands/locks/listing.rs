@@ -12,7 +12,7 @@ use crate::operations::locks::conflicts::collect_roles;
 use crate::output::text::brief;
 use crate::output::{Grid, Page, Render, Tone, Total, ago, items};
 
-/// Locks, by path.
+/// A list of locks, sorted by path.
 #[derive(Debug, Serialize)]
 pub(crate) struct LockList {
     items: Vec<LockView>,
@@ -63,8 +63,8 @@ impl LockList {
         let (paths, agents) = loop {
             let read = tokio::try_join!(biased; store.locks().list(), store.agents().list(false))?;
 
-            // Otherwise the list would show files that are committed, or holders that have crashed. That's no reason
-            // to fail, though, as when the disk is full.
+            // Clean up first, or the list would show committed files and crashed holders. If the cleanup fails, for
+            // example on a full disk, the list is still worth showing.
             let has_released = committed.release_listed(&read.0).await.unwrap_or(false);
             if !has_released && !connection.evict_ended(&read.1).await {
                 break read;

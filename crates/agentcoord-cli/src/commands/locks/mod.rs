@@ -1,4 +1,4 @@
-//! `locks`: the holders of files, and the verbs that lock and release them.
+//! `locks`: shows who holds which files, and locks and releases them.
 
 mod acquire;
 mod list;
@@ -16,25 +16,25 @@ mod wait;
 mod worktrees;
 
 super::noun! {
-    /// What to do with locks.
+    /// The `locks` subcommands.
     enum Verb {
-        /// List locks, their holders and the requests that wait for them
+        /// List locks, their holders, and who is waiting for them
         List(list),
-        /// Lock files: all of them or none
+        /// Lock files, either all of them or none
         Acquire(acquire),
         /// Release locks
         Release(release),
-        /// Renew locks: set a new lease
+        /// Renew locks before they expire
         Renew(renew),
-        /// Take a lock away from its holder; for people only
+        /// Take a lock away from its holder (people only)
         Revoke(revoke),
         /// Run a command while holding locks
         Run(run),
         /// Wait until files are free, without locking them
         Wait(wait),
-        /// Check that a token still protects a file; exit code 9 if not
+        /// Check that a fencing token still protects a file; exit with 9 if it doesn't
         Verify(verify),
-        /// Show the holders of files and the requests that wait for them
+        /// Show who holds the given files and who is waiting for them
         Show(show),
     }
 }

@@ -11,7 +11,7 @@ use crate::output::Fact;
 
 /// What to release.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Short: `agentcoord unlock PATH`.")]
+#[command(after_help = "Shorthand: `agentcoord unlock PATH`.")]
 pub(crate) struct Args {
     #[command(flatten)]
     which: LockSelector,
@@ -20,7 +20,7 @@ pub(crate) struct Args {
 /// Releases the files.
 ///
 /// # Errors
-/// `STALE` for paths that the caller does not hold.
+/// `STALE` if the caller doesn't hold one of the paths.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let connection = context.connection().await?;
     let release = async |selected: &SelectedLock| {

@@ -1,4 +1,4 @@
-//! `locks renew`: moves the deadline. A grant has one deadline, so it moves for all paths of the acquire.
+//! `locks renew`: moves a lock's deadline. Paths that were locked together share one deadline, so they're all renewed.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::output::{Page, Render, items};
 pub(crate) struct Args {
     #[command(flatten)]
     which: LockSelector,
-    /// New lease, from now
+    /// Let the locks expire this long from now
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
     #[arg(allow_hyphen_values = true)]
     ttl: Duration,
@@ -44,7 +44,7 @@ impl Render for View {
 /// Renews the locks.
 ///
 /// # Errors
-/// `STALE` for paths that the caller does not hold.
+/// `STALE` if the caller doesn't hold one of the paths.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let connection = context.connection().await?;
     let renew = async |selected: &SelectedLock| {

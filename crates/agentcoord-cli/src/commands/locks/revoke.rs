@@ -1,4 +1,4 @@
-//! `locks revoke`: a person takes a file from its holder.
+//! `locks revoke`: lets a person take a lock away from its holder.
 
 use agentcoord::audit::Entry;
 use agentcoord::core::lock::{RevokeLock, RevokedGrant};
@@ -12,15 +12,15 @@ use crate::error::CliError;
 use crate::flags::Options;
 use crate::output::{Page, Render};
 
-/// Which file, and why.
+/// Arguments for `locks revoke`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// A path as `locks` lists it, or an @name
+    /// A path as listed by `locks`, or an @name
     path: String,
-    /// Reason; recorded in the audit log
+    /// Why you're revoking the lock; recorded in the audit log
     #[arg(short = 'm', long, value_name = "TEXT")]
     reason: String,
-    /// Your name [default: the login name]
+    /// Your name [default: your login name]
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
 }
@@ -76,7 +76,7 @@ impl Render for View {
 /// Revokes the locks.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` when the path is not locked.
+/// `HUMANS_ONLY` in an agent's shell, or `NOT_FOUND` if the path isn't locked.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     require_person(context.settings(), "locks revoke")?;
     let machine = Context::silent(context.settings().for_machine(), Options::default());
@@ -88,7 +88,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     };
     let path = context.lock_path(&args.path)?;
     let by = args.by.unwrap_or_else(|| login_name(context.environment()));
-    // The entry is a part of the request, so that no revocation goes without one.
+    // The audit entry is part of the request, so a revocation can't go unrecorded.
     let entry = Entry::new(
         format!("human:{by}"),
         "revocation",

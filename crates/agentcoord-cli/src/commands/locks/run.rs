@@ -1,4 +1,4 @@
-//! `locks run`: holds locks, or one of the machine's slots, while a command runs.
+//! `locks run`: holds locks, or one of the machine's build slots, while a command runs.
 
 use std::time::Duration;
 
@@ -16,28 +16,29 @@ use crate::process;
 /// What to lock, and what to run.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Paths in the worktree, or @names; `src/` includes everything below it, '*.rs' means the files that match now
+    /// Worktree paths or @names; `src/` covers everything under it, and '*.rs' covers the files that match right now
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<String>,
     /// Wait up to this long for the locks [default: no limit]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
-    /// Exit code when the locks were not granted in time
+    /// Exit with this code if the locks aren't granted in time
     #[arg(short = 'E', long, value_name = "CODE", default_value_t = 4)]
     conflict_exit_code: u8,
-    /// Take shared locks; they exclude only exclusive ones
+    /// Take shared locks, which only conflict with exclusive ones
     #[arg(long)]
     shared: bool,
-    /// Let up to N commands (1 to 64) share one @name; each finds its number in AGENTCOORD_PERMIT
+    /// Let up to N commands (1 to 64) share one @name; each gets its slot number in AGENTCOORD_PERMIT
     #[arg(long, value_name = "N", conflicts_with = "shared", value_parser = clap::value_parser!(u8).range(1..=64))]
     slots: Option<u8>,
-    /// Reason; shown to other agents that want the files
+    /// Why you need the files; shown to other agents that want them
     #[arg(short = 'm', long, value_name = "TEXT")]
     intent: Option<String>,
-    /// When the lock is lost, or may be lost because the store does not answer: `warn`, or also `kill` the command
+    /// What to do if the lock is lost, or may be lost because the backend isn't responding: just `warn`, or also `kill`
+    /// the command
     #[arg(long, value_name = "ACTION", value_enum, default_value_t)]
     on_loss: OnLoss,
-    /// The command and its arguments
+    /// The command to run, and its arguments
     #[arg(last = true, required = true, value_name = "CMD")]
     command: Vec<String>,
 }
@@ -53,7 +54,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         if args.shared {
             context.note(&format!(
                 "--shared has no effect on {SLOT_PREFIX}{slot_name}, because each command gets a slot of its own. To \
-                 let more commands run at once, raise the setting machine.{slot_name}"
+                 let more commands run at once, raise the machine.{slot_name} setting"
             ));
         }
 

@@ -1,4 +1,4 @@
-//! `locks run @machine/NAME`: runs a command in one of the machine's slots.
+//! `locks run @machine/NAME`: runs a command in one of the machine's build slots.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -22,9 +22,9 @@ use crate::operations::locks::guard::OnLoss;
 use crate::output;
 use crate::process::{self, Signals};
 
-/// A keeper needs a time limit, so this stands in for none.
+/// A keeper needs a time limit, so this stands in for "no limit".
 const UNLIMITED_WAIT: Duration = Duration::from_secs(365 * 24 * 3_600);
-/// A wait that's shorter than this isn't mentioned.
+/// Waits shorter than this aren't reported.
 const NOTICEABLE_WAIT: Duration = Duration::from_secs(1);
 const MAX_INTENT_CHARS: usize = 200;
 
@@ -66,7 +66,7 @@ pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) ->
         Admission::Kept(slot) => export_slot(&mut command, queue, slot.number, slot.token),
     }
 
-    // A slot that we run inside is monitored by the command that took it.
+    // An enclosing slot is monitored by the command that took it.
     let token = match &admission {
         Admission::WithoutSlot | Admission::Enclosing(_) => None,
         Admission::Borrowed(slot) => Some(slot.token),
@@ -91,7 +91,7 @@ async fn monitor_slot(queue: BuildQueue<'_>, token: Option<Token>, queued: &Queu
     queue.wait_for_loss(token).await;
 
     output::complain(&format!(
-        "warning: the command has lost its slot of {SLOT_PREFIX}{}, so another one may be using it\n",
+        "warning: the command has lost its {SLOT_PREFIX}{} slot, so another command may be using it\n",
         queued.slot_name
     ));
     if queued.on_loss != OnLoss::Kill {
@@ -135,18 +135,18 @@ async fn wait_for_admission(
         Ok(KeeperReply::Granted(slot)) => Ok(Admission::Kept(slot)),
         Ok(KeeperReply::Busy(busy)) => {
             let running = describe_busy_slots(&busy.running);
-            let message = format!("no slot of {SLOT_PREFIX}{name} was free in time: {running}");
+            let message = format!("no {SLOT_PREFIX}{name} slot became free in time: {running}");
             Err(CliError::new(queued.conflict_exit, "LOCK_HELD", message).retryable())
         }
         // This happens in a coding agent's sandbox, which may only write to the repository.
         Err(error) => {
-            context.note(&format!("the command runs at once, without a turn: {error}"));
+            context.note(&format!("running the command now, without a build slot: {error}"));
             Ok(Admission::WithoutSlot)
         }
     }
 }
 
-/// Says who is running what, for the commands that have to wait for this one.
+/// Describes who is running what, for the commands that have to wait for this one.
 fn describe_intent(context: &Context, queued: &QueuedCommand<'_>) -> String {
     let principal = context
         .settings()

@@ -1,4 +1,4 @@
-//! Selects some of the caller's locks by path or id, for `locks release` and `locks renew`.
+//! Selects some of the caller's locks by path or ID, for `locks release` and `locks renew`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -19,18 +19,18 @@ use crate::exit::Exit;
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub(super) struct LockSelector {
-    /// Paths in the worktree, or @names
+    /// Worktree paths or @names
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
-    /// The lock's id from `locks acquire -o id`: all paths of that call
+    /// Select all paths locked by one call, using the ID from `locks acquire -o id`
     #[arg(long, value_name = "ID", alias = "handle")]
     id: Option<u64>,
-    /// All locks of this agent
+    /// Select all of this agent's locks
     #[arg(long)]
     all: bool,
 }
 
-/// A selected lock, and the selected ones of its paths; an empty list selects all.
+/// A selected lock, and which of its paths are selected. An empty list means all of them.
 pub(super) struct SelectedLock {
     pub(super) actor: Actor,
     pub(super) number: Token,
@@ -38,10 +38,11 @@ pub(super) struct SelectedLock {
 }
 
 impl LockSelector {
-    /// Calls `act` for each selected lock. A lock that is not held does not stop the others.
+    /// Calls `act` for each selected lock. If one isn't held, the others are still processed.
     ///
     /// # Errors
-    /// `STALE` with each path that is not held, its holder, and the paths that were treated; those of `act`.
+    /// `STALE`, listing each path that isn't held, its holder, and the paths that were processed. Other errors from
+    /// `act` are passed through.
     pub(super) async fn each<T>(
         &self,
         context: &Context,
@@ -56,7 +57,7 @@ impl LockSelector {
                     outcomes.push(outcome);
                     treated.extend(selected.paths);
                 }
-                // The lock has ended since it was looked up. With `--all`, that is no error.
+                // The lock has expired or been released since we looked it up. With `--all`, that isn't an error.
                 Err(Error::Stale { noun: Noun::Lock, .. }) if self.id.is_none() => {
                     missing.extend(selected.paths.into_iter().filter(|_| !self.all));
                 }
@@ -70,8 +71,8 @@ impl LockSelector {
         }
     }
 
-    /// Returns the selected locks, and the paths that the caller does not hold. A path selects the lock of the nearest
-    /// owner: the caller, else one above it.
+    /// Returns the selected locks, and the paths that the caller doesn't hold. A path selects the nearest owner's lock:
+    /// the caller's own, or failing that, an ancestor's.
     async fn locks(&self, context: &Context) -> Result<(Vec<SelectedLock>, Vec<LockPath>), CliError> {
         let owner = context.invocation().lock_owner(IfUnknown::Fail).await?;
         if let Some(id) = self.id {
@@ -103,7 +104,7 @@ impl LockSelector {
                 missing.push(typed);
                 continue;
             };
-            // One owner can have a path in several locks. The file is free only without all of them.
+            // An owner can hold a path through several locks, and the file isn't free until they're all released.
             for lock in held.iter().filter(|lock| lock.owner == nearest.owner) {
                 for path in lock.paths.iter().filter(named) {
                     let paths = &mut locks
@@ -120,12 +121,12 @@ impl LockSelector {
     }
 }
 
-/// Returns a path as it is compared with one that was locked earlier.
+/// Normalizes a path so it can be compared with one that was locked earlier.
 fn as_now(root: &Path, path: &LockPath) -> String {
-    // The file may have got a name in the other form of Unicode since it was locked.
+    // The file's name may have changed to a different Unicode normalization form since it was locked.
     let stored = || agentcoord::lock_path(root, root, path.as_str()).ok();
     let stored = if path.as_str().is_ascii() { None } else { stored() };
-    // A directory may have been created or removed since then, so a final `/` does not count.
+    // A directory may have been created or removed since then, so ignore a trailing `/`.
     stored
         .as_ref()
         .unwrap_or(path)
@@ -134,7 +135,7 @@ fn as_now(root: &Path, path: &LockPath) -> String {
         .to_owned()
 }
 
-/// Returns the error for paths that the caller does not hold. It also lists the paths that were `done`.
+/// Builds the error for paths that the caller doesn't hold. It also lists the paths that were processed.
 async fn not_held(
     context: &Context,
     missing: &[LockPath],

@@ -1,4 +1,4 @@
-//! `locks show`: the locks at some paths, at the directories above them, and inside them.
+//! `locks show`: shows the locks on the given paths, on their parent directories, and on anything inside them.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::operations::locks::committed::release_committed;
 use crate::operations::locks::conflicts::{LockAgent, collect_roles};
 use crate::output::{Page, Render, ago, json};
 
-/// Which paths.
+/// Arguments for `locks show`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Files, directories, patterns or @names
@@ -23,7 +23,7 @@ pub(crate) struct Args {
     paths: Vec<String>,
 }
 
-/// The locks at the paths, at the directories above them, and inside the directories among them.
+/// The locks on the paths, on their parent directories, and on anything inside them.
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     paths: Vec<LockPath>,
@@ -78,13 +78,13 @@ impl Render for View {
 /// Shows the locks.
 ///
 /// # Errors
-/// `INVALID` for a word that is no path.
+/// `INVALID` if an argument isn't a valid path.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let paths = context.lock_paths(&args.paths)?;
     release_committed(context, &paths).await?;
     let agents = list_agents(context, AgentScope::Live).await?;
     let store = context.store().await?;
-    // By path, because the lock of a directory is around each of the files in it.
+    // Deduplicate by path, because a directory's lock turns up once for each file inside it.
     let mut around = BTreeMap::new();
     for path in &paths {
         around.extend(store.locks().around(path).await?);

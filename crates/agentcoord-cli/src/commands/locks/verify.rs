@@ -1,4 +1,4 @@
-//! `locks verify`: whether a fencing token is still the one that protects a path.
+//! `locks verify`: checks whether a fencing token still protects a path.
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::store::Backend;
@@ -8,13 +8,13 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Fact, Tone};
 
-/// Which token on which path.
+/// Arguments for `locks verify`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The path, or an @name
+    /// A path or an @name
     #[arg(value_name = "PATH")]
     path: String,
-    /// The token that `locks show` prints, or AGENTCOORD_FENCING_TOKEN inside `locks run`
+    /// The token to check, from `locks show` or from AGENTCOORD_FENCING_TOKEN inside `locks run`
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     token: u64,
 }
@@ -22,7 +22,7 @@ pub(crate) struct Args {
 /// Verifies the token. A stale token is a result, not an error.
 ///
 /// # Errors
-/// `INVALID` for a word that is no path.
+/// `INVALID` if an argument isn't a valid path.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let path = context.lock_path(&args.path)?;
     let verified = context.store().await?.locks().verify(&path, Token(args.token)).await?;

@@ -1,4 +1,4 @@
-//! Locks and grants as commands show them.
+//! How locks and grants appear in command output.
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{Grant, Lock, LockMode, LockPath, PathState, Waiter};
@@ -15,7 +15,7 @@ use crate::output::{Page, Stamp};
 pub(super) struct LockView {
     pub(super) path: String,
     pub(super) mode: LockMode,
-    /// None when the path has waiters, but no holder at this moment.
+    /// `None` if the path has waiters but no current holder.
     pub(super) token: Option<u64>,
     pub(super) holder: Option<LockAgent>,
     /// The root of the one worktree that a hook's lock applies to.
@@ -29,7 +29,7 @@ pub(super) struct LockView {
 
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct WaiterView {
-    /// False when it waits without taking the path.
+    /// False if the agent is only waiting for the path to be free, and won't lock it.
     pub(super) takes: bool,
     pub(super) agent: LockAgent,
     pub(super) intent: Option<String>,
@@ -50,8 +50,8 @@ impl WaiterView {
 }
 
 impl LockView {
-    /// Returns an entry for each holder of a path, the first with the waiters. Without a holder, the waiters have one
-    /// entry.
+    /// Returns one entry per holder of a path, with the waiters attached to the first. If there's no holder, the
+    /// waiters get an entry of their own.
     pub(super) fn for_path(path: &LockPath, state: PathState, roles: &Roles, worktrees: &Worktrees) -> Vec<Self> {
         let mut waiters: Vec<_> = state.waiters.into_iter().map(|w| WaiterView::new(w, roles)).collect();
         let mut views: Vec<Self> = state
@@ -69,7 +69,7 @@ impl LockView {
         views
     }
 
-    /// Returns whether the agent of this name holds the path or waits for it.
+    /// Returns whether the named agent holds the path or is waiting for it.
     pub(super) fn concerns(&self, name: &str) -> bool {
         self.holder
             .iter()
@@ -77,12 +77,12 @@ impl LockView {
             .any(|agent| agent.name == name)
     }
 
-    /// Returns the last part of its worktree's path, which is what people know a worktree by.
+    /// Returns the last component of the worktree's path, which is the name people know it by.
     pub(super) fn worktree_name(&self) -> Option<&str> {
         self.worktree.as_deref()?.rsplit(['/', '\\']).next()
     }
 
-    /// Returns its state: held, or only waited for.
+    /// Returns "held", or "free" if the path only has waiters.
     pub(super) fn standing(&self) -> &'static str {
         if self.holder.is_some() { "held" } else { "free" }
     }
@@ -114,9 +114,9 @@ pub(super) struct GrantView {
     pub(super) number: Token,
     pub(super) locks: Vec<GrantedPath>,
     pub(super) token: u64,
-    /// The id of the lock, for `release --id`.
+    /// The lock's ID, for `release --id`.
     pub(super) id: String,
-    /// The same under its older name.
+    /// The same ID under its old field name.
     handle: String,
     pub(super) reacquired: bool,
 }
@@ -124,7 +124,7 @@ pub(super) struct GrantView {
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct GrantedPath {
     pub(super) path: String,
-    /// True when there is no file of that name yet.
+    /// True if the file doesn't exist yet.
     pub(super) is_new: bool,
     pub(super) mode: LockMode,
     pub(super) deadline: Option<Stamp>,
@@ -153,14 +153,14 @@ impl GrantView {
         }
     }
 
-    /// Prints one line for all paths of which the same is said.
+    /// Prints the paths, grouping those with the same details on one line.
     pub(super) fn table(&self, verb: &str, page: &mut Page) {
         let mut lines: IndexMap<String, Vec<&str>> = IndexMap::new();
         for lock in &self.locks {
             let what = match (lock.is_new, lock.path.ends_with('/')) {
                 (true, true) => Some("new directory".to_owned()),
                 (true, false) => Some("new file".to_owned()),
-                (_, true) => Some("the directory with everything in it".to_owned()),
+                (_, true) => Some("the directory and everything in it".to_owned()),
                 _ => None,
             };
             let until = lock.deadline.map(|at| format!("expires {}", at.ahead()));

@@ -19,7 +19,7 @@ use crate::output::Fact;
 /// What to wait for, and how long.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Paths in the worktree, or @names; `src/` includes everything below it, '*.rs' means the files that match now
+    /// Worktree paths or @names; `src/` covers everything under it, and '*.rs' covers the files that match right now
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<String>,
     /// Wait up to this long [default: no limit]
@@ -30,8 +30,8 @@ pub(crate) struct Args {
 /// Waits until the files are free.
 ///
 /// # Errors
-/// `LOCK_HELD` with the agents that block the files when they were not free in time, `DEADLOCK` when the holder waits
-/// for the caller.
+/// `LOCK_HELD`, naming the blocking agents, if the files don't become free in time, or `DEADLOCK` if the holder is
+/// waiting for the caller.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let paths = context.lock_paths(&args.paths)?;
     let mut body = WaitLock::new(paths.clone());
@@ -39,7 +39,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     agentcoord::core::op::Verb::validate(&body)?;
     context.allow_backend_wait(args.wait.unwrap_or(Duration::MAX));
     release_committed(context, &paths).await?;
-    // Looked up first, because a wait needs a session, and free files need none.
+    // Check first, because waiting needs a session, and there's no point in opening one if the files are free.
     if !is_free(context, &paths).await? {
         match context.invocation().find_lock_owner(IfUnknown::Register).await? {
             Some(owner) => {
@@ -58,7 +58,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     ))
 }
 
-/// Returns whether no lock and no earlier request is in the way.
+/// Returns whether the paths are clear of both locks and earlier requests.
 async fn is_free(context: &Context, paths: &[LockPath]) -> Result<bool, CliError> {
     let store = context.store().await?;
     for path in paths {
@@ -73,7 +73,7 @@ async fn is_free(context: &Context, paths: &[LockPath]) -> Result<bool, CliError
     Ok(true)
 }
 
-/// Waits as an anonymous agent, which ends with this process.
+/// Waits as an anonymous agent whose session ends with this process.
 async fn alone(context: &Context, body: WaitLock, words: &[String]) -> Result<(), CliError> {
     let connection = context.long_lived_connection().await?;
     let session = CoordinationClient::session("locks wait")
@@ -81,7 +81,7 @@ async fn alone(context: &Context, body: WaitLock, words: &[String]) -> Result<()
         .dir(&context.settings().cwd);
     let client = session.on(connection.clone()).await?;
     let outcome = wait(context, client.session_id(), body, words).await;
-    close_session(&client, "it expires by itself").await;
+    close_session(&client, "it will expire on its own").await;
     outcome
 }
 

@@ -13,7 +13,7 @@ use agentcoord_git::checkout_roots;
 
 /// The worktrees that locks can apply to.
 pub(super) struct Worktrees {
-    /// The roots of this repository's checkouts, by their ids.
+    /// The roots of this repository's checkouts, by checkout ID.
     local: BTreeMap<Id, PathBuf>,
     /// Where each agent works, by its key. That's all we know about other clones and other hosts.
     by_agent: BTreeMap<String, PathBuf>,
@@ -22,7 +22,7 @@ pub(super) struct Worktrees {
 impl Worktrees {
     /// Looks up the worktrees of these locks.
     pub(super) fn find<'a>(settings: &Settings, agents: &[Agent], mut locks: impl Iterator<Item = &'a Lock>) -> Self {
-        // Looking up a checkout's id creates it, which a listing shouldn't do for nothing.
+        // Looking up a checkout's ID creates it, which a listing shouldn't do unless it has to.
         if locks.all(|lock| lock.checkout.is_none()) {
             return Self {
                 local: BTreeMap::new(),
@@ -30,7 +30,7 @@ impl Worktrees {
             };
         }
 
-        // A checkout that can't be identified only goes unnamed.
+        // If a checkout can't be identified, we just don't show its name.
         let workspace = Workspace::discover(&settings.root, None).ok();
         let git_dir = workspace.and_then(|workspace| workspace.git_dir);
         let local = git_dir

@@ -15,47 +15,47 @@ use crate::operations::tasks::id::parse_task_id;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::Stamp;
 
-/// The task.
+/// Arguments for `tasks add`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The title: one line
+    /// A one-line title
     title: String,
-    /// Longer text; - reads stdin
+    /// A longer description, or - to read it from stdin
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     description: Option<String>,
-    /// 1 to 5, or low, normal or high; 5 is claimed first
+    /// Set the priority: 1 to 5, or low, normal or high; 5 is claimed first
     #[arg(long, value_name = "N", default_value = "3", value_parser = priority::parse)]
     #[arg(allow_negative_numbers = true)]
     priority: u8,
-    /// A tag; `tasks claim --tag` selects tasks by tag; repeat for several
+    /// Add a tag that `tasks claim --tag` can filter on (repeatable)
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
-    /// A capability that the agent must have
+    /// Only let agents with this capability claim the task
     #[arg(long, value_name = "WORD")]
     requires: Vec<String>,
-    /// A task that must be completed first; repeat for several
+    /// Block the task until this other task is completed (repeatable)
     #[arg(long, value_name = "ID")]
     depends_on: Vec<String>,
-    /// A path that the work will change; agents first claim tasks whose paths are free; repeat for several
+    /// Declare a path that the task will change; agents prefer tasks whose paths are free (repeatable)
     #[arg(long, value_name = "PATH")]
     touches: Vec<String>,
-    /// Earliest time to claim it: a time such as 2026-01-31T12:00:00Z, or a duration from now
+    /// Delay the task until this time, such as 2026-01-31T12:00:00Z, or for this long
     #[arg(long, value_name = "TIME|DURATION", value_parser = moment::future, allow_hyphen_values = true)]
     not_before: Option<Stamp>,
     /// Maximum number of attempts [default: 3]
     #[arg(long, value_name = "N")]
     max_attempts: Option<u32>,
-    /// Delay before the first retry [default: 1s]; it doubles with each failure, up to 10m; 0 = no delay
+    /// Delay before the first retry, doubling after each failure up to 10m; 0 retries immediately [default: 1s]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     backoff: Option<Duration>,
-    /// A claim on the task expires after this time unless it's extended
+    /// Let a claim on the task expire after this long unless it's extended
     #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
-    /// Data for the agent: text or JSON; @FILE reads a file, - reads stdin
+    /// Data for the agent, as text or JSON; use @FILE to read a file, or - for stdin
     #[arg(long, value_name = "TEXT|JSON", allow_hyphen_values = true)]
     payload: Option<String>,
-    /// Idempotency key: a second call with the same key returns the first task
+    /// Idempotency key; repeating the call with the same key returns the original task
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
 }
@@ -63,7 +63,8 @@ pub(crate) struct Args {
 /// Adds a task.
 ///
 /// # Errors
-/// `INVALID` for bad input; `NOT_FOUND` for an unknown dependency; `REFUSED` when the key belongs to another request.
+/// `INVALID` for bad input, `NOT_FOUND` for an unknown dependency, or `REFUSED` if the key belongs to a different
+/// request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let mut task = NewTask::titled(args.title);
     task.description = args

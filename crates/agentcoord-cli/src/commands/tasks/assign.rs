@@ -1,4 +1,4 @@
-//! `tasks assign`: a person gives a task to an agent.
+//! `tasks assign`: lets a person assign a task to an agent.
 
 use agentcoord::core::agent::{AgentState, SessionKind};
 use agentcoord::core::store::Backend;
@@ -11,19 +11,20 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::tasks::lookup::assign_task;
 
-/// Which task, and to which agent.
+/// Arguments for `tasks assign`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Task ID or unique prefix
     id: String,
     /// The agent's name
     agent: String,
 }
 
-/// Gives the task to the agent, also when another one has claimed it.
+/// Assigns the task to the agent, even if another agent has claimed it.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell; `NOT_FOUND`; `WRONG_STATE` when the task cannot be claimed, or the agent has ended.
+/// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` for an unknown task or agent, or `WRONG_STATE` if the task can't be
+/// claimed or the agent has left.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     require_person(context.settings(), "tasks assign")?;
     let agent = context
@@ -33,13 +34,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         .find(args.agent.strip_prefix('@').unwrap_or(&args.agent))
         .await?;
     if agent.state == AgentState::Gone {
-        let message = format!("{} has no live session, so it would not work on the task", agent.name);
-        return Err(CliError::new(Exit::Refused, "WRONG_STATE", message).next("live agents", "agentcoord agents"));
+        let message = format!("{} has no live session, so it can't work on the task", agent.name);
+        return Err(CliError::new(Exit::Refused, "WRONG_STATE", message).next("list live agents", "agentcoord agents"));
     }
-    // Hooks tell coding agents about a new task. Other programs have none.
+    // Hooks notify coding agents of a new task, but other programs don't have hooks.
     if agent.kind == SessionKind::Process {
         context.note(&format!(
-            "{} is told nothing: its program must look at its tasks itself",
+            "{} won't be notified; it has to check for assigned tasks itself",
             agent.name
         ));
     }

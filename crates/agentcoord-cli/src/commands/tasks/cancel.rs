@@ -8,21 +8,21 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::lookup::change_task;
 
-/// Which task, and why.
+/// Arguments for `tasks cancel`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Task ID or unique prefix
     id: String,
-    /// Reason
+    /// Why you're cancelling the task
     #[arg(short = 'm', long = "reason", value_name = "REASON")]
     reason: Option<String>,
 }
 
-/// Cancels the task. The agent that has claimed it gets a notice.
+/// Cancels the task, and notifies the agent that claimed it.
 ///
 /// # Errors
-/// `NOT_FOUND`; `WRONG_STATE` when it has ended.
+/// `NOT_FOUND` for an unknown task, or `WRONG_STATE` if it has already finished.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let task = change_task(context, &actor, &args.id, |key| CancelTask {

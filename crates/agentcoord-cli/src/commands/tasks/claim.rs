@@ -1,4 +1,4 @@
-//! `tasks claim`: claims the best task, or a certain one.
+//! `tasks claim`: claims the next task, or a specific one.
 
 use std::time::Duration;
 
@@ -18,36 +18,36 @@ use crate::output::Render;
 /// Which task, and how long to wait for it.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The id of a task, a unique prefix, or '#42' for the task of that issue [default: the next one]
+    /// Task ID, unique prefix, or an issue number such as '#42' [default: the next task]
     #[arg(conflicts_with_all = ["tags", "wait"])]
     id: Option<String>,
-    /// Only tasks with this tag; repeat to accept any of several
+    /// Only claim tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
-    /// Wait up to this long for a task; 0 = fail at once
+    /// Wait up to this long for a task; 0 fails immediately
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
-    /// End the wait as soon as no task is pending or scheduled, and no other agent has claimed one
+    /// Stop waiting once no tasks are pending, scheduled or claimed by other agents
     #[arg(long, requires = "wait")]
     until_empty: bool,
-    /// The claim expires after this time unless it's extended [default: the task's --ttl, else 1h]
+    /// Let the claim expire after this long unless it's extended [default: the task's --ttl, or 1h]
     #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
 }
 
-/// Adds the command for a word that may be a tag.
+/// Suggests `--tag`, in case the argument was meant as a tag.
 fn or_by_tag(error: CliError, word: &str) -> CliError {
     if word.starts_with('#') {
         return error;
     }
     error.next(
-        "by its tag",
+        "claim by tag",
         format!("agentcoord tasks claim --tag {}", shell_quote(word)),
     )
 }
 
-/// Adds next steps if the task that was asked for by its id can't be claimed.
+/// Adds next steps if a task that was requested by ID can't be claimed.
 fn explain_refusal(error: Error, typed_id: Option<&str>) -> CliError {
     match (&error, typed_id) {
         (Error::Held { .. } | Error::WrongState { .. }, Some(id)) => CliError::from(error)
@@ -60,7 +60,7 @@ fn explain_refusal(error: Error, typed_id: Option<&str>) -> CliError {
 /// Claims a task.
 ///
 /// # Errors
-/// `HELD` when a certain task is claimed already, `WRONG_STATE` when it is not pending, `REFUSED` when the agent lacks
+/// `HELD` if the requested task is already claimed, `WRONG_STATE` if it isn't pending, or `REFUSED` if the agent lacks
 /// a required capability.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliError> {
     context.allow_backend_wait(args.wait.unwrap_or_default());

@@ -12,16 +12,16 @@ use crate::operations::tasks::lookup::change_task;
 use crate::operations::tasks::next::claim_next_task;
 use crate::output::{Page, Render, Taken};
 
-/// Which claim, and the result.
+/// Arguments for `tasks done`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
     claim: ClaimSelector,
-    /// Result: text or JSON; @FILE reads a file, - reads stdin
+    /// The task's result, as text or JSON; use @FILE to read a file, or - for stdin
     #[arg(long, value_name = "TEXT|JSON", allow_hyphen_values = true)]
     result: Option<String>,
-    /// Also claim the next task, and show it
+    /// Also claim and show the next task
     #[arg(long)]
     next: bool,
 }
@@ -52,7 +52,7 @@ impl Render for View {
 /// Completes the task.
 ///
 /// # Errors
-/// `STALE` when the caller has not claimed the task; `INVALID` for a result that is broken JSON.
+/// `STALE` if the caller hasn't claimed the task, or `INVALID` if the result is malformed JSON.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let result = args
         .result
@@ -61,7 +61,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     let task = match ClaimedTask::find(context, &args.claim).await {
         Ok(task) => task,
-        // People have no claims, but may have done a task that no agent has started.
+        // People don't hold claims, but they can complete a task that no agent has started.
         Err(FindClaimError::Caller(CallerError::NoAgent)) if result.is_none() && !args.next => {
             let actor = context.invocation().principal(IfUnknown::Fail).await?.actor;
             let settled = change_task(context, &actor, &args.claim.id, |key| SettleTask { key, note: None }).await?;

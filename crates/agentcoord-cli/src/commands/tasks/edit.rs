@@ -1,4 +1,4 @@
-//! `tasks edit`: changes what a task is about.
+//! `tasks edit`: changes a task's title, description, priority or tags.
 
 use agentcoord::core::task::EditTask;
 use agentcoord::priority;
@@ -12,26 +12,26 @@ use crate::operations::tasks::lookup::find_task;
 /// Which task, and what to change.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Task ID or unique prefix
     id: String,
-    /// The new title: one line
+    /// Set a new one-line title
     #[arg(long, value_name = "TEXT", required_unless_present_any = ["description", "tags", "priority"])]
     title: Option<String>,
-    /// The new description; - reads stdin, and an empty one removes it
+    /// Set a new description; use - to read it from stdin, or an empty string to remove it
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     description: Option<String>,
-    /// The new priority: 1 to 5, or low, normal or high; 5 is claimed first
+    /// Set a new priority: 1 to 5, or low, normal or high; 5 is claimed first
     #[arg(long, value_name = "N", value_parser = priority::parse, allow_negative_numbers = true)]
     priority: Option<u8>,
-    /// A tag; the tags that you name replace the old ones; repeat for several
+    /// Replace the task's tags (repeatable)
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
 }
 
-/// Changes the task, and leaves the rest as it is.
+/// Changes the given fields, and leaves the rest alone.
 ///
 /// # Errors
-/// `NOT_FOUND`; `INVALID` for bad input.
+/// `NOT_FOUND` for an unknown task, or `INVALID` for bad input.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let task = find_task(context, &args.id).await?.task;
     let key = task.key;

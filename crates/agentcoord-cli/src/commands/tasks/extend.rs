@@ -10,21 +10,21 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
-/// Which claim, and until when.
+/// Arguments for `tasks extend`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
     claim: ClaimSelector,
-    /// New lease, from now
+    /// How long from now the claim should expire
     #[arg(value_name = "DURATION", value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Duration,
 }
 
-/// Moves the deadline of the claim.
+/// Moves the claim's deadline.
 ///
 /// # Errors
-/// `STALE` when the caller has not claimed the task.
+/// `STALE` if the caller hasn't claimed the task.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let task = ClaimedTask::find(context, &args.claim).await?;
     let body = ExtendTask {

@@ -8,16 +8,16 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
-/// Which claim, and why.
+/// Arguments for `tasks fail`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
     claim: ClaimSelector,
-    /// Reason
+    /// Why the attempt failed
     #[arg(short = 'm', long = "reason", value_name = "REASON")]
     reason: String,
-    /// Do not retry the task
+    /// Don't retry the task
     #[arg(long)]
     no_retry: bool,
 }
@@ -25,10 +25,10 @@ pub(crate) struct Args {
 /// Reports that the attempt has failed.
 ///
 /// # Errors
-/// `STALE` when the caller has not claimed the task.
+/// `STALE` if the caller hasn't claimed the task.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let task = ClaimedTask::find(context, &args.claim).await?;
-    // The rule writes this entry only if the failure ends the task.
+    // The backend only writes this entry if the task won't be retried.
     let audit = Entry::dead_letter(&task.caller.name, &task.key, &task.title, &args.reason).encode()?;
     let body = FailTask::new(task.key.clone(), task.token, args.reason, !args.no_retry, audit);
     task.change(context, body).await.map(OneTask::brief)

@@ -11,31 +11,31 @@ use crate::error::CliError;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Only this state; repeat for several
+    /// Only list tasks in this state (repeatable)
     #[arg(long = "status", value_name = "STATE", value_parser = status)]
     statuses: Vec<TaskStatus>,
-    /// Only tasks with this tag; repeat to accept any of several
+    /// Only list tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
     #[command(flatten)]
     whose: AgentFilter,
-    /// Only tasks with this text in the title
+    /// Only list tasks whose title contains this text
     #[arg(long, value_name = "TEXT")]
     text: Option<String>,
-    /// Maximum number of rows
+    /// Show at most this many tasks
     #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u16).range(1..=1000))]
     limit: u16,
-    /// Continue after an earlier page: the cursor that it printed
+    /// Continue from the cursor printed with the previous page
     #[arg(long, value_name = "CURSOR")]
     cursor: Option<String>,
 }
 
 fn status(word: &str) -> Result<TaskStatus, String> {
-    // The verb for a completed task is `done`.
+    // Accept "done" too, because that's the subcommand that completes a task.
     let word = if word == "done" { "completed" } else { word };
     TaskStatus::parse(&word.replace([' ', '-'], "_")).map_err(|_| {
         let known: Vec<&str> = TaskStatus::ALL.iter().map(|s| s.word()).collect();
-        format!("use one of {}", known.join(", "))
+        format!("expected one of {}", known.join(", "))
     })
 }
 

@@ -11,16 +11,16 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Format, Page, Render, Total, items};
 
-/// The most tasks that are listed for one agent.
+/// The maximum number of tasks to list for one agent.
 const MAX_CLAIMED_TASKS: usize = 100;
-/// Pages that one call reads at most, with a filter that few tasks match.
+/// The maximum number of pages that one call reads when few tasks match the filter.
 const MAX_PAGES: usize = 10;
 
-/// Counting of the tasks that match a filter stops at this number.
+/// We stop counting matching tasks at this number.
 const MAX_COUNTED_TASKS: usize = 1_000;
 
 const ACTIVE_STATUSES: [TaskStatus; 2] = [TaskStatus::Claimed, TaskStatus::InProgress];
-/// Marks a cursor that points into the active tasks, so that the other tasks are still to come.
+/// Marks a cursor that points into the active tasks, meaning that the other tasks are still to come.
 const ACTIVE_CURSOR_PREFIX: &str = "active.";
 
 #[derive(Debug, Serialize)]
@@ -84,7 +84,7 @@ impl TaskList {
 
 /// Returns the number of tasks that match a filter.
 async fn count_matches(store: &Store, filter: TaskFilter) -> Result<Total, CliError> {
-    // The store counts the tasks of each state. For other filters, the tasks have to be read.
+    // The backend keeps a count for each state. For any other filter, we have to read the tasks.
     if filter.tags.is_empty() && filter.claimed_by.is_none() && filter.text.is_none() {
         let (mut counts, _) = store.now().await?;
         let wanted = |status: &TaskStatus| filter.statuses.is_empty() || filter.statuses.contains(status);
@@ -147,7 +147,7 @@ async fn read_active_first(store: &Store, filter: TaskFilter) -> Result<(Vec<Tas
 /// Returns matching tasks, and the cursor to continue from.
 async fn read_page(store: &Store, mut filter: TaskFilter) -> Result<(Vec<Task>, Option<String>), CliError> {
     let mut items = Vec::new();
-    // The store returns short pages when few tasks match.
+    // The backend returns short pages when few tasks match.
     for _ in 0..MAX_PAGES {
         let page = store.tasks().list(&filter).await?;
         filter.limit -= page.items.len();

@@ -1,4 +1,4 @@
-//! `tasks`: the queue. Agents claim tasks, work on them, and report the outcome.
+//! `tasks`: the task queue. Agents claim tasks, work on them, and report the outcome.
 
 mod add;
 mod assign;
@@ -22,21 +22,21 @@ mod wait;
 mod work;
 
 super::noun! {
-    /// What to do with tasks.
+    /// The `tasks` subcommands.
     enum Verb {
-        /// List tasks by state, then in the order in which they are claimed
+        /// List tasks by state, then in the order they'll be claimed
         List(list),
         /// Add a task to the queue
         Add(add),
-        /// Add the tasks of a plan: Markdown, issues of GitHub, or JSON
+        /// Import tasks from a Markdown plan, GitHub issues or JSON
         Import(import),
-        /// Claim the next task, or a given one
+        /// Claim the next task, or a specific one
         Claim(claim),
         /// Mark a claimed task as started
         Start(start),
         /// Report progress on a task
         Progress(progress),
-        /// Extend the lease of a claim
+        /// Extend a claim before it expires
         Extend(extend),
         /// Complete a task
         #[command(aliases = ["complete", "finish"])]
@@ -45,21 +45,21 @@ super::noun! {
         Fail(fail),
         /// Return a claimed task to the queue, or snooze it; people can release any agent's task
         Release(release),
-        /// Give a task to an agent, also when another one has claimed it; for people only
+        /// Assign a task to an agent, even if another agent has claimed it (people only)
         Assign(assign),
         /// Change a task's title, description, priority or tags
         Edit(edit),
-        /// Cancel a task, even a claimed one, or give up one that has failed
+        /// Cancel a task, even a claimed one, or give up on one that has failed
         #[command(aliases = ["delete", "remove", "rm"])]
         Cancel(cancel),
-        /// Queue a failed, cancelled or dead task again, with a fresh attempt count
+        /// Requeue a failed, cancelled or dead task, and reset its attempt count
         #[command(aliases = ["redrive"])]
         Retry(retry),
-        /// Show a task with its long texts
+        /// Show a task's details, including its description, payload and result
         Show(show),
-        /// Wait for tasks to end, and print their results
+        /// Wait for tasks to finish, and print their results
         Wait(wait),
-        /// Run a command for each task, until stopped
+        /// Run a command for each task in the queue, until stopped
         Work(work),
     }
 }

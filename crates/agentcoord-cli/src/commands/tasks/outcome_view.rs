@@ -19,7 +19,7 @@ pub(crate) struct OutcomeView {
     outcome: &'static str,
     status: Option<TaskStatus>,
     pub(super) result: Option<Value>,
-    /// Why the task has no result, unless it completed.
+    /// Why the task has no result. `None` if it completed.
     reason: Option<String>,
     /// The dependency that makes the task unreachable.
     dependency: Option<String>,
@@ -62,7 +62,7 @@ impl From<TaskOutcome> for OutcomeView {
     }
 }
 
-/// Prints a line for each task, followed by its result or the reason why it has none.
+/// Prints a line for each task, followed by its result or the reason it has none.
 pub(super) fn print_outcomes(outcomes: &[&OutcomeView], indent: usize, page: &mut Page) {
     let results: Vec<String> = outcomes.iter().map(|outcome| result_text(outcome)).collect();
     let limit = fair_share(results.iter().map(|text| text.chars().count()).collect());
@@ -78,7 +78,7 @@ pub(super) fn print_outcomes(outcomes: &[&OutcomeView], indent: usize, page: &mu
             let (id, length) = (&outcome.id, result.chars().count());
             page.block(&result[..cut], indent + 2);
             page.block(
-                format!("[truncated to {limit} of {length} characters; for all of it: agentcoord tasks show {id}]"),
+                format!("[truncated to {limit} of {length} characters; to see it all: agentcoord tasks show {id}]"),
                 indent + 2,
             );
         } else if !result.is_empty() {

@@ -7,25 +7,25 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
-/// Which claim, and how far it is.
+/// Arguments for `tasks progress`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
     claim: ClaimSelector,
-    /// A remark, one line
+    /// A one-line progress note
     #[arg(short = 'm', long = "note", value_name = "NOTE")]
     note: Option<String>,
-    /// Percent done, 0 to 100
+    /// Percent complete, from 0 to 100
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(0..=100))]
     #[arg(allow_negative_numbers = true)]
     percent: Option<u8>,
 }
 
-/// Reports the progress of the work.
+/// Reports progress on the task.
 ///
 /// # Errors
-/// `STALE` when the caller has not claimed the task.
+/// `STALE` if the caller hasn't claimed the task.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let task = ClaimedTask::find(context, &args.claim).await?;
     let body = ProgressTask {

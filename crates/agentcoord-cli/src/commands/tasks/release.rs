@@ -12,13 +12,13 @@ use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 use crate::operations::tasks::lookup::assign_task;
 
-/// Which claim, and for how long.
+/// Arguments for `tasks release`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
     claim: ClaimSelector,
-    /// Snooze the task: nobody can claim it for this long, and the attempt doesn't count
+    /// Snooze the task, so that nobody can claim it for this long; the attempt doesn't count
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     delay: Option<Duration>,
     /// Why the task is snoozed; shown as its note

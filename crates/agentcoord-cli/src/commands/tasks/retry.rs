@@ -8,21 +8,21 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::lookup::change_task;
 
-/// Which task.
+/// Arguments for `tasks retry`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(
     after_help = "If a blocked task depends on one that has been deleted, this lets it run without that dependency."
 )]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Task ID or unique prefix
     id: String,
 }
 
-/// Puts a failed, cancelled or dead task back into the queue. All its attempts are available again.
+/// Returns a failed, cancelled or dead task to the queue, and resets its attempt count.
 ///
 /// # Errors
-/// `NOT_FOUND`; `WRONG_STATE` when it has not ended or is completed.
+/// `NOT_FOUND` for an unknown task, or `WRONG_STATE` if it's unfinished or completed.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let task = change_task(context, &actor, &args.id, |key| RedriveTask { key }).await?;

@@ -5,17 +5,17 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::lookup::find_task;
 
-/// Which task.
+/// Arguments for `tasks show`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The id, or a unique prefix
+    /// Task ID or unique prefix
     id: String,
 }
 
 /// Shows a task.
 ///
 /// # Errors
-/// `NOT_FOUND`, `AMBIGUOUS`.
+/// `NOT_FOUND` if no task matches, or `AMBIGUOUS` if several do.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let task = find_task(context, &args.id).await?;
     let dependency_results = context.connection().await?.dependency_results(&task).await?;

@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
-/// Which claim.
+/// Arguments for `tasks start`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {

@@ -1,4 +1,4 @@
-//! A task as answers show it.
+//! How tasks appear in command output.
 
 use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
@@ -13,21 +13,21 @@ use crate::operations::tasks::next::ClaimOutcome;
 use crate::operations::tasks::remaining::RemainingTasks;
 use crate::output::{Grid, Page, Render, Stamp, Taken, Tone, ago};
 
-/// Dependencies and failed attempts that a table lists.
+/// The maximum number of dependencies or failed attempts to print.
 const LISTED: usize = 20;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct TaskView {
-    /// Short id.
+    /// The short ID.
     pub(crate) id: String,
-    /// One line.
+    /// A one-line title.
     pub(crate) title: String,
     pub(crate) status: TaskStatus,
     priority: u8,
     tags: Vec<String>,
     requires: Vec<String>,
     touches: Vec<String>,
-    /// The number of the issue that it comes from.
+    /// The number of the issue that the task was imported from.
     issue: Option<u32>,
     waits_for: u32,
     lost: u32,
@@ -39,7 +39,7 @@ pub(crate) struct TaskView {
     claimed_by: Option<String>,
     claimed_at: Option<Stamp>,
     deadline: Option<Stamp>,
-    /// The fencing token of the claim.
+    /// The claim's fencing token.
     pub(crate) token: Option<Token>,
     created_by: String,
     created_at: Stamp,
@@ -47,7 +47,7 @@ pub(crate) struct TaskView {
     error: Option<String>,
     note: Option<String>,
     percent: Option<u8>,
-    /// True when no live agent has all the required capabilities.
+    /// True if no live agent has all the required capabilities.
     stranded: bool,
     #[serde(flatten)]
     long: Option<Long>,
@@ -74,7 +74,7 @@ struct Long {
     result: Option<Value>,
 }
 
-/// A task that this one depends on. It has no status if it does not exist any more.
+/// A task that this one depends on. `status` is `None` if it no longer exists.
 #[derive(Clone, Debug, Serialize)]
 struct DependencyView {
     id: String,
@@ -182,7 +182,7 @@ fn words(status: TaskStatus) -> String {
     status.word().replace('_', " ")
 }
 
-/// Returns the state of a task, with the number of dependencies that ended without being completed.
+/// Returns a task's state, plus the number of dependencies that finished without completing.
 fn standing(task: &TaskView) -> String {
     match task.lost {
         0 => words(task.status),
@@ -217,7 +217,7 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
             task.completed_at.map(ago).unwrap_or_default(),
         ];
         let tone = match task {
-            // A task that waits for a lost one never starts by itself.
+            // A task with a lost dependency will never start on its own.
             TaskView { lost: 1.., .. } => Tone::Bad,
             TaskView { stranded: true, .. } => Tone::Warn,
             _ => tone(task.status),
@@ -227,7 +227,7 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
     grid
 }
 
-/// Prints a task. The agent that has just claimed it gets only what the work needs.
+/// Prints a task. An agent that has just claimed it only sees the fields it needs for the work.
 fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
     let known = |text: String| (!is_claimed).then_some(text);
     let list = |words: &[String]| (!words.is_empty()).then(|| words.join(", "));
@@ -239,16 +239,16 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
     let attempt = match task.crashes {
         0 => format!("{} of {}", task.attempt, task.max_attempts),
         n => format!(
-            "{} of {} ({n} more lost with their worker, not counted)",
+            "{} of {} (not counting {n} lost with a worker)",
             task.attempt, task.max_attempts
         ),
     };
     let waits_for = match (task.waits_for, task.lost) {
         (0, _) => None,
         (1, 0) => Some("1 task".to_owned()),
-        (1, _) => Some("1 task, which ended but was not completed".to_owned()),
+        (1, _) => Some("1 task, which finished without completing".to_owned()),
         (n, 0) => Some(format!("{n} tasks")),
-        (n, lost) => Some(format!("{n} tasks, {lost} of which ended but were not completed")),
+        (n, lost) => Some(format!("{n} tasks, {lost} of which finished without completing")),
     };
     let closes = if is_claimed {
         "   (`commit --done --closes` closes it)"
@@ -323,7 +323,7 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
     }
 }
 
-/// Prints the dependencies of a task; those that are not completed come first.
+/// Prints a task's dependencies, starting with the ones that aren't completed.
 fn dependencies(all: &[DependencyView], page: &mut Page) {
     if all.is_empty() {
         return;
@@ -332,7 +332,7 @@ fn dependencies(all: &[DependencyView], page: &mut Page) {
     page.line("depends on");
     let is_done = |d: &DependencyView| d.status == Some(TaskStatus::Completed);
     let (done, open): (Vec<_>, Vec<_>) = all.iter().partition(|d| is_done(d));
-    // The list is cut, and the open ones are what the task waits for.
+    // The list may be truncated, and the open dependencies are the ones that hold up the task.
     for dependency in open.into_iter().chain(done).take(LISTED) {
         let status = dependency.status.map_or_else(|| "missing".to_owned(), words);
         page.block(format!("{}  {status}", dependency.id), 2);
@@ -342,7 +342,7 @@ fn dependencies(all: &[DependencyView], page: &mut Page) {
     }
 }
 
-/// Prints the newest attempts that failed or were lost.
+/// Prints the most recent attempts that failed or were lost.
 fn failed_attempts(all: &[FailedAttemptView], page: &mut Page) {
     if all.is_empty() {
         return;
@@ -364,7 +364,7 @@ fn failed_attempts(all: &[FailedAttemptView], page: &mut Page) {
     }
 }
 
-/// One task: in full, or as a line with its state.
+/// A single task, shown either in full or as one line with its state.
 #[derive(Debug, Serialize)]
 pub(crate) struct OneTask {
     task: TaskView,
@@ -406,7 +406,7 @@ impl Render for OneTask {
 #[derive(Debug, Serialize)]
 pub(crate) struct MaybeTask {
     task: Option<TaskView>,
-    /// What is left in the queue; none with a task.
+    /// What's left in the queue. `None` if a task was claimed.
     #[serde(skip_serializing_if = "Option::is_none")]
     left: Option<RemainingTasks>,
     #[serde(skip)]
@@ -467,7 +467,7 @@ impl Render for MaybeTask {
     }
 }
 
-/// Prints that a task was completed, and the one that was claimed next.
+/// Prints the task that was completed, followed by the one that was claimed next.
 pub(crate) fn went_on(done: Option<&OneTask>, next: Option<&MaybeTask>, page: &mut Page) {
     if let Some(done) = done {
         page.line(format!("completed {}", done.task.id));

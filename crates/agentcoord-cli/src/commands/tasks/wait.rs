@@ -1,4 +1,4 @@
-//! `tasks wait`: waits for tasks to end, and prints their results.
+//! `tasks wait`: waits for tasks to finish, and prints their results.
 
 use std::time::{Duration, Instant};
 
@@ -13,23 +13,23 @@ use crate::operations::tasks::lookup::resolve_task_ids;
 use crate::output::text::count;
 use crate::output::{Page, Render, json};
 
-/// Which tasks, and for how long.
+/// Arguments for `tasks wait`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 A failed attempt doesn't end the wait if the task will be retried. Text output shortens long results, but --json always \
-has them in full. -o id prints the tasks that have ended.
+has them in full. -o id prints the tasks that have finished.
 
 Exit codes: 0 completed, 3 unknown or pruned, 6 not finished in time, 8 failed or blocked by a dependency that failed \
 or was cancelled, 11 cancelled. With several tasks, the first one that didn't complete determines the code. With --any, \
-only the tasks that have ended count.")]
+only the tasks that have finished count.")]
 pub(crate) struct Args {
-    /// Task IDs, unique prefixes, or '#42' for the task of that issue
+    /// Task IDs, unique prefixes, or issue numbers such as '#42'
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
-    /// Return as soon as one of the tasks has ended
+    /// Return as soon as any of the tasks finishes
     #[arg(long)]
     any: bool,
-    /// Give up after this long; 0 = just print the current outcomes [default: no limit]
+    /// Give up after this long; 0 just prints the current outcomes [default: no limit]
     #[arg(long, alias = "wait", value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     timeout: Option<Duration>,
 }

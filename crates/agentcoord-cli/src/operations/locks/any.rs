@@ -47,8 +47,8 @@ pub(crate) async fn acquire_free(
     Ok(Acquire::Contended { conflicts: skipped }.into())
 }
 
-/// Queues for each file separately, and returns the first outcome. Settle the connection afterwards, which withdraws
-/// the other requests and releases whatever they've locked in the meantime.
+/// Queues for each file separately, and returns the first outcome. Call `settle` on the connection afterward to
+/// withdraw the other requests and release whatever they've locked in the meantime.
 ///
 /// A deadlock counts as an outcome even though another file might become free, because that file's holder is waiting
 /// for the caller, who can do something about it.
@@ -68,8 +68,8 @@ pub(crate) async fn acquire_first(connection: &Connection, actor: &Actor, reques
     outcome
 }
 
-/// Adds the other files that are free by now to a grant from [`acquire_first`]. Files often become free together, as
-/// when a commit releases them.
+/// Extends a grant from [`acquire_first`] with any other files that are now free. Files often become free together, for
+/// example when a commit releases them.
 pub(crate) async fn add_free_files(
     connection: &Connection,
     actor: &Actor,
@@ -82,7 +82,7 @@ pub(crate) async fn add_free_files(
         return Ok(PartialAcquire { outcome, skipped });
     };
 
-    // The new lock includes the first file. The caller only learns its id, and so couldn't release the first lock.
+    // The new lock includes the first file. The caller only learns the new ID, so it couldn't release the first lock.
     if all.number != first.number {
         let release = ReleaseLock {
             number: first.number,

@@ -9,7 +9,7 @@ use agentcoord_hooks::CommittedLocks;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Nothing announces a person's commit, so a waiting command has to look.
+/// There's no event when a person commits, so a waiting command has to poll.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) async fn committed_locks(context: &Context) -> Result<CommittedLocks<'_>, CliError> {
@@ -25,7 +25,7 @@ pub(crate) async fn release_committed(context: &Context, paths: &[LockPath]) -> 
     Ok(())
 }
 
-/// Runs a wait for `paths`, and releases the files in its way as they're committed.
+/// Drives `wait`, releasing the files that block `paths` as they're committed.
 pub(crate) async fn release_committed_during<T>(
     context: &Context,
     paths: &[LockPath],

@@ -20,7 +20,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Stamp, ago};
 
-/// The roles of agents, by agent id.
+/// Agent roles, by agent ID.
 pub(crate) type Roles = BTreeMap<String, String>;
 
 pub(crate) fn collect_roles(agents: Vec<Agent>) -> Roles {
@@ -143,7 +143,7 @@ pub(crate) async fn describe_blockers(store: &Store, paths: &[LockPath], session
 pub(crate) enum Refusal {
     Contended {
         conflicts: Vec<Conflict>,
-        /// The id of the agent that made the request.
+        /// The ID of the agent that made the request.
         requester: String,
         roles: Roles,
     },
@@ -215,7 +215,7 @@ impl Refusal {
                 let message = Error::Deadlock { cycle: cycle.clone() }.to_string();
                 CliError::new(Exit::Held, "DEADLOCK", message)
                     .details(json!({"cycle": cycle}))
-                    .next("first commit what you hold", "agentcoord commit -m MESSAGE")
+                    .next("commit your locked files first", "agentcoord commit -m MESSAGE")
                     .next("show the holder", show_command)
             }
             Self::TimedOut => {
@@ -235,9 +235,9 @@ fn describe_conflict(conflict: &Conflict, requester: &str) -> String {
     let path = mention(path);
     let name = mention(name);
 
-    // An agent's own name wouldn't tell it why it has to wait.
+    // Seeing its own name wouldn't explain to an agent why it has to wait.
     let name = if agent == requester {
-        format!("another command of {name}")
+        format!("another command run by {name}")
     } else {
         name
     };

@@ -1,6 +1,6 @@
 //! Holds locks while a command runs, as `locks run` and `commit` do.
 //!
-//! The locks belong to a session of this process, so they're released however the process exits.
+//! The locks belong to this process's own session, so they're released no matter how the process exits.
 
 use std::time::Duration;
 
@@ -68,7 +68,7 @@ pub(crate) enum OnLoss {
     /// Print a warning.
     #[default]
     Warn,
-    /// Also end the command: with SIGTERM, and after 10 s with SIGKILL.
+    /// Also stop the command with SIGTERM, followed by SIGKILL after 10 seconds.
     Kill,
 }
 
@@ -96,7 +96,7 @@ pub(crate) async fn with_locks<T>(
     }
     .await;
 
-    close_session(&client, "its locks end when it expires").await;
+    close_session(&client, "its locks will be released when it expires").await;
     result
 }
 
@@ -173,7 +173,7 @@ async fn acquire_permit(
         }
     };
 
-    let awaited = format!("a free slot of {name}");
+    let awaited = format!("a free {name} slot");
     if let Some(permit) = context.interruptible(&awaited, request.max_wait, unless_busy).await? {
         return Ok(permit);
     }
@@ -184,7 +184,7 @@ async fn acquire_permit(
         .into_iter()
         .map(|(_, lock)| lock.name.clone())
         .collect();
-    let message = format!("every slot of {name} is in use, by {}", holders.join(", "));
+    let message = format!("all {name} slots are in use by {}", holders.join(", "));
     Err(CliError::new(request.conflict_exit, "LOCK_HELD", message).retryable())
 }
 
@@ -299,7 +299,7 @@ impl MonitoredLock<'_> {
             Err(Error::Stale { .. }) if self.last_reported == Standing::Ended => {}
             Err(Error::Stale { .. }) => self.report(Standing::Ended),
             Err(error) => output::complain(&format!(
-                "warning: the lock was not released ({error}); it ends with its session\n"
+                "warning: could not release the lock ({error}); it will be released when its session ends\n"
             )),
         }
     }
@@ -309,13 +309,13 @@ impl MonitoredLock<'_> {
         let paths = paths.join(", ");
 
         output::complain(&match standing {
-            Standing::Live => format!("the store answers again: the lock on {paths} was held all the time\n"),
+            Standing::Live => format!("the backend is responding again; the lock on {paths} was never lost\n"),
             Standing::InDoubt => format!(
-                "warning: the lock on {paths} may be lost, because the store does not answer; other agents may change \
-                 the files\n"
+                "warning: the lock on {paths} may be lost, because the backend isn't responding; other agents may \
+                 change the files\n"
             ),
             Standing::Ended => format!(
-                "warning: the lock on {paths} is lost, because it was revoked, or its session has ended; other agents \
+                "warning: the lock on {paths} was lost, because it was revoked or its session ended; other agents \
                  may change the files\n"
             ),
         });

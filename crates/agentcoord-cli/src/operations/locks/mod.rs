@@ -1,4 +1,4 @@
-//! The work with locks that several commands share.
+//! Lock operations shared by several commands.
 
 pub(crate) mod any;
 pub(crate) mod committed;

@@ -14,14 +14,14 @@ use crate::error::CliError;
 /// Characters that often surround a path that was copied from prose or Markdown.
 const SURROUNDING_PUNCTUATION: &str = "`'\"<>()[]“”‘’ ";
 
-/// An argument that names no file, and the files that it resembles.
+/// An argument that doesn't name an existing file, and the files it resembles.
 #[derive(Debug, PartialEq, Eq)]
 struct Typo {
     typed: String,
     suggestions: Vec<String>,
 }
 
-/// Prints a note for each argument that names no file but resembles one, and says who has locked that file.
+/// Prints a note for each argument that looks like a mistyped file name, including who has locked the intended file.
 pub(crate) async fn warn_about_typos(context: &Context, arguments: &[String]) -> Result<(), CliError> {
     for Typo { typed, suggestions } in find_typos(&context.settings().cwd, arguments) {
         let mut described = Vec::new();
@@ -80,7 +80,7 @@ fn find_typos(cwd: &Path, arguments: &[String]) -> Vec<Typo> {
     typos
 }
 
-/// Returns the existing files that `argument` is another way of writing.
+/// Returns the existing files that `argument` may have been meant to name.
 fn similar_paths(cwd: &Path, argument: &str) -> Vec<String> {
     let bare = argument
         .trim_matches(|c| SURROUNDING_PUNCTUATION.contains(c))

@@ -13,12 +13,12 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 
-/// Which claim.
+/// Identifies a claim on a task.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClaimSelector {
-    /// The id, or a unique prefix
+    /// Task ID or unique prefix
     pub(crate) id: String,
-    /// Token of the claim [default: that of your current claim]
+    /// The claim's fencing token [default: your current claim's token]
     #[arg(long, value_name = "N")]
     pub(crate) token: Option<u64>,
 }
@@ -35,7 +35,7 @@ impl ClaimSelector {
 pub(crate) enum FindClaimError {
     /// The workspace can't be opened, or the caller can't be identified.
     Caller(CallerError),
-    /// The id is invalid, or doesn't match exactly one task.
+    /// The ID is invalid, or doesn't match exactly one task.
     Lookup(CliError),
     /// The task exists, but the caller hasn't claimed it.
     NotClaimed(Box<Task>),
@@ -73,13 +73,13 @@ impl From<FindClaimError> for CliError {
 #[derive(Debug)]
 pub(crate) struct ClaimedTask {
     pub(crate) caller: Caller,
-    /// The task's short id.
+    /// The task's short ID.
     pub(crate) key: String,
     pub(crate) title: String,
-    /// The task's full id.
+    /// The task's full ID.
     pub(crate) id: Id,
     pub(crate) token: Token,
-    /// The number of the issue that the task comes from.
+    /// The number of the issue that the task was imported from.
     pub(crate) issue: Option<u32>,
 }
 
@@ -128,7 +128,7 @@ impl ClaimedTask {
             let ids: Vec<&str> = tasks.iter().map(|task| task.key.as_str()).collect();
             let message = format!("you have claimed several tasks: {}", ids.join(", "));
             let error = CliError::new(Exit::Invalid, "AMBIGUOUS", message);
-            return Err(error.next("end one by its id", "agentcoord tasks done ID"));
+            return Err(error.next("complete one by ID", "agentcoord tasks done ID"));
         }
 
         if let Some(task) = tasks.pop()
@@ -137,7 +137,7 @@ impl ClaimedTask {
             return Ok(Self::new(caller, task, token));
         }
 
-        let message = "you have claimed no task that could be done";
+        let message = "you have no claimed task to complete";
         Err(CliError::new(Exit::NotFound, "NOT_FOUND", message).next("leave out", "--done"))
     }
 

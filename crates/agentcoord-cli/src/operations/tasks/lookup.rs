@@ -1,4 +1,4 @@
-//! Finds a task by the id that a user typed, and changes tasks that the caller doesn't have to have claimed.
+//! Finds a task by the ID that a user typed, and makes changes that don't require a claim.
 
 use agentcoord::Error;
 use agentcoord::core::ids::{Id, IdPrefix};
@@ -12,7 +12,7 @@ use super::id::{explain_lookup_error, parse_task_id};
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Reads a task, including its long texts.
+/// Reads a task, including its description, payload and result.
 pub(crate) async fn find_task(context: &Context, typed_id: &str) -> Result<TaskDetail, CliError> {
     let store = context.store().await?;
     let id = parse_task_id("id", typed_id)?;
@@ -21,7 +21,7 @@ pub(crate) async fn find_task(context: &Context, typed_id: &str) -> Result<TaskD
     found.map_err(|error| explain_lookup_error(error, typed_id))
 }
 
-/// Returns the short ids of tasks, in the order they were typed.
+/// Returns the tasks' short IDs, in the order they were typed.
 pub(crate) async fn resolve_task_ids(context: &Context, typed_ids: &[String]) -> Result<Vec<String>, CliError> {
     let ids = typed_ids.iter().map(|typed| parse_task_id("id", typed));
     let ids = ids.collect::<Result<Vec<_>, _>>()?;
@@ -37,7 +37,7 @@ pub(crate) async fn resolve_task_ids(context: &Context, typed_ids: &[String]) ->
     })
 }
 
-/// Sends the request that `build_request` makes from the task's short id, and returns the task's new state.
+/// Sends the request that `build_request` builds from the task's short ID, and returns the task's new state.
 pub(crate) async fn change_task<V: Verb>(
     context: &Context,
     actor: &Actor,
@@ -52,7 +52,8 @@ pub(crate) async fn change_task<V: Verb>(
     find_task(context, &key).await
 }
 
-/// Gives a task to a session on behalf of the person at the terminal. Without a session, it returns to the queue.
+/// Assigns a task to a session on behalf of the person at the terminal. If `to` is `None`, the task returns to the
+/// queue.
 pub(crate) async fn assign_task(context: &Context, typed_id: &str, to: Option<Id>) -> Result<TaskDetail, CliError> {
     let person = Actor::Human(login_name(context.environment()));
     let build_request = |key| AssignTask {

@@ -1,4 +1,4 @@
-//! The work with tasks that several commands share.
+//! Task operations shared by several commands.
 
 pub(crate) mod claimed;
 pub(crate) mod id;

@@ -49,7 +49,7 @@ pub(crate) async fn claim_task(
 
     let claim = async {
         Ok(tokio::select! {
-            // A successful claim has to win over the news that the queue is empty.
+            // A successful claim takes priority over finding the queue empty.
             biased;
             claimed = connection.claim_and_read(&caller.actor, request) => claimed,
             emptied = wait_until_empty(connection, caller), if wait.until_empty && waited => emptied.map(|()| None),

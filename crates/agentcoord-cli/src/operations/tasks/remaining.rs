@@ -75,8 +75,12 @@ impl fmt::Display for RemainingTasks {
         if !self.may_become_available() {
             return match (self.pending, self.blocked, self.completed) {
                 (0, 0, 0) => write!(f, "the queue is empty"),
-                (0, 0, done) => write!(f, "{} done, none is left", count(done, "task")),
-                (pending @ 1.., ..) => write!(f, "{} pending, for other tags or capabilities", count(pending, "task")),
+                (0, 0, done) => write!(f, "{} done, none left", count(done, "task")),
+                (pending @ 1.., ..) => write!(
+                    f,
+                    "{} pending, but only for other tags or capabilities",
+                    count(pending, "task")
+                ),
                 (_, blocked, _) => {
                     let blocked = count(blocked, "task");
                     write!(f, "{blocked} can never start: see agentcoord tasks --status blocked")
@@ -93,7 +97,7 @@ impl fmt::Display for RemainingTasks {
             parts.push(format!("{} more are claimed", self.claimed.len() - MAX_CLAIMS_NAMED));
         }
         if self.scheduled > 0 {
-            parts.push(format!("{} begin later", count(self.scheduled, "task")));
+            parts.push(format!("{} scheduled for later", count(self.scheduled, "task")));
         }
         f.write_str(&parts.join("; "))
     }

@@ -13,7 +13,7 @@ fn commit_ends_the_task_and_answers_with_the_next_one() {
     ann.data(&["locks", "acquire", "a.rs", "b.rs"]);
     let refused = ann.run(&["commit", "-m", "x", "--done"]);
     assert!(
-        refused.exit == 3 && refused.stderr.contains("claimed no task"),
+        refused.exit == 3 && refused.stderr.contains("no claimed task"),
         "{}",
         refused.stderr
     );

@@ -16,25 +16,28 @@ use crate::output::Format;
 
 /// Explains the formats and their fields.
 const HELP: &str = "\
-The format is detected from the content. Anything that's left out or can't be followed is reported in a note.
+The format is detected from the content. Anything that's left out or can't be resolved is reported in a note.
 
 Markdown: each item with an empty checkbox, such as `- [ ] title`, is a task. Its first sentence is the title, and the \
-rest is the description. Items in code, quotes and comments don't count, nor do those marked as cancelled, deferred or \
-blocked. Without any checkboxes, the tasks are the numbered headings, such as `### 2. Add a reader`, or else the list items.
+rest is the description. Items in code blocks, quotes and comments are ignored, as are items marked cancelled, \
+deferred or blocked. If there are no checkboxes, numbered headings such as `### 2. Add a reader` become the tasks, or \
+failing that, list items.
 
-A task waits for the items nested in it, for those it names, as in `(depends on T2)`, and for earlier phases, waves and \
+A task waits for the items nested in it, for any it names, as in `(depends on T2)`, and for earlier phases, waves and \
 steps. Dependencies are fixed when a task is created, so check them with --dry-run first.
 
-Import a plan again after changing it: new items get tasks, changed ones are updated, and those that are no longer open \
-are closed. Tasks that an agent has started are left alone. A plan is recognised by its path, so text from stdin is a new \
-plan unless it's unchanged or its items have ids. Finished tasks are deleted after 7 days, so tick off their items.
+After changing a plan, import it again: new items become tasks, changed items update their tasks, and tasks whose \
+items are no longer open are closed. Tasks that an agent has started are left alone. A plan is recognized by its path, \
+so text from stdin counts as a new plan unless it's unchanged or its items have IDs. Finished tasks are deleted after \
+7 days, so check off their items.
 
 Task Master (`.taskmaster/tasks/tasks.json`), Beads (`.beads/issues.jsonl`), Cursor (`.plan.md`), Backlog.md and similar \
-tools work the same way, with their priorities and dependencies.
+tools work the same way, including their priorities and dependencies.
 
 GitHub issues: `gh issue list --state all --limit 1000 --json number,title,body,labels,state,url | agentcoord tasks \
-import -`. Each issue has one task, which you can refer to by number, as in '#42'. It waits for the issues that it names, \
-as in `Depends on #41`. A later import updates the task, or closes it with its issue unless an agent is working on it.
+import -`. Each issue becomes a task that you can refer to by number, as in '#42'. The task waits for any issues it \
+names, as in `Depends on #41`. A later import updates the task, or closes it if the issue was closed and no agent is \
+working on it.
 
 JSON lines, or an array: each object is a task, with these fields:
 
@@ -45,24 +48,24 @@ JSON lines, or an array: each object is a task, with these fields:
 - max_attempts: 1 to 1000
 - lease, backoff: a duration such as \"30m\", or seconds
 - not_before: a time such as \"2026-01-31T12:00:00Z\"
-- touches: a list of paths that the work will change, from the root of the worktree, as in `tasks add`
-- depends_on: a list of keys of earlier lines, or of ids of existing tasks
+- touches: a list of paths that the task will change, relative to the worktree root, as in `tasks add`
+- depends_on: a list of keys from earlier lines, or IDs of existing tasks
 - payload: any JSON
 - key: a name for the line, unique in the file
 
-The whole file is checked first; if something is invalid, nothing is written. After an interruption, run the same \
-command again within a day: it continues and creates no duplicates.";
+The whole file is validated first, and nothing is written if any of it is invalid. If the import is interrupted, run \
+the same command again within a day, and it will resume without creating duplicates.";
 
 /// What to import.
 #[derive(Debug, clap::Args)]
 #[command(after_help = HELP)]
 pub(crate) struct Args {
-    /// A Markdown plan, GitHub issues, or tasks as JSON; - reads stdin
+    /// A file with a Markdown plan, GitHub issues or JSON tasks, or - for stdin
     file: String,
-    /// Show what would be created, updated and closed, and change nothing
+    /// Show what would be created, updated and closed, without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Don't make new tasks wait for earlier phases, waves and steps; stated dependencies still apply
+    /// Don't make new tasks wait for earlier phases, waves and steps; explicit dependencies still apply
     #[arg(long)]
     no_phases: bool,
 }

@@ -101,7 +101,7 @@ impl View {
         let other_counts = [
             (self.updated, "updated"),
             (self.closed, "closed"),
-            (self.duplicates, "existed already"),
+            (self.duplicates, "already existed"),
         ];
         for (count, outcome) in other_counts {
             if count > 0 {

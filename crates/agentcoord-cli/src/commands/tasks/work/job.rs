@@ -1,4 +1,4 @@
-//! The command of one task: its input, its signals, and what its exit means for the task.
+//! Runs the command for one task: feeds it input, forwards signals, and turns its exit status into an outcome.
 
 use std::path::PathBuf;
 use std::process::{Output, Stdio};
@@ -23,33 +23,33 @@ use crate::exit::Exit;
 use crate::output;
 use crate::process::{self, Signals};
 
-/// The largest task that is passed whole in the environment; the system allows at most 128 KiB for a variable.
+/// The largest task that's passed in full in the environment. The OS limits a variable to 128 KiB.
 const VARIABLE_BYTES: usize = 100 * 1024;
-/// Time between the signal that ends a command and its kill.
+/// How long a command gets to exit after a signal before it's killed.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Time to read the rest of an ended command's output. A process that has left its group may hold the pipes open.
+/// How long to keep reading a command's output after it exits. A process that left the group may hold the pipes open.
 const DRAIN: Duration = Duration::from_secs(1);
 
-/// Orders to the worker; later ones are stronger.
+/// Orders for the worker, from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Order {
     Work,
-    /// Finish the running commands, and claim no more tasks.
+    /// Let the running commands finish, and stop claiming tasks.
     Finish,
-    /// End the running commands.
+    /// Stop the running commands.
     End,
-    /// Put the unfinished tasks back.
+    /// Return the unfinished tasks to the queue.
     Release,
 }
 
 #[derive(Debug, Default)]
 struct Running {
     groups: Vec<u32>,
-    /// The exit code of a worker that ends early.
+    /// The worker's exit code, if it's stopping early.
     exit: Option<Exit>,
 }
 
-/// The state that all commands of a worker share.
+/// The state shared by all of a worker's commands.
 #[derive(Debug)]
 pub(super) struct Crew {
     words: Vec<String>,
@@ -86,19 +86,19 @@ impl Crew {
         self.running.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the exit code of a worker that has ended early.
+    /// Returns the worker's exit code, if it stopped early.
     pub(super) fn exit(&self) -> Option<Exit> {
         self.running().exit
     }
 
     fn order(&self, order: Order) {
-        // A weaker order that comes later must not take back a stronger one.
+        // A later, weaker order must not override a stronger one.
         self.orders.send_modify(|given| *given = (*given).max(order));
     }
 
-    /// Waits for an order, or a stronger one.
+    /// Waits until this order, or a stronger one, is given.
     pub(super) async fn ordered(self: Arc<Self>, order: Order) {
-        // The wait fails only without a sender, and `self` keeps that.
+        // This can only fail if the sender is dropped, and `self` owns the sender.
         drop(self.orders.subscribe().wait_for(|given| *given >= order).await);
     }
 
@@ -141,7 +141,7 @@ impl Crew {
         };
         match Exit::from(status) {
             Exit::Code(0) => result_of(stdout),
-            // The command has ended because of the worker, so the attempt does not count.
+            // The worker stopped the command, so the attempt doesn't count.
             _ if *self.orders.borrow() >= Order::End => Err(Failure::put_back("the worker was stopped")),
             Exit::Code(code) => Err(self.exit_codes.to_failure(code, why(format!("exit code {code}")))),
             Exit::Signal(signal) => Err(Failure::retry(why(format!("ended by signal {signal}")))),
@@ -170,21 +170,21 @@ impl Crew {
         Ok(command)
     }
 
-    /// Returns the failure for a command that cannot be started. The task is put back, and the worker ends.
+    /// Handles a command that can't be started: the task returns to the queue, and the worker exits.
     fn cannot_start(&self, error: &std::io::Error) -> Failure {
         let program = escape_line(self.words.first().map_or("", String::as_str));
         let exit = process::start_failure_exit(error);
-        // Several tasks can fail here together, and all for the same reason.
+        // Several tasks can fail here at once for the same reason, so only report the first.
         if self.running().exit.replace(exit).is_none() {
-            output::complain(&format!("error: {program} cannot be started: {error}\n"));
+            output::complain(&format!("error: could not start {program}: {error}\n"));
         }
         self.order(Order::Finish);
-        // The task is not at fault, and keeps all its attempts.
+        // The task isn't at fault, so it keeps all its attempts.
         Failure::put_back("the command cannot be started")
     }
 
-    /// Writes the task to the command, and reads its output until it has ended. It keeps the beginning of stdout and
-    /// the end of stderr.
+    /// Writes the task to the command's stdin, and reads its output until it exits. Keeps the start of stdout and the
+    /// end of stderr.
     async fn accompany(self: &Arc<Self>, mut child: Child, input: String) -> Result<Output, Failure> {
         let group = Group::for_child(self, &child);
         let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
@@ -193,7 +193,7 @@ impl Crew {
                 // A command may ignore its input.
                 drop(stdin.write_all(input.as_bytes()).await);
             }
-            // The loop below would poll a future that has resolved again, and panic.
+            // Never resolve, or the loop below would poll a completed future and panic.
             std::future::pending::<()>().await;
         };
         let (mut said, mut result) = (Vec::new(), Vec::new());
@@ -215,8 +215,8 @@ impl Crew {
                     () = &mut feed => {}
                 }
             };
-            // This kills the processes that the command has left. They may hold the pipes open, and the end of the
-            // output would not come.
+            // Kill any processes that the command left behind. They may hold the pipes open, and then we'd never see
+            // EOF.
             drop(group);
             if !is_silent {
                 drop(tokio::time::timeout(DRAIN, &mut hear).await);
@@ -231,7 +231,8 @@ impl Crew {
     }
 }
 
-/// Returns as much of a task as fits in an environment variable. The dependency results go first, then the long texts.
+/// Returns as much of a task as fits in an environment variable. Dependency results are dropped first, then the long
+/// text fields.
 fn fit_in_variable(task: &TaskDetail, whole: &str) -> serde_json::Result<String> {
     if whole.len() <= VARIABLE_BYTES {
         return Ok(whole.to_owned());
@@ -250,7 +251,7 @@ fn fit_in_variable(task: &TaskDetail, whole: &str) -> serde_json::Result<String>
     }))
 }
 
-/// The process group of a command, which is killed when this is dropped.
+/// A command's process group, which is killed on drop.
 struct Group {
     crew: Arc<Crew>,
     id: Option<u32>,
@@ -270,7 +271,7 @@ impl Group {
 impl Drop for Group {
     fn drop(&mut self) {
         let Some(id) = self.id else { return };
-        // No process of the group may survive.
+        // Nothing in the group may outlive the command.
         send_to_group(id, Signal::KILL);
         self.crew.running().groups.retain(|group| *group != id);
     }
@@ -284,21 +285,21 @@ async fn listen(source: Option<impl AsyncRead + Unpin>, mut hear: impl FnMut(&[u
     }
 }
 
-/// Forwards a part of a command's stderr, and keeps as much of its end as fits into a reason.
+/// Forwards a chunk of a command's stderr, and keeps as much of the tail as fits in a failure reason.
 fn forward(tail: &mut Vec<u8>, bytes: &[u8]) {
     output::relay(bytes);
     tail.extend_from_slice(bytes);
     tail.drain(..tail.len().saturating_sub(limits::NOTE_BYTES));
 }
 
-/// Appends output up to the size limit of a result.
+/// Appends output, up to the size limit for a result.
 fn keep(result: &mut Vec<u8>, bytes: &[u8]) {
-    // One byte more than the limit shows that the result is too long.
+    // Keep one byte over the limit, so we can tell that the result is too long.
     let room = (limits::BLOB_BYTES + 1).saturating_sub(result.len());
     result.extend_from_slice(&bytes[..bytes.len().min(room)]);
 }
 
-/// Converts the output of a command to a task's result.
+/// Converts a command's output to a task result.
 fn result_of(bytes: Vec<u8>) -> Result<Option<Value>, Failure> {
     if bytes.len() > limits::BLOB_BYTES {
         return Err(Failure::fatal(format!(

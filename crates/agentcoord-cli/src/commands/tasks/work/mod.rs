@@ -1,7 +1,8 @@
 //! `tasks work`: claims tasks and runs a command for each.
 //!
-//! The claims belong to a session of this process: a child session of the calling agent, or that of an anonymous agent
-//! named after the command. However this process ends, its unfinished tasks return to their place in the queue.
+//! The claims belong to this process's own session, which is either a child session of the calling agent or an
+//! anonymous agent named after the command. No matter how the process exits, its unfinished tasks return to their place
+//! in the queue.
 
 mod exit_codes;
 mod job;
@@ -29,62 +30,62 @@ use crate::process::{self, Signals};
 CMD gets the task on stdin, as the same JSON object that `tasks show --json` prints. Its dependency_results field has \
 the results of the tasks it depends on. CMD also gets these environment variables:
 
-- AGENTCOORD_TASK: the same object; above 100 KiB, it leaves out dependency_results, then description and payload
-- AGENTCOORD_TASK_ID: the task's id, for `agentcoord tasks progress $AGENTCOORD_TASK_ID -m \"half way\"`
-- AGENTCOORD_FENCING_TOKEN: the fencing token of the claim, for resources that check tokens
-- AGENTCOORD_SESSION: the worker's session, for which `agentcoord` acts within CMD
-- AGENTCOORD_OWNER: makes the claim the owner of locks that CMD takes: they exclude all other tasks, and end with the \
-claim
+- AGENTCOORD_TASK: the same object; above 100 KiB, dependency_results is dropped, then description and payload
+- AGENTCOORD_TASK_ID: the task's ID, for `agentcoord tasks progress $AGENTCOORD_TASK_ID -m \"halfway\"`
+- AGENTCOORD_FENCING_TOKEN: the claim's fencing token, for resources that check tokens
+- AGENTCOORD_SESSION: the worker's session, which `agentcoord` uses when CMD calls it
+- AGENTCOORD_OWNER: makes the claim the owner of any locks that CMD takes, so they block all other tasks and are \
+released with the claim
 
 CMD's exit code determines the outcome. 0 completes the task. The --fatal code fails it without a retry, and a \
 --snooze code returns it to the queue later without using up an attempt. Any other code, or a signal, fails the \
-attempt, and the task is retried while it has attempts left. The last line of CMD's \
-stderr is the reason; the worker prints each failure on stderr. If CMD cannot be started, the task returns to \
-the queue and the worker exits with 126 or 127.
+attempt, and the task is retried while it has attempts left. The last line of CMD's stderr is recorded as the reason, \
+and the worker prints each failure to stderr. If CMD can't be started, the task returns to the queue and the worker \
+exits with 126 or 127.
 
-The worker exits with 8 if a task failed without a further retry, else with 0. `agentcoord tasks retry ID` queues \
-such a task again.
+The worker exits with 8 if any task failed and won't be retried, and with 0 otherwise. Use `agentcoord tasks retry ID` \
+to requeue such a task.
 
-After the first SIGINT, SIGTERM or SIGHUP, the worker claims no more tasks and waits for the running commands. The \
-second signal is forwarded to the commands. Commands that still run 5 s later, or at the third signal, are killed, \
-and their tasks return to the queue. The exit code is then 128 + the first signal. A command is also killed when its \
-claim ends (lease expired, task cancelled, session lost). Each CMD runs in its own process group; processes that are \
-left in the group are killed when CMD ends.")]
+On the first SIGINT, SIGTERM or SIGHUP, the worker stops claiming tasks and waits for the running commands. A second \
+signal is forwarded to the commands. If they're still running 5 seconds later, or a third signal arrives, they're \
+killed and their tasks return to the queue. The exit code is then 128 plus the number of the first signal. A command \
+is also killed if it loses its claim, because the claim expired, the task was cancelled or the session was lost. Each \
+CMD runs in its own process group, and any processes left in the group are killed when CMD exits.")]
 pub(crate) struct Args {
-    /// Only tasks with this tag; repeat to accept any of several
+    /// Only claim tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
-    /// Number of tasks that run at the same time
+    /// Run up to this many tasks at once
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u16).range(1..=1000))]
     concurrency: u16,
-    /// A capability of the command, which tasks may require; repeat for several
+    /// Declare a capability that tasks can require (repeatable)
     #[arg(long = "capability", value_name = "WORD")]
     capabilities: Vec<String>,
-    /// Each claim expires after this time unless it's extended [default: the task's --ttl, else never]
+    /// Let each claim expire after this long unless it's extended [default: the task's --ttl, or never]
     #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
     /// Stop after this many tasks
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
-    /// Stop when no task can be claimed and none that failed or was snoozed here is still to come back
+    /// Stop once there's nothing to claim and no task that this worker failed or snoozed is due to return
     #[arg(long)]
     until_empty: bool,
-    /// Use the stdout of CMD as the task's result: as JSON if it is JSON, else as text
+    /// Store CMD's stdout as the task's result: as JSON if it parses, otherwise as text
     #[arg(long)]
     result: bool,
-    /// Exit code of CMD that means: do not retry
+    /// Fail the task without retrying if CMD exits with this code
     #[arg(long, value_name = "CODE", default_value_t = 65, value_parser = clap::value_parser!(u8).range(1..))]
     fatal: u8,
-    /// Exit code of CMD that snoozes the task, and for how long, such as 75=5m; repeat for several
+    /// Snooze the task for DURATION if CMD exits with CODE, as in 75=5m (repeatable)
     #[arg(long = "snooze", value_name = "CODE=DURATION")]
     snoozes: Vec<SnoozeRule>,
-    /// The command and its arguments
+    /// The command to run, and its arguments
     #[arg(last = true, required = true, value_name = "CMD")]
     command: Vec<String>,
 }
 
-/// The numbers of tasks by outcome. Stdout belongs to the commands, unless their output became results.
+/// Task counts by outcome. Stdout is left to the commands, unless their output is captured as results.
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     #[serde(flatten)]
@@ -135,7 +136,7 @@ fn summary(worked: &Worked) -> String {
     parts.join(", ")
 }
 
-/// Prints a task that has failed, and whether it is retried.
+/// Reports a failed task, and whether it will be retried.
 fn tell(task: &Task, reason: &str, pause: Option<Duration>) {
     let (title, reason) = (escape_line(task.title()), escape_line(reason));
     let again = |pause| {
@@ -144,24 +145,24 @@ fn tell(task: &Task, reason: &str, pause: Option<Duration>) {
             duration::format_short(duration::millis(pause))
         )
     };
-    let fate = pause.map_or_else(|| "no further attempt".to_owned(), again);
+    let fate = pause.map_or_else(|| "won't be retried".to_owned(), again);
     output::complain(&format!("{} {title}: {reason} ({fate})\n", task.id()));
 }
 
 /// Runs the worker.
 ///
 /// # Errors
-/// `STALE` when the session was lost, and its tasks with it; `INVALID` for invalid tags.
+/// `STALE` if the session was lost along with its tasks, or `INVALID` for an invalid tag.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Checked before anything registers an agent.
     let exit_codes = ExitCodes::new(args.fatal, args.snoozes)?;
     if let Some(name) = context.settings().agent().filter(|_| !args.capabilities.is_empty()) {
-        let message = format!("--capability applies only without an agent name; {name} has registered capabilities");
+        let message = format!("--capability can't be used with an agent name; {name} uses its registered capabilities");
         let command = "agentcoord agents register --capability WORD";
         return Err(CliError::invalid(message).next("add a capability", command));
     }
-    // Caught before the session begins: a signal in between would end this process, and nothing would close the
-    // session.
+    // Catch signals before opening the session. Otherwise one could kill this process in between, and nothing would
+    // close the session.
     let signals = Signals::catch_termination()?;
     let connection = context.long_lived_connection().await?;
     let name = process::program_name(&args.command);
@@ -202,8 +203,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         .run(move |task| Arc::clone(&at_work).perform(task))
         .await;
     listening.abort();
-    // Closed before a failure is returned, so that the tasks go back to the queue at once.
-    close_session(&client, "claimed tasks return to the queue when it expires").await;
+    // Close the session before returning an error, so that its tasks go straight back to the queue.
+    close_session(&client, "claimed tasks will return to the queue when it expires").await;
     let worked = outcome?;
     if !args.result && !context.options().quiet {
         output::complain(&format!("{}\n", summary(&worked)));
