@@ -1,16 +1,16 @@
-//! A command line of `agentcoord`, built from the arguments of a tool.
+//! Builds an `agentcoord` command line from a tool's arguments.
 
-/// A command of `agentcoord`: the words after the program, and its stdin.
+/// An `agentcoord` command to run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Command {
-    /// The words.
+    /// The arguments, without the program name.
     pub words: Vec<String>,
-    /// The text on stdin.
+    /// The text to pass on stdin.
     pub input: Option<String>,
 }
 
 impl Command {
-    /// Begins a command with its verb, such as `locks acquire`.
+    /// Starts with a subcommand, such as `locks acquire`.
     #[must_use]
     pub fn new(verb: &str) -> Self {
         Self {
@@ -19,7 +19,7 @@ impl Command {
         }
     }
 
-    /// Adds an option once for each of its values, which may be none. A value can begin with a dash.
+    /// Adds the option once per value, or not at all if there are none. Values may start with a dash.
     pub(crate) fn option(mut self, name: &str, values: impl IntoIterator<Item: std::fmt::Display>) -> Self {
         self.words
             .extend(values.into_iter().map(|value| format!("--{name}={value}")));
@@ -35,14 +35,14 @@ impl Command {
         self
     }
 
-    /// Adds an option with its value as a text on stdin, because the command line gives some texts another meaning.
+    /// Adds an option whose value is passed on stdin, because some values have a special meaning on the command line.
     pub(crate) fn input(mut self, name: &str, text: Option<String>) -> Self {
         self.words.extend(text.is_some().then(|| format!("--{name}=-")));
         self.input = text;
         self
     }
 
-    /// Ends the command with its operands, which can begin with a dash.
+    /// Appends the positional arguments, which may start with a dash. This must come last.
     pub(crate) fn operands(mut self, values: impl IntoIterator<Item = String>) -> Self {
         self.words.push("--".to_owned());
         self.words.extend(values);

@@ -1,7 +1,7 @@
-//! The server over HTTP, for agents in other containers and programs that start no server themselves.
+//! The HTTP transport, for agents in other containers and for clients that can't launch a server themselves.
 //!
-//! A web page can send requests to a local port. So a request passes only with the token, a `Host` that the server has,
-//! and no `Origin` of a browser.
+//! Any web page can send requests to a local port, so a request is only accepted if it has the token, a `Host` that
+//! names this server, and no browser `Origin`.
 
 use std::io;
 use std::sync::Arc;
@@ -19,13 +19,13 @@ use crate::{DynRunner, Runner, Server, boxed};
 
 const MAX_REQUEST_BYTES: usize = 4 << 20;
 
-/// Serves clients on a port, until the future is dropped. `host` is a name that they may address it by, besides the
-/// loopback names.
+/// Serves MCP over HTTP until the future is dropped. Clients can reach the server by its loopback names, and by `host`
+/// if that's given.
 ///
-/// Each client names its agent in the address, as in `http://127.0.0.1:7700/amber`.
+/// Each client names its agent in the URL, as in `http://127.0.0.1:7700/amber`.
 ///
 /// # Errors
-/// If the token is too short.
+/// Fails if the token is too short.
 pub async fn serve_http(
     runner: impl Runner,
     listener: TcpListener,
@@ -45,7 +45,7 @@ async fn accept_clients(
     host: Option<String>,
     token: BearerToken,
 ) -> io::Result<()> {
-    // Each request names its agent in its address, so there's no session that a restart could lose.
+    // Each request names its agent in the URL, so there's no session to lose in a restart.
     let mut config = StreamableHttpServerConfig::default()
         .enforce_origin_validation()
         .with_legacy_session_mode(false)

@@ -1,6 +1,6 @@
-//! The MCP server of AgentCoord: it offers the commands of `agentcoord` as tools for models.
+//! AgentCoord's MCP server, which exposes `agentcoord` commands as tools for models.
 //!
-//! This crate knows the protocol and the words of the commands. A [`Runner`] runs them.
+//! This crate handles the protocol and turns each tool call into command lines. A [`Runner`] runs them.
 
 mod command;
 mod http;
@@ -23,30 +23,31 @@ pub use crate::command::Command;
 pub use crate::http::serve_http;
 use crate::tools::{Entry, TOOLS};
 
-/// What a model reads about the server. Codex shows it nothing else before the first search for a tool.
-const INSTRUCTIONS: &str = "Coordinates several coding agents in one repository: use it before you edit files, to claim \
-     tasks, to write to other agents and to ask people for approval. Begin with `status`. Where an answer names a command \
-     such as `agentcoord locks acquire`, call the tool of that name.";
+/// Describes the server to the model. In Codex, this is all that the model sees until it searches for a tool.
+const INSTRUCTIONS: &str = "\
+    Coordinates coding agents that share a repository. Use it to lock files before you edit them, claim tasks, message \
+    other agents and ask people for approval. Start with `status`. When a result suggests a command such as \
+    `agentcoord locks acquire`, call the matching tool.";
 
-/// The field in which Codex names the conversation of a call.
+/// The metadata field in which Codex says which conversation a call belongs to.
 const CODEX: &str = "x-codex-turn-metadata";
 
-/// What a client says about the agent that calls.
+/// How a client identifies the calling agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Caller {
-    /// The session of the program that has started the server, if the program names it.
+    /// The session ID of the coding agent that launched the server, if it provides one.
     Session(Option<String>),
-    /// The name of the agent.
+    /// The agent's name.
     Name(String),
 }
 
 /// Runs commands for the server.
 pub trait Runner: Send + Sync + 'static {
-    /// Runs commands one after the other, until one fails. When the future is dropped, the command that runs is
+    /// Runs the commands in order, stopping at the first failure. If the future is dropped, the running command is
     /// interrupted.
     fn run(&self, commands: Vec<Command>, caller: Caller) -> impl Future<Output = Output> + Send;
 
-    /// Ends what the calls have begun, after the client has closed the connection.
+    /// Cleans up after the tool calls, once the client has disconnected.
     fn end(&self) -> impl Future<Output = ()> + Send;
 }
 
@@ -68,19 +69,19 @@ impl<R: Runner> DynRunner for R {
     }
 }
 
-/// What commands have printed.
+/// The output of a tool call's commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Output {
-    /// The text.
+    /// What the commands printed.
     pub text: String,
-    /// Whether a command has failed.
+    /// Whether one of the commands failed.
     pub is_error: bool,
 }
 
-/// Serves a client on stdin and stdout, until it closes them.
+/// Serves MCP over stdin and stdout until the client disconnects.
 ///
 /// # Errors
-/// When the client does not speak the protocol.
+/// Fails if the client doesn't follow the protocol.
 pub async fn serve(runner: impl Runner) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     serve_stdio(Arc::new(runner)).await
 }
@@ -93,7 +94,7 @@ async fn serve_stdio(runner: Arc<dyn DynRunner>) -> Result<(), Box<dyn std::erro
     .serve(rmcp::transport::stdio())
     .await?;
     let ended = server.waiting().await;
-    // Also after an error: the agent has gone in either case, and its locks must become free.
+    // Clean up even after an error. The agent is gone either way, so its locks must be released.
     runner.end().await;
     ended?;
     Ok(())
@@ -125,13 +126,13 @@ impl ServerHandler for Server {
     ) -> Result<CallToolResponse, ErrorData> {
         let Some(tool) = Entry::named(&request.name) else {
             return Err(ErrorData::invalid_params(
-                format!("there is no tool `{}`", request.name),
+                format!("unknown tool `{}`", request.name),
                 None,
             ));
         };
         let commands = match tool.commands(request.arguments) {
             Ok(commands) => commands,
-            // No error of the protocol, which clients may hide: the model must read the reason to correct its call.
+            // Clients may hide protocol errors, so return a tool error. The model needs the reason to fix its call.
             Err(reason) => {
                 return Ok(answer(Output {
                     text: format!("{}: {reason}", tool.name),
@@ -145,7 +146,7 @@ impl ServerHandler for Server {
         };
         tokio::select! {
             output = self.runner.run(commands, caller) => Ok(answer(output)),
-            // The other future is dropped, which interrupts the command.
+            // This drops the other future, which interrupts the command.
             () = context.ct.cancelled() => Err(ErrorData::internal_error("cancelled", None)),
         }
     }
@@ -161,7 +162,7 @@ fn answer(output: Output) -> CallToolResponse {
     result.into()
 }
 
-/// Returns the session that metadata of Codex names: an object, or the same as JSON text.
+/// Extracts the session ID from Codex's metadata, which is either an object or a string that contains one as JSON.
 fn session(metadata: &Value) -> Option<String> {
     let parsed: Option<Value> = metadata.as_str().and_then(|text| serde_json::from_str(text).ok());
     let id = parsed.as_ref().unwrap_or(metadata).get("session_id")?.as_str()?;

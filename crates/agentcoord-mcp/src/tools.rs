@@ -1,6 +1,6 @@
-//! The tools: for each its arguments, as the model reads them, and the commands that it runs.
+//! Defines each tool's arguments and the commands that it runs. The model reads the arguments' doc comments.
 //!
-//! The names are those of the command line. No tool approves, revokes or evicts: these commands are for people.
+//! Tools are named after the CLI's commands. There are none to approve, revoke or evict, because only people may do so.
 
 mod arguments;
 mod tasks;
@@ -25,15 +25,15 @@ pub(crate) struct Entry {
 /// What a client needs to know before it lets a model call a tool.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    /// It changes nothing.
+    /// The tool is read-only.
     Reads,
-    /// It changes only the workspace, and destroys nothing.
+    /// The tool only changes the workspace, and isn't destructive.
     Writes,
-    /// It runs the project's check, outside of the client's sandbox. Clients ask their user first.
+    /// The tool runs the project's check outside the client's sandbox, so clients ask the user first.
     Runs,
 }
 
-/// Tools that Claude Code shows the model at once; it finds the others by a search.
+/// The tools that Claude Code loads up front. The model has to search for the others.
 const FIRST: [&str; 3] = ["status", "lock_acquire", "task_claim"];
 
 pub(crate) static TOOLS: [Entry; 15] = [
@@ -69,15 +69,15 @@ impl Entry {
         TOOLS.iter().find(|tool| tool.name == name)
     }
 
-    /// Returns the commands for some arguments.
+    /// Builds the commands for a call with these arguments.
     ///
     /// # Errors
-    /// Which argument is wrong, and what is allowed.
+    /// Returns a message that says which argument is invalid and what was expected.
     pub(crate) fn commands(&self, arguments: Option<JsonObject>) -> Result<Vec<Command>, String> {
         (self.read)(arguments.unwrap_or_default())
     }
 
-    /// Returns the tool as a client lists it.
+    /// Builds the tool's definition for `tools/list`.
     pub(crate) fn tool(&self) -> Tool {
         let mut schema = (self.describe)();
         let description = schema.as_object_mut().and_then(|schema| schema.remove("description"));
@@ -87,7 +87,7 @@ impl Entry {
             .unwrap_or_default()
             .to_owned();
         let schema: JsonObject = serde_json::from_value(schema).unwrap_or_default();
-        // Codex runs a tool without asking only if all of this is said.
+        // Codex asks before running a tool unless all of these hints are set.
         let annotations = match self.kind {
             Kind::Reads => ToolAnnotations::new().read_only(true).open_world(false),
             Kind::Writes => ToolAnnotations::new()
@@ -119,7 +119,8 @@ fn read<T: Arguments>(arguments: JsonObject) -> Result<Vec<Command>, String> {
         })
 }
 
-/// Returns the schema of some arguments, without what a model does not need: each word costs tokens in every conversation.
+/// Builds the schema for a tool's arguments. It omits whatever a model doesn't need, because every word costs tokens in
+/// every conversation.
 fn schema<T: JsonSchema>() -> Value {
     let settings = SchemaSettings::draft2020_12().with(|settings| {
         settings.meta_schema = None;
@@ -142,11 +143,11 @@ fn shorten(schema: &mut Value) {
     ] {
         object.remove(key);
     }
-    // Lines of a comment in the code.
+    // Join the lines of the doc comment.
     if let Some(Value::String(text)) = object.get_mut("description") {
         *text = text.replace('\n', " ");
     }
-    // An optional argument is left out, and not null.
+    // Optional arguments should be omitted rather than null.
     if let Some(Value::Array(types)) = object.get("type") {
         let first = types.first().cloned().unwrap_or_default();
         object.insert("type".to_owned(), first);
@@ -159,11 +160,11 @@ fn shorten(schema: &mut Value) {
     }
 }
 
-/// Shows who works here and on what, which files are locked, and what waits for you. Call it first.
+/// Shows who is working on what, which files are locked, and what's waiting for you. Call this first.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Status {
-    /// Only these files: who holds them, and until when
+    /// Show only who holds these files, and until when
     #[serde(default)]
     paths: Vec<String>,
 }
@@ -178,7 +179,7 @@ impl Arguments for Status {
     }
 }
 
-/// Tells others what you work on. Announce a long job with busy_for_s, so that you do not count as hung.
+/// Tells others what you're working on. Set busy_for_s before a long job so you aren't reported as hung.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct AgentUpdate {
@@ -196,18 +197,18 @@ impl Arguments for AgentUpdate {
     }
 }
 
-/// Locks files before you edit them, all or none. If another agent holds one, the answer names it: wait, or do other work.
+/// Locks files (all or none). Call before editing. If another agent holds one, you'll see who: wait or do other work.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct LockAcquire {
-    /// src/a.rs, docs/ with all below it, or '*.rs'
+    /// Files, directories or globs: src/a.rs, docs/, '*.rs'
     paths: Vec<String>,
-    /// What you will change; others read it
+    /// What you'll change (shown to others)
     intent: String,
-    /// Lock those that are free; wait only if none is
+    /// Lock whichever are free; wait only if none are
     #[serde(default)]
     any: bool,
-    /// For reading only
+    /// Take a read lock
     #[serde(default)]
     shared: bool,
     ttl_s: Option<u32>,
@@ -224,7 +225,7 @@ impl Arguments for LockAcquire {
     }
 }
 
-/// Releases your locks. Do it as soon as your edits are done. Without paths: all of them.
+/// Releases your locks. Call as soon as you finish editing. Omit paths to release them all.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct LockRelease {
@@ -243,14 +244,14 @@ impl Arguments for LockRelease {
     }
 }
 
-/// Tells agents or people what they need to know: a hand-over, a question, a decision. Opens a thread, or replies in one.
+/// Sends agents or people a message, such as a handoff, question or decision. Starts a thread or replies to one.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct BoardPost {
     message: String,
-    /// Of a new thread; one line
+    /// One-line title for a new thread
     title: Option<String>,
-    /// Id of the thread to reply in
+    /// ID of the thread to reply to
     thread: Option<String>,
     /// @agent, @role or human:NAME
     #[serde(default)]
@@ -272,7 +273,7 @@ impl Arguments for BoardPost {
     }
 }
 
-/// Reads new messages for you, or a whole thread.
+/// Reads your unread messages, or a whole thread.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct BoardRead {
@@ -290,7 +291,7 @@ impl Arguments for BoardRead {
     }
 }
 
-/// Asks people before a risky step, such as a deployment. You cannot approve it yourself. Then call approval_wait.
+/// Asks a person to approve a risky step, such as a deployment. You can't approve it yourself. Call approval_wait next.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct ApprovalRequest {
@@ -304,7 +305,7 @@ struct ApprovalRequest {
 
 impl Arguments for ApprovalRequest {
     fn commands(self) -> Vec<Command> {
-        // People read a diff in colours, and any other payload as it is.
+        // Diffs are shown to people in color, and any other payload as plain text.
         let is_diff = self
             .payload
             .as_ref()
@@ -314,7 +315,7 @@ impl Arguments for ApprovalRequest {
     }
 }
 
-/// Waits for the decision of people. Pending is normal: call again, or do other work. Go on only when it is approved.
+/// Waits for a person's decision. If it's still pending, call again or do other work. Proceed only once it's approved.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct ApprovalWait {
@@ -325,7 +326,7 @@ struct ApprovalWait {
 
 impl Arguments for ApprovalWait {
     fn commands(self) -> Vec<Command> {
-        // Without a time, the command waits for the decision, and the client would give up the call.
+        // Without a timeout, the command would block until there's a decision, and the client would abandon the call.
         let wait = at_most(self.wait_s.or(Some(0)));
         vec![
             Command::new("approvals wait")
@@ -335,7 +336,7 @@ impl Arguments for ApprovalWait {
     }
 }
 
-/// Writes a decision and its reason to the audit log, for those who come later.
+/// Records a decision and the reason for it in the audit log, for future reference.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct DecisionLog {
@@ -351,21 +352,21 @@ impl Arguments for DecisionLog {
     }
 }
 
-/// Brings the commits of your worktree's branch onto main, after the project's check has passed there. Call it again to go on.
+/// Merges your worktree's branch into main if the result passes the project's check. Call again to keep waiting.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Land {
-    /// As one commit
+    /// Squash into one commit
     #[serde(default)]
     squash: bool,
-    /// Then claim the next task
+    /// Claim the next task afterward
     #[serde(default)]
     next: bool,
 }
 
 impl Arguments for Land {
     fn commands(self) -> Vec<Command> {
-        // A landing goes on without its command, so the model can call the tool again.
+        // A landing continues in the background after the command returns, so the model can call the tool again.
         vec![
             Command::new("land")
                 .switch("squash", self.squash)
@@ -375,7 +376,7 @@ impl Arguments for Land {
     }
 }
 
-/// Returns the first line of a message as the title of its thread.
+/// Derives a thread title from the first line of a message.
 fn title(message: &str) -> String {
     message
         .trim()

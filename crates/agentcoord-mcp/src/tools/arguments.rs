@@ -1,14 +1,14 @@
-//! What the arguments of all tools have in common.
+//! The trait and limits that all tools' arguments share.
 
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use crate::command::Command;
 
-/// Longest wait in seconds. Clients end a call after a minute.
+/// The longest wait, in seconds. Clients time out a call after a minute.
 pub(super) const WAIT: u32 = 50;
 
-/// The arguments of a tool. Their documentation is what the model reads.
+/// A tool's arguments. Their doc comments become the descriptions that the model reads.
 pub(super) trait Arguments: DeserializeOwned + JsonSchema {
     /// Returns the commands that the tool runs, in order.
     fn commands(self) -> Vec<Command>;

@@ -20,7 +20,7 @@ pub(super) struct TaskCreate {
     /// Tasks that must complete first; the claimer gets their results
     #[serde(default)]
     depends_on: Vec<String>,
-    /// Files that the work will change
+    /// Files the task will change
     #[serde(default)]
     touches: Vec<String>,
 }
@@ -36,12 +36,12 @@ impl Arguments for TaskCreate {
     }
 }
 
-/// Claims the next ready task, or a given one. Only one agent gets it. Finish it with task_update.
+/// Claims the next ready task, or the one you specify. Only one agent gets it. Finish it with task_update.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TaskClaim {
     task: Option<String>,
-    /// Any of these
+    /// Match any of these
     #[serde(default)]
     tags: Vec<String>,
     /// Up to 50
@@ -57,18 +57,18 @@ impl Arguments for TaskClaim {
     }
 }
 
-/// Reports progress on a task that you have claimed, completes it, or gives it back. If another agent has it now, stop.
+/// Reports progress on a task you claimed, or completes, fails or releases it. If another agent now has it, stop.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TaskUpdate {
     task: String,
     action: Action,
-    /// The progress, or the reason of the failure
+    /// A progress note, or why it failed
     note: Option<String>,
     /// JSON or text, for done
     #[schemars(with = "Option<String>")]
     result: Option<Value>,
-    /// With release: snooze the task
+    /// With release: snooze the task this long
     delay_s: Option<u64>,
 }
 
@@ -87,26 +87,26 @@ impl Arguments for TaskUpdate {
             Action::Progress => Command::new("tasks progress").option("note", self.note),
             Action::Done => Command::new("tasks done").input("result", self.result.map(plain).or(self.note)),
             Action::Fail => {
-                // The command demands a reason.
+                // The command requires a reason.
                 Command::new("tasks fail").option("reason", self.note.or_else(|| Some("failed".to_owned())))
             }
             Action::Release => Command::new("tasks release").option("reason", self.delay_s.and(self.note)),
         };
-        // With another action, the command refuses the delay, which is better than ignoring it.
+        // For any other action, the command rejects a delay, which is better than silently ignoring it.
         let delay = self.delay_s.map(|seconds| format!("{seconds}s"));
         vec![command.option("delay", delay).operands([self.task])]
     }
 }
 
-/// Waits for tasks to end, and returns their results. If some are unfinished, call again or do other work.
+/// Waits for tasks to finish and returns their results. If some aren't done yet, call again or do other work.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TaskWait {
     tasks: Vec<String>,
-    /// Return when the first one ends
+    /// Return as soon as one finishes
     #[serde(default)]
     any: bool,
-    /// Default and maximum 50; 0 just reads
+    /// Default and maximum 50; 0 returns at once
     wait_s: Option<u32>,
 }
 
@@ -126,7 +126,7 @@ pub(super) struct TaskList {
     status: Option<String>,
     #[serde(default)]
     tags: Vec<String>,
-    /// From the last page
+    /// From the previous page
     cursor: Option<String>,
 }
 
@@ -139,7 +139,7 @@ impl Arguments for TaskList {
     }
 }
 
-/// Returns a value as the command line reads it: a text as it is, all else as JSON.
+/// Formats a value for the command line. Strings are passed as they are, and anything else as JSON.
 fn plain(value: Value) -> String {
     match value {
         Value::String(text) => text,
