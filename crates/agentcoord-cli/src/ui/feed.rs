@@ -1,4 +1,4 @@
-//! Follows the events of the workspace, so that a user interface knows when to refresh and can show a log.
+//! Follows the workspace's events, so that a user interface knows when to refresh and can show a log.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::error::CliError;
 use crate::events::EventFormatter;
 use crate::exit::Exit;
 
-/// The shortest time between two refreshes, so that a burst of events costs no more than a few.
+/// The shortest time between two refreshes, so that a burst of events only causes a few.
 pub(super) const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 /// How many events the log keeps.
 const MAX_LOG_LINES: usize = 200;

@@ -30,7 +30,7 @@ fn press(browser: &Chromium, button: &str) {
         if !browser
             .script("return document.getElementById('said').textContent")
             .to_string()
-            .contains("Press again")
+            .contains("Please try again")
         {
             return;
         }
@@ -118,7 +118,7 @@ fn cancelling_a_task_takes_a_deliberate_step_that_says_so() {
 
     browser.click("//summary[.='cancel task…']");
     browser.write("//textarea", "not needed");
-    browser.click("//button[.='never mind']");
+    browser.click("//button[.='go back']");
     assert_eq!(browser.script(visible_controls), serde_json::json!(["cancel task…"]));
     assert_eq!(status(), "scheduled");
 

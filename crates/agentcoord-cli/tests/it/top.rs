@@ -161,7 +161,7 @@ fn nothing_can_be_changed_read_only_or_by_an_agent() {
     screen.press("a\r");
     assert!(!screen.shows("votes  ").contains("approve"));
     screen.press("a\r?");
-    screen.shows("no key changes anything");
+    screen.shows("Actions are disabled");
     quit(top, screen);
     let (top, mut screen) = terminal.agent("eve").on_screen(SMALL, &["top"]);
     screen.shows("deploy: v2");

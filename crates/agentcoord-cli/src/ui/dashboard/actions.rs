@@ -54,7 +54,7 @@ async fn try_run_action(
     form: &ActionForm,
 ) -> Result<ActionKind, CliError> {
     if access == Access::ReadOnly {
-        let message = "this server changes nothing; start it with --allow-changes";
+        let message = "this dashboard is read-only; restart the server with --allow-changes";
         return Err(CliError::new(Exit::Refused, "READ_ONLY", message));
     }
     let View::Details { show_command, id } = view else {
@@ -65,12 +65,12 @@ async fn try_run_action(
     let action = available_actions(show_command, None)
         .into_iter()
         .find(|action| action.kind.name() == form.action)
-        .ok_or_else(|| CliError::invalid(format!("there is no action `{}`", form.action)))?;
+        .ok_or_else(|| CliError::invalid(format!("unknown action `{}`", form.action)))?;
 
     let digest = form.digest.as_deref();
     if action.kind.is_vote() && digest.is_none_or(|digest| digest.len() < MIN_DIGEST_DIGITS) {
         return Err(CliError::invalid(
-            "a vote needs the digest of the action that was shown",
+            "a vote must include the digest of the action that was shown",
         ));
     }
 

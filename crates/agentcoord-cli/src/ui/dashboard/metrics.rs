@@ -19,7 +19,7 @@ pub(super) async fn read_metrics(runner: CommandRunner<'_>) -> Result<String, Cl
     let status: Value = status
         .json()
         .and_then(|json| serde_json::from_str(&json))
-        .map_err(|cause| CliError::internal("the status cannot be read as JSON", cause))?;
+        .map_err(|cause| CliError::internal("could not read the status as JSON", cause))?;
 
     Ok(build_metrics(&status, event_count, &meta)
         .iter()
@@ -38,13 +38,21 @@ fn build_metrics(status: &Value, event_count: u64, meta: &Meta) -> [Metric; 7] {
     let degraded = Sample::unlabelled(meta.degraded.unwrap_or(false).into());
 
     [
-        Metric::gauge("agents", "Agents with a session.", agents),
-        Metric::gauge("locks", "Files that are locked, and requests that wait for one.", locks),
-        Metric::gauge("tasks", "Tasks.", tasks),
-        Metric::gauge("approvals_pending", "Approvals without a decision.", [approvals]),
-        Metric::counter("events_total", "Changes of the workspace.", [events]),
-        Metric::gauge("engine_info", "The engine that serves.", [backend]),
-        Metric::gauge("degraded", "1 while files serve instead of Redis.", [degraded]),
+        Metric::gauge("agents", "Number of agents with a session, by state.", agents),
+        Metric::gauge("locks", "Number of locked files and waiting lock requests.", locks),
+        Metric::gauge("tasks", "Number of tasks, by state.", tasks),
+        Metric::gauge(
+            "approvals_pending",
+            "Number of approvals awaiting a decision.",
+            [approvals],
+        ),
+        Metric::counter("events_total", "Total number of events in the workspace.", [events]),
+        Metric::gauge("engine_info", "The active backend.", [backend]),
+        Metric::gauge(
+            "degraded",
+            "1 while SQLite is standing in for Redis, otherwise 0.",
+            [degraded],
+        ),
     ]
 }
 

@@ -1,7 +1,7 @@
 //! `serve`: shows the workspace as a web dashboard.
 //!
-//! The [`server`] authenticates each request and hands it to the [`worker`], the one task that talks to the store. The
-//! worker loads the [`content`] of a [`view`] by running commands, renders it as [`html`], and runs [`actions`].
+//! The [`server`] authenticates each request and hands it to the [`worker`], the one task that talks to the backend.
+//! The worker loads the [`content`] of a [`view`] by running commands, renders it as [`html`], and runs [`actions`].
 
 mod actions;
 mod content;
@@ -37,20 +37,20 @@ const DEFAULT_PORTS: Range<u16> = 7177..7277;
 /// How many requests can queue up for the worker.
 const MAX_QUEUED_REQUESTS: usize = 64;
 
-/// Where to serve, and what pages may do.
+/// Where the dashboard listens, and whether it may make changes.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Open the address that it prints: it signs in one browser, and works once. Prometheus reads \
-                        /metrics with the token in AGENTCOORD_SERVE_TOKEN, as `Authorization: Bearer`."
+    after_help = "To sign in, open the link that this command prints. Each link works once. To let Prometheus scrape \
+                  /metrics, set AGENTCOORD_SERVE_TOKEN and send that token in an `Authorization: Bearer` header."
 )]
 pub(crate) struct Args {
-    /// Address and port [default: 127.0.0.1:7177, or the next free port]
+    /// Address and port to listen on [default: 127.0.0.1:7177, or the next free port]
     #[arg(long, value_name = "ADDR")]
     address: Option<String>,
-    /// Another name under which browsers open the page, such as that of a proxy, or its whole address; repeat for several
+    /// Also accept this host name or URL, such as a proxy's (can be repeated)
     #[arg(long = "host", value_name = "NAME")]
     hosts: Vec<HostName>,
-    /// Let pages change things although other machines can open them
+    /// Allow changes from the dashboard even when other machines can reach it
     #[arg(long)]
     allow_changes: bool,
 }
@@ -62,15 +62,15 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     let requested = args.address.as_deref();
     let address_error = |cause| {
         let address = requested.unwrap_or(DEFAULT_HOST);
-        CliError::invalid(format!("--address: {address} cannot be used: {cause}"))
+        CliError::invalid(format!("--address: could not listen on {address}: {cause}"))
     };
     let listener = bind_listener(requested).await.map_err(address_error)?;
     let address = listener.local_addr().map_err(address_error)?;
 
     // Requests are checked by their `Host` header, and there's no way to know which names refer to this machine.
     if address.ip().is_unspecified() && args.hosts.is_empty() {
-        let message = format!("--address: {address} stands for every address of this machine");
-        return Err(CliError::invalid(message).next("name the one that browsers open", "--host NAME"));
+        let message = format!("--address: {address} listens on all interfaces, so it needs a host name");
+        return Err(CliError::invalid(message).next("give the name that browsers will use", "--host NAME"));
     }
 
     // An extra host name means that there's a proxy, and other machines may connect through it.
@@ -87,7 +87,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 
     if requested.is_none() && address.port() != DEFAULT_PORTS.start {
         output::complain(&format!(
-            "port {} is in use, so this is {}\n",
+            "port {} is in use; using {} instead\n",
             DEFAULT_PORTS.start,
             address.port()
         ));
@@ -128,15 +128,15 @@ async fn bind_listener(requested: Option<&str>) -> io::Result<TcpListener> {
 
 fn startup_message(auth: &Authenticator, access: Access) -> String {
     let mut text = format!(
-        "{}\nThis address signs in one browser. Ctrl-C stops the server.\n",
+        "{}\nOpen this link to sign in. It works once. Press Ctrl-C to stop the server.\n",
         auth.sign_in_url()
     );
 
     if !auth.is_connection_private() {
-        text += "warning: the connection is not encrypted, so others on the network can read what you read\n";
+        text += "warning: the connection is not encrypted, so others on the network can see everything you see\n";
     }
     if access == Access::ReadOnly {
-        text += "Pages show everything and change nothing; with --allow-changes, they have buttons.\n";
+        text += "The dashboard is read-only. To enable its buttons, pass --allow-changes.\n";
     }
     text
 }

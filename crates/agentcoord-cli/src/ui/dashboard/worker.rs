@@ -1,4 +1,4 @@
-//! The one task that talks to the store.
+//! The one task that talks to the backend.
 //!
 //! It renders each view once for all the pages that show it, and only for as long as a page does.
 
@@ -19,7 +19,7 @@ use crate::ui::panes::Pane;
 use crate::ui::panes::actions::Access;
 use crate::ui::runner::{CommandLine, CommandRunner};
 
-/// The longest time between two refreshes. Ages grow and agents hang without causing an event.
+/// The longest time between two refreshes. Relative times go stale and agents hang without any event.
 const MAX_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 /// How long to keep the content of a view that no page is showing. A page may come back for it during an outage.
 const IDLE_VIEW_TTL: Duration = Duration::from_secs(600);

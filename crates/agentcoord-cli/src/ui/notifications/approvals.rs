@@ -14,7 +14,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::ui::runner::{CommandLine, CommandRunner};
 
-/// How many buttons of decided approvals are remembered. Most are never pressed, and `notify` runs for months.
+/// How many buttons to remember for decided approvals. Most are never pressed, and `notify` runs for months.
 const MAX_EXPIRED_BUTTONS: usize = 200;
 
 /// The buttons that this process has sent. Each has a random code that works once.
@@ -49,7 +49,7 @@ impl ApprovalButtons {
         let action_type = &detail.approval.action_type;
 
         let agent = need.agent.as_deref().unwrap_or("an agent");
-        let title = title_with_repository(&format!("{agent} asks: {action_type}"), context);
+        let title = title_with_repository(&format!("{agent} needs approval: {action_type}"), context);
         let body = ApprovalBody::new(&detail, disclosure);
         let buttons = [Decision::Approve, Decision::Reject].map(|decision| self.create_button(decision, &detail));
         let message = Message::new(&title, &body.text, body.fallback_hint(&detail.approval.key)).with_buttons(buttons);
@@ -84,7 +84,7 @@ impl ApprovalButtons {
         let Some(vote) = self.active.remove(code) else {
             let position = self.expired.iter().position(|(expired, _)| expired == code)?;
             let (_, vote) = self.expired.remove(position)?;
-            let body = "This approval was decided already, so the button did nothing.";
+            let body = "This approval has already been decided, so the button had no effect.";
             return Some(Message::new(&vote.label(), body, vote.details_hint()));
         };
 
@@ -92,7 +92,7 @@ impl ApprovalButtons {
             return None;
         };
 
-        let title = format!("{} did not work", vote.label());
+        let title = format!("{} failed", vote.label());
         let notice = Message::new(&title, &error.message, vote.details_hint());
         if error.exit == Exit::Unavailable {
             // The vote wasn't cast, so the button has to keep working.
@@ -187,7 +187,7 @@ impl ApprovalBody {
         }
 
         let parts = self.withheld.join(" and ");
-        format!("It has {parts}: read it on the computer, or start notify with --details.\n{commands}")
+        format!("This request includes {parts}. Review it on your computer, or run notify with --details.\n{commands}")
     }
 }
 

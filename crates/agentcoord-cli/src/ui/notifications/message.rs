@@ -109,7 +109,7 @@ pub(super) fn title_with_repository(title: &str, context: &Context) -> String {
 
 /// Suggests the command that shows a need in full.
 pub(super) fn details_hint(kind: NeedKind, id: &str) -> String {
-    format!("see it all: agentcoord {} {id}", show_command(kind))
+    format!("full details: agentcoord {} {id}", show_command(kind))
 }
 
 #[cfg(test)]

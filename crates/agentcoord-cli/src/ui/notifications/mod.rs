@@ -1,4 +1,5 @@
-//! `notify`: sends what needs a person to a phone, a webhook or the desktop. On a phone, approvals have buttons to vote.
+//! `notify`: sends a notification to a phone, a webhook or the desktop whenever something needs a person. On a phone,
+//! approvals come with buttons for voting.
 
 mod approvals;
 mod channels;
@@ -33,30 +34,31 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// Where to send messages, and what the buttons may approve.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Messages travel through a server of ntfy, whose app needs no account. They contain the action and its \
-     description, and with --details its payload and diff, and the commands and prompts of coding agents. Each button works once, and only for the action that the \
-     message shows in full."
+    after_help = "Notifications go through an ntfy server, and the ntfy app doesn't need an account. They include the \
+                  action and its description. With --details, they also include its payload and diff, and coding \
+                  agents' commands and prompts. Each button works once, and can only approve an action that the \
+                  notification shows in full."
 )]
 pub(crate) struct Args {
-    /// Other repositories whose messages to send too
+    /// Other repositories to send notifications for
     #[arg(value_name = "DIR")]
     repositories: Vec<PathBuf>,
-    /// The ntfy server that carries the messages. AGENTCOORD_NTFY_TOKEN has the access token, if it needs one
+    /// The ntfy server to use. If it needs an access token, set AGENTCOORD_NTFY_TOKEN
     #[arg(long, value_name = "URL", default_value = "https://ntfy.sh", value_parser = parse_url)]
     server: String,
-    /// Send messages without buttons to this webhook instead, such as one of Slack or Discord
+    /// Post to this webhook instead, such as a Slack or Discord one (no buttons)
     #[arg(long, value_name = "URL", value_parser = parse_url, conflicts_with_all = ["server", "only", "new_topics"])]
     webhook: Option<String>,
-    /// Also send payloads, diffs, commands and prompts. Without them, an approval that has any can't be approved on the phone
+    /// Include payloads, diffs, commands and prompts. Otherwise, requests that have them can't be approved by phone
     #[arg(long)]
     details: bool,
-    /// Offer approval only for this type of action; repeat for several [default: all types]
+    /// Only show the Approve button for this type of action (can be repeated) [default: all types]
     #[arg(long, value_name = "TYPE")]
     only: Vec<String>,
-    /// Show messages on the desktop of this machine instead
+    /// Show desktop notifications on this machine instead
     #[arg(long, conflicts_with_all = ["server", "webhook", "only", "new_topics"])]
     desktop: bool,
-    /// Replace the secret topics. Phones must scan the new code
+    /// Generate new secret topics. Each phone will have to subscribe again
     #[arg(long)]
     new_topics: bool,
 }

@@ -24,7 +24,7 @@ pub(super) struct RepositoryWatcher<'a> {
     announced: HashSet<NeedKey>,
 }
 
-/// Identifies a need. The id alone isn't enough, since an agent or a task can need a person for different reasons.
+/// Identifies a need. The ID alone isn't enough, since an agent or a task can need a person for different reasons.
 #[derive(PartialEq, Eq, Hash)]
 struct NeedKey {
     id: String,

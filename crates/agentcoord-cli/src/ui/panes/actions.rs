@@ -73,7 +73,7 @@ pub(in crate::ui) enum Input {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::ui) struct Action {
     pub(in crate::ui) kind: ActionKind,
-    /// The start of the command line. The row's id follows.
+    /// The start of the command line. The row's ID follows.
     subcommand: &'static str,
     pub(in crate::ui) input: Option<Input>,
     /// The states of the row in which the action is offered.
@@ -81,7 +81,7 @@ pub(in crate::ui) struct Action {
 }
 
 impl Action {
-    /// Builds the command for the row with this id.
+    /// Builds the command for the row with this ID.
     ///
     /// `digest` identifies the approval that the person saw, and makes the command refuse any other. `text` is what they
     /// entered.

@@ -18,7 +18,7 @@ use crate::ui::feed::EventLog;
 use crate::ui::panes::actions::{Access, ActionKind};
 use crate::ui::runner::{CommandLine, CommandRunner};
 
-/// The longest time between two refreshes. Ages grow and agents hang without causing an event.
+/// The longest time between two refreshes. Relative times go stale and agents hang without any event.
 const MAX_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(super) struct App<'a> {

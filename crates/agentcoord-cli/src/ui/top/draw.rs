@@ -113,7 +113,7 @@ fn draw_body(buffer: &mut Buffer, area: Rect, state: &mut State) {
         return;
     }
 
-    // Laying out the list settles the selection, since rows may have disappeared. So the preview has to come second.
+    // The preview comes second, because laying out the list moves the selection if rows have disappeared.
     state.set_preview(state.list.selected().cloned());
     for y in area.y..area.bottom() {
         buffer.set_string(list_area.right(), y, "│", style::for_tone(Tone::Faint));

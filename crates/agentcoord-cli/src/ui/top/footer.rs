@@ -65,7 +65,7 @@ pub(super) fn key_bar(state: &State, width: usize) -> StyledLine<'static> {
     if state.is_editing_filter {
         return StyledLine::from(vec![
             Span::raw(format!("/{}_", escape_line(&state.list.filter))),
-            Span::styled("   enter keep   esc clear", style::for_tone(Tone::Faint)),
+            Span::styled("   enter apply   esc clear", style::for_tone(Tone::Faint)),
         ]);
     }
 

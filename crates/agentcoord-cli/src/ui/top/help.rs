@@ -6,14 +6,14 @@ use crate::output::{Page, Render};
 use crate::ui::panes::actions::{Access, ROW_TYPES, RowType};
 
 const NAVIGATION_KEYS: [(&str, &str); 6] = [
-    ("1 to 7, tab", "another pane"),
+    ("1 to 7, tab", "switch panes"),
     (
         "up, down, j, k",
-        "select a row, or scroll; also page up, page down, g and G",
+        "select a row or scroll (also page up, page down, g and G)",
     ),
     ("enter", "show the row in full"),
     ("esc", "back"),
-    ("/", "show only rows with a text"),
+    ("/", "filter the rows"),
     ("q", "quit"),
 ];
 
@@ -35,18 +35,15 @@ impl Render for KeyHelp {
         page.gap();
 
         if self.access == Access::ReadOnly {
-            page.line("--read-only: no key changes anything");
+            page.line("Actions are disabled by --read-only.");
             return;
         }
 
         page.fields(ROW_TYPES.map(|row_type| (row_type.name, Some(list_action_keys(&row_type)))));
         page.gap();
-        page.fields([(
-            "space",
-            Some("mark rows, so that an action applies to all of them".to_owned()),
-        )]);
+        page.fields([("space", Some("mark rows to act on several at once".to_owned()))]);
         page.gap();
-        page.line("An action shows what it is about and the exact command, and asks you before it runs.");
+        page.line("Each action shows its target and the exact command, then asks you to confirm.");
     }
 }
 

@@ -44,7 +44,7 @@ impl Keyboard {
     /// # Cancel safety
     /// If this is cancelled, the next call returns the event.
     pub(super) async fn next_event(&mut self) -> Result<Event, CliError> {
-        let thread_is_gone = || CliError::internal("the terminal cannot be read", "it is gone");
+        let thread_is_gone = || CliError::internal("could not read from the terminal", "the input thread has exited");
 
         if !self.has_pending_request {
             self.has_pending_request = true;
@@ -53,6 +53,6 @@ impl Keyboard {
 
         let event = self.events.recv().await.ok_or_else(thread_is_gone)?;
         self.has_pending_request = false;
-        event.map_err(|cause| CliError::internal("the terminal cannot be read", cause))
+        event.map_err(|cause| CliError::internal("could not read from the terminal", cause))
     }
 }

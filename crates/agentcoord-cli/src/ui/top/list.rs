@@ -168,7 +168,7 @@ fn tab_hint(command: &str) -> String {
     let subcommand = command.strip_prefix("agentcoord ");
 
     match Pane::ALL.into_iter().find(|pane| subcommand == Some(pane.subcommand())) {
-        Some(pane) => format!("{} shows all", Tab::Pane(pane).number()),
+        Some(pane) => format!("press {} for all", Tab::Pane(pane).number()),
         None => String::new(),
     }
 }

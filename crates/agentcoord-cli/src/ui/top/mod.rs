@@ -29,11 +29,11 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{is_screen, is_watched};
 
-/// What to show.
+/// The options for `top`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Press ? for the keys. Each action shows the command that does the same, before it runs.")]
+#[command(after_help = "Press ? to list the keys. Each action shows the equivalent command before it runs.")]
 pub(crate) struct Args {
-    /// Show only: no key changes anything
+    /// Disable all actions that change the workspace
     #[arg(long)]
     read_only: bool,
 }
@@ -41,11 +41,11 @@ pub(crate) struct Args {
 /// Shows the workspace until the user quits.
 pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Result<Exit, CliError> {
     if !is_screen() {
-        return Err(CliError::invalid("`top` needs a terminal").next("without one", "agentcoord status"));
+        return Err(CliError::invalid("`top` needs a terminal").next("for a one-time summary", "agentcoord status"));
     }
     if context.options().verbose > 0 && is_watched() {
         let command = "agentcoord -v top 2> top.log";
-        return Err(CliError::invalid("the log would be written over the screen").next("to a file", command));
+        return Err(CliError::invalid("log output would garble the screen").next("redirect it to a file", command));
     }
 
     let context = embedded_context(context);

@@ -82,7 +82,7 @@ fn restore_terminal() {
 }
 
 fn terminal_error(cause: io::Error) -> CliError {
-    CliError::internal("the terminal cannot be used", cause)
+    CliError::internal("could not use the terminal", cause)
 }
 
 // Windows doesn't have this kind of pseudoterminal.

@@ -33,12 +33,12 @@ fn approval_is_decided_with_a_button_on_the_phone() {
     let message = ntfy.message("version 7");
     assert_eq!(
         (&message["title"], labels(&message)),
-        (&"ann asks: deploy (repo)".into(), vec!["Approve", "Reject"])
+        (&"ann needs approval: deploy (repo)".into(), vec!["Approve", "Reject"])
     );
     ntfy.press(&message, "Approve");
     assert_eq!(approved.finish().exit, 0);
     ntfy.press(&message, "Reject");
-    ntfy.message("decided already");
+    ntfy.message("already been decided");
 
     let rejected = asking(&terminal, "version 8", &[]);
     ntfy.press(&ntfy.message("version 8"), "Reject");
@@ -128,7 +128,7 @@ fn button_approves_only_what_the_message_shows_in_full() {
     assert_eq!(labels(&message), ["Reject"]);
     let text = message["message"].as_str().unwrap();
     assert!(
-        text.contains("has a diff: read it on the computer") && text.contains("agentcoord approve "),
+        text.contains("includes a diff. Review it on your computer") && text.contains("agentcoord approve "),
         "{text}"
     );
     drop(brief);
@@ -221,7 +221,7 @@ fn message_arrives_when_the_server_is_back() {
     let address = Ntfy::free_address();
     let _asking = asking(&terminal, "during an outage", &[]);
     let mut notify = terminal.start(&["notify", "--server", &format!("http://{address}")]);
-    notify.read_error_up_to("trying again");
+    notify.read_error_up_to("retrying");
     let ntfy = Ntfy::start(&address);
     ntfy.message("during an outage");
 }
@@ -257,7 +257,7 @@ fn server_with_users_gets_the_token_from_the_command_and_from_the_buttons() {
     let terminal = repository.terminal();
     let mut refused = terminal.start(&["notify", "--server", &ntfy.url()]);
     let asking = asking(&terminal, "version 7", &[]);
-    refused.read_error_up_to("refused the message `ann asks: deploy (repo)`: HTTP 403");
+    refused.read_error_up_to("refused the message `ann needs approval: deploy (repo)`: HTTP 403");
     drop(refused);
     let known = terminal.clone().variable("AGENTCOORD_NTFY_TOKEN", "tk_1");
     let _notify = known.start(&["notify", "--server", &ntfy.url()]);
@@ -294,11 +294,12 @@ fn chat_services_show_a_command_as_it_is_and_notify_only_the_channel() {
     let _discord = terminal.start(&["notify", "--webhook", &format!("{}/api/webhooks/1/x", discord.url())]);
     let _asking = asking(&terminal, "@everyone <https://example.org|ls> ```*.log* && :b:", &[]);
     let message = slack.message("asks");
-    let shown =
-        "```\nann asks: deploy (repo)\n@everyone &lt;https://example.org|ls&gt; `\u{200b}``*.log* &amp;&amp; :b:\n```";
+    let shown = "```\nann needs approval: deploy (repo)\n@everyone &lt;https://example.org|ls&gt; \
+                 `\u{200b}``*.log* &amp;&amp; :b:\n```";
     assert_eq!(message["text"], shown);
     let message = discord.message("asks");
-    let shown = "```\nann asks: deploy (repo)\n@everyone <https://example.org|ls> `\u{200b}``*.log* && :b:\n```";
+    let shown =
+        "```\nann needs approval: deploy (repo)\n@everyone <https://example.org|ls> `\u{200b}``*.log* && :b:\n```";
     assert_eq!(
         (&message["content"], &message["allowed_mentions"]["parse"]),
         (&shown.into(), &serde_json::json!([]))
@@ -328,7 +329,7 @@ fn message_that_is_too_long_for_a_webhook_arrives_shorter() {
     }
     let none = Ntfy::taking(0);
     let mut refused = terminal.start(&["notify", "--webhook", &none.url()]);
-    refused.read_error_up_to("refused the message `ann asks: deploy (repo)`: HTTP 400");
+    refused.read_error_up_to("refused the message `ann needs approval: deploy (repo)`: HTTP 400");
 }
 
 #[test]
@@ -378,7 +379,7 @@ fn desktop_shows_messages_as_plain_text() {
         std::thread::sleep(std::time::Duration::from_millis(20));
     };
     assert!(
-        text.contains("ann asks: deploy (repo)\n&lt;b&gt;version&lt;/b&gt; 9"),
+        text.contains("ann needs approval: deploy (repo)\n&lt;b&gt;version&lt;/b&gt; 9"),
         "{text}"
     );
     assert!(text.contains("to approve it: agentcoord approve "), "{text}");

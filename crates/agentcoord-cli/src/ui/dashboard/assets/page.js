@@ -42,7 +42,7 @@ function morphAttributes(element, target) {
   }
 }
 
-// Removes the children whose id isn't in the target, and notes the time if any row appears or disappears.
+// Removes the children whose ID isn't in the target, and notes the time if any row appears or disappears.
 function removeStaleChildren(element, target) {
   const stale = new Map([...element.children].filter(child => child.id).map(child => [child.id, child]));
 
@@ -79,7 +79,7 @@ function morphChildren(element, target) {
   }
 }
 
-// Children are matched by id if they have one, and otherwise by position.
+// Children are matched by ID if they have one, and otherwise by position.
 function findMatchingChild(element, wanted, cursor) {
   if (wanted.id) return [...element.children].find(child => child.id === wanted.id);
   return cursor?.id ? null : cursor;
@@ -145,7 +145,7 @@ async function navigate(url) {
 async function postJson(url, body) {
   const headers = { 'Content-Type': 'application/json' };
   const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) }).catch(() => null);
-  const text = response ? await response.text() : 'The server did not answer. Look whether the action was done.';
+  const text = response ? await response.text() : 'No response from the server. Check whether the action went through.';
 
   if (response?.headers.get('Content-Type')?.startsWith('text/html')) {
     messageBar.innerHTML = text;
@@ -171,7 +171,7 @@ async function submitAction(event) {
   messageBar.replaceChildren();
 
   if (Date.now() - rowsMovedAt < MISCLICK_WINDOW_MS) {
-    messageBar.textContent = 'The page has just changed. Press again.';
+    messageBar.textContent = 'The page changed just as you clicked. Please try again.';
     return;
   }
 

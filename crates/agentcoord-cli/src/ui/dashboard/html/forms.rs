@@ -54,7 +54,7 @@ impl ActionForms<'_> {
             {
                 @if let Some(input) = action.input { (self.render_input(input)) }
                 button.danger[is_destructive(action)] { (button_label(action.kind)) }
-                @if action.input.is_some() { " " button type="reset" { "never mind" } }
+                @if action.input.is_some() { " " button type="reset" { "go back" } }
                 code { (escape_line(&command.to_string())) }
             }
         }
@@ -79,7 +79,7 @@ pub(in crate::ui::dashboard) fn render_success(kind: ActionKind, title: &str) ->
 }
 
 pub(in crate::ui::dashboard) fn render_failure(message: &str) -> Markup {
-    html! { p.bad { strong { "Not done:" } " " (escape_line(message)) } }
+    html! { p.bad { strong { "Failed:" } " " (escape_line(message)) } }
 }
 
 fn render_text_area(label: &str) -> Markup {
@@ -106,12 +106,12 @@ fn success_label(kind: ActionKind) -> &'static str {
         ActionKind::Approve => "Approved",
         ActionKind::Reject => "Rejected",
         ActionKind::Write => "Sent",
-        ActionKind::LeaveAlone => "Left alone",
-        ActionKind::Evict => "Ended",
-        ActionKind::Revoke => "Free again",
-        ActionKind::Retry => "Starts again",
+        ActionKind::LeaveAlone => "Alerts snoozed",
+        ActionKind::Evict => "Stopped",
+        ActionKind::Revoke => "Revoked",
+        ActionKind::Retry => "Queued for retry",
         ActionKind::Requeue => "Back in the queue",
-        ActionKind::Assign => "Handed over",
+        ActionKind::Assign => "Assigned",
         ActionKind::Cancel => "Cancelled",
     }
 }

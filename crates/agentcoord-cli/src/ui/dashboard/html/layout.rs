@@ -5,8 +5,8 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use crate::ui::dashboard::view::{View, ViewParams};
 
-const DISCONNECTED_MESSAGE: &str = "Not live. The page connects again by itself. If agentcoord serve was started again, \
-                                    open the address that it shows.";
+const DISCONNECTED_MESSAGE: &str =
+    "Disconnected. Trying to reconnect… If you restarted agentcoord serve, open the new link that it printed.";
 
 /// What a view shows below the menu.
 #[derive(Clone, Default)]
@@ -88,7 +88,7 @@ impl Frame<'_> {
 
 /// Renders the page for a browser that hasn't signed in.
 pub(in crate::ui::dashboard) fn render_sign_in_page() -> Markup {
-    let text = "Open the address that agentcoord serve shows in its terminal. It signs in one browser.";
+    let text = "To sign in, open the link that agentcoord serve printed in its terminal. Each link works once.";
     let body = html! { main { h1 { "AgentCoord" } p { (text) } } };
 
     render_document(&body.into_string(), "")

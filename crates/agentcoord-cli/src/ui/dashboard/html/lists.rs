@@ -56,7 +56,7 @@ pub(in crate::ui::dashboard) fn render_tasks(tasks: &dyn Answer, grid: &Grid, mu
 /// Determines which group a task's row belongs to.
 struct TaskGrouping {
     status_column: usize,
-    /// When each task can start, by id.
+    /// When each task can start, by ID.
     start_times: HashMap<String, Stamp>,
 }
 

@@ -69,11 +69,11 @@ fn render_group(locks: &[LockRow<'_>]) -> Markup {
 
     html! {
         div.line {
-            @if first.holder == NO_HOLDER { span.faint { "waited for" } } @else { (render_agent(first.holder)) }
+            @if first.holder == NO_HOLDER { span.faint { "requested" } } @else { (render_agent(first.holder)) }
             @if !first.worktree.is_empty() { span.faint { "in " (escape_line(first.worktree)) } }
             span.what { (escape_line(first.intent)) }
             span.faint { (text::count(locks.len() as u64, "file")) }
-            span.when { @if !first.expires.is_empty() { "ends " (first.expires) } }
+            span.when { @if !first.expires.is_empty() { "expires " (first.expires) } }
         }
         div.paths {
             @if !directory.is_empty() { span.faint { (escape_line(directory)) } }
@@ -91,7 +91,7 @@ fn render_files(locks: &[LockRow<'_>], directory: &str) -> Markup {
         @for lock in locks {
             span.file {
                 a href=(details_url("locks show", lock.path)) { (escape_line(&lock.path[directory.len()..])) }
-                @if !lock.waiters.is_empty() { " " span.warn { (escape_line(lock.waiters)) " waits" } }
+                @if !lock.waiters.is_empty() { " " span.warn { (escape_line(lock.waiters)) " waiting" } }
             }
         }
     }

@@ -21,7 +21,7 @@ struct NeedRow<'a> {
 impl<'a> NeedRow<'a> {
     fn new(row: &'a Row) -> Self {
         Self {
-            // The ID column is blank for agents, but the subject always has an id.
+            // The ID column is blank for agents, but the subject always has an ID.
             id: row.subject.as_ref().map_or("", |subject| &subject.id),
             kind: &row.cells[1],
             agent: &row.cells[2],
@@ -46,7 +46,7 @@ pub(in crate::ui::dashboard) fn render_needs(
                 @let is_expanded = need.id == params.expanded_id;
                 @let toggled = if is_expanded { params.collapsed() } else { params.with_expanded(need.id) };
 
-                // The id lets `page.js` recognize the row when others are inserted above it.
+                // The ID lets `page.js` recognize the row when others are inserted above it.
                 li id={ "need-" (escape_line(need.id)) } class=(label_class(need.kind)) {
                     a.line href=(view.url_with(&toggled)) aria-expanded=(is_expanded) { (render_summary(&need)) }
                     @if is_expanded { div.opened { (details) } }
@@ -75,7 +75,7 @@ fn render_summary(need: &NeedRow<'_>) -> Markup {
 fn describe_time_left(expires: &str) -> String {
     match expires.strip_prefix("in ") {
         Some(time) => format!("{time} left"),
-        None => format!("ends {expires}"),
+        None => format!("expires {expires}"),
     }
 }
 

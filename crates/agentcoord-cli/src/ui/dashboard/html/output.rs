@@ -36,7 +36,7 @@ pub(in crate::ui::dashboard) fn table_rows(page: &Page) -> impl Iterator<Item = 
     })
 }
 
-/// Renders the details of a row. Its id serves as the title if there's no better one.
+/// Renders the details of a row. Its ID is used as the title if there's no better one.
 pub(in crate::ui::dashboard) fn render_details<'a>(page: &'a Page, id: &'a str) -> DetailsPage<'a> {
     let [Part::Fields(fields), rest @ ..] = page.parts() else {
         return DetailsPage {
@@ -85,7 +85,7 @@ fn render_fields<'a>(fields: impl Iterator<Item = &'a (String, String)>) -> Mark
     }
 }
 
-/// Colours the lines of a diff. Adjacent lines with the same tone share an element.
+/// Colors the lines of a diff. Adjacent lines with the same tone share an element.
 fn render_diff(diff: &str) -> Markup {
     let diff = escape_block(diff);
     let lines: Vec<&str> = diff.split_inclusive('\n').collect();

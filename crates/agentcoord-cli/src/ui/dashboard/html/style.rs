@@ -6,10 +6,10 @@ use maud::{Markup, html};
 use crate::output::Tone;
 use crate::output::text::shorten_principal;
 
-/// The number of agent colours in `page.css`.
+/// The number of agent colors in `page.css`.
 const AGENT_HUES: u32 = 12;
 
-/// Renders an agent's name in the colour that it has on every page.
+/// Renders an agent's name in its own color, which is the same on every page.
 pub(super) fn render_agent(name: &str) -> Markup {
     // Records say `agent:NAME`. People keep their `human:` prefix.
     let name = shorten_principal(name);

@@ -62,7 +62,7 @@ fn choose_columns(grid: &Grid, groups: &[RowGroup<'_>]) -> Vec<Column> {
         .map(|column| column.index);
 
     columns.retain(|column| match column.name {
-        // Next to a title, the id adds nothing.
+        // Next to a title, the ID adds nothing.
         "ID" => title_index.is_none(),
         "PRIO" => has_differing_cells(column, groups),
         _ => groups.iter().any(|group| says_more_than_heading(column, group)),

@@ -207,10 +207,10 @@ impl Authenticator {
 impl IntoResponse for Rejection {
     fn into_response(self) -> Response {
         match self {
-            Self::UnknownHost => (StatusCode::FORBIDDEN, "this server has another name; see --host\n").into_response(),
-            Self::ForeignOrigin => (StatusCode::FORBIDDEN, "requests of other web sites are refused\n").into_response(),
+            Self::UnknownHost => (StatusCode::FORBIDDEN, "unknown host name; see --host\n").into_response(),
+            Self::ForeignOrigin => (StatusCode::FORBIDDEN, "cross-origin requests are refused\n").into_response(),
             Self::NotSignedIn => (StatusCode::UNAUTHORIZED, render_sign_in_page()).into_response(),
-            Self::NotJson => (StatusCode::UNSUPPORTED_MEDIA_TYPE, "send application/json\n").into_response(),
+            Self::NotJson => (StatusCode::UNSUPPORTED_MEDIA_TYPE, "expected application/json\n").into_response(),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Parses `--host`: the names under which browsers open the dashboard.
+//! Parses `--host`: the names that browsers use to reach the dashboard.
 
 use std::net::SocketAddr;
 use std::str::FromStr;
@@ -21,7 +21,7 @@ impl FromStr for HostName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let invalid = || "expected what browsers open, such as desk.example or https://desk.example:8443".to_owned();
+        let invalid = || "expected a host name or URL, such as desk.example or https://desk.example:8443".to_owned();
         let uri: Uri = text.parse().map_err(|_| invalid())?;
         let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(invalid)?;
 

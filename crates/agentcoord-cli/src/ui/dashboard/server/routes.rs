@@ -92,8 +92,7 @@ async fn get_page(
     headers: HeaderMap,
 ) -> HandlerResult {
     let path = path.map(|Path(path)| path).unwrap_or_default();
-    let view =
-        View::from_path(&path).ok_or_else(|| (StatusCode::NOT_FOUND, "there is no such page\n").into_response())?;
+    let view = View::from_path(&path).ok_or_else(|| (StatusCode::NOT_FOUND, "page not found\n").into_response())?;
     let mut rendered = server
         .ask_worker(|reply| Request::Subscribe { view, params, reply })
         .await?;
@@ -144,17 +143,17 @@ async fn sign_in(State(server): State<Server>, body: Bytes) -> HandlerResult {
         SignIn::Accepted { set_cookie } => {
             // That code is used up now, so print the next one.
             let next_url = server.auth.sign_in_url();
-            output::complain(&format!("a browser has signed in; for another one: {next_url}\n"));
+            output::complain(&format!("a browser signed in; to sign in another, open: {next_url}\n"));
 
             ([(SET_COOKIE, set_cookie)], "welcome\n").into_response()
         }
         SignIn::Replayed => {
             server.ask_worker(|reply| Request::AuditReplayedCode { reply }).await?;
 
-            let message = "this address was used before; the terminal shows a new one\n";
+            let message = "this link has already been used; there's a new one in the terminal\n";
             (StatusCode::FORBIDDEN, message).into_response()
         }
-        SignIn::Invalid => (StatusCode::FORBIDDEN, "this address is not valid\n").into_response(),
+        SignIn::Invalid => (StatusCode::FORBIDDEN, "this sign-in link is not valid\n").into_response(),
     })
 }
 

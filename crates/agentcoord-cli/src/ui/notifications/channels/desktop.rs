@@ -48,7 +48,7 @@ impl DesktopNotifier {
             Err(error) => error.to_string(),
         };
         complain(&format!(
-            "warning: {} did not show `{}`: {problem}\n",
+            "warning: {} could not show `{}`: {problem}\n",
             self.program(),
             message.title
         ));
@@ -76,9 +76,9 @@ impl DesktopNotifier {
 }
 
 fn not_installed_error() -> CliError {
-    let message = "this machine shows no notifications: `notify-send` is missing";
+    let message = "could not show desktop notifications: `notify-send` is missing";
 
     CliError::new(Exit::NotFound, "NOT_FOUND", message)
         .next("on Debian and Ubuntu", "sudo apt install libnotify-bin")
-        .next("on your phone", "agentcoord notify")
+        .next("or get them on your phone", "agentcoord notify")
 }

@@ -86,7 +86,7 @@ impl Endpoint {
             }
 
             complain(&format!(
-                "warning: {} refused the message `{}`: HTTP {status}; `agentcoord inbox` shows what waits\n",
+                "warning: {} refused the message `{}`: HTTP {status}; run `agentcoord inbox` to see what needs you\n",
                 redact::origin(&self.url),
                 message.title
             ));
@@ -127,10 +127,7 @@ impl Endpoint {
                 Err(error) => error,
             };
             if delay == MIN_RETRY_DELAY {
-                complain(&format!(
-                    "warning: {}: {error}; trying again\n",
-                    redact::origin(&self.url)
-                ));
+                complain(&format!("warning: {}: {error}; retrying\n", redact::origin(&self.url)));
             }
 
             thread::sleep(delay);

@@ -147,7 +147,7 @@ pub(super) fn forward_button_presses(subscription: &Endpoint, codes: &UnboundedS
 fn bearer_header(token: &str) -> Result<String, CliError> {
     if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(CliError::invalid(format!(
-            "{TOKEN_VARIABLE} must be an access token of the ntfy server, such as tk_..., without blanks"
+            "{TOKEN_VARIABLE} must be an ntfy access token, such as tk_..., with no spaces"
         )));
     }
     Ok(format!("Bearer {token}"))

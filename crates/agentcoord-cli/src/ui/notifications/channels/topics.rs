@@ -36,7 +36,7 @@ impl Topics {
 
         let contents = format!("{}\n{}\n", topics.messages, topics.answers);
         private_file::write(&state_file()?, &contents)
-            .map_err(|cause| CliError::internal("the topics cannot be stored", cause))?;
+            .map_err(|cause| CliError::internal("could not save the ntfy topics", cause))?;
         Ok(topics)
     }
 
@@ -62,8 +62,9 @@ impl Topics {
             .build();
 
         Ok(format!(
-            "{qr_code}\nScan this once with an Android phone that has the ntfy app. On an iPhone, subscribe to the topic in the \
-             app:\n\n  {url}\n\nThe topic is secret: its messages have the buttons that approve. Stop with Ctrl-C.\n"
+            "{qr_code}\nOn Android, install the ntfy app and scan this code once. On an iPhone, subscribe to this \
+             topic in the app:\n\n  {url}\n\nKeep the topic secret, because anyone who can read it can approve \
+             requests. Press Ctrl-C to stop.\n"
         ))
     }
 }
