@@ -335,7 +335,7 @@ def failing_command(server):
     change = "python3 -c \"open('a.rs', 'a').write('// changed')\"; exit 3"
     scene.finish("task-one", scene.start(claude, "task-one", claude.shell(change) + claude.shell("true")))
     told = json.dumps(scene.agentcoord("--as", "heron", "board", "read"))
-    check("a.rs, which you hold, has changed while a shell command of another agent ran" in told, f"heron reads: {told}")
+    check("a.rs, which you hold, was changed while another agent's shell command" in told, f"heron reads: {told}")
 
 
 def turns(agents, server, first=None):

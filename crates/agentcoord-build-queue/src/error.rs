@@ -9,19 +9,19 @@ use tokio::task::JoinError;
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages explain the variants")]
 pub enum BuildQueueError {
-    #[error("the turn cannot be taken: {0}")]
+    #[error("could not request a build slot: {0}")]
     StartKeeper(io::Error),
 
-    #[error("a thread cannot be started: {0}")]
+    #[error("could not start a thread: {0}")]
     StartThread(io::Error),
 
-    #[error("the turn was not taken: {0}")]
+    #[error("no reply to the request for a build slot: {0}")]
     NoReply(io::Error),
 
-    #[error("the slot was lost: {0}")]
+    #[error("lost the build slot: {0}")]
     KeeperGone(io::Error),
 
-    #[error("the command cannot be watched: {0}")]
+    #[error("could not monitor the command: {0}")]
     Watch(JoinError),
 
     #[error(transparent)]

@@ -11,13 +11,13 @@ pub const BUILD: &str = "build";
 pub enum SlotNameError {
     /// The name is empty, or has characters that aren't allowed.
     #[error(
-        "`{SLOT_PREFIX}{0}` is no name of slots (allowed: letters, digits, dots and dashes after @machine/, such as \
-         @machine/build)"
+        "`{SLOT_PREFIX}{0}` is not a valid slot name (allowed: letters, digits, dots and dashes after @machine/, such \
+         as @machine/build)"
     )]
     Invalid(String),
 
     /// There are other arguments too. Files and slots live in different workspaces, so one request can't lock both.
-    #[error("{SLOT_PREFIX}{0} belongs to the machine, and the other names to this repository")]
+    #[error("{SLOT_PREFIX}{0} is machine-wide, so it can't be locked together with this repository's files")]
     NotAlone(String),
 }
 

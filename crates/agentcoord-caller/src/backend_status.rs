@@ -18,7 +18,7 @@ pub struct BackendStatus {
 
 impl BackendStatus {
     /// What to tell the user when the connection has no space left.
-    pub const DISK_FULL: &str = "the disk of the state directory is full: nothing can be recorded";
+    pub const DISK_FULL: &str = "the state directory's disk is full, so nothing can be recorded";
 }
 
 impl Invocation {

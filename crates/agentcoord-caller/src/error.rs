@@ -34,10 +34,10 @@ pub enum CallerError {
     #[error("{OWNER} is `{given}` (allowed: {allowed}); unset it")]
     InvalidOwner { given: String, allowed: String },
 
-    #[error("{OWNER} names the session {0}, which has ended and can lock nothing")]
+    #[error("{OWNER} refers to session {0}, which has ended and can't take locks")]
     OwnerSessionEnded(String),
 
-    #[error("{OWNER} names the claim of task {0}, which has ended and can lock nothing")]
+    #[error("{OWNER} refers to a claim on task {0}, which has ended and can't take locks")]
     OwnerClaimEnded(String),
 
     #[error("{variable} is `{}`, not NAMESPACE/ID; unset it", given.escape_debug())]
@@ -51,7 +51,8 @@ pub enum CallerError {
     },
 
     #[error(
-        "`{}` is not a valid name of a person (allowed: 1 to {} bytes, no control characters, no blanks around it)",
+        "`{}` is not a valid name for a person (allowed: 1 to {} bytes, no control characters, no leading or trailing \
+         spaces)",
         .0.escape_debug(),
         limits::NAME_BYTES
     )]
@@ -61,7 +62,7 @@ pub enum CallerError {
     #[error("`{0}` is for people only; run it without --as, in a terminal that was not started by an agent")]
     HumansOnly(String),
 
-    #[error("the store: no engine was chosen")]
+    #[error("no backend has been chosen")]
     NoBackendChosen,
 
     #[error(transparent)]
@@ -97,11 +98,11 @@ impl From<&Identity> for EndedSession {
 
 impl fmt::Display for EndedSession {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let reason = self.reason.as_deref().unwrap_or("no call within its time to live");
+        let reason = self.reason.as_deref().unwrap_or("inactive for longer than its TTL");
         let when = format_ago(self.last_seen);
         write!(
             f,
-            "the session of {} ended {when} ({reason}); its locks and claims are released",
+            "{}'s session ended {when} ({reason}); its locks and claims were released",
             self.name
         )
     }

@@ -73,9 +73,9 @@ impl fmt::Display for Notice {
                 first_commit,
             } => write!(
                 f,
-                "namespace {namespace} belongs to another repository, with the first commit {first_commit}"
+                "namespace {namespace} belongs to another repository, whose first commit is {first_commit}"
             ),
-            Self::NameAssigned(name) => write!(f, "you are {name}; choose another name with --as, or AGENTCOORD_AGENT"),
+            Self::NameAssigned(name) => write!(f, "you are {name}; choose another name with --as or AGENTCOORD_AGENT"),
             Self::SimilarName { name, existing } => {
                 write!(
                     f,
@@ -86,10 +86,10 @@ impl fmt::Display for Notice {
             }
             Self::NameShared { name, last_seen } => write!(
                 f,
-                "another shell also uses the agent name {name} (last call: {}); to use another name, add `--as`",
+                "another shell is also using the agent name {name} (last call: {}); to use another name, add `--as`",
                 format_ago(*last_seen)
             ),
-            Self::SessionRestarted(ended) => write!(f, "{ended}; a new session begins"),
+            Self::SessionRestarted(ended) => write!(f, "{ended}; starting a new session"),
             Self::UrgentMessage { author, text } => {
                 write!(f, "message from {}: {}", mention_author(author), quote_excerpt(text))
             }

@@ -36,7 +36,7 @@ impl FromStr for UnderLock {
 
         let id = id
             .parse()
-            .map_err(|_| "it must be the id of a lock, such as `locks acquire -o id` prints it")?;
+            .map_err(|_| "expected a lock ID, as printed by `locks acquire -o id`")?;
         Ok(Self {
             namespace,
             id: Token(id),

@@ -32,14 +32,14 @@ pub enum CommitError {
     #[error("nothing to commit: {0}")]
     NoChanges(NoChanges),
 
-    #[error("other agents are editing files of this commit: {}; nothing was committed", list_conflicts(.conflicts))]
+    #[error("other agents are editing files in this commit: {}; nothing was committed", list_conflicts(.conflicts))]
     LockedByOthers {
         conflicts: Vec<Conflict>,
         /// Whether an agent, rather than a person, tried to commit.
         is_agent: bool,
     },
 
-    #[error("a {0} is under way in this checkout, and your commit would become part of it; nothing was committed")]
+    #[error("a {0} is in progress in this checkout, and your commit would become part of it; nothing was committed")]
     OperationInProgress(Operation),
 
     #[error("HEAD is detached in this checkout, so your commit wouldn't be on any branch; nothing was committed")]
@@ -59,13 +59,13 @@ pub enum CommitError {
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages document the variants")]
 pub enum NoChanges {
-    #[error("no file that you have locked has changed")]
+    #[error("none of the files you have locked have changed")]
     InLockedFiles,
 
     #[error("these files have not changed")]
     InNamedFiles,
 
-    #[error("git is set to ignore changes of {}", list_paths(.0))]
+    #[error("git is set to ignore changes to {}", list_paths(.0))]
     Ignored(Vec<RepoPath>),
 }
 

@@ -37,11 +37,11 @@ impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ScratchWorktree(text) => f.write_str(text),
-            Self::FailureLogged(log) => write!(f, "all output: {}", log.display()),
+            Self::FailureLogged(log) => write!(f, "full output: {}", log.display()),
             Self::SetupFailed(failure) => write!(f, "the setup command failed ({failure}), so the check didn't run"),
             Self::TimedOut(limit) => {
                 let failure = Failure::TimedOut(*limit);
-                write!(f, "the check {failure}, which is the setting `{LAND_TIMEOUT}`")
+                write!(f, "the check {failure}, the limit set by `{LAND_TIMEOUT}`")
             }
             Self::HookChangesSkipped(files) => write!(
                 f,
@@ -55,12 +55,13 @@ impl fmt::Display for Notice {
             Self::BranchSwitched(branch) => {
                 write!(
                     f,
-                    "this checkout has left {branch} while git's hooks ran; your commit is there"
+                    "this checkout switched away from {branch} while git's hooks were running; your commit is on that \
+                     branch"
                 )
             }
             Self::CommitUndone => f.write_str(
-                "git's hooks changed the commit, and it then failed the check, so it was undone; your files have their \
-                 changes",
+                "git's hooks changed the commit, and it then failed the check, so it was undone; the hooks' changes \
+                 are still in your files",
             ),
         }
     }

@@ -22,7 +22,7 @@ pub enum GitError {
         message: String,
     },
 
-    #[error("git is blocked by the lock file {}; another git is running, or one has crashed", .0.display())]
+    #[error("git is blocked by the lock file {}; another git process is running or has crashed", .0.display())]
     Locked(PathBuf),
 
     #[error("{command} didn't finish within {limit:?}")]

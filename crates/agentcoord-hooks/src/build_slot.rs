@@ -59,8 +59,8 @@ impl EventHandler {
             KeeperReply::Granted(slot) => slot,
             KeeperReply::Busy(Busy { running, waiting }) => {
                 return Ok(Reply::BlockTool(format!(
-                    "This machine is busy: {}, and {waiting} more commands are waiting. Do something else, and run the \
-                     same command again later.",
+                    "This machine is busy: {}, and {waiting} more commands are waiting. Do something else, then run \
+                     the same command again later.",
                     describe_busy_slots(&running)
                 )));
             }

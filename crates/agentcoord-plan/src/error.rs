@@ -11,10 +11,10 @@ use crate::warning::Guess;
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages explain the variants")]
 pub enum PlanError {
-    #[error("{file} cannot be read: {cause}")]
+    #[error("could not read {file}: {cause}")]
     Unreadable { file: String, cause: io::Error },
 
-    #[error("{file} is larger than {max_megabytes} MB; for more, write one JSON object per line")]
+    #[error("{file} is larger than {max_megabytes} MB; for larger imports, write one JSON object per line")]
     TooLarge { file: String, max_megabytes: u64 },
 
     #[error("{file} is {format}; nothing was written")]
@@ -23,7 +23,7 @@ pub enum PlanError {
     #[error("{file}: not valid JSON: {cause}; nothing was written")]
     InvalidJson { file: String, cause: serde_json::Error },
 
-    #[error("{file} has no check box, and {guess} are {count}; nothing was written")]
+    #[error("{file} has no checkboxes, and {guess} would make {count} tasks; nothing was written")]
     TooManyGuessedItems { file: String, guess: Guess, count: usize },
 
     #[error("{file} has lists that are nested more than {max_depth} levels deep; nothing was written")]
@@ -40,7 +40,7 @@ pub enum PlanError {
         cause: serde_json::Error,
     },
 
-    #[error("{file}: `{}` wait for each other; nothing was written", titles.join("` and `"))]
+    #[error("{file}: `{}` depend on each other; nothing was written", titles.join("` and `"))]
     DependencyCycle { file: String, titles: Vec<String> },
 
     /// `reasons` only covers the first few of the `count` items.
@@ -59,7 +59,7 @@ pub enum PlanError {
     ChangedDuringPreview { reason: String },
 
     /// A line that passed validation was invalid when it was read again to be written.
-    #[error("{file} was changed during the import: line {line}: {reason}")]
+    #[error("{file} changed during the import: line {line}: {reason}")]
     ChangedDuringImport { file: String, line: usize, reason: String },
 
     /// The backend refused a batch of lines or never replied, after `created` tasks had been created.
@@ -71,7 +71,7 @@ pub enum PlanError {
         source: Box<agentcoord::Error>,
     },
 
-    #[error("a chunk was not written: {0}")]
+    #[error("could not write a batch of tasks: {0}")]
     BatchAborted(JoinError),
 
     #[error(transparent)]

@@ -118,9 +118,9 @@ impl Warning {
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NoItems { file } => write!(f, "{file} has no line such as `- [ ] title`"),
-            Self::NoOpenItems { file } => write!(f, "{file} has no open item"),
-            Self::GuessedItems { file, guess } => write!(f, "{file} has no check box, so its tasks are {guess}"),
+            Self::NoItems { file } => write!(f, "{file} has no lines like `- [ ] title`"),
+            Self::NoOpenItems { file } => write!(f, "{file} has no open items"),
+            Self::GuessedItems { file, guess } => write!(f, "{file} has no checkboxes, so its tasks are {guess}"),
             Self::Skipped { reason, items } => write!(f, "left out {}: {}", reason.describe(), abbreviate_list(items)),
             Self::OutOfSync { file, mismatch, tasks } => {
                 write!(f, "{}: {}", mismatch.describe(file), abbreviate_list(tasks))
@@ -134,11 +134,11 @@ impl fmt::Display for Warning {
             Self::SingleTask { file, title } => write!(f, "{file} describes a single task: {title}"),
             Self::IssueReopened { number, task_id } => write!(
                 f,
-                "#{number} was opened again, but its task {task_id} is done; add another task for the rest"
+                "#{number} was reopened, but its task {task_id} is done; add a new task for the remaining work"
             ),
             Self::IssueClosedWhileClaimed { number, agent } => write!(
                 f,
-                "#{number} is closed, but {agent} works on it; to stop that: agentcoord tasks cancel '#{number}'"
+                "#{number} is closed, but {agent} is working on it; to stop that: agentcoord tasks cancel '#{number}'"
             ),
         }
     }
@@ -148,8 +148,8 @@ impl fmt::Display for Guess {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NumberedHeadings => "its numbered headings",
-            Self::NumberedLists => "the items of its numbered lists",
-            Self::BulletLists => "the items of its lists",
+            Self::NumberedLists => "its numbered list items",
+            Self::BulletLists => "its list items",
         })
     }
 }
@@ -157,9 +157,9 @@ impl fmt::Display for Guess {
 impl SkipReason {
     fn describe(self) -> &'static str {
         match self {
-            Self::UnknownMark => "items with other marks than [ ] and [x]",
+            Self::UnknownMark => "items with marks other than [ ] and [x]",
             Self::NotInList => "items in code, quotes and comments",
-            Self::StepWithoutCheckbox => "numbered steps without a check box",
+            Self::StepWithoutCheckbox => "numbered steps without a checkbox",
             Self::OtherStatus => "items with another status",
             Self::DoneInWords => "items that are described as done",
             Self::Postponed => "items that can't start yet (import the plan again when they can)",
@@ -167,8 +167,8 @@ impl SkipReason {
             Self::UnclearOrder => "dependencies that couldn't be matched to tasks, so nothing waits for them",
             Self::PhaseConflict => "the order of the phases where a dependency contradicts it",
             Self::OtherList => "other lists in the file",
-            Self::MissingDependency => "dependencies that are not there",
-            Self::UnreadDependency => "what may be dependencies (to make a task wait, list them in `dependencies`)",
+            Self::MissingDependency => "dependencies that don't exist",
+            Self::UnreadDependency => "possible dependencies (to make a task wait, list them in `dependencies`)",
         }
     }
 }
@@ -176,8 +176,8 @@ impl SkipReason {
 impl Mismatch {
     fn describe(self, file: &str) -> String {
         match self {
-            Self::OpenButFinished => format!("open in {file}, but their tasks have ended"),
-            Self::EditedButStarted => format!("changed in {file}, but an agent has begun or finished them"),
+            Self::OpenButFinished => format!("open in {file}, but their tasks have finished"),
+            Self::EditedButStarted => format!("changed in {file}, but an agent has already started or finished them"),
             Self::ClosedButClaimed => format!("not open in {file}, but an agent is working on them"),
             Self::StartedButQueued => format!("in progress in {file}, but any agent can claim their tasks"),
             Self::CancelledButAwaited => format!("cancelled in {file}, but completed so that later tasks can start"),
@@ -195,7 +195,7 @@ impl Mismatch {
             Self::ClosedButAbandoned => format!(
                 "closed in {file}, but their tasks failed or were cancelled and still hold up others (run `agentcoord tasks retry` on them, then import again)"
             ),
-            Self::Removed => format!("in the queue, but not in {file} any more"),
+            Self::Removed => format!("in the queue, but no longer in {file}"),
             Self::NewDependencies => {
                 format!("already in the queue, so they won't wait for these items as {file} says they should")
             }

@@ -95,7 +95,7 @@ fn locks_of_a_coding_agent_end_with_its_process() {
         &event,
     );
     let told = repository.event("codex", "windows/codex-PreToolUse-apply_patch.json");
-    assert!(told.contains("has ended without finishing"), "{told}");
+    assert!(told.contains("exited without finishing"), "{told}");
 }
 
 #[test]

@@ -145,7 +145,7 @@ fn events_that_no_hook_can_read_are_named_and_those_of_other_programs_are_not() 
         (&b"{\"hook_event_name\":"[..], "an event was not valid JSON"),
         (
             br#"{"hook_event_name":"PreToolUse","session_id":""}"#,
-            "an event named no session",
+            "an event had no session ID",
         ),
     ] {
         let said = hook(&terminal, &["hook", "claude-code", "--new-flag"], event);
@@ -165,12 +165,12 @@ const CAUSES: [(&str, &str, &str); 6] = [
     (
         "printf '#!/bin/sh\\n' > .git/hooks/pre-commit",
         "commits",
-        ".git/hooks/pre-commit: it lacks the check",
+        ".git/hooks/pre-commit: the check is missing",
     ),
     (
         "git config core.hooksPath /usr",
         "commits",
-        "/usr/pre-commit: `core.hooksPath` leads out of this repository",
+        "/usr/pre-commit: `core.hooksPath` points outside this repository",
     ),
     (
         "chmod -x .git/hooks/pre-commit",
@@ -190,7 +190,7 @@ const CAUSES: [(&str, &str, &str); 6] = [
     (
         "mkdir -p .git/worktrees/w ../w; echo \"$PWD/../w/.git\" > .git/worktrees/w/gitdir",
         "worktrees",
-        "these lack files that `agentcoord init` has written here; commit and merge them: ",
+        "commit the files that `agentcoord init` wrote here, and merge them into these worktrees: ",
     ),
 ];
 

@@ -296,7 +296,7 @@ fn refused_file_is_told_once_when_it_is_free() {
     one.fire("SessionEnd");
     assert_eq!(
         told(&two.fire("UserPromptSubmit")),
-        "Free now, after your edit was refused: src/a.rs"
+        "Files you were blocked from editing are now free: src/a.rs"
     );
     assert_eq!(two.fire("UserPromptSubmit"), Value::Null);
 }
@@ -349,7 +349,7 @@ fn command_that_changes_the_whole_checkout_is_refused_while_others_hold_files_in
     );
     let reason = two.shell("PreToolUse", "cargo test; git stash");
     assert!(
-        refused(&reason).starts_with("`git stash push` concerns a whole checkout in which other"),
+        refused(&reason).starts_with("`git stash push` affects the whole checkout, where other"),
         "{reason}"
     );
     assert!(refused(&two.shell("PreToolUse", "echo x >> src/a.rs")).contains("locked by claude-"));
@@ -386,12 +386,12 @@ fn both_agents_are_told_when_a_command_has_changed_a_held_file() {
     change(&repository.root().join("src/a.rs"));
     let told_two = two.shell("PostToolUse", "./format-everything");
     assert!(
-        told(&told_two).contains("is editing, has changed while your command ran"),
+        told(&told_two).contains("is editing, was changed while your command was running"),
         "{told_two}"
     );
     let told_one = one.shell("PostToolUse", "ls");
     assert!(
-        told(&told_one).contains("src/a.rs, which you hold, has changed"),
+        told(&told_one).contains("src/a.rs, which you hold, was changed"),
         "{told_one}"
     );
     assert_eq!(two.shell("PostToolUse", "ls"), Value::Null);
@@ -407,9 +407,11 @@ fn agents_in_two_checkouts_are_both_told_that_they_will_meet() {
         ..one.clone()
     };
     assert_eq!(one.edit("src/a.rs"), Value::Null);
-    assert!(told(&two.edit("src/a.rs")).contains("in another checkout; both changes meet in a merge"));
+    assert!(told(&two.edit("src/a.rs")).contains("in another checkout, so your changes will have to be merged"));
     assert_eq!(two.edit("src/a.rs"), Value::Null, "it is told once");
-    assert!(told(&one.fire("UserPromptSubmit")).contains("in another checkout; both changes meet in a merge"));
+    assert!(
+        told(&one.fire("UserPromptSubmit")).contains("in another checkout, so your changes will have to be merged")
+    );
     let person = one.terminal.agent("ada").run(&["locks", "acquire", "src/a.rs"]);
     assert_eq!(
         person.exit, 4,
@@ -492,7 +494,7 @@ fn unavailable_store_closes_files_only_where_that_is_set() {
         .variable("REDIS_URL", "redis://127.0.0.1:1");
     let open = one.edit("src/a.rs");
     assert!(
-        told(&open).starts_with("AgentCoord does not protect your edits at the moment"),
+        told(&open).starts_with("AgentCoord isn't protecting your edits right now"),
         "{open}"
     );
     one.terminal = one.terminal.variable("AGENTCOORD_HOOKS_ON_ERROR", "closed");

@@ -118,7 +118,8 @@ fn name_that_a_terminal_shares_with_a_conversation_is_said_to_be_shared() {
         said.stderr
     );
     assert!(
-        said.stderr.contains("another shell also uses the agent name reviewer"),
+        said.stderr
+            .contains("another shell is also using the agent name reviewer"),
         "{}",
         said.stderr
     );

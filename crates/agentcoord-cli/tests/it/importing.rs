@@ -154,7 +154,7 @@ fn word_that_is_neither_an_earlier_key_nor_a_task_is_told_and_writes_nothing() {
     assert_eq!(said.exit, 2);
     let told: Vec<&str> = said.stderr.lines().skip(1).map(str::trim).collect();
     let is_later = "depends_on: `later` is the key of line 2, which must come earlier";
-    let is_nothing = |word| format!("depends_on: `{word}` is neither the key of an earlier line nor the id of a task");
+    let is_nothing = |word| format!("depends_on: `{word}` is neither the key of an earlier line nor a task ID");
     let expected = [
         format!("line 1: {is_later}"),
         format!("line 2: {is_later}"),
@@ -266,7 +266,7 @@ fn key_of_another_task_is_found_before_anything_is_written() {
     );
     assert_eq!(said.exit, 2);
     for (number, what) in [
-        (1, "key: a task with this key and other content exists"),
+        (1, "key: a different task with this key already exists"),
         (1203, "key: line 1202 has the same key"),
     ] {
         assert!(

@@ -99,7 +99,7 @@ fn the_task_of_a_closed_issue_is_cancelled_unless_an_agent_works_on_it() {
     assert_eq!((status("#7"), status("#42")), (json!("cancelled"), json!("claimed")));
     let again = terminal.run(&["tasks", "import", "issues.json"]);
     assert!(
-        again.stderr.contains("#42 is closed, but ann works on it"),
+        again.stderr.contains("#42 is closed, but ann is working on it"),
         "{}",
         again.stderr
     );
@@ -120,7 +120,7 @@ fn the_task_of_a_closed_issue_is_cancelled_unless_an_agent_works_on_it() {
     std::fs::write(repository.root().join("issues.json"), LISTED).unwrap();
     let reopened = terminal.run(&["tasks", "import", "issues.json"]);
     assert!(
-        reopened.stderr.contains("#42 was opened again, but its task"),
+        reopened.stderr.contains("#42 was reopened, but its task"),
         "{}",
         reopened.stderr
     );
@@ -142,14 +142,14 @@ fn wrong_issues_are_named_and_nothing_is_written() {
         assert!(said.stderr.contains(expected), "{}", said.stderr);
         assert_eq!(terminal.data(&["tasks", "show", "#7"])["task"]["title"], "Parse times");
     };
-    let elsewhere = "issue 42: url: it is of github.com/ben/shop, but task";
+    let elsewhere = "issue 42: url: this issue is in github.com/ben/shop, but task";
     refused(
         &|issues| issues[0]["url"] = json!("https://github.com/ben/shop/issues/42"),
         elsewhere,
     );
     refused(
         &|issues| issues[0]["number"] = json!(7),
-        "issue 7: number: another issue has it too",
+        "issue 7: number: another issue has the same number",
     );
     refused(
         &|issues| issues[0]["state"] = json!("MERGED"),

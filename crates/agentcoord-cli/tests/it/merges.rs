@@ -52,7 +52,7 @@ fn agents_in_two_worktrees_hear_of_lines_that_conflict_and_of_no_other() {
     assert_eq!(two.edited("a.rs"), Value::Null);
     let (names, texts) = ([one.name(), two.name()], [heard(&one), heard(&two)]);
     let expected = format!(
-        "a.rs:3-4 conflicts with the change of {} in another checkout. Agree with",
+        "a.rs:3-4 conflicts with a change by {} in another checkout. Coordinate with",
         names[1]
     );
     assert!(
@@ -61,7 +61,7 @@ fn agents_in_two_worktrees_hear_of_lines_that_conflict_and_of_no_other() {
         texts[0]
     );
     let expected = format!(
-        "a.rs:3-5 conflicts with the change of {} (\"key rotation\") in another checkout.",
+        "a.rs:3-5 conflicts with a change by {} (\"key rotation\") in another checkout.",
         names[0]
     );
     assert!(

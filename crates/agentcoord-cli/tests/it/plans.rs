@@ -106,7 +106,7 @@ fn plan_is_followed(repository: &Repository, terminal: &Terminal) {
     assert_eq!(said.stdout, "1 task created, 1 updated, 1 closed, 2 already existed\n");
     assert!(
         said.stderr
-            .contains("changed in PLAN.md, but an agent has begun or finished them: Write the form")
+            .contains("changed in PLAN.md, but an agent has already started or finished them: Write the form")
     );
     assert_eq!(task(terminal, "Test the form")["status"], "completed");
     assert_eq!(titles(terminal).len(), 5);
@@ -122,13 +122,13 @@ fn plan_is_followed(repository: &Repository, terminal: &Terminal) {
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);
     assert!(
         said.stderr
-            .contains("in the queue, but not in PLAN.md any more: Add invoices"),
+            .contains("in the queue, but no longer in PLAN.md: Add invoices"),
         "{}",
         said.stderr
     );
     assert!(
         said.stderr
-            .contains("open in PLAN.md, but their tasks have ended: Write the form"),
+            .contains("open in PLAN.md, but their tasks have finished: Write the form"),
         "{}",
         said.stderr
     );
@@ -317,7 +317,7 @@ fn issues_of_beads_wait_for_their_blockers_and_epics_for_their_parts() {
     let said = terminal.run(&["tasks", "import", "circle.jsonl"]);
     assert_eq!(said.exit, 2);
     assert!(
-        said.stderr.contains("`A` and `B` wait for each other"),
+        said.stderr.contains("`A` and `B` depend on each other"),
         "{}",
         said.stderr
     );
@@ -363,8 +363,8 @@ fn other_formats_get_one_error_that_names_them() {
             "an HTML page",
         ),
         (b"#+TITLE: Plan\n* DONE Fix the login\n** DONE Test it\n", "an Org file"),
-        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", "a PNG picture"),
-        (b"- [ ] Gr\xf6\xdfe\n", "text in another encoding than UTF-8"),
+        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", "a PNG image"),
+        (b"- [ ] Gr\xf6\xdfe\n", "text in an encoding other than UTF-8"),
         (
             b"{\n  \"name\": \"shop\",\n  \"version\": \"1\"\n}\n",
             "a JSON object without a list of tasks",
@@ -394,7 +394,7 @@ fn plan_without_check_boxes_says_what_was_taken() {
     assert_eq!(said.stdout, "2 tasks created\n");
     assert!(
         said.stderr
-            .contains("has no check box, so its tasks are the items of its numbered lists"),
+            .contains("has no checkboxes, so its tasks are its numbered list items"),
         "{}",
         said.stderr
     );
@@ -405,7 +405,7 @@ fn plan_without_check_boxes_says_what_was_taken() {
     write(&repository, "PLAN.md", "# Plan\n\nNothing yet.\n");
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);
     assert!(
-        said.exit == 0 && said.stderr.contains("PLAN.md has no line such as `- [ ] title`"),
+        said.exit == 0 && said.stderr.contains("PLAN.md has no lines like `- [ ] title`"),
         "{}",
         said.stderr
     );
@@ -470,7 +470,7 @@ fn another_plan_in_the_same_file_does_not_take_the_tasks_of_the_first() {
     assert_eq!(said.stdout, "3 tasks created\n");
     assert!(
         said.stderr
-            .contains("in the queue, but not in PLAN.md any more: Add a form"),
+            .contains("in the queue, but no longer in PLAN.md: Add a form"),
         "{}",
         said.stderr
     );

@@ -239,7 +239,7 @@ fn file_that_cannot_be_changed_safely_stops_no_other() {
     missing("reads only one of the two files");
     std::fs::remove_dir_all(root.join(".codex")).unwrap();
     symlink(root.parent().unwrap(), root.join(".codex")).unwrap();
-    missing("outside of the repository");
+    missing("outside the repository");
 }
 
 #[test]
@@ -389,7 +389,7 @@ fn git_hook_that_cannot_be_changed_is_named_with_what_to_do() {
         std::fs::set_permissions(&hook, std::fs::Permissions::from_mode(mode)).unwrap();
     };
     write("#!/usr/bin/env python3\n", 0o755);
-    init(2, "it is written for `python3`; let it run `agentcoord commit --check`");
+    init(2, "it is a `python3` script; make it run `agentcoord commit --check`");
     write(
         "#!/usr/bin/env python3\nrun(['agentcoord', 'commit', '--check'])\n",
         0o755,
@@ -406,7 +406,7 @@ fn git_hook_that_cannot_be_changed_is_named_with_what_to_do() {
     .unwrap();
     init(
         2,
-        "shared/pre-commit: `core.hooksPath` leads out of this repository; add this line to the file: agentcoord ",
+        "shared/pre-commit: `core.hooksPath` points outside this repository; add this line to the file: agentcoord ",
     );
     std::fs::write(
         shared.join("pre-commit"),
@@ -495,7 +495,10 @@ fn check_is_approved_by_people_and_covers_no_other_setting() {
     let init = ["init", "--host", "codex", "--yes"];
     let said = terminal.clone().variable("AI_AGENT", "1").run(&init);
     assert!(
-        said.exit == 0 && said.stdout.contains("approves the check once: agentcoord trust"),
+        said.exit == 0
+            && said
+                .stdout
+                .contains("needs to approve the check once: agentcoord trust"),
         "{}",
         said.stdout
     );

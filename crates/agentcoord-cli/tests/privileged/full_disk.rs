@@ -65,7 +65,7 @@ fn full_disk_is_named_at_once_and_locks_can_be_read() {
             .filter(|line| line.contains("the disk is full; free some space for /"));
         assert_eq!(causes.count(), 2, "{said}");
         assert!(said.lines().any(|line| line.starts_with("a.rs  ann")), "{said}");
-        assert!(said.contains("is full: nothing can be recorded"), "{said}");
+        assert!(said.contains("is full, so nothing can be recorded"), "{said}");
     }
 }
 
@@ -110,7 +110,7 @@ fn agent_edits_on_a_full_disk_what_it_has_locked_and_others_do_not() {
     let refused: Vec<bool> = answers.iter().map(|answer| answer.contains("\"deny\"")).collect();
     assert_eq!(refused, [false, false, false, true, true], "{said}");
     assert!(
-        answers[3].contains("a.rs is locked by ann, and AgentCoord's store can record nothing"),
+        answers[3].contains("a.rs is locked by ann, and AgentCoord's backend can't record anything"),
         "{said}"
     );
 }

@@ -128,7 +128,7 @@ fn agent_reads_at_its_start_that_a_repository_of_another_user_is_not_protected()
     };
     let said = say("SessionStart");
     assert!(
-        said.contains("does not protect your edits") && said.contains("safe.directory"),
+        said.contains("isn't protecting your edits") && said.contains("safe.directory"),
         "{said}"
     );
     assert_eq!(say("PreToolUse"), "", "it is told once");

@@ -31,9 +31,9 @@ impl EventHandler {
         let mut brief = Brief::default();
 
         brief.push_required(&format!(
-            "You are {} in AgentCoord, which locks every file that you edit until your session ends, or 10 minutes \
-             after your last action. An edit of a file that another agent holds is refused, with the holder's name: go \
-             on with other work then. Shell: `agentcoord status`, `agentcoord tasks claim`, `agentcoord board post \
+            "You are {} in AgentCoord, which locks each file you edit until your session ends or you've been idle for \
+             10 minutes. If another agent holds a file, your edit is refused and you'll see who has it. Work on \
+             something else meanwhile. Shell: `agentcoord status`, `agentcoord tasks claim`, `agentcoord board post \
              TITLE TEXT --to @NAME`; more in `agentcoord help agents`.",
             agent.name
         ));
@@ -46,7 +46,7 @@ impl EventHandler {
 
         let hotspots = frequently_changed_files(&self.settings().root);
         let hotspots: Vec<String> = hotspots.iter().map(mention).collect();
-        brief.push_list("All agents change these files, so edit them last", &hotspots);
+        brief.push_list("These files change often, so edit them last", &hotspots);
 
         brief.push_other_agents(&describe_other_agents(&store, agent).await?);
 
@@ -59,7 +59,7 @@ impl EventHandler {
         let unread = store.board().unread(&address, MAX_COUNTED_MESSAGES).await?;
         if unread > 0 {
             brief.push(&format!(
-                "Unread messages: {unread}. `agentcoord board read` shows them."
+                "Unread messages: {unread}. Read them with `agentcoord board read`."
             ));
         }
 
@@ -140,7 +140,7 @@ impl Brief {
     /// Adds as many agents as fit, and counts the rest.
     fn push_other_agents(&mut self, lines: &[String]) {
         if lines.is_empty() {
-            self.push("No other agent is here.");
+            self.push("No other agents are here.");
             return;
         }
 

@@ -29,8 +29,8 @@ impl EventHandler {
         let mut lines = Vec::new();
         if let Some(pid) = self.conversation.also_in {
             lines.push(format!(
-                "This conversation also runs in process {pid}. You are two agents, and exclude each other. Tell the \
-                 user."
+                "This conversation is also running in process {pid}. You count as two agents, so your locks block \
+                 each other. Tell the user."
             ));
         }
         lines.extend(self.write_brief(&agent).await?);
@@ -41,8 +41,8 @@ impl EventHandler {
         let name = self.identify_agent().await?.name;
 
         Ok(Reply::from_line(format!(
-            "You are {name} in AgentCoord. Your files are locked for you, also against other subagents. Add `--as \
-             {name}` to `agentcoord` commands."
+            "You are {name} in AgentCoord. Files you edit are locked automatically, even against other subagents. Add \
+             `--as {name}` to `agentcoord` commands."
         )))
     }
 

@@ -65,8 +65,8 @@ impl EventHandler {
             return Ok(None);
         }
         Ok(Some(format!(
-            "You still hold {}. If you are done with it: agentcoord locks release --all, agentcoord tasks done ID. If \
-             not, end your turn; this is the only reminder.",
+            "You still hold {}. If you're done, run `agentcoord locks release --all` or `agentcoord tasks done ID`. \
+             Otherwise, just end your turn. This is the only reminder.",
             held.join(", ")
         )))
     }

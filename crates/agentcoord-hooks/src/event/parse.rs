@@ -36,10 +36,10 @@ pub enum EventError {
     #[error("an event was not valid JSON")]
     InvalidJson,
 
-    #[error("an event had an unknown form")]
+    #[error("an event had an unknown format")]
     UnknownFormat,
 
-    #[error("an event named no session")]
+    #[error("an event had no session ID")]
     NoSession,
 }
 

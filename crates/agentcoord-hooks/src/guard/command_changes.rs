@@ -145,11 +145,11 @@ impl EventHandler {
 
         // Several agents may notice the same change. They all use the same key, so the holder gets one message.
         let (verb, key) = match change {
-            FileChange::Modified { at } => ("changed", format!("{full_path} {at}")),
-            FileChange::Removed { version } => ("been removed", format!("{full_path} removed {version}")),
+            FileChange::Modified { at } => ("was changed", format!("{full_path} {at}")),
+            FileChange::Removed { version } => ("was removed", format!("{full_path} removed {version}")),
         };
         let message = format!(
-            "{full_path}, which you hold, has {verb} while a shell command of another agent ran. Read it again."
+            "{full_path}, which you hold, {verb} while another agent's shell command was running. Read it again."
         );
         self.send_message_once(agent, holder, message, &key, ThreadPriority::High)
             .await?;
@@ -157,7 +157,7 @@ impl EventHandler {
         let file = self.display_path(root, path);
         let holder = mention(holder);
         Ok(format!(
-            "{file}, which {holder} is editing, has {verb} while your command ran. If your command did it, tell \
+            "{file}, which {holder} is editing, {verb} while your command was running. If your command did it, tell \
              {holder}."
         ))
     }

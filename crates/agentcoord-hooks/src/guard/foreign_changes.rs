@@ -159,10 +159,10 @@ impl EventHandler {
 fn describe_foreign_change(file: &str, change: ForeignChange) -> String {
     match change {
         ForeignChange::Modified => {
-            format!("{file}, which you hold, has changed since your last edit, and not by you. Read it again.")
+            format!("{file}, which you hold, was changed by someone else after your last edit. Read it again.")
         }
         ForeignChange::Deleted => format!(
-            "{file}, which you hold, has been removed since your last edit, and not by you. Any changes that you hadn't \
+            "{file}, which you hold, was removed by someone else after your last edit. Any changes that you hadn't \
              committed were deleted with it."
         ),
     }

@@ -116,7 +116,7 @@ impl Ownership {
         let short_id = &commit.as_str()[..SHORT_ID_DIGITS];
         Some(Objection {
             problem: format!(
-                "`{}` replaces the commit {short_id}, which {} has made.",
+                "`{}` would replace commit {short_id}, which {} made.",
                 rewrite.command,
                 mention(&author.name)
             ),
@@ -143,7 +143,7 @@ impl Ownership {
 
         Some(Objection {
             problem: format!(
-                "`{}` takes changes that {} has stashed: all worktrees share one stash.",
+                "`{}` would take changes that {} stashed, because all worktrees share one stash.",
                 stash_use.command,
                 mention(&other.name)
             ),
@@ -163,11 +163,11 @@ impl Ownership {
 
         Some(Objection {
             problem: format!(
-                "`{}` would become a part of the {operation} that {} has under way in this checkout.",
+                "`{}` would become part of the {operation} that {} has in progress in this checkout.",
                 commit.command,
                 mention(&author.name)
             ),
-            advice: "Wait until that's done, or use a worktree of your own: git worktree add".to_owned(),
+            advice: "Wait until that's done, or use your own worktree: git worktree add".to_owned(),
         })
     }
 

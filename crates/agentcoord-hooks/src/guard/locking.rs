@@ -70,7 +70,7 @@ impl EventHandler {
                         warnings.extend(more);
                     }
                     Attempt::Blocked { reason, .. } if self.is_warn_mode() => warnings.push(format!(
-                        "{reason} Your change goes on all the same: agree on it with the holder."
+                        "{reason} Your change is allowed anyway, but coordinate with the holder."
                     )),
                     Attempt::Blocked { reason, paths } => {
                         tracing::debug!(?paths, "refusing a change to locked files");
@@ -183,8 +183,8 @@ impl EventHandler {
             let holder = self.store().await?.agent(name).await;
             if !holder.is_ok_and(|holder| holder.is_live) {
                 warnings.push(format!(
-                    "{} is yours now: its former holder {} has ended without finishing. Its unfinished changes may be \
-                     in the file; look at them first (git diff).",
+                    "{} is yours now: its previous holder, {}, exited without finishing. The file may contain \
+                     unfinished changes, so review them first (git diff).",
                     mention(path),
                     mention(name)
                 ));
@@ -202,7 +202,7 @@ fn describe_conflict(conflict: &Conflict, agents: &[AgentRecord]) -> String {
     let purpose = describe_purpose(conflict.intent.as_deref(), holder);
 
     if conflict.waiting {
-        return format!("{name}{purpose} waits for {path} and comes first.");
+        return format!("{name}{purpose} is ahead of you in the queue for {path}.");
     }
 
     let expiry = conflict

@@ -14,7 +14,7 @@
 //! - [`command_changes`] catches what a shell command changed that we couldn't predict;
 //! - [`foreign_changes`] warns the agent when something else has changed a file that it holds;
 //! - [`trial_merge`] finds out whether overlapping [`open_changes`] really conflict;
-//! - [`committed`] releases the locks on files that have been committed, apart from those of a [`pending_commit`];
+//! - [`committed`] releases the locks on files that have been committed, unless they're in a [`pending_commit`];
 //! - [`refused_files`] announces that a file it was refused is now free.
 //!
 //! [`running_commands`] tracks shell commands from one event to the other.

@@ -95,5 +95,7 @@ fn describe_overlap(path: &LockPath, other_agent: &str) -> String {
     let path = mention(path);
     let other_agent = mention(other_agent);
 
-    format!("{path} is also being changed by {other_agent} in another checkout; both changes meet in a merge.")
+    format!(
+        "{path} is also being changed by {other_agent} in another checkout, so your changes will have to be merged."
+    )
 }

@@ -60,7 +60,9 @@ impl EventHandler {
             .update(|state| state.refused_files.retain(|file| !freed_files.contains(&file)));
 
         let paths = Vec::from_iter(freed_paths).join(", ");
-        Ok(Some(format!("Free now, after your edit was refused: {paths}")))
+        Ok(Some(format!(
+            "Files you were blocked from editing are now free: {paths}"
+        )))
     }
 }
 

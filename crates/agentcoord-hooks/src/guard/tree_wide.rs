@@ -39,10 +39,10 @@ impl EventHandler {
             };
             return Ok(Some(Objection {
                 problem: format!(
-                    "`{command}` concerns a whole checkout{place} in which other agents are editing files: {}.",
+                    "`{command}` affects the whole checkout{place}, where other agents are editing files: {}.",
                     join_first_few(&files)
                 ),
-                advice: "Name individual files, or use a worktree of your own: git worktree add".to_owned(),
+                advice: "Name individual files, or use your own worktree: git worktree add".to_owned(),
             }));
         }
         Ok(None)

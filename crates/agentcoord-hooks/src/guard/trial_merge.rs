@@ -221,8 +221,8 @@ fn describe_conflict(lines: &[String], other: &OpenChange, agents: &[Agent]) -> 
         format!("{path}:{}", lines.join(","))
     };
     format!(
-        "{location} conflicts with the change of {name}{purpose} in another checkout. Agree with {name} before the \
-         merge."
+        "{location} conflicts with a change by {name}{purpose} in another checkout. Coordinate with {name} before \
+         merging."
     )
 }
 

@@ -18,16 +18,16 @@ pub(crate) type Result<T, E = HookError> = std::result::Result<T, E>;
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages explain the variants")]
 pub enum HookError {
-    #[error("an edit named its files in a form that this version does not know, so they are not locked")]
+    #[error("an edit listed its files in a format that this version doesn't recognize, so they aren't locked")]
     UnknownFiles,
 
-    #[error("the store: no answer within {} s", .0.as_secs())]
+    #[error("the backend didn't respond within {} s", .0.as_secs())]
     TimedOut(Duration),
 
-    #[error("a lock of a hook: it cannot wait: {0:?}")]
+    #[error("unexpected outcome for a lock request that doesn't wait: {0:?}")]
     UnexpectedLockOutcome(Box<Acquire>),
 
-    #[error("the runtime cannot be started: {0}")]
+    #[error("could not start the async runtime: {0}")]
     Runtime(io::Error),
 
     /// [`HookOptions::watch_for_cancellation`](crate::HookOptions::watch_for_cancellation) failed.

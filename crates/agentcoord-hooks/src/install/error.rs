@@ -6,7 +6,7 @@ use serde::{Serialize, Serializer};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages document the variants")]
 pub enum ConfigError {
-    #[error("it lies outside of the repository")]
+    #[error("it is outside the repository")]
     OutsideRepository,
 
     #[error("{0}")]
@@ -36,25 +36,25 @@ pub enum ConfigError {
         coding_agent: &'static str,
     },
 
-    #[error("it exists already; let it run `{command}` too")]
+    #[error("it already exists; add `{command}` to it")]
     ForeignFile { command: String },
 
-    #[error("it is written for `{interpreter}`; let it run `{command}`, and fail when the exit code is 4")]
+    #[error("it is a `{interpreter}` script; make it run `{command}` and fail if that exits with 4")]
     NotAShellScript { interpreter: String, command: &'static str },
 
-    #[error("`core.hooksPath` leads out of this repository; add this line to the file: {line}")]
+    #[error("`core.hooksPath` points outside this repository; add this line to the file: {line}")]
     SharedGitHooks { line: &'static str },
 
     #[error("git ignores the file, because it is not executable; run: chmod +x {quoted_path}")]
     NotExecutable { quoted_path: String },
 
-    #[error("it cannot be written: it has changed in the meantime; run `agentcoord init` again")]
+    #[error("could not write it, because it changed in the meantime; run `agentcoord init` again")]
     ChangedSincePlanned,
 
-    #[error("it cannot be written: it is read-only; make it writable, and run `agentcoord init` again")]
+    #[error("could not write it, because it is read-only; make it writable and run `agentcoord init` again")]
     ReadOnly,
 
-    #[error("it cannot be written: {0}")]
+    #[error("could not write it: {0}")]
     Unwritable(String),
 }
 

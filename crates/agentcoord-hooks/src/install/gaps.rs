@@ -77,7 +77,7 @@ impl Gap {
     pub fn missing_command() -> Self {
         Self {
             part: Protection::Command,
-            reason: "`agentcoord` is not on your PATH: the hooks do nothing".to_owned(),
+            reason: "`agentcoord` is not on your PATH, so the hooks do nothing".to_owned(),
             fix: Some("cargo install --path crates/agentcoord-cli"),
         }
     }
@@ -121,10 +121,7 @@ fn check_disk_space(state_dir: &Path) -> Option<Gap> {
 
     (free_bytes == 0).then(|| Gap {
         part: Protection::Locks,
-        reason: format!(
-            "the disk is full, and no lock can be written to {}",
-            state_dir.display()
-        ),
+        reason: format!("the disk is full, so locks can't be written to {}", state_dir.display()),
         fix: None,
     })
 }
@@ -137,7 +134,10 @@ fn check_git_hook(workspace: &Workspace) -> Option<Gap> {
         Ok(()) if hook.is_installed() => None,
         Ok(()) => Some(Gap {
             part: Protection::Commits,
-            reason: format!("{}: it lacks the check; hook managers write it anew", file.display()),
+            reason: format!(
+                "{}: the check is missing; a hook manager may have overwritten it",
+                file.display()
+            ),
             fix: Some("agentcoord init"),
         }),
         Err(error) => Some(Gap {
@@ -166,7 +166,7 @@ fn check_off_switch(root: &Path, integration: &'static Integration, environment:
     let name = switch.pointer.trim_start_matches('/').replace('/', ".");
     Some(Gap {
         part: Protection::CodingAgent(integration),
-        reason: format!("`{name}` is {value} in {file}, so no hook runs"),
+        reason: format!("`{name}` is {value} in {file}, so hooks don't run"),
         fix: None,
     })
 }
@@ -195,7 +195,7 @@ fn check_other_worktrees(workspace: &Workspace, installed: &[&Integration]) -> O
     (!unprotected.is_empty()).then(|| Gap {
         part: Protection::Worktrees,
         reason: format!(
-            "these lack files that `agentcoord init` has written here; commit and merge them: {}",
+            "commit the files that `agentcoord init` wrote here, and merge them into these worktrees: {}",
             unprotected.join(", ")
         ),
         fix: None,

@@ -102,7 +102,7 @@ impl Plan {
             approve_shown_commands(&shown, is_person, &self.workspace, settings.environment()).unwrap_or(false);
 
         if !is_approved {
-            let next_step = "a person approves the check once: agentcoord trust";
+            let next_step = "a person needs to approve the check once: agentcoord trust";
             change.next_steps.push(next_step.to_owned());
         }
     }

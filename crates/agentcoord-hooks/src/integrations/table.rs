@@ -168,7 +168,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
                 off_value: false,
             }),
         }),
-        advice: Some("run `codex` here and type /hooks: it skips new hooks silently until you trust them"),
+        advice: Some("run `codex` here and type /hooks: Codex silently skips new hooks until you trust them"),
         mcp: Some(McpConfig::Toml {
             file: ".codex/config.toml",
         }),
@@ -256,7 +256,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             competing_file: None,
             off_switch: None,
         }),
-        advice: Some("run `gemini` here and trust the folder: it runs no hooks of other folders"),
+        advice: Some("run `gemini` here and trust the folder: Gemini CLI only runs hooks in trusted folders"),
         mcp: Some(McpConfig::Json {
             files: &[".gemini/settings.json"],
             key: "mcpServers",
@@ -286,8 +286,8 @@ pub static INTEGRATIONS: [Integration; 10] = [
             include_str!("templates/opencode.js"),
         )]),
         advice: Some(
-            "with a plugin, it waits about a minute for npm when it starts without a network; `offline=true` in ~/.npmrc \
-             prevents that",
+            "with a plugin installed, starting offline takes about a minute while it waits for npm; to avoid that, \
+             set `offline=true` in ~/.npmrc",
         ),
         mcp: Some(McpConfig::Json {
             files: &["opencode.json", "opencode.jsonc"],
@@ -390,7 +390,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             OwnedFile::new(".clinerules/hooks/TaskCancel", HOOK_SCRIPT),
             OwnedFile::new(".clinerules/hooks/SessionShutdown", HOOK_SCRIPT),
         ]),
-        advice: Some("switch hooks on in its settings"),
+        advice: Some("enable hooks in its settings"),
         mcp: None,
     },
     Integration {

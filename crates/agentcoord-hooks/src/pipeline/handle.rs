@@ -87,7 +87,7 @@ pub fn response_if_abandoned(event: &Event) -> Option<Response> {
     }
 
     let warning = "AgentCoord couldn't check this tool call in time, so it may change files that other agents hold. \
-                   To see those: agentcoord locks";
+                   To list them: agentcoord locks";
     event
         .integration
         .encode_reply(&event.name, Reply::from_line(warning.to_owned()))

@@ -55,11 +55,11 @@ impl fmt::Display for KnownLock {
         match self {
             Self::InBackend { .. } => write!(
                 f,
-                "{path} is locked by {holder}, and AgentCoord's store can record nothing"
+                "{path} is locked by {holder}, and AgentCoord's backend can't record anything"
             ),
             Self::InStateFile { .. } => write!(
                 f,
-                "{path} was locked by {holder} when AgentCoord's store was last available"
+                "{path} was locked by {holder} when AgentCoord's backend was last available"
             ),
         }
     }
@@ -96,7 +96,8 @@ impl EventHandler {
             // The agent may need a command to fix the outage.
             if self.settings().hooks_fail_closed() && self.event.change.is_edit() {
                 return Some(Reply::BlockTool(format!(
-                    "AgentCoord's store is unavailable ({cause}), and hooks.on_error is `closed`. Nothing was changed."
+                    "AgentCoord's backend is unavailable ({cause}), and hooks.on_error is `closed`. Nothing was \
+                     changed."
                 )));
             }
         }
@@ -204,6 +205,6 @@ fn warn_once(event: &Event, state: &StateFile, error: &HookError) -> Option<Repl
 fn unprotected_warning(error: &HookError) -> Reply {
     let cause = excerpt(error.full_message().trim_end_matches('.'));
     Reply::from_line(format!(
-        "AgentCoord does not protect your edits at the moment: {cause}. Tell the user."
+        "AgentCoord isn't protecting your edits right now: {cause}. Tell the user."
     ))
 }

@@ -167,5 +167,5 @@ fn recently_held_file_is_protected_from_commands_during_an_outage() {
     }
 
     repo.run("bob", "echo > a.rs").assert_denied("a.rs was locked by");
-    repo.run("bob", "echo > b.rs").assert_context("does not protect");
+    repo.run("bob", "echo > b.rs").assert_context("isn't protecting");
 }

@@ -113,7 +113,7 @@ fn commands_that_would_change_a_locked_file_are_refused() {
     repo.edit("ada", "a.rs");
 
     repo.run("bob", "echo x > a.rs").assert_denied("a.rs is locked by");
-    repo.run("bob", "git reset --hard").assert_denied("a whole checkout");
+    repo.run("bob", "git reset --hard").assert_denied("the whole checkout");
 
     assert_eq!(repo.run("bob", "cat a.rs"), Outcome::Silent);
 }
@@ -123,8 +123,7 @@ fn warn_mode_lets_the_edit_through() {
     let repo = Repo::new(&[("AGENTCOORD_HOOKS_MODE", "warn")]);
     repo.edit("ada", "a.rs");
 
-    repo.edit("bob", "a.rs")
-        .assert_context("Your change goes on all the same");
+    repo.edit("bob", "a.rs").assert_context("Your change is allowed anyway");
 }
 
 #[test]
@@ -136,7 +135,7 @@ fn end_of_a_session_releases_its_locks() {
     assert_eq!(repo.send("ada", "SessionEnd", json!({})), Outcome::Silent);
 
     repo.send("bob", "UserPromptSubmit", json!({"prompt": "continue"}))
-        .assert_context("Free now, after your edit was refused: a.rs");
+        .assert_context("Files you were blocked from editing are now free: a.rs");
     assert_eq!(repo.edit("bob", "a.rs"), Outcome::Silent);
 }
 
@@ -154,7 +153,7 @@ fn new_session_hears_who_holds_what() {
 fn edit_that_names_no_file_passes_with_one_warning() {
     let repo = Repo::new(&[]);
 
-    repo.edit("ada", "").assert_context("does not protect your edits");
+    repo.edit("ada", "").assert_context("isn't protecting your edits");
 
     assert_eq!(repo.edit("ada", ""), Outcome::Silent);
 }

@@ -51,7 +51,7 @@ impl fmt::Display for Failure {
         match self {
             Self::ExitCode(code) => write!(f, "exit code {code}"),
             Self::Signal(signal) => write!(f, "killed by signal {signal}"),
-            Self::TimedOut(limit) => write!(f, "did not end within {limit:?}"),
+            Self::TimedOut(limit) => write!(f, "did not finish within {limit:?}"),
         }
     }
 }

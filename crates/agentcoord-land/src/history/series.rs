@@ -10,7 +10,7 @@ use crate::error::{LandError, Result};
 #[derive(Clone, Debug)]
 pub(crate) struct Series {
     pub(crate) tip: CommitId,
-    /// What the commits go on top of. That's the target, or its upstream if the branch started there and the target is
+    /// The base for the commits. That's the target, or its upstream if the branch started there and the target is
     /// merely behind.
     pub(crate) onto: CommitId,
     /// The branch's own commits, parents first.

@@ -35,7 +35,7 @@ pub(super) fn why_not_relocatable(venv: &Path, relocator: &Relocator) -> Option<
     // On Windows, the programs in `Scripts` have the original interpreter's path compiled in.
     let has_launchers = venv.join("Scripts").is_dir();
     (has_launchers && !editable_paths(&packages, relocator).is_empty())
-        .then_some("its launchers lead to an editable install of the checkout")
+        .then_some("its launchers point to an editable install of the checkout")
 }
 
 /// Returns whether an environment has a non-editable install of something in the repository.

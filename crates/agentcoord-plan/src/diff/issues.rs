@@ -28,7 +28,10 @@ pub struct Issues {
 
 /// An issue number can't refer to two repositories in one workspace.
 #[derive(Debug, thiserror::Error)]
-#[error("url: it is of {given}, but task {task_id} is #{number} of {recorded}; if that has moved, import without url")]
+#[error(
+    "url: this issue is in {given}, but task {task_id} is #{number} in {recorded}; if the repository has moved, \
+     import without url"
+)]
 struct RepositoryConflict {
     number: u32,
     task_id: String,

@@ -153,7 +153,7 @@ fn sync_content(item: &Item, task: &ImportedTask, builder: &mut DiffBuilder<'_>)
     let description = if item.title == task.record.title {
         task.to_string()
     } else {
-        format!("{task}, there `{}`", item.title)
+        format!("{task}, now `{}`", item.title)
     };
     builder.record(Mismatch::EditedButStarted, description);
     None

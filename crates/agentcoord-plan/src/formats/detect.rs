@@ -151,7 +151,7 @@ fn to_json_line(entry: Value) -> String {
 
 fn detect_text(source: &mut Source) -> Result<Content, PlanError> {
     let Ok(text) = String::from_utf8(source.read_all()?) else {
-        return Err(unsupported_format(source, "text in another encoding than UTF-8"));
+        return Err(unsupported_format(source, "text in an encoding other than UTF-8"));
     };
     let text = text::normalize_text(&text);
 
@@ -210,7 +210,7 @@ mod tests {
             (b"{\n\"name\": \"x\"\n}", "a JSON object without a list of tasks"),
             (b"%PDF-1.7", "a PDF document"),
             (b"a\0b", "a binary file"),
-            (b"gr\xf6\xdfe", "text in another encoding than UTF-8"),
+            (b"gr\xf6\xdfe", "text in an encoding other than UTF-8"),
         ];
 
         for (bytes, format) in cases {

@@ -116,7 +116,7 @@ enum IssueError {
     #[error("state: `{0}` is neither OPEN nor CLOSED")]
     UnknownState(String),
 
-    #[error("number: another issue has it too")]
+    #[error("number: another issue has the same number")]
     RepeatedNumber,
 
     #[error(transparent)]

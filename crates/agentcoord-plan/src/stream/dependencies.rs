@@ -25,7 +25,7 @@ pub(super) enum ReferenceError {
     #[error("{FIELD}: `{key}` is the key of line {line}, which must come earlier")]
     DefinedTooLate { key: String, line: usize },
 
-    #[error("{FIELD}: `{0}` is neither the key of an earlier line nor the id of a task")]
+    #[error("{FIELD}: `{0}` is neither the key of an earlier line nor a task ID")]
     Unknown(String),
 
     #[error("{FIELD}: `{0}` is no longer the key of an earlier line")]

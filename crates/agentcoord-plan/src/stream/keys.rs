@@ -79,7 +79,7 @@ impl KeyCollector {
 
         for (entry, record) in unchecked.iter().zip(records) {
             if record.is_some_and(|record| record.digest != entry.task_digest) {
-                invalid.add(entry.line, "key: a task with this key and other content exists");
+                invalid.add(entry.line, "key: a different task with this key already exists");
             }
         }
         Ok(())

@@ -21,7 +21,7 @@ async fn the_queue_follows_an_edited_plan() {
         workspace
             .notes
             .take()
-            .starts_with("in the queue, but not in plan any more: Drop the cache (")
+            .starts_with("in the queue, but no longer in plan: Drop the cache (")
     );
 }
 

@@ -79,7 +79,7 @@ async fn statements_are_followed_or_reported() {
         (
             "## Task 1: a\n## Task 2: b\n### Dependencies\n- Task 1",
             "a; b < a",
-            "no check box",
+            "no checkboxes",
         ),
         (
             "## A\n1. [ ] a\n## B\n1. [ ] b\n2. [ ] c\n   Needs: 1",
@@ -244,7 +244,7 @@ async fn only_open_items_get_tasks_and_nothing_overtakes_the_others() {
         (
             "## Step 1: a ✅\n## Step 2: b\n**Status:** [x] done\n## Step 3: c",
             "c",
-            "no check box",
+            "no checkboxes",
         ),
         ("- [-] a\n  - [ ] b\n- [ ] c", "c", "b (cancelled)"),
         ("## Phase 1\n- [-] a\n- [>] b\n## Phase 2\n- [ ] c", "c", "b (deferred)"),

@@ -86,16 +86,16 @@ fn commit_is_refused_where_it_would_land_elsewhere() {
         (
             &["rebase", "topic"][..],
             &["rebase", "--abort"][..],
-            "a rebase is under way",
+            "a rebase is in progress",
         ),
-        (&["merge", "topic"], &["merge", "--abort"], "a merge is under way"),
+        (&["merge", "topic"], &["merge", "--abort"], "a merge is in progress"),
         (
             &["cherry-pick", "topic"],
             &["cherry-pick", "--abort"],
-            "a cherry-pick is under way",
+            "a cherry-pick is in progress",
         ),
-        (&["revert", "topic"], &["revert", "--abort"], "a revert is under way"),
-        (&["bisect", "start"], &["bisect", "reset"], "a bisect is under way"),
+        (&["revert", "topic"], &["revert", "--abort"], "a revert is in progress"),
+        (&["bisect", "start"], &["bisect", "reset"], "a bisect is in progress"),
         (&["switch", "--detach"], &["switch", "main"], "HEAD is detached"),
     ] {
         terminal.program("git").args(begin).output().unwrap();
@@ -240,13 +240,13 @@ fn file_that_git_is_set_to_ignore_is_named() {
     }
     let said = ann.run(&["commit", "-m", "x"]);
     assert!(
-        said.exit == 3 && said.stderr.contains("git is set to ignore changes of new.rs, a.rs"),
+        said.exit == 3 && said.stderr.contains("git is set to ignore changes to new.rs, a.rs"),
         "{}",
         said.stderr
     );
     let said = terminal.agent("ben").run(&["commit", "-m", "x"]);
     assert!(
-        said.exit == 3 && said.stderr.contains("no file that you have locked has changed"),
+        said.exit == 3 && said.stderr.contains("none of the files you have locked have changed"),
         "{}",
         said.stderr
     );

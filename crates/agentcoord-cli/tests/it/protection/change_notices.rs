@@ -25,7 +25,7 @@ fn every_change_of_a_held_file_is_told() {
         assert!(told(answer).contains("src/a.rs, which claude-"), "{what}: {answer}");
         let heard = holder.shell("PostToolUse", "true");
         assert!(
-            told(&heard).contains("src/a.rs, which you hold, has"),
+            told(&heard).contains("src/a.rs, which you hold, was"),
             "{what}: {heard}"
         );
     };
@@ -102,7 +102,7 @@ fn changes_in_other_checkouts_are_told_too() {
         told(&answer).starts_with(&format!("{}, which claude-", linked.display())),
         "{answer}"
     );
-    assert!(told(&holder.shell("PostToolUse", "true")).contains("src/a.rs, which you hold, has changed"));
+    assert!(told(&holder.shell("PostToolUse", "true")).contains("src/a.rs, which you hold, was changed"));
     assert_eq!(holder.shell("PostToolUse", "true"), Value::Null, "once");
 }
 
@@ -117,7 +117,7 @@ fn holder_is_told_before_it_edits_a_file_that_something_has_changed() {
     change(&scene.path("src/a.rs"));
     let answer = holder.edit("src/a.rs");
     assert!(
-        told(&answer).contains("src/a.rs, which you hold, has changed since your last edit"),
+        told(&answer).contains("src/a.rs, which you hold, was changed by someone else"),
         "{answer}"
     );
     holder.edited("src/a.rs");
@@ -150,7 +150,7 @@ fn holder_is_told_of_a_change_however_long_ago_its_own_edit_was() {
     change(&scene.path("src/a.rs"));
     let answer = holder.shell("PostToolUse", "true");
     assert!(
-        told(&answer).contains("src/a.rs, which you hold, has changed since your last edit"),
+        told(&answer).contains("src/a.rs, which you hold, was changed by someone else"),
         "{answer}"
     );
 }
@@ -162,7 +162,7 @@ fn holder_is_told_once_each_time_its_file_is_deleted() {
     let delete = || std::fs::remove_file(scene.path("src/a.rs")).unwrap();
     let assert_told = |answer: Value| {
         assert!(
-            told(&answer).contains("src/a.rs, which you hold, has been removed"),
+            told(&answer).contains("src/a.rs, which you hold, was removed"),
             "{answer}"
         );
     };
@@ -183,7 +183,7 @@ fn holder_is_told_once_each_time_its_file_is_deleted() {
         other.shell("PreToolUse", "python3 clean.py");
         delete();
         assert_eq!(holder.shell("PostToolUse", "sleep 5"), Value::Null);
-        assert!(told(&other.shell("PostToolUse", "python3 clean.py")).contains("has been removed"));
+        assert!(told(&other.shell("PostToolUse", "python3 clean.py")).contains("was removed"));
         assert_told(holder.fire("UserPromptSubmit"));
     }
 }

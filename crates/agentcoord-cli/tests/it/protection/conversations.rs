@@ -85,7 +85,10 @@ fn conversation_in_two_processes_is_two_agents() {
         assert_eq!(holder.join().unwrap(), "");
         said
     });
-    assert!(first.contains("This conversation also runs in process"), "{first}");
+    assert!(
+        first.contains("This conversation is also running in process"),
+        "{first}"
+    );
     assert!(first.contains("src/a.rs is locked by claude-"), "{first}");
 }
 

@@ -56,6 +56,6 @@ fn only_events_that_mean_nothing_are_problems() {
     assert!(
         send(&unreadable)
             .0
-            .contains("named its files in a form that this version does not know")
+            .contains("listed its files in a format that this version doesn't recognize")
     );
 }

@@ -42,7 +42,7 @@ fn plain_commit_releases_only_the_files_without_further_changes() {
 
     assert_eq!(count_locks(&scene), 2);
     assert_eq!(column(&scene, &["locks"], "path"), ["b.rs", "src/a.rs"]);
-    assert!(told(&other.fire("UserPromptSubmit")).contains("Free now, after your edit was refused: a.rs"));
+    assert!(told(&other.fire("UserPromptSubmit")).contains("Files you were blocked from editing are now free: a.rs"));
     assert_eq!(other.edit("a.rs"), Value::Null);
 }
 

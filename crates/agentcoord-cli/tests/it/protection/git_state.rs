@@ -23,7 +23,7 @@ fn commits_of_other_agents_are_not_replaced() {
     ] {
         let answer = two.shell("PreToolUse", command);
         assert!(
-            refused(&answer).contains(&format!("which {} has made", one.name())),
+            refused(&answer).contains(&format!("which {} made", one.name())),
             "{command}: {answer}"
         );
         assert_eq!(one.shell("PreToolUse", command), Value::Null, "its own commit");
@@ -51,7 +51,7 @@ fn entries_of_the_stash_belong_to_the_agent_that_made_them() {
     ] {
         let answer = two.shell("PreToolUse", command);
         assert!(
-            refused(&answer).contains(&format!("` takes changes that {} has stashed", one.name())),
+            refused(&answer).contains(&format!("` would take changes that {} stashed", one.name())),
             "{answer}"
         );
     }
@@ -88,7 +88,7 @@ fn rebase_of_another_agent_takes_no_commits() {
     one.shell("PostToolUse", "git rebase topic");
     let answer = two.shell("PreToolUse", "git add b.rs && git commit -m x");
     assert!(
-        refused(&answer).contains(&format!("the rebase that {} has under way", one.name())),
+        refused(&answer).contains(&format!("the rebase that {} has in progress", one.name())),
         "{answer}"
     );
     assert_eq!(one.shell("PreToolUse", "git rebase --continue"), Value::Null);

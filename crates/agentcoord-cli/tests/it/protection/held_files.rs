@@ -196,7 +196,7 @@ fn pattern_protects_however_many_files_it_matches() {
     assert_eq!(other.shell("PreToolUse", sweep), Value::Null);
     let after = other.shell("PostToolUse", sweep);
     assert!(
-        told(&after).starts_with("Free now, after your edit was refused: src/7.x"),
+        told(&after).starts_with("Files you were blocked from editing are now free: src/7.x"),
         "{after}"
     );
     let third = scene.agent("claude-code", "third", ".");

@@ -14,7 +14,7 @@ fn session_learns_which_files_everybody_changes() {
     }
     let begin = scene.agent("claude-code", "one", ".").fire("SessionStart");
     assert!(
-        told(&begin).contains("All agents change these files, so edit them last: a.rs\n"),
+        told(&begin).contains("These files change often, so edit them last: a.rs\n"),
         "{begin}"
     );
 }

@@ -95,13 +95,13 @@ pub(super) struct Parent<'a> {
 /// Why an entry isn't a task.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum EntryError {
-    #[error("`{0}` is no task")]
+    #[error("`{0}` is not a task")]
     NotAnObject(Value),
 
     #[error("an entry has no title: {0}")]
     NoTitle(Value),
 
-    #[error("`{0}`: an id is longer than {MAX_ID_BYTES} bytes")]
+    #[error("`{0}`: an ID is longer than {MAX_ID_BYTES} bytes")]
     LongId(String),
 
     #[error("`{title}`: priority: {cause}")]

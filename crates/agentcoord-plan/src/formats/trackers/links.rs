@@ -108,7 +108,10 @@ fn resolve_parents(entries: &[Entry], index_by_id: &IndexById, missing: &mut Vec
     let mut parents = stated.clone();
     for (index, entry) in entries.iter().enumerate() {
         if ancestors(&stated, index).nth(MAX_DEPTH).is_some() {
-            missing.push(format!("{} (its parents never end)", excerpt(&entry.item.title)));
+            missing.push(format!(
+                "{} (its parent chain is circular or too deep)",
+                excerpt(&entry.item.title)
+            ));
             parents[index] = None;
         }
     }

@@ -49,7 +49,7 @@ fn check_ends_with_its_processes_and_changes_no_worktree() {
         .variable("AGENTCOORD_CHECK", &check)
         .variable("AGENTCOORD_LAND_TIMEOUT", "300ms")
         .run(&LAND);
-    assert_said(&said, 8, &["did not end within"]);
+    assert_said(&said, 8, &["did not finish within"]);
     let writer = rustix::fs::open(
         &left,
         rustix::fs::OFlags::WRONLY | rustix::fs::OFlags::NONBLOCK,
