@@ -18,8 +18,8 @@ pub enum DurationError {
     /// It's zero, where that makes no sense.
     #[error("it must be more than zero")]
     Zero,
-    /// It exceeds the limit on all durations.
-    #[error("more than ten years")]
+    /// It's longer than the maximum that applies to all durations.
+    #[error("it must be at most ten years")]
     TooLong,
 }
 

@@ -146,7 +146,11 @@ fn digest_in_the_environment_covers_nothing_that_a_change_brings() {
     );
     let refused = machine.run(&["tasks"]);
     not_trusted(&refused);
-    assert!(refused.stderr.contains("digest of other values"), "{}", refused.stderr);
+    assert!(
+        refused.stderr.contains("does not match the current values"),
+        "{}",
+        refused.stderr
+    );
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tells the user when a workspace uses the Redis in `REDIS_URL`.
 //!
-//! That variable often points at the database of the application being worked on, so nobody may have meant it for us.
+//! That variable often points to the database of the application being worked on, so it may not be meant for us.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::cache_file;
 use crate::config::BackendChoice;
 
-/// The variable that other programs use too, and that applies when `AGENTCOORD_REDIS_URL` isn't set.
+/// The conventional variable that other programs also use. It applies when `AGENTCOORD_REDIS_URL` isn't set.
 pub const GENERIC_REDIS_VARIABLE: &str = "REDIS_URL";
 
 /// Where a notice appears, from the least visible to the most.
@@ -33,10 +33,10 @@ struct Announcement {
     channel: Channel,
 }
 
-/// A Redis that's only in use because `REDIS_URL` names it. It's displayed as the notice for the user.
+/// A Redis server that's only in use because `REDIS_URL` points to it. Its `Display` output is the notice for the user.
 #[derive(Clone, Debug)]
 pub struct AdoptedRedis {
-    /// Without its password.
+    /// The URL, without its password.
     url: String,
     state_file: PathBuf,
 }
@@ -65,7 +65,7 @@ impl AdoptedRedis {
                 .is_some_and(|last| last.url == self.url && last.channel >= channel)
     }
 
-    /// Calls `announce` unless the notice has already appeared. It returns whether the notice was really shown.
+    /// Calls `announce`, unless the notice has already appeared. The callback returns whether it actually showed it.
     pub fn announce_once(&self, channel: Channel, announce: impl FnOnce() -> bool) {
         if self.was_announced(channel) || !announce() {
             return;

@@ -9,7 +9,7 @@ use super::resolved::Settings;
 use super::trust::Trust;
 use crate::workspace::Workspace;
 
-/// A repository's settings file as it is in some commit.
+/// A repository's settings file, as of a particular commit.
 #[derive(Debug)]
 pub struct CommittedSettings {
     file: SettingsFile,

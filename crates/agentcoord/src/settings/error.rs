@@ -16,21 +16,21 @@ pub const TRUST_VARIABLE: &str = "AGENTCOORD_TRUST";
 #[derive(Clone, Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages explain the variants")]
 pub enum SettingsError {
-    #[error("the directory {} cannot be used: {cause}", path.display())]
+    #[error("could not use the directory {}: {cause}", path.display())]
     Directory { path: PathBuf, cause: Arc<io::Error> },
 
     #[error("{}: {problem}", path.display())]
     InvalidFile { path: PathBuf, problem: String },
 
     #[error(
-        "invalid {key}: `{}` (allowed: {}); it is set by {origin}",
+        "invalid {key}: `{}` (allowed: {}); set by {origin}",
         given.escape_debug(),
         key.kind.describe()
     )]
     InvalidValue { key: Key, given: String, origin: Origin },
 
     #[error(
-        "{}: invalid {key}: `{}` (allowed: {}); for another path, set {}",
+        "{}: invalid {key}: `{}` (allowed: {}); to use a path elsewhere, set {}",
         file.display(),
         given.escape_debug(),
         Self::ALLOWED_PATHS,
@@ -41,7 +41,7 @@ pub enum SettingsError {
     #[error(transparent)]
     NotApproved(NotApproved),
 
-    #[error("the approval cannot be stored: {0}")]
+    #[error("could not store the approval: {0}")]
     ApprovalNotStored(Arc<io::Error>),
 
     /// The workspace, or a file that the settings name, can't be read.
@@ -72,13 +72,11 @@ impl From<SettingsError> for Error {
                 }
                 .to_string(),
             },
-            SettingsError::InvalidValue { key, given, origin } => Self::invalid(
-                key.name,
-                given,
-                format!("{}; it is set by {origin}", key.kind.describe()),
-            ),
+            SettingsError::InvalidValue { key, given, origin } => {
+                Self::invalid(key.name, given, format!("{}; set by {origin}", key.kind.describe()))
+            }
             SettingsError::PathOutsideRepository { file, key, given } => {
-                let allowed = format!("{}; it is set by {}", SettingsError::ALLOWED_PATHS, file.display());
+                let allowed = format!("{}; set by {}", SettingsError::ALLOWED_PATHS, file.display());
                 Self::invalid(key.name, given, allowed)
             }
             SettingsError::InvalidFile { path, problem } => Self::Invalid {
@@ -130,7 +128,7 @@ impl std::fmt::Display for NotApproved {
             self.keys.join(", ")
         )?;
         if self.has_other_digest {
-            write!(f, " ({TRUST_VARIABLE} is the digest of other values)")?;
+            write!(f, " ({TRUST_VARIABLE} does not match the current values)")?;
         }
 
         f.write_str("; nothing was read or written")?;

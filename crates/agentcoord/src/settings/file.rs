@@ -17,8 +17,8 @@ pub const REPOSITORY_FILE: &str = ".agentcoord/config.toml";
 
 /// A key that this version doesn't know.
 ///
-/// It's ignored rather than refused, because a newer version may have written it, and one new key shouldn't stop every
-/// older program.
+/// It's ignored rather than refused, because a newer version may have written it, and one new key shouldn't break every
+/// older version.
 #[derive(Clone, Debug)]
 pub struct UnknownKey {
     /// Its name, as `section.name`.
@@ -33,7 +33,7 @@ impl UnknownKey {
     pub fn advice(&self) -> String {
         match suggest::closest(&self.name, keys::ALL.iter().map(|key| key.name)) {
             Some(closest) => format!("did you mean `{closest}`?"),
-            None => "a newer version of agentcoord may know it".to_owned(),
+            None => "it may need a newer version of agentcoord".to_owned(),
         }
     }
 }
@@ -106,7 +106,7 @@ impl SettingsFile {
             return Ok(());
         };
 
-        // Slot counts have no variables.
+        // Slot counts can't be set through environment variables.
         let variable = Key::find(name).and_then(|key| key.variable());
         let alternative = variable
             .map(|variable| format!("set {variable}, or "))
@@ -117,7 +117,7 @@ impl SettingsFile {
         Err(SettingsError::InvalidFile {
             path: self.path.clone(),
             problem: format!(
-                "`{name}` is a personal setting, which a repository cannot make; {alternative}write it into your own \
+                "`{name}` is a personal setting, so a repository cannot set it; {alternative}move it to your own \
                  {user_file}"
             ),
         })
@@ -182,7 +182,7 @@ fn find_scope(name: &str) -> Option<Scope> {
 
 /// Parses and validates a file, or describes its first problem.
 fn parse_values(bytes: Vec<u8>) -> Result<Table, String> {
-    let text = String::from_utf8(bytes).map_err(|_| "it must be text in UTF-8")?;
+    let text = String::from_utf8(bytes).map_err(|_| "the file is not valid UTF-8")?;
     let table = toml::from_str(&text).map_err(|error| error.message().to_owned())?;
     let values = flatten_sections(table);
 
@@ -191,7 +191,7 @@ fn parse_values(bytes: Vec<u8>) -> Result<Table, String> {
             None => {}
             Some(Scope::NoFile) => {
                 return Err(format!(
-                    "`{name}` cannot be set in a file, because every shell would be that agent; use --as or \
+                    "`{name}` cannot be set in a file, because every shell would act as that agent; use --as or \
                      AGENTCOORD_AGENT"
                 ));
             }
@@ -209,7 +209,7 @@ fn check_type(name: &str, value: &Value) -> Result<(), String> {
         // A slot count.
         None => (
             value.as_integer().is_some_and(|count| (0..=MAX_SLOTS).contains(&count)),
-            format!("a whole number from 0, which is off, to {MAX_SLOTS}"),
+            format!("a whole number from 0 (off) to {MAX_SLOTS}"),
         ),
     };
     if is_valid {

@@ -1,4 +1,4 @@
-//! Finds the settings that make a difference to a session that hasn't opted in to them.
+//! Finds the settings that a session is missing out on because it hasn't opted in to them.
 
 use std::path::Path;
 

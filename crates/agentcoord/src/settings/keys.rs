@@ -1,4 +1,4 @@
-//! The table of all settings. Parsing, validation, `agentcoord config` and docs/reference/settings.md are all driven by it.
+//! The table of all settings, which drives parsing, validation, `agentcoord config` and docs/reference/settings.md.
 
 use std::fmt;
 use std::time::Duration;
@@ -42,7 +42,7 @@ impl Key {
         ALL.iter().copied().find(|key| key.name == name)
     }
 
-    /// The environment variable that sets it. Lists have none, because that would take nested quotes.
+    /// The environment variable that sets it. Lists don't have one, because they'd need nested quoting.
     #[must_use]
     pub fn variable(&self) -> Option<String> {
         if self.kind.is_list() {
@@ -66,7 +66,7 @@ impl fmt::Display for Key {
 /// The prefix of the settings that hold slot counts, such as `machine.build`.
 pub(super) const SLOTS_PREFIX: &str = "machine.";
 
-/// The most slots that one name can have.
+/// The maximum number of slots for one name.
 pub const MAX_SLOTS: i64 = 64;
 
 /// The longest that a permission prompt can wait for an answer. `init` gives hooks a longer timeout than this.
@@ -97,64 +97,64 @@ macro_rules! keys {
 }
 
 keys! {
-    AGENT = "agent", NoFile, Text("a name or an id"),
-        "the agent that commands act for";
+    AGENT = "agent", NoFile, Text("a name or ID"),
+        "the agent to run commands as";
     APPROVERS = "approvers", NeedsApproval, Text("a file"),
-        "the allowed signers: only their signed votes count";
+        "an SSH allowed signers file; only votes signed with its keys count";
     BACKEND = "backend", NeedsApproval, Choice(&["auto", "sqlite", "redis", "fallback"]),
-        "the backend for a new workspace";
+        "the backend to use for a new workspace";
     CHECK = "check", NeedsApproval, Text("a command"),
-        "tests a state of the repository";
+        "the command that tests changes, for `land` and `try`";
     COLOR = "color", AnyFile, Choice(&["auto", "always", "never"]),
-        "when tables have colours";
+        "when to use color in tables";
     COMMIT_TRAILER = "commit.trailer", AnyFile, Trailer,
-        "the trailer of a commit that names its agent";
+        "the git trailer that records which agent made a commit";
     DETECTION = "detection", NeedsApproval, timeout(limits::DETECTION),
-        "how long Redis may give no answer before the files serve";
+        "how long Redis can be unresponsive before the workspace fails over to SQLite";
     HOOKS_HEAVY = "hooks.heavy", AnyFile, Commands,
-        "further commands that wait for their turn on the machine";
+        "additional commands that must wait for a build slot";
     HOOKS_MODE = "hooks.mode", AnyFile, Choice(&["auto", "warn", "off"]),
-        "`warn` lets edits of locked files pass, with a note";
+        "how hooks handle edits to locked files: `auto` blocks them, `warn` only warns, and `off` does nothing";
     HOOKS_ON_ERROR = "hooks.on_error", NeedsApproval, Choice(&["open", "closed"]),
-        "`closed` refuses edits while no store answers";
+        "whether hooks allow edits (`open`) or block them (`closed`) while the backend is unavailable";
     HOOKS_PROMPTS = "hooks.permission_prompts", NeedsApproval, Kind::Duration { default: 0, min: 0, max: HOUR },
-        "how long people can answer a permission prompt; 0 is off";
+        "how long a permission prompt waits as an approval request; 0 turns this off";
     LAND_ONTO = "land.onto", AnyFile, Text("a branch"),
-        "the branch on which the others land; without it, the main branch";
+        "the branch that `land` merges into; defaults to the main branch";
     LAND_REMOTE = "land.remote", UserFile, Text("a remote"),
-        "where a landing pushes that branch";
+        "the remote that `land` pushes the target branch to";
     LAND_TIMEOUT = "land.timeout", AnyFile, timeout(HOUR / 2),
-        "how long a check, its setup, a fetch or a push may take";
+        "the time limit for each check, setup command, fetch or push";
     NAMESPACE = "namespace", NeedsApproval, Text("a name"),
-        "the workspace that several clones share";
+        "the workspace's name, which lets several clones share it";
     OUTPUT = "output", AnyFile, Choice(&["table", "json", "jsonl", "id"]),
-        "the form of answers";
+        "the output format";
     REDIS_URL = "redis_url", NeedsApproval, Text("a URL"),
-        "the Redis server";
+        "the Redis server to connect to";
     RETAINED = "retained", NeedsApproval, Number(limits::RETAINED),
-        "how many ended tasks (threads, approvals, sessions) are kept";
+        "how many finished tasks, threads, approvals and sessions to keep (of each)";
     RETENTION = "retention", NeedsApproval, Kind::Duration { default: limits::RETENTION, min: 0, max: limits::DURATION },
-        "how long these are kept";
+        "how long to keep finished tasks, threads, approvals and sessions";
     RETURN_AFTER = "return_after", NeedsApproval, timeout(limits::RETURN_AFTER),
-        "how long Redis must be healthy before it serves again";
+        "how long Redis must stay healthy before the workspace switches back to it";
     REVOKED_APPROVERS = "revoked_approvers", NeedsApproval, Text("a file"),
-        "keys whose signatures do not count";
+        "a file of revoked keys, whose signatures no longer count";
     SCRATCH_CACHE = "scratch.cache", AnyFile, Patterns,
-        "more build caches to keep in the scratch worktree between checks";
+        "additional build caches to keep in the scratch worktree between checks";
     SCRATCH_COPY = "scratch.copy", AnyFile, Patterns,
         "ignored files to copy into the scratch worktree";
     SCRATCH_LFS = "scratch.lfs", AnyFile, Choice(&["pointers", "content"]),
-        "what a landing's check gets for Git LFS files";
+        "whether the merge queue's check sees Git LFS files as pointers or with their content";
     SCRATCH_LINK = "scratch.link", AnyFile, Patterns,
         "ignored files to link into the scratch worktree";
     SCRATCH_SKIP = "scratch.skip", AnyFile, Patterns,
         "ignored files and submodules to leave out of the scratch worktree";
     SETUP = "setup", NeedsApproval, Text("a command"),
-        "installs the dependencies before the check";
+        "the command that installs dependencies before the check runs";
     SIGNING_KEY = "signing_key", UserFile, Text("a file"),
-        "the key that signs your votes";
+        "the SSH key to sign your votes with";
     STATE_DIR = "state_dir", NeedsApproval, Text("a directory"),
-        "where the workspace is stored; else in the git directory";
+        "where to store the workspace's state; defaults to a folder in the git directory";
     STUCK_AFTER = "stuck_after", AnyFile, Kind::Duration { default: limits::HUNG_THRESHOLD, min: 1, max: limits::DURATION },
-        "how long an agent may make no progress before it is stuck";
+        "how long an agent can go without progress before it's reported as stuck";
 }

@@ -4,7 +4,7 @@
 //! file, and then the default.
 //!
 //! A repository's file is untrusted input until a person has approved it. [`Settings::connection_config`] is the only
-//! way from settings to a backend, and it fails until then.
+//! way to get from settings to a backend, and it fails while that approval is missing.
 
 mod adopted_redis;
 mod commands;

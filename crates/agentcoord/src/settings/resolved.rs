@@ -126,11 +126,11 @@ impl Settings {
         if let Some(configured) = self.path(keys::STATE_DIR) {
             self.state_dir = configured;
         } else if can_use_redis && (has_no_location || !workspace.can_keep_state()) {
-            // In a container with a read-only root, all state is in Redis. Files that may vanish must never take over.
+            // In a container with a read-only root, Redis holds all state. Never fail over to a temporary database.
             self.backend = BackendChoice::Redis;
             self.state_dir = temporary_state_dir(&self.root, &self.environment);
         } else if has_no_location {
-            let allowed = "a directory: HOME is not set, so name one in AGENTCOORD_STATE_DIR";
+            let allowed = "a directory; HOME is not set, so set AGENTCOORD_STATE_DIR";
             return Err(Error::invalid("state-dir", "none", allowed).into());
         }
 
@@ -373,7 +373,7 @@ impl Settings {
         })
     }
 
-    /// A repository's key list is the content that was approved, not whatever its file holds later.
+    /// For a repository's key list, this returns the contents that were approved, even if the file has changed since.
     pub(crate) fn key_list(&self, key: Key) -> Option<KeyList> {
         let setting = self.setting(key).filter(|setting| setting.is_approved)?;
 

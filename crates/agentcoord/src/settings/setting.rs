@@ -72,7 +72,7 @@ impl Setting {
         if self.is_approved { self.value.as_deref() } else { None }
     }
 
-    /// The value as a path. It's relative to the file that sets it, or else to `cwd`.
+    /// The value as a path, resolved against the directory of the file that sets it, or against `cwd` if no file does.
     pub(super) fn to_path(&self, cwd: &Path, environment: &Environment) -> Option<PathBuf> {
         let base = self.origin.base_dir().unwrap_or(cwd);
         Some(environment.expand_path(self.value.as_deref()?, base))

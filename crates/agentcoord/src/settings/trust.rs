@@ -46,7 +46,7 @@ pub struct Trust {
     has_digest_variable: bool,
 }
 
-/// Parts of the settings have digests of their own, so that they stay approved when the rest changes.
+/// Subsets of the settings get their own digests, so that they stay approved when the rest changes.
 #[derive(Clone, Debug)]
 struct Digests {
     everything: String,
@@ -209,8 +209,8 @@ pub fn approve_shown_commands(
     Ok(true)
 }
 
-/// Reads the key files that the values name, and checks that every path stays inside the repository. Its settings
-/// mustn't affect other data, such as another project's state.
+/// Reads the key files that the values refer to, and checks that every path stays inside the repository. A repository's
+/// settings must not affect outside data, such as another project's state.
 fn read_key_files(
     settings_file: &Path,
     values: &[(Key, String)],
