@@ -1,6 +1,6 @@
-//! Two agents and a person in one program: locks, tasks, board, approval, audit.
+//! Two agents and a person in one program, using locks, tasks, the message board, approvals and the audit log.
 //!
-//! Runs on files, or on the Redis at the URL given as the first argument:
+//! This uses SQLite, unless you pass a Redis URL as the first argument:
 //!
 //! ```console
 //! $ cargo run -p agentcoord --example basic_usage
@@ -10,7 +10,7 @@
 use agentcoord::{Backend, Ballot, CoordinationClient, Decision, NewTask, Result, SessionBuilder, ThreadPriority};
 use serde_json::json;
 
-/// Describes a session in a temporary workspace, so that the example leaves nothing behind.
+/// Builds a session in a temporary workspace, so that the example leaves nothing behind.
 fn session(dir: &std::path::Path, role: &str, name: &str) -> SessionBuilder {
     let builder = CoordinationClient::session(name)
         .role(role)
@@ -25,14 +25,14 @@ fn session(dir: &std::path::Path, role: &str, name: &str) -> SessionBuilder {
 #[tokio::main]
 #[allow(clippy::print_stdout, reason = "an example prints its results")]
 async fn main() -> Result<()> {
-    let scratch = tempfile::tempdir().map_err(|e| agentcoord::Error::backend("no scratch directory", e))?;
+    let scratch = tempfile::tempdir().map_err(|e| agentcoord::Error::backend("could not create a directory", e))?;
     let coord = session(scratch.path(), "Engineer", "Agent-1")
         .working_on("Building features")
         .await?;
     let other = session(scratch.path(), "Reviewer", "Agent-2").await?;
     println!("backend: {}", coord.store().await?.kind().word());
 
-    // A lock on a file: exclusive, with a fencing token, released at the end.
+    // Lock a file. The lock is exclusive and comes with a fencing token.
     let lock = coord
         .lock_file("backend/main.py")
         .intent("Add /health endpoint")
@@ -40,12 +40,12 @@ async fn main() -> Result<()> {
     println!("Agent-1 holds {} with token {}", lock.paths()[0], lock.token());
     let refused = other.lock_file("backend/main.py").await;
     println!(
-        "Agent-2 is told: {}",
+        "Agent-2 is refused: {}",
         refused.err().map_or("nothing".into(), |e| e.to_string())
     );
     lock.release().await?;
 
-    // A task from the queue.
+    // Add a task to the queue, then claim and complete it.
     other
         .create_task(NewTask::titled("Add /health endpoint").tag("backend").priority(5))
         .await?;
@@ -54,7 +54,7 @@ async fn main() -> Result<()> {
         task.complete(json!({"commit": "abc123"})).await?;
     }
 
-    // The board.
+    // Post to the message board and read the reply.
     let thread = coord
         .post_thread("Deployment complete", "Backend v2.0 deployed successfully")
         .priority(ThreadPriority::High)
@@ -63,8 +63,8 @@ async fn main() -> Result<()> {
     let mut mailbox = coord.mailbox();
     println!("{} says: {}", other.name(), mailbox.next().await?.message.content);
 
-    // An approval: the agent blocks until a person approves with `agentcoord approve <id>`. Here the program itself
-    // casts the vote.
+    // Request an approval. Normally the agent would wait for a person to run `agentcoord approve <id>`, but this
+    // example casts the vote itself.
     let approval = coord
         .request_approval("deployment", "Deploy backend v2.0 to production")
         .await?;
@@ -74,7 +74,7 @@ async fn main() -> Result<()> {
     voted?;
     println!("approved: {}", decision? == Decision::Approved);
 
-    // The audit log.
+    // Record the decision in the audit log.
     coord
         .log_decision("deployment", "Backend v2.0", "New features tested and ready")
         .await?;

@@ -1,7 +1,7 @@
 //! Summarizes a report with several worker processes, then asks a person before publishing the summary.
 //!
 //! The planner creates a task for each section, and a join task that depends on them all. Workers call a stand-in model
-//! that sometimes answers 429. Run each of these in its own terminal, with as many workers as you like:
+//! that sometimes returns HTTP 429. Run each of these in its own terminal, with as many workers as you like:
 //!
 //! ```console
 //! $ cargo run -p agentcoord --example fan_out worker

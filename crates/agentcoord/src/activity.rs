@@ -32,7 +32,7 @@ pub enum Activity<'a> {
 }
 
 impl<'a> Activity<'a> {
-    /// Parses a stored status. Any other text is one that the agent set itself.
+    /// Parses a stored status. Returns `None` for any other text, which the agent must have set itself.
     #[must_use]
     pub fn from_status(status: &'a str) -> Option<Self> {
         match status {
@@ -47,7 +47,7 @@ impl<'a> Activity<'a> {
         running().or_else(waiting).or_else(asking)
     }
 
-    /// Reads an agent's activity. Only shell agents have one: other programs use the status as they like.
+    /// Reads an agent's activity. Only shell agents have one, since other agents can put anything in their status.
     #[must_use]
     pub fn from_agent(agent: &'a Agent) -> Option<Self> {
         if agent.kind != SessionKind::Shell {
@@ -98,7 +98,7 @@ impl WaitingFor {
 fn has_unattended_work(agent: &Agent) -> bool {
     let has_work = agent.tasks > 0 || !agent.locks.is_empty();
 
-    // `busy_for` is set when a person has seen the agent and chosen to leave it alone.
+    // `busy_for` is set when a person has snoozed the agent.
     has_work && agent.busy_for.is_none() && agent.waiting_for.is_none()
 }
 

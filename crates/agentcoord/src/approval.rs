@@ -1,4 +1,4 @@
-//! Approvals of an agent: request them and wait for the decision.
+//! Requesting approvals and waiting for the decision.
 
 use std::future::IntoFuture;
 use std::time::Duration;
@@ -13,21 +13,21 @@ use crate::connection::Asked;
 use crate::session::{CoordinationClient, Pending};
 use agentcoord_core::time::millis;
 
-/// Result of an approval. Each case is distinct: a time-out is never a person's refusal.
+/// The outcome of an approval request. A timeout is never reported as a rejection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Decision {
-    /// Approved; this call has consumed the approval.
+    /// The request was approved, and this call consumed the approval.
     Approved,
-    /// Approved, but an earlier call has consumed the approval.
+    /// The request was approved, but an earlier call already consumed the approval.
     ConsumedBefore,
-    /// Rejected by people.
+    /// The request was rejected.
     Rejected,
-    /// Not decided in time.
+    /// The request expired before it was decided.
     Expired,
-    /// Cancelled.
+    /// The request was cancelled.
     Cancelled,
-    /// Not decided yet.
+    /// The request hasn't been decided yet.
     Pending,
 }
 
@@ -45,7 +45,9 @@ impl From<&Consumed> for Decision {
 }
 
 impl CoordinationClient {
-    /// Describes an approval of an action; awaiting it files the request. Then [`Approval::decision`] blocks.
+    /// Asks a person to approve an action.
+    ///
+    /// Await the builder to submit the request, then call [`Approval::decision`] to wait for the outcome.
     pub fn request_approval(
         &self,
         action_type: impl Into<String>,
@@ -57,8 +59,10 @@ impl CoordinationClient {
         }
     }
 
-    /// Attaches to an approval by id, for example after a restart. The agent must have the same name as the one that
-    /// requested it. To attach under any name, request it again with its idempotency key.
+    /// Returns a handle to an existing approval, for example after a restart.
+    ///
+    /// This agent must have the same name as the one that requested it. To pick up an approval under a different name,
+    /// request it again with the same idempotency key.
     #[must_use]
     pub fn approval(&self, id: impl Into<String>) -> Approval {
         Approval {
@@ -68,7 +72,7 @@ impl CoordinationClient {
     }
 }
 
-/// An approval to be requested. Await it.
+/// Builds an approval request. Await it to submit the request.
 #[derive(Debug)]
 #[must_use = "an approval is requested when it is awaited"]
 pub struct ApprovalBuilder<'a> {
@@ -77,43 +81,43 @@ pub struct ApprovalBuilder<'a> {
 }
 
 impl ApprovalBuilder<'_> {
-    /// Sets the exact action, as JSON text; part of what is approved.
+    /// Sets the exact action to approve, as JSON text. The approval covers this payload.
     pub fn payload(mut self, payload: impl Into<String>) -> Self {
         self.body.payload = Some(payload.into());
         self
     }
 
-    /// Sets a diff to be shown to the voters; part of what is approved.
+    /// Attaches a diff for the voters to review. The approval covers this diff.
     pub fn diff(mut self, diff: impl Into<String>) -> Self {
         self.body.diff = Some(diff.into());
         self
     }
 
-    /// Sets how many people must approve. Default: one.
+    /// Sets how many people must approve. Defaults to one.
     pub fn quorum(mut self, quorum: u32) -> Self {
         self.body.quorum = quorum;
         self
     }
 
-    /// Sets how many people must reject to end it. Default: one.
+    /// Sets how many people must vote against the request to reject it. Defaults to one.
     pub fn rejections(mut self, rejections: u32) -> Self {
         self.body.rejections = rejections;
         self
     }
 
-    /// Adds a person that may vote; may be called several times. Default: every person may vote.
+    /// Adds a person to the list of eligible voters. Call it once for each person. By default, any person can vote.
     pub fn eligible(mut self, name: impl Into<String>) -> Self {
         self.body.eligible.push(name.into());
         self
     }
 
-    /// Sets how long it can be decided. Default: an hour.
+    /// Sets how long the request stays open. Defaults to an hour.
     pub fn expires_in(mut self, expiry: Duration) -> Self {
         self.body.expires_in = millis(expiry);
         self
     }
 
-    /// Sets an idempotency key: a request with the same key attaches to the same approval.
+    /// Sets an idempotency key. A later request with the same key returns the same approval.
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.body.key = Some(key.into());
         self
@@ -139,7 +143,8 @@ impl<'a> IntoFuture for ApprovalBuilder<'a> {
     }
 }
 
-/// A requested approval. It is durable: it outlives this handle, the process and the engine's restarts.
+/// A handle to an approval request. The request is durable, so it outlives this handle and this process, and survives
+/// backend restarts.
 #[derive(Debug)]
 pub struct Approval {
     client: CoordinationClient,
@@ -147,39 +152,41 @@ pub struct Approval {
 }
 
 impl Approval {
-    /// Returns the short id, for `agentcoord approve`.
+    /// Returns the short ID to pass to `agentcoord approve`.
     #[must_use]
     pub fn id(&self) -> &str {
         self.asked.id()
     }
 
-    /// Reads the approval as it is stored now.
+    /// Fetches the approval's current state.
     ///
     /// # Errors
-    /// `NotFound` for an unknown approval; `Unavailable` when the engine cannot be reached.
+    /// `NotFound` if the approval doesn't exist, or `Unavailable` if the backend is unreachable.
     pub async fn look(&self) -> Result<agentcoord_core::approval::Approval> {
         let id = IdPrefix::parse("approval", self.id())?;
         self.client.connection().store().await?.approvals().find(&id).await
     }
 
-    /// Blocks until the approval is decided, has expired or is cancelled.
+    /// Waits until the approval is decided, expires or is cancelled.
     ///
-    /// With approvers configured, a verdict is returned only when enough votes for it have valid signatures.
+    /// If approvers are configured, a decision is only returned if enough of its votes have valid signatures.
     ///
     /// # Errors
-    /// `NotFound` for an unknown approval; `Refused` for one that another agent has requested, and for a verdict
-    /// without enough valid signatures; `Unavailable` when the engine cannot be reached.
+    /// - `NotFound` if the approval doesn't exist.
+    /// - `Refused` if another agent requested it, or if the decision doesn't have enough valid signatures.
+    /// - `Unavailable` if the backend is unreachable.
     ///
     /// # Cancel safety
-    /// Cancel-safe: ask again.
+    /// This method is cancel safe. Call it again to keep waiting.
     pub async fn decision(&self) -> Result<Decision> {
         self.decision_until(None).await
     }
 
-    /// Blocks for at most `wait`; then returns [`Decision::Pending`]. `Duration::MAX` is without limit.
+    /// Like [`Approval::decision`], but returns [`Decision::Pending`] if there's no decision within `wait`. Pass
+    /// `Duration::MAX` to wait indefinitely.
     ///
     /// # Errors
-    /// As [`Approval::decision`].
+    /// The same as [`Approval::decision`].
     pub async fn decision_within(&self, wait: Duration) -> Result<Decision> {
         self.decision_until(Instant::now().checked_add(wait)).await
     }
@@ -194,10 +201,10 @@ impl Approval {
         Ok(Decision::from(&answer))
     }
 
-    /// Cancels the approval. Calls that wait for it return [`Decision::Cancelled`].
+    /// Cancels the request. Any calls that are waiting for it return [`Decision::Cancelled`].
     ///
     /// # Errors
-    /// `WrongState` when it is decided already.
+    /// `WrongState` if it has already been decided.
     pub async fn cancel(self) -> Result<()> {
         let body = CancelApproval {
             approval: self.asked.id().to_owned(),

@@ -1,4 +1,4 @@
-//! The audit log: its seals, their verification, and anchors outside of the engine.
+//! Seals and verifies the audit log, and creates anchors that you can store outside the backend.
 
 mod anchor;
 mod explain;

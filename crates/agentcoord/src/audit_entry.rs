@@ -1,4 +1,4 @@
-//! An entry of the audit log. It is encoded once, here, and never again.
+//! Audit log entries. Each one is encoded once, here, and is never re-encoded.
 
 use std::time::SystemTime;
 
@@ -8,22 +8,22 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// An entry of the audit log, as its JSON text holds it.
+/// An audit log entry, which is stored as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// A random id.
+    /// A random ID.
     pub id: Id,
-    /// Time of the entry, RFC 3339 in UTC, by the clock of the process that wrote it.
+    /// When the entry was created, according to the writer's clock. It's an RFC 3339 time in UTC.
     pub time: String,
-    /// Author: `agent:<name>`, `human:<name>` or `system`.
+    /// The author, as `agent:<name>`, `human:<name>` or `system`.
     pub agent: String,
-    /// Kind of decision or fact.
+    /// The type of decision or event.
     pub decision_type: String,
-    /// Subject of the entry.
+    /// What the entry is about.
     pub context: String,
-    /// Reason for the decision.
+    /// The reason for the decision.
     pub reason: String,
-    /// Further facts in any form.
+    /// Additional details, as arbitrary JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub details: Option<serde_json::Value>,
 }
@@ -48,7 +48,7 @@ impl Entry {
         }
     }
 
-    /// Creates the entry for a task that has failed for good.
+    /// Creates the entry for a task that has failed permanently.
     #[must_use]
     pub fn dead_letter(agent: &str, task: &str, title: &str, reason: &str) -> Self {
         Self::new(
@@ -59,10 +59,10 @@ impl Entry {
         )
     }
 
-    /// Returns the bytes that go into the log.
+    /// Encodes the entry as the exact text to store in the log.
     ///
     /// # Errors
-    /// `Invalid` for empty fields.
+    /// `Invalid` if the decision type, context or reason is blank.
     pub fn encode(&self) -> Result<String> {
         for (field, text) in [
             ("decision_type", &self.decision_type),
@@ -73,13 +73,13 @@ impl Entry {
                 return Err(Error::invalid(field, text, "some text"));
             }
         }
-        serde_json::to_string(self).map_err(|e| Error::backend("an audit entry cannot be encoded", e))
+        serde_json::to_string(self).map_err(|e| Error::backend("could not encode an audit entry", e))
     }
 
-    /// Reads an entry back.
+    /// Decodes a stored entry.
     ///
     /// # Errors
-    /// `Corrupt` when the text is no entry.
+    /// `Corrupt` if the text isn't a valid entry.
     pub fn decode(text: &str) -> Result<Self> {
         serde_json::from_str(text).map_err(|e| Error::corrupt("audit entry", e))
     }

@@ -1,4 +1,4 @@
-//! The board of an agent: threads, replies and the inbox.
+//! The message board: threads, replies and the agent's inbox.
 
 use std::collections::VecDeque;
 use std::future::IntoFuture;
@@ -14,11 +14,11 @@ use crate::connection::Connection;
 use crate::session::{CoordinationClient, Pending};
 use crate::updates::Updates;
 
-/// Messages that a stream reads at once.
+/// The number of messages that a stream fetches at a time.
 const PAGE: usize = 32;
 
 impl CoordinationClient {
-    /// Describes a new thread with a first message; awaiting it posts it.
+    /// Starts a thread with its first message. Await the builder to post it.
     pub fn post_thread(&self, title: impl Into<String>, message: impl Into<String>) -> ThreadBuilder<'_> {
         ThreadBuilder {
             client: self,
@@ -26,7 +26,7 @@ impl CoordinationClient {
         }
     }
 
-    /// Describes a message to a thread; awaiting it posts it. All participants of the thread receive it.
+    /// Replies to a thread. Await the builder to post the message, which goes to all of the thread's participants.
     pub fn reply(&self, thread: impl Into<String>, message: impl Into<String>) -> ReplyBuilder<'_> {
         ReplyBuilder {
             client: self,
@@ -34,10 +34,11 @@ impl CoordinationClient {
         }
     }
 
-    /// Returns at most `limit` unread messages of this agent. They stay unread; see [`CoordinationClient::mark_read`].
+    /// Returns up to `limit` of this agent's unread messages. They stay unread until you call
+    /// [`CoordinationClient::mark_read`].
     ///
     /// # Errors
-    /// `Unavailable` when the engine cannot be reached.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn inbox(&self, limit: usize) -> Result<Inbox> {
         self.connection()
             .inbox(&self.principal(), limit, Some(Instant::now()))
@@ -47,13 +48,14 @@ impl CoordinationClient {
     /// Marks a page of the inbox as read.
     ///
     /// # Errors
-    /// `Stale` when the session has ended.
+    /// `Stale` if the session has ended.
     pub async fn mark_read(&self, page: &Inbox) -> Result<()> {
         self.run(ReadInbox { up_to: page.up_to }).await.map(drop)
     }
 
-    /// Returns a stream of the messages for this agent, from the oldest unread one, with at-least-once delivery: a
-    /// message is marked as read when the next one is asked for.
+    /// Returns a stream of this agent's messages, starting with the oldest unread one.
+    ///
+    /// Each message is delivered at least once, because it's only marked as read when you ask for the next one.
     #[must_use]
     pub fn mailbox(&self) -> Updates<Mail> {
         let mailbox = Mailbox {
@@ -65,10 +67,11 @@ impl CoordinationClient {
         Updates::of(mailbox, |mut mailbox| async move { (mailbox.next().await, mailbox) })
     }
 
-    /// Returns a stream of the messages of a thread after number `after` (0: from the first one).
+    /// Returns a stream of a thread's messages, starting after message number `after`. Pass 0 to start from the
+    /// beginning.
     ///
     /// # Errors
-    /// `NotFound` or `Ambiguous` for the thread.
+    /// `NotFound` if no thread matches, or `Ambiguous` if several do.
     pub async fn follow_thread(&self, thread: &str, after: u64) -> Result<Updates<Message>> {
         let id = IdPrefix::parse("thread", thread)?;
         let thread = Board::find(&self.store().await?, &id).await?;
@@ -86,7 +89,7 @@ impl CoordinationClient {
     }
 }
 
-/// A thread to be posted. Await it: it resolves to the thread's short id and to the addressees that are away.
+/// Builds a new thread. Await it to post the thread and get its short ID, along with any recipients that are away.
 #[derive(Debug)]
 #[must_use = "a thread is posted when it is awaited"]
 pub struct ThreadBuilder<'a> {
@@ -95,7 +98,10 @@ pub struct ThreadBuilder<'a> {
 }
 
 impl ThreadBuilder<'_> {
-    /// Adds an addressee: `ada` or `@ada` is an agent or else a role, `human:eve` a person. May be called several times.
+    /// Adds a recipient. Call it once for each.
+    ///
+    /// `ada` and `@ada` both refer to the agent with that name, or to a role if there's no such agent. `human:eve`
+    /// refers to a person.
     pub fn to(mut self, addressee: &str) -> Self {
         self.body.to.push(address::plain(addressee));
         self
@@ -107,19 +113,19 @@ impl ThreadBuilder<'_> {
         self
     }
 
-    /// Adds a tag. May be called several times.
+    /// Adds a tag. Call it once for each.
     pub fn tag(mut self, tag: impl Into<String>) -> Self {
         self.body.tags.push(tag.into());
         self
     }
 
-    /// Sets a path or task that the thread is about.
+    /// Links the thread to the path or task that it's about.
     pub fn link(mut self, link: impl Into<String>) -> Self {
         self.body.link = Some(link.into());
         self
     }
 
-    /// Sets an idempotency key: the same key posts once within a day.
+    /// Sets an idempotency key. Posting again with the same key within a day doesn't create a second thread.
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.body.key = Some(key.into());
         self
@@ -135,7 +141,8 @@ impl<'a> IntoFuture for ThreadBuilder<'a> {
     }
 }
 
-/// A message to be posted. Await it: it resolves to its number in the thread and to the addressees that are away.
+/// Builds a reply. Await it to post the message and get its number in the thread, along with any recipients that are
+/// away.
 #[derive(Debug)]
 #[must_use = "a message is posted when it is awaited"]
 pub struct ReplyBuilder<'a> {
@@ -144,19 +151,19 @@ pub struct ReplyBuilder<'a> {
 }
 
 impl ReplyBuilder<'_> {
-    /// Adds an addressee beside the participants; as [`ThreadBuilder::to`].
+    /// Adds a recipient in addition to the thread's participants. See [`ThreadBuilder::to`] for the format.
     pub fn to(mut self, addressee: &str) -> Self {
         self.body.to.push(address::plain(addressee));
         self
     }
 
-    /// Sets the status of the thread in the same step.
+    /// Changes the thread's status in the same step.
     pub fn status(mut self, status: ThreadStatus) -> Self {
         self.body.status = Some(status);
         self
     }
 
-    /// Sets an idempotency key: the same key posts once within a day.
+    /// Sets an idempotency key. Posting again with the same key within a day doesn't create a second message.
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.body.key = Some(key.into());
         self
@@ -172,18 +179,18 @@ impl<'a> IntoFuture for ReplyBuilder<'a> {
     }
 }
 
-/// Source of the messages for an agent.
+/// The state behind an agent's message stream.
 struct Mailbox {
     client: CoordinationClient,
     reader: String,
     ready: VecDeque<Mail>,
-    /// Number of the last message that was delivered and is not marked as read yet.
+    /// The sequence number of the last message delivered, until it's marked as read.
     given: Option<u64>,
 }
 
 impl Mailbox {
     async fn next(&mut self) -> Result<Mail> {
-        // Only a caller that asks for the next message has certainly received the last one.
+        // We only know that the caller received a message once it asks for the next one.
         if let Some(up_to) = self.given {
             self.client.run(ReadInbox { up_to }).await?;
             self.given = None;
@@ -201,7 +208,7 @@ impl Mailbox {
     }
 }
 
-/// Source of the messages of one thread, each delivered once.
+/// The state behind a thread's message stream, which delivers each message once.
 struct ThreadFeed {
     connection: Connection,
     key: String,

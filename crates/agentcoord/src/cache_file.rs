@@ -1,4 +1,4 @@
-//! Small JSON files in which commands on one host remember things from one call to the next.
+//! Small JSON files that commands on one machine use to remember things between runs.
 //!
 //! These are caches: a file that can't be read counts as empty, and a failed write is only logged. Don't keep anything
 //! here that correctness depends on.
@@ -9,7 +9,7 @@ use agentcoord_fs::notes::Note;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Reads a cache file. `T` may have just some of the stored fields.
+/// Reads a cache file. `T` can be a subset of the stored fields.
 #[must_use]
 pub fn read<T: Default + DeserializeOwned>(path: &Path) -> T {
     let text = Note::open(path).and_then(|mut file| file.read()).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Identity of a checkout: one copy of the files, such as a worktree.
+//! Identifies a checkout, which is one copy of a repository's files, such as a worktree.
 
 use std::path::{Path, PathBuf};
 
@@ -9,16 +9,18 @@ use agentcoord_fs::{notes, relocation};
 
 const FILE: &str = "agentcoord/checkout";
 
-/// Maximum size, in bytes, of a file that names a git directory.
+/// The maximum size of a file that points to a git directory, in bytes.
 const LINK: u64 = 16 * 1024;
 
-/// Returns the random id of the checkout with this root, for [automatic locks](agentcoord_core::lock::AcquireLock). It
-/// lies in the private git directory of the worktree, in the `.jj` of another workspace of jj than the first, or in the
-/// state directory outside of git. On a file system that is no disk of this machine, a new id lies in the state
-/// directory too, because processes could write two.
+/// Returns the random ID that identifies the checkout at `root` in [automatic
+/// locks](agentcoord_core::lock::AcquireLock).
+///
+/// The ID is stored in the worktree's private git directory, or in `.jj` for a secondary jj workspace. Outside git,
+/// it's stored in the state directory. A new ID also goes there if the checkout isn't on a local disk, where two
+/// processes could otherwise write different IDs.
 ///
 /// # Errors
-/// `Unavailable` when it cannot be read or written.
+/// `Unavailable` if the ID can't be read or written.
 pub fn checkout(root: &Path, state_dir: &Path) -> Result<Id> {
     let Some(private) = private_directory(root) else {
         return notes::id(&state_dir.join("checkout"));
@@ -32,7 +34,7 @@ pub fn checkout(root: &Path, state_dir: &Path) -> Result<Id> {
     known.map_or_else(|| notes::id(&state_dir.join("checkouts").join(name)), Ok)
 }
 
-/// Returns the directory that belongs to one checkout only; none outside of git and jj.
+/// Returns the checkout's private metadata directory, or `None` outside git and jj.
 fn private_directory(root: &Path) -> Option<PathBuf> {
     let (git, jj) = (root.join(".git"), root.join(".jj"));
     if git.is_dir() {
@@ -41,12 +43,12 @@ fn private_directory(root: &Path) -> Option<PathBuf> {
     named_by(&git).or_else(|| jj.join("repo").is_file().then_some(jj))
 }
 
-/// Returns the private directory of a linked worktree or a submodule, which a file `.git` names.
+/// Follows a `.git` file to the private directory of a linked worktree or submodule.
 pub(crate) fn named_by(dot_git: &Path) -> Option<PathBuf> {
     Some(dot_git.parent()?.join(text(dot_git)?.strip_prefix("gitdir:")?.trim()))
 }
 
-/// Reads a file that names a directory.
+/// Reads a file that contains a directory's path.
 pub(crate) fn text(path: &Path) -> Option<String> {
     String::from_utf8(read_named(path, LINK).ok()?).ok()
 }

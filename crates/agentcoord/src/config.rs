@@ -1,4 +1,4 @@
-//! Settings of a connection. Nothing here reads the environment: values are passed in.
+//! Connection configuration. Nothing here reads the environment, so all values have to be passed in.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,22 +9,23 @@ pub use agentcoord_fs::Durability;
 
 use crate::approver::Approvers;
 
-/// The default of [`Config::patience`].
+/// The default for [`Config::patience`].
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Which engines serve a workspace. This counts when it is founded; `agentcoord store` changes it later.
+/// Which backends a workspace uses. This only applies when the workspace is created. To change it later, run
+/// `agentcoord store`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BackendChoice {
-    /// Files without a Redis URL, [`Fallback`](Self::Fallback) with the URL of a server on this machine, else
-    /// [`Redis`](Self::Redis).
+    /// Choose based on the Redis URL: SQLite if there isn't one, [`Fallback`](Self::Fallback) if the server is on this
+    /// machine, and [`Redis`](Self::Redis) otherwise.
     #[default]
     Auto,
-    /// Redis, shared by any number of hosts. Calls fail while it is away, and waits go on.
+    /// Redis, shared by any number of machines. During an outage, ordinary calls fail and waiting calls keep waiting.
     Redis,
-    /// Redis for this host alone. Files take over when it fails, and the workspace returns to Redis when it is healthy
-    /// again.
+    /// Redis, for this machine only. The workspace fails over to SQLite during an outage, and switches back once Redis
+    /// is healthy again.
     Fallback,
-    /// Files only, never Redis.
+    /// SQLite only, never Redis.
     Files,
 }
 
@@ -41,7 +42,7 @@ impl BackendChoice {
         }
     }
 
-    /// Returns the choice as a word.
+    /// Returns the name of this choice, as it appears in JSON output.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -53,40 +54,42 @@ impl BackendChoice {
     }
 }
 
-/// Settings of a workspace: where its state is, and how it is reached.
+/// The configuration for a workspace, including where its state is stored and how to connect to it.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The worktree root, which paths are relative to.
     pub root: PathBuf,
-    /// The state directory, the same for all processes of the workspace.
+    /// The state directory, which all processes in the workspace must share.
     pub state_dir: PathBuf,
-    /// The namespace; none: the one that the state directory keeps.
+    /// The namespace, or `None` to use the one recorded in the state directory.
     pub namespace: Option<String>,
-    /// The Redis URL; none: that of the Redis that has served the workspace before.
+    /// The Redis URL, or `None` to use the server that the workspace used before, if any.
     pub redis_url: Option<String>,
-    /// Which engines may serve.
+    /// Which backends may be used.
     pub backend: BackendChoice,
-    /// What an acknowledged write to files survives.
+    /// What kind of crash an acknowledged SQLite write can survive.
     pub durability: Durability,
-    /// Time to live of a session after its last heartbeat; heartbeats are sent three times as often.
+    /// How long a session lasts after its last heartbeat. Three heartbeats are sent in each such period.
     pub session_ttl: Duration,
-    /// How much finished work is kept; the rest is deleted in the background. If the workspace's settings keep more,
-    /// they win. Once a session has raised a limit above its default, other processes on the host keep that much too.
+    /// How much finished work to keep. The rest is deleted in the background.
+    ///
+    /// If the workspace's settings keep more, they take precedence. Once a session has raised a limit above its
+    /// default, the higher limit also applies to other processes on the machine.
     pub retention: PruneHistory,
-    /// The approvers: only their signed votes count; none: votes need no signature.
+    /// The people whose signed votes count. If this is `None`, votes don't need to be signed.
     pub approvers: Option<Approvers>,
-    /// How long a call is retried while the engine is unreachable, before it returns `Unavailable`. A call that waits
-    /// is retried until its own time is over.
+    /// How long to retry a call while the backend is unreachable, before returning `Unavailable`. A call that waits for
+    /// something is retried until its own timeout.
     pub patience: Duration,
-    /// How long Redis may fail to answer, or refuse writes, before files take over. If nothing listens at its address
-    /// any more, they take over at once.
+    /// How long Redis can be unresponsive, or refuse writes, before the workspace fails over to SQLite. Failover is
+    /// immediate if nothing is listening at its address.
     pub detection: Duration,
-    /// How long Redis must be healthy before the workspace returns to it.
+    /// How long Redis must stay healthy before the workspace switches back to it.
     pub return_after: Duration,
 }
 
 impl Config {
-    /// Creates a configuration with defaults for a worktree and a state directory.
+    /// Creates the default configuration for a worktree and its state directory.
     #[must_use]
     pub fn new(root: impl Into<PathBuf>, state_dir: impl Into<PathBuf>) -> Self {
         Self {

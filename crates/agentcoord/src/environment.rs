@@ -1,7 +1,7 @@
 //! Environment variables and the directories derived from them.
 //!
-//! This is the only library module that looks at the process's environment, and only through an [`Environment`] that a
-//! program created for that purpose. Tests pass a fixed one instead.
+//! This is the only library module that reads the process's environment, and only through an [`Environment`] that the
+//! caller created for that purpose. Tests pass a fixed one instead.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -14,8 +14,8 @@ use agentcoord_system::machine::HOME;
 /// Variables that mark a shell as belonging to an agent: our own, the ones that coding agents set for their commands,
 /// and `AI_AGENT`, which several of them share.
 ///
-/// `CLAUDECODE` and other variables of editor terminals aren't listed, because people type there. Some coding agents,
-/// such as Aider, don't set any variable.
+/// `CLAUDECODE` and other variables that are set in editor terminals aren't listed, because people use those terminals.
+/// Some coding agents, such as Aider, don't set a variable at all.
 pub const AGENT_MARKERS: &[&str] = &[
     "AGENTCOORD_AGENT",
     "AGENTCOORD_SESSION",

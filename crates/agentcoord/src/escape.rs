@@ -11,7 +11,7 @@ use std::fmt::Display;
 
 use agentcoord_core::invisible::is_invisible;
 
-/// The most characters of another agent's text that are shown to a model.
+/// The maximum number of characters of another agent's text to show to a model.
 const MAX_EXCERPT_CHARS: usize = 300;
 
 /// The double quote, and the characters that a reader could take for one.
@@ -29,7 +29,7 @@ pub fn escape_block(text: &str) -> String {
     escape(text, &['\n', '\t'])
 }
 
-/// Puts text in double quotes that it can't close, on one line.
+/// Wraps text in double quotes, escaping it so that it can't close them or span several lines.
 #[must_use]
 pub fn quote(text: &str) -> String {
     let mut inner = String::with_capacity(text.len());
@@ -56,7 +56,8 @@ pub fn mention(name: impl Display) -> String {
     }
 }
 
-/// Formats an author such as `agent:NAME` or `human:NAME`. An agent's name is [mentioned](mention), since it chose it.
+/// Formats an author such as `agent:NAME` or `human:NAME`. Agents pick their own names, so those go through
+/// [`mention`].
 #[must_use]
 pub fn mention_author(author: &str) -> String {
     match author.strip_prefix("agent:") {

@@ -1,5 +1,5 @@
-//! A stream of a workspace's events, from any position in the log. Events are neither lost nor repeated, or a record
-//! says which ones are missing.
+//! Streams a workspace's events from any position in the log. Events are never repeated, and if any are missing, the
+//! stream says which.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Instant;
@@ -14,37 +14,38 @@ use crate::engine::Opened;
 use crate::session::CoordinationClient;
 use crate::updates::Updates;
 
-/// Events that are read at once.
+/// The number of events to read at a time.
 const PAGE: usize = 500;
-/// Number of remembered events; they are compared with the store to detect lost ones.
+/// The number of delivered events to remember, so that we can tell if the backend loses any.
 const REMEMBERED: usize = 4_096;
 
-/// An item of an event stream.
+/// An item in an event stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Live {
-    /// An event. The numbers are contiguous, except across a [`Live::Gap`] or a [`Live::Lost`].
+    /// An event. Event numbers are consecutive, except across a [`Live::Gap`] or a [`Live::Lost`].
     Event(Box<Event>),
-    /// Events that are missing in this stream because the log no longer has them. The state is in the store.
+    /// The stream skipped these events, because they're no longer in the log. Their effects are still part of the
+    /// workspace's state.
     Gap {
-        /// The first one.
+        /// The first skipped event.
         from: Csn,
-        /// The last one.
+        /// The last skipped event.
         to: Csn,
     },
-    /// The stream was to begin after an event that the log does not have. The number is from another workspace, or the
-    /// store came back without that event. The stream begins at the end of the log.
+    /// You asked to start after an event that's beyond the end of the log, so the stream starts at the end instead.
+    /// Either the number came from another workspace, or the backend lost that event in an outage.
     Ahead {
-        /// The number that was given.
+        /// The event number that you asked for.
         since: Csn,
-        /// The last event of the log.
+        /// The last event in the log.
         last: Csn,
     },
-    /// Events that were delivered but are no longer in the store, because it came back without its newest changes.
-    /// Their numbers will be used again.
+    /// These events were delivered, but the backend has since lost them along with its most recent changes. Their
+    /// numbers will be reused.
     Lost {
-        /// The first one.
+        /// The first lost event.
         from: Csn,
-        /// The last one.
+        /// The last lost event.
         to: Csn,
     },
 }
@@ -53,19 +54,19 @@ pub enum Live {
 #[derive(Debug)]
 pub struct EventStream {
     connection: Connection,
-    /// The last event that was delivered or skipped; none: begin with new events.
+    /// The last event that was delivered or skipped, or `None` to start with new events.
     after: Option<Csn>,
     ready: VecDeque<Live>,
-    /// Client and request number of the last delivered events.
+    /// The client and request number of each recently delivered event.
     given: BTreeMap<Csn, (Id, RequestNo)>,
     follower: Option<(u64, Box<dyn Follower>)>,
 }
 
 impl CoordinationClient {
-    /// Returns a stream of the events after number `since`, or from now on.
+    /// Returns a stream of the events after number `since`. Pass `None` to receive only new events.
     ///
     /// # Errors
-    /// `Unavailable` when the engine cannot be reached.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn events(&self, since: Option<Csn>) -> Result<Updates<Live>> {
         let mut events = self.connection().events(since);
         events.begin().await?;
@@ -76,8 +77,9 @@ impl CoordinationClient {
 }
 
 impl Connection {
-    /// Returns a stream of the events after number `since`, or from now on. It starts with the first
-    /// [`EventStream::next`].
+    /// Returns a stream of the events after number `since`. Pass `None` to receive only new events.
+    ///
+    /// The stream doesn't start until you call [`EventStream::begin`] or [`EventStream::next`].
     #[must_use]
     pub fn events(&self, since: Option<Csn>) -> EventStream {
         EventStream {
@@ -91,22 +93,23 @@ impl Connection {
 }
 
 impl EventStream {
-    /// Starts the stream, so that no event after this call is missed. [`EventStream::next`] does this too.
+    /// Starts the stream, so that it won't miss any event after this call. [`EventStream::next`] starts it
+    /// automatically.
     ///
     /// # Errors
-    /// As [`EventStream::next`].
+    /// The same as [`EventStream::next`].
     pub async fn begin(&mut self) -> Result<()> {
         self.advance(false).await
     }
 
-    /// Returns the next item; waits for it.
+    /// Waits for the next item and returns it.
     ///
     /// # Errors
-    /// `Unavailable` when the engine is unreachable for longer than the connection's patience. Ask again: the stream
-    /// continues where it was, on the engine that serves then.
+    /// `Unavailable` if the backend is unreachable for longer than the connection's patience. You can call this again,
+    /// and the stream will pick up where it left off, on whichever backend is active.
     ///
     /// # Cancel safety
-    /// Cancel-safe: nothing is lost.
+    /// This method is cancel safe. No items are lost if you drop the future.
     pub async fn next(&mut self) -> Result<Live> {
         loop {
             if let Some(live) = self.ready.pop_front() {
@@ -116,17 +119,17 @@ impl EventStream {
         }
     }
 
-    /// Returns the next item if it is known already; does not wait.
+    /// Returns the next item if it has already been received, without waiting.
     pub fn ready(&mut self) -> Option<Live> {
         self.ready.pop_front()
     }
 
-    /// Follows the engine that serves, waits out short outages and, if `wait` is set, waits for events.
+    /// Follows the active backend, riding out short outages. If `wait` is set, this also waits for events.
     #[boxed]
     async fn advance(&mut self, wait: bool) -> Result<()> {
         let mut retries = self.connection.retry_limit();
         while let Err(error) = self.attempt(wait).await {
-            // The engine that is opened next may lack events that were delivered, so the position is found anew.
+            // The next backend may be missing events that we've delivered, so we have to find our position again.
             self.follower = None;
             retries.wait_or_fail(error).await?;
         }
@@ -143,7 +146,7 @@ impl EventStream {
             Ok(()) = switches.changed(), if wait => Ok(()),
         };
         if let Err(error) = &outcome {
-            // Counted from now: the time spent waiting for events says nothing about the engine.
+            // Measure the outage from now, since time spent waiting for events says nothing about the backend's health.
             self.connection.has_failed(&opened, error, Instant::now()).await;
         }
         outcome
@@ -174,7 +177,7 @@ impl EventStream {
         if events.is_empty() && self.connection.has_moved_on(opened) {
             return Err(Error::Fenced {
                 epoch: opened.epoch,
-                reason: "another engine or epoch is now in use".to_owned(),
+                reason: "another backend or epoch is now in use".to_owned(),
             });
         }
         for event in events {
@@ -202,7 +205,7 @@ impl EventStream {
         self.ready.push_back(Live::Event(Box::new(event)));
     }
 
-    /// Finds the position of the stream on a newly opened engine.
+    /// Finds the stream's position on a newly opened backend.
     async fn find_position(&mut self, opened: &Opened) -> Result<()> {
         let engine = opened.store.engine();
         let last = engine.state().await?.0.csn;
@@ -215,7 +218,7 @@ impl EventStream {
             self.after = Some(last);
             return Ok(());
         }
-        // An event is lost if its number is beyond the log, or now belongs to another event.
+        // An event is lost if its number is past the end of the log, or now belongs to a different event.
         let kept = match self.given.first_key_value() {
             Some((first, _)) => engine.events(Csn(first.0.saturating_sub(1)), REMEMBERED).await?,
             None => Vec::new(),
@@ -237,7 +240,7 @@ impl EventStream {
             None => after,
         };
         self.after = Some(after);
-        // After a switch of the engine the log begins anew, and does not show the missing events.
+        // After a backend switch, the log starts out empty, so there may be no later event to reveal the gap.
         if last > after && engine.events(after, 1).await?.is_empty() {
             self.ready.push_back(Live::Gap {
                 from: Csn(after.0 + 1),

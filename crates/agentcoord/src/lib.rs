@@ -1,7 +1,7 @@
 //! A task queue, file locks, messages and approvals for AI agents that work together, across processes and machines.
 //!
 //! There's no server to set up. Processes on one machine share an SQLite database, and Redis connects several machines.
-//! The same workspace is open to Python programs, the `agentcoord` command and coding agents.
+//! Python programs, the `agentcoord` command and coding agents can all join the same workspace.
 //!
 //! # A short tour
 //!
@@ -54,8 +54,8 @@
 //!
 //! # Where to look next
 //!
-//! You make changes through the session. To list and search, get the [`Store`] from [`CoordinationClient::store`]; with
-//! [`Backend`] in scope, it gives you each component.
+//! You make changes through the session. To list and search, get the [`Store`] from [`CoordinationClient::store`], and
+//! import the [`Backend`] trait to access its components.
 //!
 //! | To | Start with | Read with |
 //! |---|---|---|
@@ -67,8 +67,8 @@
 //! | ask a person | [`CoordinationClient::request_approval`] | [`ApprovalWorkflow`] |
 //! | record a decision | [`CoordinationClient::log_decision`] | [`AuditLog`] |
 //!
-//! `docs/guides/rust.md` in the repository is a longer guide. The [`core`] crate has the raw requests and records, which most
-//! programs never need.
+//! For a longer guide, see `docs/guides/rust.md` in the repository. The [`core`] crate has the raw requests and
+//! records, which most programs never need.
 
 mod approval;
 pub mod approver;
@@ -178,7 +178,7 @@ pub use {
     workspace::Workspace,
 };
 
-/// Deletes a namespace with all its data.
+/// Deletes a namespace and all of its data.
 #[cfg_attr(not(document_internals), doc(hidden))]
 pub mod purge {
     pub use crate::engine::{Extent, Purge, Purged};

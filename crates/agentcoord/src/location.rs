@@ -43,7 +43,7 @@ impl AgentLocation {
         serde_json::to_string(self).ok()
     }
 
-    /// Names the tmux pane, or else the terminal device.
+    /// Returns the tmux pane if there is one, and the terminal device otherwise.
     #[must_use]
     pub fn terminal(&self) -> Option<String> {
         let pane = self.tmux.as_ref().map(|pane| format!("tmux {pane}"));
@@ -51,7 +51,7 @@ impl AgentLocation {
     }
 }
 
-/// A few words, such as `shop on login, pts/3`.
+/// Formats the location briefly, as in `shop on login, pts/3`.
 impl fmt::Display for AgentLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = self

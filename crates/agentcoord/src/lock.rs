@@ -1,4 +1,4 @@
-//! File locks of an agent.
+//! Acquiring, renewing and releasing file locks.
 
 use std::future::IntoFuture;
 use std::panic::Location;
@@ -20,28 +20,29 @@ use crate::lock_paths::lock_paths;
 use crate::session::{CoordinationClient, Pending, Standing, waits};
 
 impl CoordinationClient {
-    /// Describes a lock on one file. Awaiting it acquires the lock; see [`LockBuilder::wait`] for waiting in the queue.
+    /// Locks a file. Await the builder to acquire the lock. If it's already held, this fails immediately, unless you
+    /// set [`LockBuilder::wait`].
     ///
-    /// The path is relative to the session's directory, or absolute, or an `@name`; it must lie in the worktree. With a
-    /// trailing `/` it is the directory with everything below it. `*`, `?` and `**` match existing files.
+    /// The path can be absolute, relative to the session's directory, or an `@name`. Files must be inside the worktree.
+    /// A trailing `/` locks a directory and everything in it, and the wildcards `*`, `?` and `**` match existing files.
     ///
-    /// Each lock excludes all others, also those of this client, as a tokio `Mutex` does. A lock that is acquired
-    /// through [`FileLock::lock_file`] does not conflict with the lock that it is acquired through.
+    /// Like Tokio's `Mutex`, locks aren't reentrant, so two locks on the same file conflict even if they come from the
+    /// same client. To nest locks, acquire the inner one with [`FileLock::lock_file`].
     #[track_caller]
     pub fn lock_file(&self, path: impl Into<String>) -> LockBuilder {
         self.lock_files([path])
     }
 
-    /// Describes one lock on several files: all or none, with one fencing token.
+    /// Locks several files atomically, so you get either all of them or none. They share one lock and fencing token.
     #[track_caller]
     pub fn lock_files<P: Into<String>>(&self, paths: impl IntoIterator<Item = P>) -> LockBuilder {
         LockBuilder::new(self.clone(), Lane::default(), paths)
     }
 
-    /// Waits until a lock of this session has another standing than `known`, and returns it.
+    /// Waits until the standing of one of this session's locks differs from `known`, and returns the new standing.
     ///
     /// # Cancel safety
-    /// Cancel-safe.
+    /// This method is cancel safe.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn standing_of(&self, lock: &Grant, known: Standing) -> Standing {
         let (mut worse, mut session) = (self.standing(), self.standing());
@@ -66,10 +67,10 @@ impl CoordinationClient {
         }
     }
 
-    /// Asks the store whether a lock still covers all its paths.
+    /// Asks the backend whether a lock still covers all of its paths.
     #[boxed]
     async fn holds(&self, lock: &Grant) -> Result<bool> {
-        // Listens before it asks, so that no change is missed.
+        // Subscribe before checking, so that we don't miss a change.
         self.connection().subscribe_to_tickets().await?;
         let store = self.store().await?;
         for path in &lock.paths {
@@ -81,7 +82,7 @@ impl CoordinationClient {
     }
 }
 
-/// A lock to be acquired. Await it.
+/// Builds a lock request. Await it to acquire the lock.
 #[derive(Clone, Debug)]
 #[must_use = "a lock is taken when it is awaited"]
 pub struct LockBuilder {
@@ -97,7 +98,7 @@ pub struct LockBuilder {
 }
 
 impl LockBuilder {
-    /// Creates a request for a lock on some files within a lane of a session.
+    /// Creates a request to lock `paths` within one of the session's lanes.
     #[track_caller]
     pub(crate) fn new<P: Into<String>>(
         client: CoordinationClient,
@@ -117,47 +118,51 @@ impl LockBuilder {
         }
     }
 
-    /// Sets the purpose; shown to agents that wait for the lock.
+    /// Sets what the lock is for. This is shown to agents that are waiting for it.
     pub fn intent(mut self, intent: impl Into<String>) -> Self {
         self.intent = Some(intent.into());
         self
     }
 
-    /// Sets the time to live, which begins when the lock is granted. Default: the lock lasts as long as the session.
+    /// Makes the lock expire this long after it's granted. By default, it lasts as long as the session.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.ttl = Some(ttl);
         self
     }
 
-    /// Sets how long to wait in the queue; `Duration::MAX` is without limit. Default: not at all.
+    /// Sets how long to wait in line for the lock. Pass `Duration::MAX` to wait indefinitely. The default is not to
+    /// wait.
     pub fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
         self
     }
 
-    /// Makes the lock shared: other shared locks on the same files are possible. It cannot be upgraded; release it
-    /// first.
+    /// Requests a shared lock, which can coexist with other shared locks on the same files. It can't be upgraded, so
+    /// release it before you request an exclusive lock.
     pub fn shared(mut self) -> Self {
         self.mode = LockMode::Shared;
         self
     }
 
-    /// Names the task of this program that requests the lock. Deadlocks are detected between agents and between lanes,
-    /// not between two tasks of one lane.
+    /// Requests the lock in a named lane, which identifies one of your program's concurrent tasks. Deadlocks are
+    /// detected between agents and between lanes, but not between two tasks in the same lane.
     pub fn lane(mut self, lane: impl Into<String>) -> Self {
         self.lane = Some(lane.into());
         self
     }
 
-    /// Waits until the files are free, and acquires nothing: no other lock holds them, and no earlier request waits for
-    /// them. It blocks no later request, so the files may be locked again when this returns.
+    /// Waits until the files are free, without locking them.
+    ///
+    /// They're free once no other lock holds them and no earlier request is waiting for them. This doesn't block later
+    /// requests, so the files may be locked again by the time it returns.
     ///
     /// # Errors
-    /// `Held` when they were not free in time, `Deadlock` when the holder waits for a lock of this lane, `Stale` when
-    /// the session has ended.
+    /// - `Held` if the files didn't become free in time.
+    /// - `Deadlock` if their holder is waiting for one of this lane's locks.
+    /// - `Stale` if the session has ended.
     ///
     /// # Cancel safety
-    /// Cancel-safe: dropped, it leaves the queue.
+    /// This method is cancel safe. Dropping the future removes the request from the queue.
     pub async fn until_free(self) -> Result<()> {
         let body = self.request()?;
         let (connection, actor) = (self.client.connection(), self.client.actor());
@@ -175,8 +180,8 @@ impl LockBuilder {
         let root = &self.client.connection().config().root;
         let mut body = AcquireLock::new(lock_paths(root, self.client.cwd(), &self.paths)?);
         let named = self.lane.as_deref().map(Lane::named).transpose()?;
-        // Each guard is an owner of its own: an owner that asks again would get the lock that it has, and two guards
-        // would share it.
+        // Give each guard its own owner. An owner that asks twice gets back the lock it already holds, so two guards
+        // would end up sharing one lock.
         body.lane = named
             .as_ref()
             .unwrap_or(&self.within)
@@ -191,15 +196,15 @@ impl LockBuilder {
     async fn take(self) -> Result<FileLock> {
         let body = self.request()?;
         let (connection, actor) = (self.client.connection(), self.client.actor());
-        // Locks of dropped guards are released first. This request could be refused because of one that is about to go.
+        // Wait for dropped guards to release their locks, so that this request isn't refused because of one of them.
         tokio::select! {
             () = connection.cancellations().all_over() => {}
             () = self.client.lost() => {}
             () = tokio::time::sleep(self.wait.max(connection.config().patience)) => {
-                return Err(Error::unavailable("locks that were dropped earlier could not be released yet"));
+                return Err(Error::unavailable("timed out releasing locks that were dropped earlier"));
             }
         }
-        // Counted from before the request is sent, so that the deadline here is never later than the engine's.
+        // Start the clock before sending the request, so that our deadline is never later than the backend's.
         let sent = Instant::now();
         match self
             .warn_of_own_locks(&body.paths, connection.acquire(actor, body.clone()))
@@ -221,8 +226,9 @@ impl LockBuilder {
         }
     }
 
-    /// Waits for an answer. If that takes long and this process holds one of the paths, logs where that lock was
-    /// acquired: a task that waits for its own lock waits for ever, and looks like two tasks in turn.
+    /// Waits for a reply. If that takes a while and this process holds one of the paths, logs where that lock was
+    /// acquired. A task that waits for its own lock will wait forever, but we can't tell that apart from two tasks
+    /// taking turns.
     async fn warn_of_own_locks<T>(&self, paths: &[LockPath], answer: impl Future<Output = T>) -> T {
         tokio::pin!(answer);
         tokio::select! {
@@ -231,8 +237,8 @@ impl LockBuilder {
         }
         if let Some((path, at)) = self.client.connection().taken().overlapping(paths) {
             tracing::warn!(
-                "{} waits for {path}, which this program locked at {at}; if one task needs both locks, acquire the \
-                 second one through the first: lock.lock_file(..)",
+                "{} is waiting for {path}, which this program locked at {at}; if one task needs both locks, acquire \
+                 the second through the first, with lock.lock_file(..)",
                 self.at
             );
         }
@@ -272,9 +278,10 @@ impl IntoFuture for LockBuilder {
     }
 }
 
-/// A held lock. Dropping it releases it in the background; [`FileLock::release`] waits.
+/// A guard for a held lock. Dropping it releases the lock in the background. To wait until the lock is released, call
+/// [`FileLock::release`].
 #[derive(Debug)]
-#[must_use = "a lock that is dropped at once protects nothing"]
+#[must_use = "the lock is released as soon as it is dropped"]
 pub struct FileLock {
     client: CoordinationClient,
     lane: Lane,
@@ -285,52 +292,52 @@ pub struct FileLock {
 }
 
 impl FileLock {
-    /// Describes a lock that does not conflict with this one, for work on the same or more files while this lock is
-    /// held.
+    /// Requests a nested lock, which doesn't conflict with this one. Use it to lock the same file again, or another
+    /// one, while you hold this lock.
     #[track_caller]
     pub fn lock_file(&self, path: impl Into<String>) -> LockBuilder {
         self.lock_files([path])
     }
 
-    /// Describes one lock on several files that does not conflict with this one.
+    /// Like [`FileLock::lock_file`], but locks several files atomically.
     #[track_caller]
     pub fn lock_files<P: Into<String>>(&self, paths: impl IntoIterator<Item = P>) -> LockBuilder {
         LockBuilder::new(self.client.clone(), self.lane.clone(), paths)
     }
 
-    /// Hands the duty to release the lock over to the caller.
+    /// Makes the caller responsible for releasing the lock.
     pub(crate) fn into_grant(mut self) -> Grant {
         self.released = true;
         self.lock.clone()
     }
 
-    /// Returns the id of the lock, by which AgentCoord knows it.
+    /// Returns the number that identifies this lock.
     #[must_use]
     pub fn number(&self) -> Token {
         self.lock.number
     }
 
-    /// Returns the fencing token. Pass it to the protected resource, so that it can refuse a holder that was suspended
-    /// too long.
+    /// Returns the fencing token. Pass it to the resource you're protecting, so that the resource can reject a holder
+    /// that was paused for too long and lost the lock.
     #[must_use]
     pub fn token(&self) -> Token {
         self.lock.token
     }
 
-    /// Returns the paths in their canonical form, relative to the root of the worktree.
+    /// Returns the locked paths in canonical form, relative to the worktree root.
     #[must_use]
     pub fn paths(&self) -> &[LockPath] {
         &self.lock.paths
     }
 
-    /// Returns when the lock expires; none when it lasts as long as the session.
+    /// Returns when the lock expires, or `None` if it lasts as long as the session.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
 
-    /// Resolves when the lock is, or may be, no longer held: its deadline has passed, its session has ended or is in
-    /// doubt, or a person has revoked it.
+    /// Waits until the lock is lost, or may have been. That happens when it expires, when a person revokes it, or when
+    /// its session ends or can no longer be confirmed.
     pub async fn lost(&self) {
         let deadline = async {
             match self.deadline {
@@ -344,14 +351,15 @@ impl FileLock {
         }
     }
 
-    /// Runs a verb as this session under this lock: a write to tasks, threads, approvals or the audit log is refused
-    /// when the lock is no longer held.
+    /// Sends a raw request as this session, guarded by this lock. Writes to tasks, threads, approvals and the audit log
+    /// are refused if the lock is no longer held.
     ///
     /// # Errors
-    /// `Stale` when the lock has ended, and then nothing was written; those of the verb.
+    /// `Stale` if the lock is no longer held, in which case nothing is written. Otherwise, any error that the request
+    /// itself returns.
     ///
     /// # Cancel safety
-    /// As [`CoordinationClient::run`].
+    /// The same as [`CoordinationClient::run`].
     pub async fn run<V: Verb>(&self, body: V) -> Result<V::Reply> {
         self.client
             .connection()
@@ -360,10 +368,10 @@ impl FileLock {
             .await
     }
 
-    /// Sets the deadline to `ttl` from now.
+    /// Renews the lock, so that it expires `ttl` from now.
     ///
     /// # Errors
-    /// `Stale` when the lock is no longer held.
+    /// `Stale` if the lock is no longer held.
     pub async fn renew(&mut self, ttl: Duration) -> Result<()> {
         let sent = Instant::now();
         let body = RenewLock {
@@ -375,17 +383,17 @@ impl FileLock {
         Ok(())
     }
 
-    /// Releases the lock and waits until that is done.
+    /// Releases the lock and waits for confirmation.
     ///
     /// # Errors
-    /// `Stale` when the lock was no longer held: another agent may have written to the files meanwhile.
+    /// `Stale` if the lock had already been lost, which means that another agent may have changed the files.
     pub async fn release(mut self) -> Result<()> {
         let body = ReleaseLock {
             number: self.lock.number,
             paths: Vec::new(),
         };
         let outcome = self.client.run(body).await;
-        // Without an answer, the drop releases the lock in the background.
+        // If there was no reply, leave it to `Drop` to release the lock in the background.
         self.released = !matches!(outcome, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. }));
         outcome.map(drop)
     }

@@ -1,4 +1,4 @@
-//! Turns the paths and patterns that a caller names into canonical lock paths.
+//! Turns a caller's paths and patterns into canonical lock paths.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -14,17 +14,17 @@ use walkdir::WalkDir;
 use crate::checkout::named_by;
 use crate::real_path::resolve;
 
-/// Name of the lock on git's staging area.
+/// The name of the lock on git's staging area.
 const INDEX: &str = "@git/index";
 
-/// Returns the lock path of a given path: relative to `cwd`, inside `root`, with all symbolic links resolved, so that
-/// one file has one lock under all its names.
+/// Converts a path to its canonical lock path. `named` is resolved against `cwd` and must be inside `root`. Symlinks
+/// are followed, so that every name for a file maps to the same lock.
 ///
-/// The file need not exist yet. A directory stands for everything below it. A link that leads out of the root stands
-/// for itself. `@names` are used as they are, except that each worktree has its own `@git/index`.
+/// The file doesn't have to exist yet. A directory covers everything in it. A symlink that points outside the root
+/// isn't followed. `@names` are used as is, except that each worktree has its own `@git/index`.
 ///
 /// # Errors
-/// `Invalid` for paths outside the root and for everything that [`LockPath::parse`] refuses.
+/// `Invalid` if the path is outside the root, or if [`LockPath::parse`] rejects it.
 pub fn lock_path(root: &Path, cwd: &Path, named: &str) -> Result<LockPath> {
     if named == INDEX
         && let Some(worktree) = linked_worktree(root)
@@ -39,38 +39,38 @@ pub fn lock_path(root: &Path, cwd: &Path, named: &str) -> Result<LockPath> {
     let relative = found.strip_prefix(root).map_err(|_| outside())?;
     let parts: Option<Vec<&str>> = relative.iter().map(OsStr::to_str).collect();
     let text = parts
-        .ok_or_else(|| Error::invalid("path", named, "a path in UTF-8"))?
+        .ok_or_else(|| Error::invalid("path", named, "a UTF-8 path"))?
         .join("/");
     let is_subtree = matches!(named.rsplit(is_separator).next(), Some("" | "." | "..")) || is_directory(&found);
     LockPath::parse(&if is_subtree { format!("{text}/") } else { text })
 }
 
-/// Returns the name of a linked worktree; none for the main one, and where there is no repository.
+/// Returns the name of a linked worktree, or `None` for the main worktree or outside a repository.
 fn linked_worktree(root: &Path) -> Option<String> {
     let private = named_by(&root.join(".git"))?;
     let is_worktree = private.parent()?.file_name()? == "worktrees";
     is_worktree.then(|| private.file_name().map(|name| name.to_string_lossy().into_owned()))?
 }
 
-/// Returns whether a path is a directory and not a link to one.
+/// Returns whether a path is a directory, without following symlinks.
 fn is_directory(path: &Path) -> bool {
     path.symlink_metadata().is_ok_and(|found| found.is_dir())
 }
 
-/// Returns the canonical lock paths of the given paths, in order and without duplicates. `*`, `?` and `**` stand for
-/// existing files.
+/// Converts paths to canonical lock paths, sorted and deduplicated. The wildcards `*`, `?` and `**` expand to existing
+/// files.
 ///
-/// `**` matches any number of directories. Brackets and braces have no special meaning, and neither has a pattern that
-/// is the name of an existing file. A pattern that ends with `/` matches directories with everything below them, any
-/// other one files. Names that begin with a dot match only if the pattern has the dot. Links to directories are not
-/// followed.
+/// `**` matches any number of directories. Brackets and braces have no special meaning, and a pattern is taken
+/// literally if a file has exactly that name. A pattern that ends in `/` matches directories, including everything in
+/// them, while any other pattern matches files. Dotfiles only match if the pattern includes the dot. Symlinks to
+/// directories aren't followed.
 ///
 /// # Errors
-/// As [`lock_path`]; `Invalid` for a pattern without a match, or with more matches than one request may name.
+/// The same as [`lock_path`], plus `Invalid` if a pattern matches nothing, or more paths than one request allows.
 pub fn lock_paths<S: AsRef<str>>(root: &Path, cwd: &Path, named: &[S]) -> Result<Vec<LockPath>> {
     let mut paths = BTreeSet::new();
     for word in named.iter().map(AsRef::as_ref) {
-        // A long path of Windows begins with `\\?\`.
+        // Extended-length paths on Windows start with `\\?\`, which isn't a wildcard.
         let has_sign = word.trim_start_matches(r"\\?\").contains(['*', '?']);
         let is_pattern = has_sign && !word.starts_with('@') && !word.contains('\0');
         if is_pattern && cwd.join(word).symlink_metadata().is_err() {
@@ -104,11 +104,11 @@ fn matches(root: &Path, cwd: &Path, word: &str) -> Result<BTreeSet<LockPath>> {
         cwd
     };
     let base = from.join(fixed.join("/"));
-    let base = real(&base).map_err(|e| refuse(format!("a pattern in a directory that is there ({e})")))?;
+    let base = real(&base).map_err(|e| refuse(format!("a pattern in an existing directory ({e})")))?;
     if !base.starts_with(root) {
         return Err(refuse(format!("a path inside {}", root.display())));
     }
-    // Brackets and braces are common in names of files, such as `[id].tsx`.
+    // Brackets and braces are common in file names, such as `[id].tsx`.
     let literal = |c: char| {
         if matches!(c, '*' | '?') {
             c.to_string()
@@ -127,7 +127,7 @@ fn matches(root: &Path, cwd: &Path, word: &str) -> Result<BTreeSet<LockPath>> {
         require_literal_separator: true,
         require_literal_leading_dot: true,
     };
-    // Hidden directories such as `.git` can be large, so they are read only if the pattern can match there.
+    // Hidden directories such as `.git` can be large, so only read them if the pattern could match there.
     let hidden = rest.iter().any(|part| part.starts_with('.'));
     let depth = if rest.contains(&"**") { usize::MAX } else { rest.len() };
     let walk = WalkDir::new(&base)
@@ -138,7 +138,7 @@ fn matches(root: &Path, cwd: &Path, word: &str) -> Result<BTreeSet<LockPath>> {
     let mut found = BTreeSet::new();
     for entry in walk.filter_entry(|e| hidden || e.depth() == 0 || !e.file_name().as_encoded_bytes().starts_with(b"."))
     {
-        let entry = entry.map_err(|e| refuse(format!("a pattern over directories that can be read ({e})")))?;
+        let entry = entry.map_err(|e| refuse(format!("a pattern that only covers readable directories ({e})")))?;
         let relative = entry.path().strip_prefix(&base).unwrap_or(entry.path());
         let is_link_to_directory = entry.path_is_symlink() && entry.path().is_dir();
         let is_wanted = entry.file_type().is_dir() == subtrees && !is_link_to_directory;
@@ -148,16 +148,16 @@ fn matches(root: &Path, cwd: &Path, word: &str) -> Result<BTreeSet<LockPath>> {
         let path = entry.path();
         let path = path
             .to_str()
-            .ok_or_else(|| Error::invalid("path", path.to_string_lossy(), "a path in UTF-8"))?;
+            .ok_or_else(|| Error::invalid("path", path.to_string_lossy(), "a UTF-8 path"))?;
         found.insert(lock_path(root, root, path)?);
         if found.len() > PATHS {
             return Err(refuse(format!(
-                "a pattern of at most {PATHS} files; or a directory with everything in it, as `src/`"
+                "a pattern that matches at most {PATHS} files, or a whole directory such as `src/`"
             )));
         }
     }
     if found.is_empty() {
-        return Err(refuse("a pattern that some file matches".to_owned()));
+        return Err(refuse("a pattern that matches at least one file".to_owned()));
     }
     Ok(found)
 }

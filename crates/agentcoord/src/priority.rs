@@ -1,11 +1,11 @@
 //! Task priorities as people and other tools write them.
 
-/// Some text isn't a priority.
+/// The error returned when text can't be parsed as a priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("use 1 to 5, or low, normal, high, or P0 to P4")]
 pub struct PriorityError;
 
-/// Parses a number from 1 to 5, or a word such as `high`. `P0` to `P4` count the other way round, as in most trackers.
+/// Parses a number from 1 to 5, or a word such as `high`. `P0` to `P4` run the other way, as in most issue trackers.
 pub fn parse(text: &str) -> Result<u8, PriorityError> {
     match text.trim().to_lowercase().as_str() {
         "low" | "lowest" | "minor" => Ok(1),

@@ -1,18 +1,18 @@
-//! The one form of a path that all its spellings lead to: without links, and with the letters of its file.
+//! Canonicalizes paths, by resolving symlinks and spelling each name the way it's stored on disk.
 
 use std::path::{Component, Path, PathBuf};
 
 use agentcoord_system::files::real;
 use unicode_normalization::UnicodeNormalization;
 
-/// Maximum number of links in a chain, as on Linux.
+/// The maximum length of a chain of symlinks, which is the same as Linux's limit.
 const LINKS: usize = 40;
 
-/// Returns a path without `.`, `..` and links; none when it cannot be resolved. The path need not exist. If the last
-/// part is a link out of `root`, it is not followed.
+/// Resolves `.`, `..` and symlinks in a path that doesn't have to exist. Returns `None` if that's not possible. If the
+/// last component is a symlink that points outside `root`, it isn't followed.
 pub(crate) fn resolve(path: &Path, root: &Path) -> Option<PathBuf> {
-    // A file that exists, which is the usual case, takes one look. If the file system ignores case, this returns the
-    // name as it is stored.
+    // Usually the file exists, and one lookup is enough. On a case-insensitive file system, this also returns the name
+    // in its stored case.
     if let Some(found) = real(path).ok().filter(|found| found.starts_with(root)) {
         return Some(found);
     }
@@ -31,7 +31,7 @@ pub(crate) fn resolve(path: &Path, root: &Path) -> Option<PathBuf> {
     None
 }
 
-/// Returns a path without `.` and `..`, with the links of its parents resolved.
+/// Resolves `.` and `..`, and any symlinks in the path's parent directories.
 pub(crate) fn resolve_parents(path: &Path) -> Option<PathBuf> {
     let mut clean = PathBuf::new();
     for part in path.components() {
@@ -59,8 +59,9 @@ pub(crate) fn resolve_parents(path: &Path) -> Option<PathBuf> {
     }
 }
 
-/// Returns a path with the names that its files have. Unicode has two forms of letters such as `ü`: one character, or
-/// `u` with a mark. What does not exist gets the short form, which most programs write.
+/// Spells each component the way it's stored on disk. Unicode can represent a letter such as `ü` either as one
+/// character or as `u` plus a combining mark. Names that don't exist yet get the composed form (NFC), which most
+/// programs use.
 fn as_stored(path: &Path) -> PathBuf {
     if path.as_os_str().is_ascii() || path.symlink_metadata().is_ok() {
         return path.to_owned();

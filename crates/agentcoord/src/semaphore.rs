@@ -1,8 +1,8 @@
-//! A semaphore that is shared by every process and host of a workspace.
+//! A semaphore that's shared by every process and machine in a workspace.
 //!
 //! Permit `N` of the semaphore `NAME` is an ordinary lock on `@NAME/N`, so crash recovery, revocation and failover work
-//! as they do for any lock. A lock on `@NAME` itself is the gate: only its holder looks for a permit, which serves
-//! requests in the order they were made.
+//! as they do for any lock. A lock on `@NAME` itself acts as a gate. Only its holder looks for a permit, so requests
+//! are granted in the order they were made.
 
 use std::future::IntoFuture;
 use std::ops::Deref;
@@ -51,7 +51,7 @@ pub struct Semaphore {
 }
 
 impl Semaphore {
-    /// Describes a request for a permit. Awaiting it waits in line until one is free.
+    /// Requests a permit. Await the builder to wait in line until one is free.
     ///
     /// Deadlocks over permits aren't detected, so avoid waiting for anything else while you hold one.
     pub fn acquire(&self) -> PermitBuilder {
@@ -66,7 +66,7 @@ impl Semaphore {
     /// Lists the permits that are in use, each with its slot number and its lock.
     ///
     /// # Errors
-    /// `Unavailable` when the backend can't be reached.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn holders(&self) -> Result<Vec<(usize, Lock)>> {
         let prefix = format!("@{}/", self.name);
         let mut holders = Vec::new();
@@ -102,9 +102,9 @@ impl Semaphore {
     }
 }
 
-/// A request for a permit. Await it.
+/// Builds a permit request. Await it to acquire the permit.
 ///
-/// It fails with `Held` if no permit became free in time. Dropping the future leaves the line.
+/// The request fails with `Held` if no permit becomes free in time. Dropping the future gives up your place in line.
 #[derive(Clone, Debug)]
 #[must_use = "a permit is acquired when the request is awaited"]
 pub struct PermitBuilder {
@@ -115,7 +115,7 @@ pub struct PermitBuilder {
 }
 
 impl PermitBuilder {
-    /// Sets the purpose, which is shown to those who wait.
+    /// Sets what the permit is for. This is shown to anyone who's waiting.
     pub fn intent(mut self, intent: impl Into<String>) -> Self {
         self.intent = Some(intent.into());
         self
@@ -127,7 +127,7 @@ impl PermitBuilder {
         self
     }
 
-    /// Limits the wait. With zero, the request only takes a permit that's free now. Default: no limit.
+    /// Sets how long to wait. Pass zero to take a permit only if one is free right now. By default, there's no limit.
     pub fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
         self
@@ -239,10 +239,10 @@ impl Permit {
         self.slot
     }
 
-    /// Releases the permit and waits until that's done.
+    /// Releases the permit and waits for confirmation.
     ///
     /// # Errors
-    /// As [`FileLock::release`].
+    /// The same as [`FileLock::release`].
     pub async fn release(self) -> Result<()> {
         self.lock.release().await
     }

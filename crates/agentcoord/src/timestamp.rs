@@ -9,7 +9,7 @@ pub enum TimestampError {
     #[error("expected a time such as 2026-01-31T12:00:00Z")]
     Malformed,
     /// It's before the Unix epoch.
-    #[error("a time after 1970")]
+    #[error("expected a time in 1970 or later")]
     BeforeEpoch,
 }
 

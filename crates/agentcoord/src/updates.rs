@@ -1,4 +1,4 @@
-//! Endless streams: events, messages for an agent, messages of a thread.
+//! Endless streams of events, an agent's messages or a thread's messages.
 
 use std::fmt;
 use std::pin::Pin;
@@ -8,9 +8,9 @@ use agentcoord_core::{Error, Result};
 use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use tokio::task::JoinSet;
 
-/// An endless [`Stream`]. After an error, ask again: it continues where it was.
+/// An endless [`Stream`]. You can keep polling it after an error, and it will pick up where it left off.
 ///
-/// Dropping the future of [`Updates::next`] loses nothing.
+/// [`Updates::next`] is cancel safe, so no items are lost if you drop its future.
 pub struct Updates<T> {
     items: BoxStream<'static, Result<T>>,
 }
@@ -22,15 +22,15 @@ impl<T> fmt::Debug for Updates<T> {
 }
 
 impl<T: Send + 'static> Updates<T> {
-    /// Creates a stream from a source, and a function that returns its next item.
+    /// Creates a stream from a source and a function that fetches the source's next item.
     pub(crate) fn of<S, F>(source: S, next: impl Fn(S) -> F + Send + 'static) -> Self
     where
         S: Send + 'static,
         F: Future<Output = (Result<T>, S)> + Send + 'static,
     {
         let next = move |source| {
-            // On a task of its own: a future that is no longer polled would keep its place in the queues of the engine,
-            // and stop all other calls of the client.
+            // Run this as a separate task. A future that stopped being polled would keep its place in the backend's
+            // queues and block all of the client's other calls.
             let mut item = JoinSet::new();
             item.spawn(next(source));
             async move { item.join_next().await?.ok() }
@@ -40,10 +40,10 @@ impl<T: Send + 'static> Updates<T> {
         }
     }
 
-    /// Returns the next item; waits for it.
+    /// Waits for the next item and returns it.
     ///
     /// # Errors
-    /// `Unavailable` when the engine is unreachable for longer than the connection's patience; `Stale` when the session
+    /// `Unavailable` if the backend is unreachable for longer than the connection's patience, or `Stale` if the session
     /// has ended.
     pub async fn next(&mut self) -> Result<T> {
         self.items

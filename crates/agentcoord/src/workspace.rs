@@ -1,4 +1,4 @@
-//! Finds a workspace: its worktree root and its state directory.
+//! Finds a workspace's worktree root and state directory.
 
 use std::path::{Path, PathBuf};
 
@@ -10,36 +10,37 @@ use agentcoord_system::files::real;
 use crate::checkout::{named_by, text};
 use crate::real_path::resolve_parents;
 
-/// Name of the state directory, inside git's common directory or the user's state home.
+/// The name of the state directory, inside git's common directory or the user's state home.
 const STATE: &str = "agentcoord";
 
-/// Name of the directory that each workspace of jj has.
+/// The name of the metadata directory in every jj workspace.
 const JJ: &str = ".jj";
 
 /// A directory in which agents work together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Workspace {
-    /// The worktree root, canonical.
+    /// The canonical path of the worktree root.
     pub root: PathBuf,
-    /// The git directory that all worktrees of the repository share; none outside of a git worktree.
+    /// The git directory that all of the repository's worktrees share, or `None` outside git.
     pub git_dir: Option<PathBuf>,
-    /// The state directory: shared by all worktrees of one repository.
+    /// The state directory, which all of the repository's worktrees share.
     pub state_dir: PathBuf,
 }
 
 impl Workspace {
     /// Finds the workspace that a directory belongs to.
     ///
-    /// Inside a git worktree the root is the worktree's and the state lies in the repository's common directory, so
-    /// that all worktrees share it. Workspaces of jj share the state of the first one. Elsewhere the directory itself
-    /// is the root.
+    /// Inside a git worktree, the root is the worktree's root, and state is stored in the repository's common directory
+    /// so that all worktrees share it. Similarly, all jj workspaces share the first one's state. Anywhere else, the
+    /// directory itself is the root.
     ///
-    /// `state_home` is the user's directory for state. The state lies there outside of git, under a hash of the
-    /// directory, and when the repository is on no disk of this machine.
+    /// `state_home` is the user's state directory. Outside git, state is stored there under a hash of the directory's
+    /// path. It's also used for repositories that aren't on a local disk.
     ///
     /// # Errors
-    /// `Invalid` when the directory does not exist, or is no git worktree and no `state_home` was given; `Refused` when
-    /// another user owns the worktree or its git directory, unless git's `safe.directory` names it.
+    /// - `Invalid` if the directory doesn't exist, or if it isn't in a git worktree and there's no `state_home`.
+    /// - `Refused` if another user owns the worktree or its git directory, unless it's listed in git's
+    ///   `safe.directory`.
     pub fn discover(dir: &Path, state_home: Option<&Path>) -> Result<Self> {
         let start = real(dir).map_err(|e| {
             Error::invalid(
@@ -50,7 +51,7 @@ impl Workspace {
         })?;
         let mut found: Option<(&Path, PathBuf)> = None;
         for root in start.ancestors() {
-            // A submodule keeps its repository inside that of the surrounding worktree, and belongs to that workspace.
+            // A submodule's repository is stored inside its superproject's, and belongs to the same workspace.
             let is_around = |git: &PathBuf| found.as_ref().is_none_or(|(_, inner)| inner.starts_with(git));
             let dot_git = root.join(".git");
             if let Some(git) = git_common_dir(&dot_git).filter(is_around) {
@@ -74,7 +75,7 @@ impl Workspace {
         }
     }
 
-    /// Returns a workspace with the state of a repository, or else that of a directory.
+    /// Builds a workspace whose state belongs to the repository if there is one, and to `directory` otherwise.
     fn new(root: &Path, git_dir: Option<PathBuf>, directory: &Path, state_home: Option<&Path>) -> Result<Self> {
         let state_dir = match (&git_dir, state_home) {
             (Some(git), home) => match home.filter(|home| home.is_absolute()) {
@@ -97,14 +98,14 @@ impl Workspace {
         })
     }
 
-    /// Returns whether the state directory exists or can be created, and can be written.
+    /// Returns whether the state directory is writable, or can be created.
     #[must_use]
     pub fn can_keep_state(&self) -> bool {
         StateDir::can_be_at(&self.state_dir)
     }
 
-    /// Resolves all links of a path, which need not exist yet. Returns none when the result is outside of the worktree
-    /// and its git directory.
+    /// Resolves all symlinks in a path, which doesn't have to exist yet. Returns `None` if the result is outside both
+    /// the worktree and its git directory.
     #[must_use]
     pub fn within(&self, path: &Path) -> Option<PathBuf> {
         let real = real(path).ok().or_else(|| resolve_parents(path))?;
@@ -113,8 +114,8 @@ impl Workspace {
     }
 }
 
-/// Creates the state directory of a repository that is on no disk of this machine, if `state_dir` is that directory.
-/// Returns it, and the place that it would have in the git directory.
+/// If `state_dir` is the relocated state directory of a repository that isn't on a local disk, creates it. Returns its
+/// path, along with the path that it would normally have in the git directory.
 pub(crate) fn settle(root: &Path, state_dir: &Path) -> Result<Option<(PathBuf, PathBuf)>> {
     let git = || git_common_dir(&root.join(".git")).or_else(|| git_common_dir(&first_workspace(root)?.join(".git")));
     let home = state_dir
@@ -130,8 +131,8 @@ pub(crate) fn settle(root: &Path, state_dir: &Path) -> Result<Option<(PathBuf, P
     Ok(Some((relocation::settle(&beside, home)?, beside)))
 }
 
-/// Returns the first workspace of a jj repository, given the root of any of them. The others name the repository in a
-/// file.
+/// Given the root of any workspace in a jj repository, returns the root of the first one. The other workspaces have a
+/// file that points to the repository.
 fn first_workspace(root: &Path) -> Option<PathBuf> {
     let jj = root.join(JJ);
     let repository = real(&jj.join(text(&jj.join("repo")).as_deref().map_or("repo", str::trim))).ok()?;
@@ -139,23 +140,23 @@ fn first_workspace(root: &Path) -> Option<PathBuf> {
     is_repository.then(|| repository.ancestors().nth(2).map(ToOwned::to_owned))?
 }
 
-/// Returns the common directory of the repository that a `.git` entry belongs to; none when it leads to no repository.
+/// Returns the common directory of the repository that a `.git` entry belongs to, or `None` if it doesn't lead to one.
 fn git_common_dir(dot_git: &Path) -> Option<PathBuf> {
-    // The private directory of a linked worktree names the common one.
+    // A linked worktree's private directory points to the common one.
     let private = if dot_git.is_dir() {
         dot_git.to_owned()
     } else {
         named_by(dot_git)?
     };
     let common = text(&private.join("commondir")).map_or(private.clone(), |common| private.join(common.trim()));
-    // These are the parts that git asks for. HEAD can be a link to a branch that does not exist yet.
+    // Git checks for the same entries. HEAD can be a symlink to a branch that doesn't exist yet.
     let is_repository = private.join("HEAD").symlink_metadata().is_ok()
         && common.join("objects").is_dir()
         && common.join("refs").is_dir();
     if is_repository { real(&common).ok() } else { None }
 }
 
-/// Refuses a repository if another user owns a part of it: that user would control its configuration and state
+/// Refuses a repository if another user owns any part of it, since that user would control its configuration and state
 /// (CVE-2022-24765).
 fn check_owner(root: &Path, parts: [&Path; 3]) -> Result<()> {
     for part in parts {
@@ -163,12 +164,12 @@ fn check_owner(root: &Path, parts: [&Path; 3]) -> Result<()> {
             Error::invalid(
                 "dir",
                 part.display().to_string(),
-                format!("a repository that can be read ({e})"),
+                format!("a readable repository ({e})"),
             )
         })?;
         if let Some(uid) = owner.filter(|_| !is_safe(root)) {
             let reason = format!(
-                "{} belongs to another user (uid {uid}); to accept the repository: git config --global --add \
+                "{} belongs to another user (uid {uid}); to trust this repository, run: git config --global --add \
                  safe.directory {}",
                 part.display(),
                 root.display()

@@ -292,7 +292,7 @@ fn vote_that_does_not_count_is_refused_shown_and_audited() {
     ] {
         let refused = mallory.run(words);
         assert!(
-            refused.exit == 5 && refused.stderr.contains("belongs to no approver"),
+            refused.exit == 5 && refused.stderr.contains("does not belong to any approver"),
             "{}",
             refused.stderr
         );

@@ -1,4 +1,4 @@
-//! Counts votes by their signatures, against the terms of the request.
+//! Counts the votes that have valid signatures and meet the terms of the request.
 
 use agentcoord_core::approval::{Approval, ApprovalRecord, RequestApproval, Verdict, Vote, same_name};
 use agentcoord_core::ids::Id;
@@ -6,8 +6,7 @@ use agentcoord_core::time::WallMs;
 
 use super::{Doubt, Roll, spell};
 
-/// Terms of a request, as the counting process knows them. They are not read from the store if the requester knows
-/// them.
+/// The terms of an approval request. A requester that knows them uses its own copy rather than trusting the backend's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Terms {
     pub(crate) id: Id,
@@ -57,7 +56,7 @@ impl From<&RequestApproval> for Terms {
     }
 }
 
-/// A count of votes: each person and each key counts once.
+/// A running tally of votes, in which each person and each key counts once.
 #[derive(Debug)]
 pub(crate) struct Counting<'a> {
     pub(crate) roll: &'a Roll,
@@ -66,7 +65,7 @@ pub(crate) struct Counting<'a> {
     pub(crate) expires_at: WallMs,
     pub(crate) requested_by: &'a str,
     pub(crate) now: WallMs,
-    /// Names and key fingerprints that were counted.
+    /// The names and key fingerprints counted so far.
     seen: Vec<(String, String)>,
     yes: u32,
     no: u32,
@@ -124,7 +123,7 @@ impl<'a> Counting<'a> {
         Ok(())
     }
 
-    /// Returns the numbers of approvals and rejections.
+    /// Returns the number of votes for and against.
     pub(crate) fn result(&self) -> (u32, u32) {
         (self.yes, self.no)
     }

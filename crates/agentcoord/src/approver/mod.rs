@@ -1,7 +1,7 @@
-//! Keys of the approvers, in OpenSSH format, and the verification of signed votes.
+//! Approvers' OpenSSH keys, and verification of signed votes.
 //!
-//! Nothing here trusts the store: a vote counts only if its signature is valid. The rules keep signatures and do not
-//! verify them, because scripts on Redis could not.
+//! Nothing here trusts the backend: a vote only counts if its signature is valid. The coordination rules store
+//! signatures without verifying them, because Redis scripts have no way to.
 
 mod count;
 mod signature;
@@ -21,27 +21,27 @@ pub(crate) use count::{Counting, Terms};
 pub use signature::Doubt;
 pub use signers::Roll;
 
-/// The SSH signature namespace of votes (`ssh-keygen -Y sign -n`).
+/// The SSH signature namespace for votes (`ssh-keygen -Y sign -n`).
 pub const SIGNATURE_NAMESPACE: &str = "agentcoord-approval";
 
-/// Maximum size of a list of keys, in bytes.
+/// The maximum size of a key list, in bytes.
 const LIST: u64 = 1024 * 1024;
 
-/// The approvers, given by the files that list their keys. Only their signed votes count.
+/// The files that list the approvers' keys. Only votes signed by an approver count.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Approvers {
     /// Names and keys, in the format of `ssh-keygen`'s allowed signers files.
     pub allowed_signers: KeyList,
-    /// Revoked keys: public keys, one a line.
+    /// Revoked public keys, one per line.
     pub revoked_keys: Option<KeyList>,
 }
 
 /// A file that lists keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeyList {
-    /// Read for each decision, so a change takes effect at once.
+    /// A file that's reread for each decision, so changes take effect immediately.
     File(PathBuf),
-    /// Content that was read before; later changes of the file have no effect.
+    /// A file and its contents, which were read earlier. Later changes to the file have no effect.
     Read(PathBuf, Vec<u8>),
 }
 
@@ -52,7 +52,7 @@ impl From<PathBuf> for KeyList {
 }
 
 impl KeyList {
-    /// Returns the path of the file, also when its content was read before.
+    /// Returns the file's path, even if its contents have already been read.
     #[must_use]
     pub fn path(&self) -> &Path {
         let (Self::File(path) | Self::Read(path, _)) = self;
@@ -67,25 +67,25 @@ impl KeyList {
     }
 }
 
-/// Reads a file that the setting `field` names. It must be a regular file of at most a mebibyte.
+/// Reads the file that the `field` setting points to. It must be a regular file no larger than 1 MiB.
 ///
 /// # Errors
-/// `Invalid` naming the setting and the file.
+/// `Invalid` if the file can't be read. The error names the setting and the file.
 pub fn read_named(field: &'static str, path: &Path) -> Result<Vec<u8>> {
     agentcoord_fs::open::read_named(path, LIST).map_err(|e| {
         Error::invalid(
             field,
             path.display().to_string(),
-            format!("a file of at most 1 MiB that can be read ({e})"),
+            format!("a readable file no larger than 1 MiB ({e})"),
         )
     })
 }
 
 impl Approvers {
-    /// Reads the files, except those that were read before.
+    /// Loads the key lists, reading any files that haven't been read yet.
     ///
     /// # Errors
-    /// `Invalid` naming the file and line that cannot be read: then no vote counts.
+    /// `Invalid` if a list can't be read or parsed, in which case no votes count. The error names the file and line.
     pub fn read(&self) -> Result<Roll> {
         let allowed = &self.allowed_signers;
         let mut roll =
@@ -99,9 +99,9 @@ impl Approvers {
     }
 }
 
-/// Returns the text that a person signs for a verdict, byte for byte: six lines, each of which ends with a line feed.
+/// Returns the exact text that a person signs to cast a vote. It has six lines, each ending in a line feed.
 ///
-/// `ssh-keygen -Y sign -n agentcoord-approval` over this text creates the signature of a vote.
+/// To sign a vote, run `ssh-keygen -Y sign -n agentcoord-approval` on this text.
 #[must_use]
 pub fn statement(namespace: &str, approval: &Approval, verdict: Verdict) -> String {
     spell(namespace, &approval.id, &approval.digest, verdict, approval.expires_at)

@@ -1,4 +1,4 @@
-//! Verifies a signature on a text, in the format SSHSIG that `ssh-keygen -Y sign` writes.
+//! Verifies signatures in the SSHSIG format, which `ssh-keygen -Y sign` produces.
 
 use std::fmt;
 
@@ -12,44 +12,44 @@ use ssh_key::{Algorithm, EcdsaCurve, HashAlg, Mpint, SshSig};
 
 use super::SIGNATURE_NAMESPACE;
 
-/// The longest modulus of an RSA key that can be checked, in bytes.
+/// The longest RSA modulus that we can verify, in bytes.
 const LONGEST_RSA: usize = 1024;
 
-/// Reason why a vote does not count.
+/// Why a vote doesn't count.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Doubt {
-    /// It has no signature.
+    /// The vote isn't signed.
     Unsigned,
-    /// The signature cannot be read, or is of an unsupported kind.
+    /// The signature is malformed, or uses an unsupported algorithm.
     Unreadable(String),
-    /// The signature was made for another purpose, which the text names.
+    /// The signature was made for a different SSH signature namespace, which this variant holds.
     OtherPurpose(String),
-    /// The signature does not match this verdict: it belongs to another approval, content, verdict or expiry, or is
-    /// invalid.
+    /// The signature doesn't match this vote. Either it's invalid, or it was made for a different approval, content,
+    /// verdict or expiry time.
     Forged,
-    /// The key is not listed.
+    /// The key isn't listed.
     UnknownKey(String),
-    /// The key is listed, but not under the name of the voter.
+    /// The key is listed, but not under the voter's name.
     NotTheirKey(String),
     /// The key is listed, but not for approvals.
     OtherUse(String),
-    /// The key is listed for another period.
+    /// The key is listed, but has expired or isn't valid yet.
     KeyNotValidNow(String),
-    /// The key is revoked.
+    /// The key has been revoked.
     KeyRevoked(String),
     /// The same person, or the same key, has already voted.
     VotedBefore,
     /// The voter requested the approval.
     OwnRequest,
-    /// The approval is limited to certain voters, and this one is not among them.
+    /// The voter isn't one of the approval's eligible voters.
     NotEligible,
-    /// The voter is not a person.
+    /// The voter isn't a person.
     NotAPerson,
 }
 
 impl Doubt {
-    /// Returns the reason as a snake_case word.
+    /// Returns the reason as a snake_case identifier.
     #[must_use]
     pub fn word(&self) -> &'static str {
         match self {
@@ -74,7 +74,7 @@ impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unsigned => f.write_str("it is not signed"),
-            Self::Unreadable(why) => write!(f, "its signature cannot be read: {why}"),
+            Self::Unreadable(why) => write!(f, "its signature could not be read: {why}"),
             Self::OtherPurpose(given) => {
                 write!(
                     f,
@@ -83,20 +83,20 @@ impl fmt::Display for Doubt {
                 )
             }
             Self::Forged => f.write_str("its signature does not match this approval, content, decision and expiry"),
-            Self::UnknownKey(key) => write!(f, "its key {key} belongs to no approver"),
+            Self::UnknownKey(key) => write!(f, "its key {key} does not belong to any approver"),
             Self::NotTheirKey(key) => write!(f, "its key {key} belongs to another approver"),
             Self::OtherUse(key) => write!(f, "its key {key} is listed, but not for {SIGNATURE_NAMESPACE}"),
-            Self::KeyNotValidNow(key) => write!(f, "its key {key} is not valid at this time"),
-            Self::KeyRevoked(key) => write!(f, "its key {key} is revoked"),
-            Self::VotedBefore => f.write_str("this person, or this key, has voted on it already"),
+            Self::KeyNotValidNow(key) => write!(f, "its key {key} has expired or is not valid yet"),
+            Self::KeyRevoked(key) => write!(f, "its key {key} has been revoked"),
+            Self::VotedBefore => f.write_str("this person or key has already voted"),
             Self::OwnRequest => f.write_str("the requester of an approval cannot vote on it"),
-            Self::NotEligible => f.write_str("this approval has a list of voters, and the voter is not on it"),
+            Self::NotEligible => f.write_str("the voter is not on this approval's list of voters"),
             Self::NotAPerson => f.write_str("only people can vote"),
         }
     }
 }
 
-/// Reads an armored signature that was made for votes.
+/// Parses an ASCII-armored signature, and checks that it was made for a vote.
 pub(super) fn read(armored: &str) -> Result<SshSig, Doubt> {
     let signature = SshSig::from_pem(armored.trim_ascii()).map_err(|e| Doubt::Unreadable(e.to_string()))?;
     if signature.namespace() != SIGNATURE_NAMESPACE {
@@ -105,12 +105,12 @@ pub(super) fn read(armored: &str) -> Result<SshSig, Doubt> {
     Ok(signature)
 }
 
-/// Returns the fingerprint of a key as `SHA256:...`.
+/// Returns a key's fingerprint, in the form `SHA256:...`.
 pub(super) fn fingerprint(key: &KeyData) -> String {
     key.fingerprint(HashAlg::Sha256).to_string()
 }
 
-/// Checks the signature on a text against the key that it names.
+/// Verifies a signature over `text`, using the public key embedded in the signature.
 pub(super) fn check(signature: &SshSig, text: &str) -> Result<(), Doubt> {
     let unreadable = |e: ssh_key::Error| Doubt::Unreadable(e.to_string());
     let signed = SshSig::signed_data(SIGNATURE_NAMESPACE, signature.hash_alg(), text.as_bytes()).map_err(unreadable)?;
@@ -124,9 +124,9 @@ pub(super) fn check(signature: &SshSig, text: &str) -> Result<(), Doubt> {
                 return Err(Doubt::Forged);
             };
             if n.len() > LONGEST_RSA {
-                return Err(unsupported("RSA keys of more than 8192 bits"));
+                return Err(unsupported("RSA keys longer than 8192 bits"));
             }
-            // The list of approvers decides whether a short key is good enough, as for `ssh-keygen`.
+            // As with `ssh-keygen`, a short key is acceptable if it's on the list of approvers.
             let algorithm = match hash {
                 HashAlg::Sha256 => &RSA_PKCS1_1024_8192_SHA256_FOR_LEGACY_USE_ONLY,
                 HashAlg::Sha512 => &RSA_PKCS1_1024_8192_SHA512_FOR_LEGACY_USE_ONLY,
@@ -145,11 +145,11 @@ pub(super) fn check(signature: &SshSig, text: &str) -> Result<(), Doubt> {
             let bytes = fixed(bytes, EcdsaCurve::NistP256)?;
             verify(&ECDSA_P256_SHA256_FIXED, key.ec_point().as_bytes(), &touched, &bytes)
         }
-        (key, _) => Err(unsupported(&format!("keys of the kind {}", key.algorithm()))),
+        (key, _) => Err(unsupported(&format!("{} keys", key.algorithm()))),
     }
 }
 
-/// Returns the reason for a signature that OpenSSH accepts and this module cannot check.
+/// Builds the error for a signature that OpenSSH accepts but this module can't verify.
 fn unsupported(what: &str) -> Doubt {
     Doubt::Unreadable(format!("{what} are not supported; sign with an Ed25519 key"))
 }
@@ -164,12 +164,12 @@ fn ecdsa(key: &EcdsaPublicKey, signed: &[u8], bytes: &[u8]) -> Result<(), Doubt>
     let with: &'static dyn VerificationAlgorithm = match key.curve() {
         EcdsaCurve::NistP256 => &ECDSA_P256_SHA256_FIXED,
         EcdsaCurve::NistP384 => &ECDSA_P384_SHA384_FIXED,
-        EcdsaCurve::NistP521 => return Err(unsupported("keys on the curve P-521")),
+        EcdsaCurve::NistP521 => return Err(unsupported("P-521 keys")),
     };
     verify(with, key.as_sec1_bytes(), signed, &fixed(bytes, key.curve())?)
 }
 
-/// Returns the two numbers of an ECDSA signature, each as wide as the curve's field.
+/// Converts an ECDSA signature to fixed-width form, with both integers padded to the size of the curve's field.
 fn fixed(mut bytes: &[u8], curve: EcdsaCurve) -> Result<Vec<u8>, Doubt> {
     let width = match curve {
         EcdsaCurve::NistP256 => 32,
@@ -194,8 +194,8 @@ fn fixed(mut bytes: &[u8], curve: EcdsaCurve) -> Result<Vec<u8>, Doubt> {
     Ok(both)
 }
 
-/// Splits off the flags and the counter that a security key adds to a signature, and returns the text that it signs.
-/// Requires that the key was touched.
+/// Strips the flags and counter that a security key appends to its signature, and returns the bare signature along with
+/// the data that the key signed. Fails unless the user touched the key.
 fn touched<'a>(bytes: &'a [u8], application: &str, signed: &[u8]) -> Result<(&'a [u8], Vec<u8>), Doubt> {
     const PRESENT: u8 = 1;
     let (signature, added) = bytes.split_last_chunk::<5>().ok_or(Doubt::Forged)?;

@@ -1,6 +1,6 @@
-//! Reads OpenSSH files with allowed signers and revoked keys.
+//! Parses OpenSSH's allowed signers and revoked keys files.
 //!
-//! One unreadable line makes the whole file unusable, so that a list of approvers is never used in part.
+//! A single invalid line makes the whole file unusable, so we never act on a partial list of approvers.
 
 use std::path::Path;
 
@@ -24,14 +24,14 @@ const fn utc_offset(hours: i8) -> UtcOffset {
     }
 }
 
-/// The people that may approve, with their keys.
+/// The people who can approve requests, and their keys.
 #[derive(Clone, Debug, Default)]
 pub struct Roll {
     signers: Vec<Signer>,
     revoked: Vec<KeyData>,
 }
 
-/// A line of an allowed signers file.
+/// One line of an allowed signers file.
 #[derive(Clone, Debug)]
 struct Signer {
     names: Patterns,
@@ -41,7 +41,7 @@ struct Signer {
     key: KeyData,
 }
 
-/// An unreadable line of a file.
+/// A line that couldn't be parsed.
 #[derive(Debug)]
 pub(super) struct Wrong {
     line: usize,
@@ -51,7 +51,7 @@ pub(super) struct Wrong {
 
 impl Wrong {
     pub(super) fn in_file(self, field: &'static str, path: &Path) -> Error {
-        let allowed = format!("in line {} of {}: {}", self.line, path.display(), self.allowed);
+        let allowed = format!("{}; see line {} of {}", self.allowed, self.line, path.display());
         Error::invalid(field, self.given, allowed)
     }
 }
@@ -72,7 +72,7 @@ impl Roll {
 
     pub(super) fn revoke(&mut self, bytes: &[u8]) -> Result<(), Wrong> {
         if bytes.starts_with(b"SSHKRL") {
-            let allowed = "public keys, one a line; binary revocation lists are not supported".to_owned();
+            let allowed = "public keys, one per line; binary revocation lists are not supported".to_owned();
             return Err(Wrong {
                 line: 1,
                 given: "SSHKRL".to_owned(),
@@ -90,8 +90,8 @@ impl Roll {
         Ok(())
     }
 
-    /// Checks a signature on a text: the key must be listed under this name and valid at this time. Returns the
-    /// fingerprint of the key.
+    /// Verifies a signature over `text`, and returns the key's fingerprint. The key must be listed under `name` and be
+    /// valid at `now`.
     pub(super) fn check(&self, name: &str, text: &str, armored: &str, now: WallMs) -> Result<String, Doubt> {
         let signed = signature::read(armored)?;
         let print = fingerprint(signed.public_key());
@@ -99,7 +99,7 @@ impl Roll {
             return Err(Doubt::KeyRevoked(print));
         }
         signature::check(&signed, text)?;
-        // A key can have several lines, such as one for each period. One that fits is enough.
+        // A key can appear on several lines, for example with different validity periods. One match is enough.
         let mut doubt = Doubt::UnknownKey(print.clone());
         for signer in self.signers.iter().filter(|s| s.key == *signed.public_key()) {
             doubt = match signer.admits(name, now) {
@@ -110,17 +110,20 @@ impl Roll {
         Err(doubt)
     }
 
-    /// Returns whether a key, given by its fingerprint, is listed under a name, for any time and any use.
+    /// Returns whether the key with this fingerprint is listed under `name`, regardless of its validity period and
+    /// namespaces.
     pub(super) fn is_key_of(&self, print: &str, name: &str) -> bool {
         self.signers
             .iter()
             .any(|s| s.names.fit(name) && fingerprint(&s.key) == print)
     }
 
-    /// Returns the name under which a public key may vote at this time: the first of `wanted` that it is listed under,
-    /// else the only name that its lines spell out.
+    /// Returns the name that a public key can vote under at `now`.
     ///
-    /// `line` is the key as in `.pub` files and in the output of `ssh-add -L`.
+    /// This is the first name in `wanted` that the key is listed under. Failing that, it's the name that the list gives
+    /// for the key, provided that there's exactly one and it has no wildcards.
+    ///
+    /// `line` is the key in the format used by `.pub` files and `ssh-add -L`.
     #[must_use]
     pub fn voter(&self, line: &str, wanted: &[&str], now: WallMs) -> Option<String> {
         let key = key(line).ok()?;
@@ -157,12 +160,12 @@ impl Signer {
     }
 }
 
-/// Returns the lines with their numbers, without empty lines and comments.
+/// Returns each line with its line number, skipping blank lines and comments.
 fn lines(bytes: &[u8]) -> Result<Vec<(usize, &str)>, Wrong> {
     let text = std::str::from_utf8(bytes).map_err(|_| Wrong {
         line: 1,
         given: "bytes".to_owned(),
-        allowed: "text in UTF-8".to_owned(),
+        allowed: "UTF-8 text".to_owned(),
     })?;
     let numbered = text.lines().enumerate().map(|(at, line)| (at + 1, line.trim()));
     Ok(numbered
@@ -170,7 +173,7 @@ fn lines(bytes: &[u8]) -> Result<Vec<(usize, &str)>, Wrong> {
         .collect())
 }
 
-/// Splits off the first word; blanks inside double quotes do not end it.
+/// Splits off the first word, which may contain whitespace inside double quotes.
 fn word(text: &str) -> Option<(&str, &str)> {
     let mut quoted = false;
     let end = text.find(|c: char| {
@@ -181,19 +184,19 @@ fn word(text: &str) -> Option<(&str, &str)> {
     (end > 0 && !quoted).then(|| (&text[..end], text[end..].trim_start()))
 }
 
-/// Reads a key as `kind base64 comment`.
+/// Parses a key in the form `type base64 comment`.
 fn key(text: &str) -> Result<KeyData, String> {
     let mut words = text.split_ascii_whitespace();
     let (kind, base64) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     let key = PublicKey::from_openssh(&format!("{kind} {base64}"));
     key.map(|key| key.key_data().clone())
-        .map_err(|e| format!("a public key as in a .pub file ({e})"))
+        .map_err(|e| format!("a public key in the format of a .pub file ({e})"))
 }
 
-/// Reads a line `names [options] key`. Returns none for a certificate authority: certificates are not supported, and
-/// the authority's own key signs no votes.
+/// Parses a line in the form `names [options] key`. Returns `None` for a certificate authority, because certificates
+/// aren't supported and the authority's own key can't sign votes.
 fn signer(line: &str) -> Result<Option<Signer>, String> {
-    let shape = || "names, options and a public key, as ssh-keygen(1) describes allowed signers".to_owned();
+    let shape = || "names, options and a public key; see ALLOWED SIGNERS in ssh-keygen(1)".to_owned();
     let (names, rest) = word(line).ok_or_else(shape)?;
     let names = Patterns::new(names.trim_matches('"'));
     let (options, rest) = match key(rest) {
@@ -216,13 +219,13 @@ fn signer(line: &str) -> Result<Option<Signer>, String> {
             ("namespaces", Some(list)) => signer.namespaces = Some(Patterns::new(list)),
             ("valid-after", Some(at)) => signer.valid_after = Some(moment(at, WESTERNMOST)?),
             ("valid-before", Some(at)) => signer.valid_before = Some(moment(at, EASTERNMOST)?),
-            _ => return Err("namespaces, valid-after, valid-before and cert-authority as options".to_owned()),
+            _ => return Err("the options namespaces, valid-after, valid-before and cert-authority".to_owned()),
         }
     }
     Ok(Some(signer))
 }
 
-/// Splits options at commas outside of double quotes.
+/// Splits options on commas, except inside double quotes.
 fn split(options: &str) -> impl Iterator<Item = &str> {
     let mut quoted = false;
     let parts = options.split(move |c: char| {
@@ -232,13 +235,13 @@ fn split(options: &str) -> impl Iterator<Item = &str> {
     parts.filter(|part| !part.is_empty())
 }
 
-/// Reads a time as `YYYYMMDD[HHMM[SS]]`, in UTC with a Z and else in a time zone, and returns milliseconds.
+/// Parses `YYYYMMDD[HHMM[SS]]` into Unix milliseconds. The time is UTC if it ends in `Z`, and `local` otherwise.
 ///
-/// To OpenSSH, a time without the Z is local. Agents in several time zones count the same votes and must agree, so a
-/// key is valid only when it is valid in all of them: the caller names the last one in which its period begins, and the
-/// first one in which it ends.
+/// OpenSSH treats a time without the `Z` as local. But agents in different time zones count the same votes and have to
+/// agree, so a key is only valid while it's valid in every zone. The caller passes the westernmost zone for the start
+/// of a validity period, and the easternmost for the end.
 fn moment(text: &str, local: UtcOffset) -> Result<WallMs, String> {
-    let wrong = || "a time as YYYYMMDDZ, YYYYMMDDHHMMZ or YYYYMMDDHHMMSSZ, in UTC with the Z".to_owned();
+    let wrong = || "a UTC time in the form YYYYMMDDZ, YYYYMMDDHHMMZ or YYYYMMDDHHMMSSZ".to_owned();
     let (digits, zone) = text
         .strip_suffix(['Z', 'z'])
         .map_or((text, local), |digits| (digits, UtcOffset::UTC));
@@ -255,7 +258,7 @@ fn moment(text: &str, local: UtcOffset) -> Result<WallMs, String> {
     u64::try_from(seconds).map(|s| s * 1_000).map_err(|_| wrong())
 }
 
-/// Names separated by commas, with the wildcards `*` and `?`; `!` excludes a name.
+/// A comma-separated list of names, which may use the wildcards `*` and `?`. A leading `!` excludes a name.
 #[derive(Clone, Debug)]
 struct Patterns(Vec<String>);
 
@@ -275,7 +278,7 @@ impl Patterns {
         named.iter().any(|p| fits(p, text)) && !denied.iter().any(|p| fits(&p[1..], text))
     }
 
-    /// Returns the name if there is only one, without wildcards.
+    /// Returns the name, if the list has exactly one and it has no wildcards.
     fn single(&self) -> Option<&str> {
         match self.0.as_slice() {
             [name] if !name.contains(['*', '?', '!']) => Some(name),

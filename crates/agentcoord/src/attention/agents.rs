@@ -1,4 +1,4 @@
-//! Finds the agents that need a person: those waiting in their terminal, and those that hang.
+//! Finds the agents that need a person, because they're hung or waiting in their terminal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,7 +19,7 @@ type LockTable = BTreeMap<LockPath, PathState>;
 
 /// Reports the agents that are waiting in their terminal or hung.
 ///
-/// `requesters` names the agents with an open approval or question. They're waiting for the answer, so they aren't hung.
+/// `requesters` names the agents with an open approval or question. They're waiting for a reply, so they aren't hung.
 pub(super) async fn find_needs(
     store: &Store,
     agents: &[Agent],
@@ -36,7 +36,7 @@ pub(super) async fn find_needs(
         }
     }
 
-    // Reading the locks costs extra round trips, so skip it in the usual case where no lock holder hangs.
+    // Reading the locks costs extra round trips, so skip it in the usual case where no hung agent holds any.
     let locks = if suspects.iter().any(|suspect| !suspect.agent.locks.is_empty()) {
         store.locks().list().await?.into_iter().collect()
     } else {
@@ -73,7 +73,7 @@ fn hung_need(Suspect { agent, verdict, .. }: &Suspect, agents: &[Agent], locks: 
     }
 }
 
-/// Names each agent that's waiting for any of `paths`, in the order of `agents`.
+/// Returns the names of the agents that are waiting for any of `paths`, in the same order as `agents`.
 fn find_waiters(paths: &[LockPath], agents: &[Agent], locks: &LockTable) -> Vec<String> {
     let waiter_ids: BTreeSet<&str> = paths
         .iter()

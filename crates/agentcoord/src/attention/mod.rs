@@ -38,7 +38,8 @@ pub struct Omitted {
 
 /// The approvals, questions and tasks that need a person.
 ///
-/// This is the first half of [`list_needs`], for callers that read the agents anyway, or that report what was left out.
+/// This is the first half of [`list_needs`], for callers that already have the agents or want to report what was left
+/// out.
 #[derive(Debug)]
 pub struct Backlog {
     /// Pending approvals and unanswered questions.
@@ -49,7 +50,7 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    /// Reads the backlog from the store.
+    /// Reads the backlog from the backend.
     pub async fn read(store: &Store) -> Result<Self> {
         let approvals = store.approvals();
 
@@ -84,7 +85,7 @@ impl Backlog {
 
     /// Adds the agents that are waiting or hung, and returns the whole list in the order of [`NeedKind`].
     ///
-    /// This only reads from the store if a hung agent holds a lock.
+    /// This only queries the backend if a hung agent holds a lock.
     pub async fn into_needs(self, store: &Store, agents: &[Agent], stuck_after: Duration) -> Result<Vec<Need>> {
         let requesters: BTreeSet<&str> = self.requests.iter().filter_map(|need| need.agent.as_deref()).collect();
         let agent_needs = agents::find_needs(store, agents, &requesters, stuck_after).await?;

@@ -14,9 +14,9 @@ use crate::location::AgentLocation;
 /// One thing that needs a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Need {
-    /// The id of the approval, thread or task, or the name of the agent.
+    /// The ID of the approval, thread or task, or the name of the agent.
     pub id: String,
-    /// The name of the agent that asked, is waiting, hangs or failed.
+    /// The name of the agent that asked, is waiting, is hung or failed the task.
     pub agent: Option<String>,
     /// When it started, in milliseconds since the Unix epoch.
     pub since: WallMs,
@@ -24,7 +24,7 @@ pub struct Need {
     pub reason: Reason,
 }
 
-/// Why something needs a person, with the facts they need to act on it.
+/// Why something needs a person, with the details they need to act on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason {
     /// An approval hasn't been decided yet.
@@ -78,14 +78,14 @@ pub enum Reason {
     Stuck(HungAgent),
 }
 
-/// A task that ended without being completed.
+/// A task that failed or was cancelled.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnfinishedTask {
     /// The task's title.
     pub title: String,
-    /// How it ended.
+    /// Its terminal status.
     pub status: TaskStatus,
-    /// Why it ended, if a reason was given.
+    /// Why it failed or was cancelled, if a reason was given.
     pub error: Option<String>,
     /// The tasks that can't start because of it. Its direct dependents come first.
     pub dependents: Vec<BlockedTask>,
@@ -94,7 +94,7 @@ pub struct UnfinishedTask {
 /// A task that can't start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BlockedTask {
-    /// The task's short id.
+    /// The task's short ID.
     pub id: String,
     /// The task's title.
     pub title: String,
@@ -120,7 +120,7 @@ pub struct HungAgent {
     pub waiters: Vec<String>,
 }
 
-/// A [`Reason`] without its facts. Needs are listed in this order.
+/// A [`Reason`] without its details. Needs are listed in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum NeedKind {
     /// See [`Reason::Approval`].

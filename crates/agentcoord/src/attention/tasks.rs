@@ -11,7 +11,7 @@ use agentcoord_core::{Result, Store};
 use super::need::{BlockedTask, Need, Reason, UnfinishedTask};
 use crate::duration;
 
-/// The most failed tasks that are listed. One that blocks other tasks is listed anyway.
+/// The maximum number of failed tasks to list. A task that blocks others is listed regardless.
 const MAX_FAILED_TASKS: usize = 50;
 /// How long a failed task needs attention.
 const RECENT_FAILURE_MS: u64 = 24 * 3_600_000;

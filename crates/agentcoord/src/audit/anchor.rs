@@ -1,4 +1,5 @@
-//! An anchor: a head of the audit log as a line of text. Keep it where a writer to the engine cannot change it.
+//! Anchors record the head of the audit log as one line of text. Keep them out of reach of anyone who can write to the
+//! backend.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,24 +13,25 @@ use time::format_description::well_known::Rfc3339;
 use super::seal;
 use crate::connection::Connection;
 
-/// First word of an anchor.
+/// The first word of every anchor.
 pub const MARK: &str = "agentcoord-audit";
 
-/// A head of one namespace's audit log. Written as `agentcoord-audit <namespace> <seq> <hash> <time>`.
+/// The head of a namespace's audit log at some point in time, formatted as
+/// `agentcoord-audit <namespace> <seq> <hash> <time>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anchor {
-    /// The namespace.
+    /// The namespace that the log belongs to.
     pub namespace: String,
-    /// The head.
+    /// The sequence number and hash of the last sealed entry.
     pub head: Head,
-    /// When the anchor was made, RFC 3339 in UTC; informative only.
+    /// When the anchor was created, as an RFC 3339 time in UTC. This is for information only.
     pub time: String,
 }
 
-/// Seals all entries and returns an anchor of the log.
+/// Seals all entries, and returns an anchor for the log's current head.
 ///
 /// # Errors
-/// As [`seal`](super::seal()).
+/// The same as [`seal`](super::seal()).
 pub async fn anchor(connection: &Connection) -> Result<Anchor> {
     seal::seal(connection, u64::MAX).await?;
     let head = seal::head(connection).await?;

@@ -1,5 +1,5 @@
-//! Going on with a log that has lost entries: the reason becomes an entry, and the host forgets the hashes of the lost
-//! ones.
+//! Recovers a log that has lost entries, by recording the reason in a new entry and discarding this machine's hashes of
+//! the lost ones.
 
 use agentcoord_core::audit::{AppendAudit, AuditEntry, AuditLog};
 use agentcoord_core::op::Actor;
@@ -9,11 +9,11 @@ use agentcoord_fs::AuditCheckpoint;
 use super::{Entry, seal, verify};
 use crate::connection::Connection;
 
-/// Records why entries are missing from the log, and returns the entry that says so. The log is valid again then,
-/// except for anchors of the missing entries.
+/// Records why entries are missing from the log, and returns the new entry. After that, the log passes verification
+/// again, except against anchors for the missing entries.
 ///
 /// # Errors
-/// `Refused` when no entry is missing that this host has sealed, or when the log was changed in another way.
+/// `Refused` if none of the entries that this machine sealed are missing, or if the log was altered in some other way.
 pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Result<AuditEntry> {
     let refused = |reason: String| Error::Refused {
         policy: "audit_loss",
@@ -25,9 +25,15 @@ pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Res
     let missing = match (report.missing(), report.finding) {
         (Some(missing), _) => missing,
         (None, Some(finding)) => {
-            return Err(refused(format!("the log is not only missing entries: {finding}")));
+            return Err(refused(format!(
+                "missing entries aren't the only problem with the log: {finding}"
+            )));
         }
-        (None, None) => return Err(refused("no entry is missing that this host has sealed".to_owned())),
+        (None, None) => {
+            return Err(refused(
+                "none of the entries sealed on this machine are missing".to_owned(),
+            ));
+        }
     };
     let entry = Entry::new(
         format!("human:{person}"),
@@ -38,7 +44,7 @@ pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Res
     let entry = entry.encode()?;
     let append = AppendAudit { entry: entry.clone() };
     let seq = connection.run(&Actor::Human(person.to_owned()), append).await?.seq;
-    // After the entry, so that no loss is forgotten without it.
+    // Update the checkpoint after appending, so that a loss is never forgotten without being recorded.
     let known = heads.iter().filter(|head| head.seq < missing.first).copied().collect();
     checkpoint.replace(&heads, known)?;
     seal(connection, u64::MAX).await?;

@@ -1,8 +1,7 @@
-//! Sealing: computes the hashes of new entries and stores them beside the entries. The last hash is also kept outside
-//! of the engine.
+//! Sealing hashes new entries and stores the hashes alongside them. The latest hash is also saved outside the backend.
 //!
-//! Appending never waits for this. The leader seals within seconds; commands about the audit log seal before they
-//! answer.
+//! Appending never waits for this. The leader seals new entries within seconds, and the audit commands seal the log
+//! before they return.
 
 use agentcoord_core::audit::chain::Head;
 use agentcoord_core::audit::verify::{Place, Stored};
@@ -14,17 +13,17 @@ use agentcoord_fs::AuditCheckpoint;
 
 use crate::connection::Connection;
 
-/// Seals at most `most` entries. Returns the extent of the log and of its seals afterwards.
+/// Seals up to `most` entries. Returns how many entries the log has, and how many of them are now sealed.
 ///
 /// # Errors
-/// `Corrupt` when an entry or the last seal is missing; [`verify`](super::verify) gives details.
+/// `Corrupt` if an entry or the latest seal is missing. Call [`verify`](super::verify) for details.
 pub async fn seal(connection: &Connection, most: u64) -> Result<Extent> {
     let store = connection.store().await?;
     let kept = AuditCheckpoint::of(connection.host().namespace()).read().ok();
     let kept = kept
         .and_then(|heads| heads.first().map(|head| head.seq))
         .unwrap_or_default();
-    // Usually one entry was added since this host has sealed the log. It is read at once.
+    // Usually just one entry has been added since this machine last sealed the log, so prefetch it.
     let ahead = (kept, kept + 1);
     let (mut extent, places) = tokio::try_join!(biased; store.extent(), store.inspect(ahead.0, ahead.1))?;
     let mut places = Some(places);
@@ -41,7 +40,7 @@ pub async fn seal(connection: &Connection, most: u64) -> Result<Extent> {
         let (body, to) = seals(places, from)?;
         let sealed = connection.run(&Actor::System, body).await?.sealed;
         if sealed <= extent.sealed {
-            // The log was replaced a moment ago. The next call seals it.
+            // The log has just been replaced. The next call will seal it.
             break;
         }
         extent.sealed = sealed;
@@ -54,7 +53,7 @@ pub async fn seal(connection: &Connection, most: u64) -> Result<Extent> {
 /// Returns the head of the sealed part of the log.
 ///
 /// # Errors
-/// `Corrupt` when the last seal is missing.
+/// `Corrupt` if the latest seal is missing.
 pub async fn head(connection: &Connection) -> Result<Head> {
     let store = connection.store().await?;
     head_at(&store, store.extent().await?.sealed).await
@@ -64,7 +63,7 @@ fn seals(places: Vec<Place>, from: Head) -> Result<(SealAudit, Head)> {
     let (mut head, mut hashes, mut labels) = (from, String::new(), String::new());
     for place in places.into_iter().filter(|place| place.seq > from.seq) {
         let Stored::Entry(record) = place.stored else {
-            let source = Some("it cannot be sealed; `agentcoord audit verify` says more".into());
+            let source = Some("it cannot be sealed; run `agentcoord audit verify` for details".into());
             return Err(Error::Corrupt {
                 key: format!("audit/{}", place.seq),
                 source,
@@ -104,8 +103,8 @@ fn head_in(places: &[Place], seq: u64) -> Result<Head> {
     Ok(Head { seq, hash })
 }
 
-/// Stores the head outside of the engine, if the log still contains the head stored before. `heads` are known to be in
-/// the log.
+/// Saves the new head outside the backend, provided that the log still contains the previously saved one. `heads` are
+/// already known to be in the log.
 #[boxed]
 async fn keep(connection: &Connection, store: &Store, sealed: u64, heads: &[Head]) -> Result<()> {
     let checkpoint = AuditCheckpoint::of(connection.host().namespace());
@@ -122,15 +121,15 @@ async fn keep(connection: &Connection, store: &Store, sealed: u64, heads: &[Head
         if let Some(last) = last
             && at(last.seq).await.ok() != Some(*last)
         {
-            // The older head is the evidence, so it stays.
+            // Keep the older head, because it's the evidence of tampering.
             tracing::warn!(
                 entry = last.seq,
-                "the audit log is not the one that was sealed: run `agentcoord audit verify`"
+                "the audit log has changed since it was sealed; run `agentcoord audit verify`"
             );
             return Ok(());
         }
         let heads = [&[at(sealed).await?], &kept[..]].concat();
-        // Another process may have stored a head meanwhile. That one must be compared, too.
+        // If another process has saved a head in the meantime, go around again to check that one.
         if checkpoint.replace(&kept, heads)? {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! Verification: reads the whole log, with read-ahead, and checks it against its seals and the heads kept outside.
+//! Verifies the whole log against its seals, and against the heads saved outside the backend.
 
 use std::fmt;
 
@@ -14,32 +14,32 @@ use tokio::sync::mpsc;
 use super::seal;
 use crate::connection::Connection;
 
-/// Entries read at once.
+/// The number of entries to read at a time.
 const PAGE: u64 = 8 * SEAL_RUN;
-/// Pages read ahead.
+/// The number of pages to read ahead.
 const AHEAD: usize = 3;
 
-/// Result of a verification.
+/// The result of verifying the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// Extent of the log and of its seals.
+    /// How many entries the log has, and how many of them are sealed.
     pub extent: Extent,
-    /// The head that the state directory keeps.
+    /// The head that's saved in the state directory.
     pub kept: Option<Head>,
-    /// The last head among the anchors of the caller.
+    /// The latest head among the anchors that the caller supplied.
     pub anchored: Option<Head>,
-    /// Head of the valid part: the whole log, or the part before the first bad entry.
+    /// The last valid head. This is the end of the log, or the entry just before the first bad one.
     pub head: Head,
-    /// The first bad entry.
+    /// The first bad entry, if there is one.
     pub finding: Option<Finding>,
 }
 
-/// Entries that were sealed and are not in the log. New entries may be in their places.
+/// A range of entries that were sealed but are no longer in the log. New entries may have taken their place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Missing {
-    /// The first one.
+    /// The sequence number of the first missing entry.
     pub first: u64,
-    /// The last one.
+    /// The sequence number of the last missing entry.
     pub last: u64,
 }
 
@@ -53,8 +53,8 @@ impl fmt::Display for Missing {
 }
 
 impl Report {
-    /// Returns the entries that are missing, if nothing else is wrong. A crash, a power cut, a restored backup or a
-    /// person can have removed them.
+    /// Returns the missing entries, provided that nothing else is wrong. They may have been lost to a crash, a power
+    /// failure or a restore from backup, or someone may have deleted them.
     #[must_use]
     pub fn missing(&self) -> Option<Missing> {
         let finding = self.finding.as_ref()?;
@@ -71,13 +71,13 @@ impl Report {
     }
 }
 
-/// Verifies the whole log against its seals, the head that the state directory keeps, and anchors. If the log is valid,
-/// seals the entries that are not sealed yet.
+/// Verifies the whole log against its seals, the head saved in the state directory, and `anchors`. If the log is valid,
+/// this also seals any unsealed entries.
 ///
-/// `progress` is called with the number of verified entries.
+/// `progress` is called with the number of entries verified so far.
 ///
 /// # Errors
-/// `Corrupt` when the state directory's file is unreadable; others when the engine cannot be reached.
+/// `Corrupt` if the head saved in the state directory is unreadable. This also fails if the backend is unreachable.
 pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress: impl FnMut(u64)) -> Result<Report> {
     let checkpoint = AuditCheckpoint::of(connection.host().namespace());
     let heads = checkpoint.read()?;
@@ -89,7 +89,7 @@ pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress
         kept: file.to_string(),
     }));
     let store = connection.store().await?;
-    // Read after the witnesses: the log may have grown since, but it cannot have become shorter.
+    // Read this after the witnesses, because the log may have grown in the meantime but can't have shrunk.
     let mut extent = store.extent().await?;
     let mut verifier = Verifier::new(extent, witnesses).with_history(heads);
     let mut pages = read_ahead(&store, extent.entries);
@@ -128,7 +128,7 @@ pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress
     })
 }
 
-/// Reads the log in pages, some of them ahead of the receiver.
+/// Streams the log in pages, staying a few pages ahead of the receiver.
 fn read_ahead(store: &Store, entries: u64) -> mpsc::Receiver<Result<Vec<Place>>> {
     let (sender, pages) = mpsc::channel(AHEAD);
     let store = store.clone();
@@ -138,7 +138,7 @@ fn read_ahead(store: &Store, entries: u64) -> mpsc::Receiver<Result<Vec<Place>>>
             let last = entries.min(first + PAGE - 1);
             let page = store.inspect(first, last).await;
             let failed = page.is_err();
-            // The receiver is dropped when a finding ends the verification.
+            // The receiver is dropped when verification stops early at a bad entry.
             if sender.send(page).await.is_err() || failed {
                 return;
             }

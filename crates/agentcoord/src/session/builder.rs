@@ -26,7 +26,7 @@ use crate::engine::Style;
 use crate::environment::Environment;
 use crate::host::machine_name;
 
-/// A session to be opened. Await it.
+/// Builds a session. Await it to open the session.
 #[derive(Clone, Debug)]
 #[must_use = "a session is opened when it is awaited"]
 pub struct SessionBuilder {
@@ -71,105 +71,107 @@ impl SessionBuilder {
         self
     }
 
-    /// Sets the agent's role; messages can be addressed to a role. Default: `agent`.
+    /// Sets the agent's role, which others can address messages to. Defaults to `agent`.
     pub fn role(mut self, role: impl Into<String>) -> Self {
         self.role = role.into();
         self
     }
 
-    /// Sets what the agent works on.
+    /// Sets what the agent is working on.
     pub fn working_on(mut self, what: impl Into<String>) -> Self {
         self.working_on = Some(what.into());
         self
     }
 
-    /// Adds a capability of the agent; tasks may require it. May be called several times.
+    /// Adds a capability, which lets the agent claim tasks that require it. Call it once for each.
     pub fn capability(mut self, capability: impl Into<String>) -> Self {
         self.capabilities.push(capability.into());
         self
     }
 
-    /// Opens the session below an owner: it acts for the same agent and is not blocked by the owner's locks. Its own
-    /// locks and tasks end with this process.
+    /// Opens the session as a child of `owner`, so that it acts for the same agent and isn't blocked by the owner's
+    /// locks. Its own locks and tasks are released when this process exits.
     pub fn parent(mut self, owner: Owner) -> Self {
         self.parent = Some(owner);
         self
     }
 
-    /// Sets the Redis URL. Default: that of the Redis that has served the workspace before, if any.
+    /// Sets the Redis URL. Defaults to the server that the workspace used before, if any.
     pub fn redis_url(mut self, url: impl Into<String>) -> Self {
         self.options.redis_url = Some(url.into());
         self
     }
 
-    /// Sets which engines may serve. Default: [`BackendChoice::Auto`].
+    /// Sets which backends may be used. Defaults to [`BackendChoice::Auto`].
     pub fn backend(mut self, backend: BackendChoice) -> Self {
         self.options.backend = Some(backend);
         self
     }
 
-    /// Sets a directory inside the worktree; relative paths of locks start here. Default: the current directory.
+    /// Sets the session's directory in the worktree, which relative lock paths are resolved against. Defaults to the
+    /// current directory.
     pub fn dir(mut self, dir: impl Into<PathBuf>) -> Self {
         self.options.dir = dir.into();
         self
     }
 
-    /// Sets the state directory. Default: `agentcoord/` in the repository's git directory.
+    /// Sets the state directory. Defaults to `agentcoord/` in the repository's git directory.
     pub fn state_dir(mut self, dir: impl Into<PathBuf>) -> Self {
         self.options.state_dir = Some(dir.into());
         self
     }
 
-    /// Sets the parent of state directories for directories outside of a git worktree.
+    /// Sets where to create the state directory for a workspace that isn't in a git worktree.
     pub fn state_home(mut self, dir: impl Into<PathBuf>) -> Self {
         self.options.state_home = Some(dir.into());
         self
     }
 
-    /// Sets the namespace. Default: a random one that the state directory keeps.
+    /// Sets the namespace. Defaults to a random one that's recorded in the state directory.
     pub fn namespace(mut self, namespace: impl Into<String>) -> Self {
         self.options.namespace = Some(namespace.into());
         self
     }
 
-    /// Sets how long the session lasts after its last heartbeat. Default: 30 s.
+    /// Sets how long the session lasts after its last heartbeat. Defaults to 30 seconds.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.options.session_ttl = Some(ttl);
         self
     }
 
-    /// Sets the approvers: only their signed votes count. Default: votes need no signature.
+    /// Only counts votes that are signed by these approvers. By default, votes don't need to be signed.
     pub fn approvers(mut self, approvers: Approvers) -> Self {
         self.options.approvers = Some(approvers);
         self
     }
 
-    /// Sets how long calls are retried while the engine is unreachable. Default: 5 s. A call that waits is retried
-    /// until its own time is over.
+    /// Sets how long to retry calls while the backend is unreachable. Defaults to 5 seconds. A call that waits for
+    /// something is retried until its own timeout.
     pub fn patience(mut self, patience: Duration) -> Self {
         self.options.patience = Some(patience);
         self
     }
 
-    /// Sets how long Redis may be unreachable before files take over. Default: 1 s.
+    /// Sets how long Redis can be unreachable before the workspace fails over to SQLite. Defaults to 1 second.
     pub fn detection(mut self, window: Duration) -> Self {
         self.options.detection = Some(window);
         self
     }
 
-    /// Sets how long Redis must be healthy before the workspace returns to it. Default: 10 s.
+    /// Sets how long Redis must stay healthy before the workspace switches back to it. Defaults to 10 seconds.
     pub fn return_after(mut self, health: Duration) -> Self {
         self.options.return_after = Some(health);
         self
     }
 
-    /// Uses an open connection instead of opening one; its [`Config`](crate::Config) applies, including the approvers and all times.
+    /// Uses an existing connection instead of opening a new one. The connection's [`Config`](crate::Config) applies,
+    /// including its approvers and all of its timeouts.
     pub fn on(mut self, connection: Connection) -> Self {
         self.connection = Some(connection);
         self
     }
 
-    /// Opens a connection, or checks that the given one provides what the builder asks for.
+    /// Opens a connection, or checks that the supplied one is compatible with the builder's options.
     async fn connect(&self) -> Result<Connection> {
         let Some(connection) = &self.connection else {
             let config = if self.uses_settings {
@@ -180,16 +182,16 @@ impl SessionBuilder {
             return Connection::open(config, Style::LongRunning).await;
         };
 
-        // In both cases, votes could count without the signatures that the caller expects.
+        // In either of these cases, votes could count without the signatures that the caller expects.
         if self.uses_settings {
             let allowed = "either `use_settings` or `on`, because an open connection is already configured";
             return Err(Error::invalid("use_settings", "combined with a connection", allowed));
         }
         if self.options.approvers.is_some() && connection.config().approvers.is_none() {
-            let allowed = "those of the connection: set them in its `Config`";
+            let allowed = "the connection's own approvers; set them in its `Config`";
             return Err(Error::invalid(
                 "approvers",
-                "set beside a connection without any",
+                "combined with a connection that has none",
                 allowed,
             ));
         }
@@ -206,8 +208,8 @@ impl SessionBuilder {
         })?;
         let connection = self.connect().await?;
         if let Some(original) = connection.copied_from() {
-            tracing::warn!(original = %original.display(), "the state directory is a copy, and starts as a separate \
-             workspace");
+            tracing::warn!(original = %original.display(), "the state directory is a copy, so it becomes a separate \
+                            workspace");
         }
         let ttl = millis(connection.config().session_ttl);
         let register = Register {
@@ -226,8 +228,8 @@ impl SessionBuilder {
             resume: false,
             metadata: None,
         };
-        // Before the registration, so that every session has its lock file. If it fails, only the time to live ends the
-        // session.
+        // Take the lock file before registering, so that no session is ever seen without it. If this fails, a crashed
+        // session will only be cleaned up when its TTL expires.
         let session_lock = SessionLock::take(connection.host().namespace(), &register.session).ok();
         let registered = connection.run(&Actor::System, register).await?;
         let actor = Actor::Session(registered.session.clone());

@@ -1,8 +1,8 @@
-//! The thread behind a session: sends heartbeats and cancellations, with its own runtime and its own link to the
-//! engine.
+//! A session's background thread, which sends heartbeats and cancellations. It has its own runtime and its own
+//! connection to the backend.
 //!
-//! An agent that blocks its executor for minutes keeps its locks, because nothing here runs on its executor. A
-//! heartbeat says only that the process is alive; progress is reported by the agent's own calls.
+//! Nothing here runs on the agent's executor, so an agent keeps its locks even if it blocks that executor for minutes.
+//! A heartbeat only shows that the process is alive. Progress is reported by the agent's own calls.
 
 use std::time::Duration;
 
@@ -20,18 +20,18 @@ use crate::connection::Connection;
 use crate::failover::failback::timing::{probe_interval, withdraw_outage_report};
 use crate::leader;
 
-/// An order to end the session: where its answer goes.
+/// A request to close the session, in the form of a channel for the result.
 type Close = oneshot::Sender<Result<()>>;
 
-/// The client's handle to the thread. Dropping it closes the channel, which ends the session without an answer.
+/// The client's handle to the thread. Dropping it closes the channel, which closes the session in the background.
 #[derive(Debug)]
 pub(crate) struct HeartbeatThread {
     orders: mpsc::UnboundedSender<Close>,
 }
 
 impl HeartbeatThread {
-    /// Starts the thread for a session, which tells the session's standing. `session_lock` is the lock file that shows
-    /// other processes that this one is alive; it is released when the thread ends.
+    /// Starts a session's thread, which publishes the session's state on `standing`. `session_lock` is the lock file
+    /// that shows other processes that this one is alive. It's released when the thread exits.
     pub(crate) fn start(
         connection: &Connection,
         session: &Id,
@@ -52,12 +52,12 @@ impl HeartbeatThread {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
                 match runtime {
                     Ok(runtime) => runtime.block_on(keeper.run(&topic, inbox)),
-                    // Without heartbeats, the engine will end the session.
+                    // Without heartbeats, the session will expire.
                     Err(_) => keeper.set_standing(Standing::Ended),
                 }
                 drop((session_lock, candidacy));
             })
-            .map_err(|e| Error::backend("the heartbeat thread cannot be started", e))?;
+            .map_err(|e| Error::backend("could not start the heartbeat thread", e))?;
         Ok(Self { orders })
     }
 
@@ -65,7 +65,7 @@ impl HeartbeatThread {
         let (done, answer) = oneshot::channel();
         match self.orders.send(done) {
             Ok(()) => answer.await.unwrap_or(Ok(())),
-            Err(_) => Ok(()), // The thread has ended, and so has the session.
+            Err(_) => Ok(()), // The thread has exited, so the session is already over.
         }
     }
 }
@@ -78,13 +78,13 @@ struct Keeper {
 }
 
 impl Keeper {
-    /// Keeps the session alive until it ends. Its end from outside is announced on `topic`.
+    /// Keeps the session alive until it's closed or expires. If something else ends it, that's announced on `topic`.
     #[boxed]
     async fn run(&self, topic: &str, mut orders: mpsc::UnboundedReceiver<Close>) {
         let link = &self.link;
         let ttl = link.config().session_ttl;
         let mut believed_until = Instant::now() + ttl;
-        // The first heartbeat is early, because it subscribes to wake-ups. Sessions of short commands end before it.
+        // Send the first heartbeat early, since it subscribes to wake-ups. Short commands will exit before it's due.
         let mut next_heartbeat = Instant::now() + ttl / 30;
         let notifications = link.notifications().subscribe(topic);
         let mut switches = link.engine().switches();
@@ -96,13 +96,13 @@ impl Keeper {
                 () = link.cancellations().ready() => {
                     if let Err(error) = link.settle().await {
                         tracing::debug!(%error, "dropped requests will be withdrawn later");
-                        // The next heartbeat finds out when the engine is back.
+                        // The next heartbeat will detect when the backend is back.
                         next_heartbeat = next_heartbeat.min(retry_at(ttl));
                     }
                 }
-                // The session may have been ended from outside: the next heartbeat tells.
+                // Something else may have ended the session. Send a heartbeat to find out.
                 () = notifications.changed() => next_heartbeat = Instant::now(),
-                // Another engine serves: a heartbeat confirms the session there, and subscribes to wake-ups.
+                // The backend has changed. Send a heartbeat to confirm the session there and resubscribe to wake-ups.
                 _ = switches.changed() => next_heartbeat = Instant::now(),
                 () = tokio::time::sleep_until(next_probe) => {
                     help_failover(link).await;
@@ -112,12 +112,12 @@ impl Keeper {
                     let sent = Instant::now();
                     match self.send_heartbeat(believed_until).await {
                         Ok(()) => {
-                            // Counted from the sending. The engine counts from later, so this process never believes in
-                            // its session for too long.
+                            // Count from when the heartbeat was sent. The backend starts counting later, so we never
+                            // consider the session live after it has expired.
                             believed_until = sent + ttl;
                             self.set_standing(Standing::Live);
                             next_heartbeat = sent + ttl / 3;
-                            // The engine answers, so earlier withdrawals that failed can succeed.
+                            // The backend is responding, so retry any withdrawals that failed earlier.
                             link.cancellations().try_again();
                         }
                         Err(Error::Stale { .. }) => {
@@ -134,12 +134,12 @@ impl Keeper {
         }
     }
 
-    /// Sends a heartbeat. Without an answer, the session is in doubt from `believed_until` on.
+    /// Sends a heartbeat. If there's no reply by `believed_until`, the session is marked as in doubt.
     async fn send_heartbeat(&self, believed_until: Instant) -> Result<()> {
         let answer = async {
-            // Subscribes first: the heartbeat detects an earlier end of the session, a wake-up a later one.
+            // Subscribe first. The heartbeat tells us if the session has already ended, and a wake-up if it ends later.
             if let Err(error) = self.link.subscribe_to_tickets().await {
-                tracing::debug!(%error, "no notification of the session's end; the next heartbeat detects it");
+                tracing::debug!(%error, "could not subscribe to session notifications; relying on heartbeats");
             }
             self.link
                 .keep_up(&self.actor, Heartbeat { progress: false })
@@ -155,14 +155,15 @@ impl Keeper {
         answer.await
     }
 
-    /// Publishes the standing of the session if it has changed.
+    /// Publishes the session's standing if it has changed.
     fn set_standing(&self, now: Standing) {
         self.standing
             .send_if_modified(|known| std::mem::replace(known, now) != now);
     }
 
-    /// Ends the session. When that fails, another [`CoordinationClient::close`](super::CoordinationClient::close) tries
-    /// again; without heartbeats, the session also ends by its time to live.
+    /// Closes the session. If that fails, the next call to
+    /// [`CoordinationClient::close`](super::CoordinationClient::close) tries again. Heartbeats have stopped, so the
+    /// session will expire either way.
     async fn close(&self, mut order: Option<Close>, orders: &mut mpsc::UnboundedReceiver<Close>) {
         loop {
             let outcome = self.end().await;
@@ -179,7 +180,7 @@ impl Keeper {
     }
 
     async fn end(&self) -> Result<()> {
-        // First, because the results of tasks cannot be recorded once the session has ended.
+        // Do this first, because task results can't be recorded once the session is closed.
         let settled = self.link.settle().await;
         match self.link.keep_up(&self.actor, Deregister { reason: None }).await {
             Ok(_) | Err(Error::Stale { .. }) => settled,
@@ -188,11 +189,11 @@ impl Keeper {
     }
 }
 
-/// Does what each process does for failover; the rest is the leader's.
+/// Does this process's share of the failover work. The leader does the rest.
 async fn help_failover(link: &Connection) {
     if let Err(error) = withdraw_outage_report(link.host()).await {
-        tracing::debug!(%error, "the outage report of this process could not be withdrawn; this may delay the switch \
-         back to Redis");
+        tracing::debug!(%error, "could not withdraw this process's outage report, which may delay the switch back to \
+                                 Redis");
     }
     link.settle_in_doubt().await;
 }

@@ -1,4 +1,4 @@
-//! The client: an agent's session in a workspace.
+//! The client, which represents an agent's session in a workspace.
 
 mod builder;
 mod heartbeat;
@@ -29,11 +29,12 @@ use crate::connection::Connection;
 /// The boxed future that builders return.
 pub(crate) type Pending<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
-/// An agent's session: locks, tasks, board, approvals and audit.
+/// An agent's session, which gives it access to locks, tasks, the message board, approvals and the audit log.
 ///
-/// Its own thread keeps the session alive, so a blocked executor does no harm. Clones share the session, and so do the
-/// locks, tasks, approvals and mailboxes that they return. When the last of them is dropped, the session ends in the
-/// background, on a best-effort basis; [`CoordinationClient::close`] waits for the end.
+/// A dedicated thread keeps the session alive, so it won't expire if you block your executor. Clones share the same
+/// session, as do the locks, tasks, approvals and mailboxes that they return. When the last of these is dropped, the
+/// session is closed in the background on a best-effort basis. Call [`CoordinationClient::close`] to close it and wait
+/// for confirmation.
 ///
 /// ```no_run
 /// # async fn example() -> agentcoord::Result<()> {
@@ -58,67 +59,67 @@ struct Session {
     registered: Registered,
     standing: watch::Receiver<Standing>,
     heartbeat: HeartbeatThread,
-    /// Base of relative paths.
+    /// The directory that relative paths are resolved against.
     cwd: Box<Path>,
 }
 
 impl CoordinationClient {
-    /// Describes a session of an agent with a name; awaiting it opens it.
+    /// Starts a session for the agent called `name`. Await the builder to open it.
     pub fn session(name: impl Into<String>) -> SessionBuilder {
         SessionBuilder::new(name.into())
     }
 
-    /// Returns the connection below, for direct access to the components.
+    /// Returns the underlying connection, for direct access to the components.
     #[must_use]
     pub fn connection(&self) -> &Connection {
         &self.connection
     }
 
-    /// Returns the six components for reads: `client.store().await?.tasks().list(..)`.
+    /// Returns a handle for querying the workspace, as in `client.store().await?.tasks().list(..)`.
     ///
     /// # Errors
-    /// `Unavailable` when the engine cannot be reached.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn store(&self) -> Result<Store> {
         self.connection.store().await
     }
 
-    /// Returns the agent's short id.
+    /// Returns the agent's short ID.
     #[must_use]
     pub fn agent(&self) -> &str {
         &self.session.registered.agent
     }
 
-    /// Returns the agent's name: the requested one, with a number when it was taken.
+    /// Returns the agent's name. If the name you asked for was taken, it has a number appended.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.session.registered.name
     }
 
-    /// Returns the session as an owner of locks, for a session below it, or for a command in its environment as
-    /// `AGENTCOORD_OWNER`.
+    /// Returns this session as a lock owner. Pass it to [`SessionBuilder::parent`] to open a child session, or to a
+    /// command in the `AGENTCOORD_OWNER` environment variable.
     #[must_use]
     pub fn owner(&self) -> Owner {
         self.session.registered.session.clone().into()
     }
 
-    /// Returns the session's id. Each process that opens a session gets a new one, also under the same name.
+    /// Returns the session's ID. Every session gets a new one, even if it reuses an agent's name.
     #[must_use]
     pub fn session_id(&self) -> &Id {
         &self.session.registered.session
     }
 
-    /// Runs any verb as this session.
+    /// Sends a raw request as this session.
     ///
     /// # Errors
-    /// Those of the verb.
+    /// Any error that the request returns.
     pub async fn run<V: Verb>(&self, body: V) -> Result<V::Reply> {
         self.connection.run(self.actor(), body).await
     }
 
-    /// Sets what the agent works on; counts as progress.
+    /// Sets what the agent is working on. This counts as progress.
     ///
     /// # Errors
-    /// `Stale` when the session has ended.
+    /// `Stale` if the session has ended.
     pub async fn working_on(&self, what: impl Into<String> + Send) -> Result<()> {
         self.run(UpdateAgent {
             working_on: Some(what.into()),
@@ -128,10 +129,11 @@ impl CoordinationClient {
         .map(drop)
     }
 
-    /// Announces work without progress calls for `duration`: the agent does not count as stuck meanwhile.
+    /// Declares that the agent will be busy for `duration`, so that it isn't flagged as stuck if it reports no progress
+    /// during that time.
     ///
     /// # Errors
-    /// `Stale` when the session has ended.
+    /// `Stale` if the session has ended.
     pub async fn busy_for(&self, duration: Duration) -> Result<()> {
         self.run(UpdateAgent {
             busy_for: Some(millis(duration)),
@@ -141,10 +143,10 @@ impl CoordinationClient {
         .map(drop)
     }
 
-    /// Logs a decision. Returns its position in the log.
+    /// Records a decision in the audit log, and returns the entry's sequence number.
     ///
     /// # Errors
-    /// `Invalid` for empty fields.
+    /// `Invalid` if any argument is blank.
     pub async fn log_decision(
         &self,
         decision_type: impl Into<String> + Send,
@@ -155,12 +157,12 @@ impl CoordinationClient {
         Ok(self.run(AppendAudit { entry }).await?.seq)
     }
 
-    /// Resolves when the session has ended: the store says so, or it was closed.
+    /// Waits until the session is closed, or the backend reports that it has ended.
     pub async fn lost(&self) {
         drop(self.standing().wait_for(|now| *now == Standing::Ended).await);
     }
 
-    /// Returns true when [`CoordinationClient::lost`] would resolve.
+    /// Returns whether the session has ended. This is the non-blocking version of [`CoordinationClient::lost`].
     #[must_use]
     pub fn is_lost(&self) -> bool {
         *self.session.standing.borrow() == Standing::Ended
@@ -187,7 +189,7 @@ impl CoordinationClient {
         &self.session.cwd
     }
 
-    /// Returns a client that writes only until a lock has ended; see [`Connection::under`].
+    /// Returns a client whose writes are refused once `lock` is no longer held. See [`Connection::under`].
     pub(crate) fn under(&self, lock: Token) -> Self {
         Self {
             connection: self.connection.under(lock),
@@ -195,7 +197,7 @@ impl CoordinationClient {
         }
     }
 
-    /// Returns a client that waits for an unreachable engine without limit; see [`Connection::waiting_until`].
+    /// Returns a client that waits indefinitely for an unreachable backend. See [`Connection::waiting_until`].
     pub(crate) fn patient(&self) -> Self {
         Self {
             connection: self.connection.waiting_until(None),
@@ -203,16 +205,18 @@ impl CoordinationClient {
         }
     }
 
-    /// Ends the session, for all clones, and waits for that: its locks are released, and its tasks return to the queue.
+    /// Closes the session for all clones and waits for confirmation. This releases its locks and returns its tasks to
+    /// the queue.
     ///
     /// # Errors
-    /// `Unavailable` or `OutcomeUnknown` when the engine cannot be reached; the session then ends by its time to live.
+    /// `Unavailable` or `OutcomeUnknown` if the backend is unreachable. In that case, the session will expire after its
+    /// TTL.
     pub async fn close(&self) -> Result<()> {
         self.session.heartbeat.close().await
     }
 }
 
-/// Returns how long a request waits, in milliseconds; none for `Duration::MAX`, which has no limit.
+/// Converts a timeout to milliseconds. `Duration::MAX` means no limit, and becomes `None`.
 pub(crate) fn waits(wait: Duration) -> Option<u64> {
     (wait < Duration::MAX).then(|| millis(wait))
 }

@@ -1,4 +1,4 @@
-//! Short reads of the whole workspace. [`CoordinationClient::store`] has filters and pages.
+//! Shortcuts for querying the whole workspace. For filters and pagination, use [`CoordinationClient::store`].
 
 use std::time::Duration;
 
@@ -11,30 +11,30 @@ use agentcoord_core::time::millis;
 
 use super::CoordinationClient;
 
-/// Most tasks that one call returns.
+/// The maximum number of tasks that one call returns.
 const TASKS: usize = 1_000;
 
 impl CoordinationClient {
-    /// Returns the locked paths with their holders and the waiting requests.
+    /// Lists the locked paths, each with its holders and waiters.
     ///
     /// # Errors
-    /// `Unavailable` when the engine cannot be reached; so for all methods here.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn locks(&self) -> Result<Vec<(LockPath, PathState)>> {
         self.store().await?.locks().list().await
     }
 
-    /// Returns the agents that have a live session.
+    /// Lists the agents that have a live session.
     ///
     /// # Errors
-    /// `Unavailable`.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn agents(&self) -> Result<Vec<Agent>> {
         self.store().await?.agents().list(false).await
     }
 
-    /// Returns the tasks: those to be claimed next come first, at most 1,000.
+    /// Lists up to 1,000 tasks, starting with the ones that will be claimed next.
     ///
     /// # Errors
-    /// `Unavailable`.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn tasks(&self) -> Result<Vec<Task>> {
         let filter = TaskFilter {
             limit: TASKS,
@@ -43,10 +43,10 @@ impl CoordinationClient {
         Ok(self.store().await?.tasks().list(&filter).await?.items)
     }
 
-    /// Returns the agents without a heartbeat or without progress for this long, with evidence.
+    /// Lists the agents that have gone `threshold` without a heartbeat or without progress, along with the evidence.
     ///
     /// # Errors
-    /// `Unavailable`.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn hung(&self, threshold: Duration) -> Result<Vec<Suspect>> {
         self.store().await?.agents().hung(millis(threshold)).await
     }

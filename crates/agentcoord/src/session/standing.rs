@@ -3,10 +3,10 @@
 /// Whether a session or a lock is still valid, as far as this process knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Standing {
-    /// It is valid.
+    /// It's still valid.
     Live,
-    /// It may have ended: the store has not answered for longer than the session's time to live.
+    /// It may have expired, because the backend hasn't responded for longer than the session's TTL.
     InDoubt,
-    /// It has ended.
+    /// It's no longer valid.
     Ended,
 }

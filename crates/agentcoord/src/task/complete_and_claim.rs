@@ -1,4 +1,4 @@
-//! Ends a task and claims the next one in one round trip.
+//! Finishes a task and claims the next one in a single round trip.
 
 use std::future::IntoFuture;
 use std::time::Duration;
@@ -12,46 +12,52 @@ use tokio::time::Instant;
 use super::{Failure, Outcome, Tags, Task, as_json};
 use crate::session::{Pending, waits};
 
-/// The end of a task and the claim of the next one. Await it.
+/// Builds a request that finishes a task and claims the next one. Await it to send the request.
 #[derive(Debug)]
-#[must_use = "a task ends, and the next one is claimed, when it is awaited"]
+#[must_use = "the task isn't finished, and the next one isn't claimed, until this is awaited"]
 pub struct CompleteAndClaimBuilder<'a> {
     task: &'a Task,
-    /// An outcome that cannot be encoded is refused when the request is awaited.
+    /// If the outcome couldn't be encoded, the error is returned when the request is awaited.
     outcome: Result<Outcome>,
     claim: ClaimTask,
 }
 
 /// How an outcome is recorded.
 pub(crate) enum Ending<'a> {
-    /// As part of a turn, which can also claim the next task.
+    /// As part of a batch request, which can also claim the next task.
     InTurn(EndTask),
-    /// With a request of its own, [`Task::put_back`].
+    /// With a separate request, through [`Task::put_back`].
     PutBack(&'a Failure),
 }
 
 impl Task {
-    /// Completes the task with a result (`()` is none), and claims the next one that carries any of the tags (none: any
-    /// task) in the same step. If there is none and you wait, an ordinary claim follows.
+    /// Completes this task and claims the next one in a single step.
+    ///
+    /// Pass `()` if there's no result. The next task must have at least one of `tags`, or can be any task if `tags` is
+    /// empty. If none is ready and you've set a wait, this falls back to an ordinary claim.
     ///
     /// # Errors
-    /// `Stale` when another agent has the task now: then nothing was written, and nothing is claimed. `Invalid` for bad
-    /// tags: neither happens. If the next task cannot be read, it is put back, and this one is completed all the same;
-    /// so it is when the wait for the next one fails.
+    /// - `Stale` if another agent now has this task. Nothing is written or claimed.
+    /// - `Invalid` if the tags are invalid. Again, nothing is written or claimed.
+    ///
+    /// This task is still completed if waiting for the next one fails, or if the next one can't be read. In the latter
+    /// case, the next task is returned to the queue.
     ///
     /// # Cancel safety
-    /// Cancel-safe: dropped once the request is under way, the task is completed all the same and nothing is claimed.
+    /// This method is cancel safe. If you drop the future once the request is in flight, this task is still completed
+    /// and nothing is claimed.
     pub fn complete_and_claim(&self, result: impl Serialize, tags: impl Tags) -> CompleteAndClaimBuilder<'_> {
         self.next(as_json(&result).map(Ok), tags)
     }
 
-    /// Fails the task and claims the next one as [`Task::complete_and_claim`] does.
+    /// Like [`Task::complete_and_claim`], but fails this task instead of completing it.
     ///
     /// # Errors
-    /// As [`Task::complete_and_claim`].
+    /// The same as [`Task::complete_and_claim`].
     ///
     /// # Cancel safety
-    /// Cancel-safe: dropped once the request is under way, the task has failed all the same and nothing is claimed.
+    /// This method is cancel safe. If you drop the future once the request is in flight, the failure is still recorded
+    /// and nothing is claimed.
     pub fn fail_and_claim(&self, failure: impl Into<Failure>, tags: impl Tags) -> CompleteAndClaimBuilder<'_> {
         self.next(Ok(Err(failure.into())), tags)
     }
@@ -81,13 +87,14 @@ impl Task {
 }
 
 impl CompleteAndClaimBuilder<'_> {
-    /// Sets how long to wait for the next task; `Duration::MAX` is without limit. Default: not at all.
+    /// Sets how long to wait for the next task. Pass `Duration::MAX` to wait indefinitely. The default is not to wait.
     pub fn wait(mut self, wait: Duration) -> Self {
         self.claim.wait = waits(wait);
         self
     }
 
-    /// Sets the lease of the next claim. Default: the task's own lease, else as long as the session.
+    /// Sets the lease for the next claim. Defaults to the task's own lease. If it has none, the claim lasts as long as
+    /// the session.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.claim.lease = Some(millis(lease));
         self
@@ -116,7 +123,7 @@ impl<'a> IntoFuture for CompleteAndClaimBuilder<'a> {
                         claim: Some(next),
                     };
                     let (ends, mut claims) = connection.turn(client.actor(), turn).await?;
-                    // A turn claims nothing when its only end is refused.
+                    // If the batch's only outcome was refused, it won't have claimed anything.
                     ends.into_iter().collect::<Result<Vec<_>, _>>()?;
                     match claims.pop() {
                         Some(claimed) => return Task::read(client.clone(), claimed).await.map(Some),

@@ -1,4 +1,4 @@
-//! How an attempt at a task ends: with a result, or with a failure.
+//! The outcome of an attempt at a task, which is either a result or a failure.
 
 use std::any::Any;
 use std::fmt::Display;
@@ -7,10 +7,10 @@ use std::time::Duration;
 use agentcoord_core::{Error, Result, limits};
 use serde::Serialize;
 
-/// How an attempt has ended: with a result as JSON text, if any, or with a failure.
+/// The outcome of an attempt, which is either an optional JSON result or a failure.
 pub(crate) type Outcome = Result<Option<String>, Failure>;
 
-/// What happens to a task that was not done.
+/// What happens to a task after an unsuccessful attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RetryPolicy {
     Retry,
@@ -19,10 +19,10 @@ pub(crate) enum RetryPolicy {
     Snooze(Duration),
 }
 
-/// A task that was not done.
+/// Why an attempt at a task didn't succeed, and what should happen to the task next.
 ///
-/// The `?` operator converts any error into a failure that another attempt may fix. To make that possible, this type is
-/// not an error itself.
+/// The `?` operator converts any error into a retryable failure. To make that possible, this type doesn't implement
+/// `Error` itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     reason: String,
@@ -37,18 +37,18 @@ impl Failure {
         }
     }
 
-    /// Creates a failure that another attempt may fix: the task is tried again while it has attempts left.
+    /// Creates a retryable failure. The task will be retried if it has attempts left.
     pub fn retry(reason: impl Display) -> Self {
         Self::new(reason, RetryPolicy::Retry)
     }
 
-    /// Creates a final failure: no other attempt would help.
+    /// Creates a permanent failure, for when retrying wouldn't help.
     pub fn fatal(reason: impl Display) -> Self {
         Self::new(reason, RetryPolicy::Fatal)
     }
 
-    /// Creates a failure that puts the task back to its place in the queue without counting the attempt, because the
-    /// task did not cause it. The reason is logged but not stored with the task.
+    /// Creates a failure that returns the task to its place in the queue, without counting the attempt. Use it when the
+    /// task isn't at fault. The reason is logged, but isn't stored with the task.
     ///
     /// The same worker may claim the task again.
     pub fn put_back(reason: impl Display) -> Self {
@@ -75,7 +75,7 @@ impl Failure {
         self.policy
     }
 
-    /// Returns the reason, in a form that the task's record accepts.
+    /// Returns the reason, cleaned up and truncated so that it can be stored with the task.
     #[must_use]
     pub fn reason(&self) -> &str {
         &self.reason
@@ -98,17 +98,17 @@ impl<E: std::error::Error> From<E> for Failure {
     }
 }
 
-/// Encodes a result as JSON text; `null` is no result.
+/// Encodes a result as JSON text. `null` counts as no result.
 ///
 /// # Errors
-/// `Invalid` for a value that JSON cannot represent.
+/// `Invalid` if the value can't be represented as JSON.
 pub(crate) fn as_json(value: &impl Serialize) -> Result<Option<String>> {
     let text = serde_json::to_string(value)
         .map_err(|e| Error::invalid("result", e.to_string(), "a value that can be written as JSON"))?;
     Ok((text != "null").then_some(text))
 }
 
-/// Returns the text in a form that a record accepts as a reason: not empty, not too long.
+/// Turns text into a valid failure reason, which can't be empty or too long.
 fn line(text: &str) -> String {
     let clean = text.replace('\0', " ");
     let clean = clean.trim();

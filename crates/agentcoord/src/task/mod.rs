@@ -1,4 +1,4 @@
-//! Tasks of an agent: create, claim, work on and end them.
+//! Creating, claiming, working on and finishing tasks.
 
 mod complete_and_claim;
 mod failure;
@@ -38,25 +38,28 @@ use crate::lock_paths::lock_paths;
 use crate::session::{CoordinationClient, Pending, waits};
 
 impl CoordinationClient {
-    /// Creates a task, from a title or a [`NewTask`].
+    /// Creates a task from a title or a [`NewTask`].
     ///
     /// # Errors
-    /// `Invalid` for bad input; `NotFound` when it depends on an unknown task; `Refused` when an idempotency key was
-    /// used before for another task.
+    /// - `Invalid` if a field is invalid.
+    /// - `NotFound` if the task depends on one that doesn't exist.
+    /// - `Refused` if its idempotency key has already been used for a different task.
     pub async fn create_task(&self, task: impl Into<NewTask> + Send) -> Result<CreatedTask> {
         let created = self.create_tasks(vec![task.into()]).await?;
         created
             .into_iter()
             .next()
-            .ok_or_else(|| Error::unavailable("the engine answered no task"))
+            .ok_or_else(|| Error::unavailable("the backend did not return a task"))
     }
 
-    /// Creates any number of tasks, in order. As many as possible are created in one step, and each step is atomic. The
-    /// paths that they touch are named as in [`CoordinationClient::lock_file`].
+    /// Creates any number of tasks, in order.
+    ///
+    /// They're sent in as few batches as possible, and each batch is atomic. The paths that they touch use the same
+    /// format as [`CoordinationClient::lock_file`].
     ///
     /// # Errors
-    /// As [`CoordinationClient::create_task`]. The tasks of earlier steps exist then; with idempotency keys, the same
-    /// call continues from there.
+    /// The same as [`CoordinationClient::create_task`]. Tasks from earlier batches will already have been created. If
+    /// you gave them idempotency keys, you can repeat the call to pick up where it left off.
     pub async fn create_tasks(&self, mut tasks: Vec<NewTask>) -> Result<Vec<CreatedTask>> {
         for task in &mut tasks {
             let root = &self.connection().config().root;
@@ -72,7 +75,7 @@ impl CoordinationClient {
         Ok(created)
     }
 
-    /// Reads a task as it is now, including its description, payload and result.
+    /// Fetches a task's current state, including its description, payload and result.
     ///
     /// # Errors
     /// `NotFound`, `Invalid` or `Ambiguous` for a bad ID.
@@ -90,16 +93,16 @@ impl CoordinationClient {
     /// ```
     ///
     /// # Errors
-    /// `NotFound`; `Invalid` for a bad value, in which case nothing is changed.
+    /// `NotFound` if the task doesn't exist, or `Invalid` for a bad value, in which case nothing is changed.
     pub async fn edit_task(&self, id: &str, edit: impl FnOnce(EditTask) -> EditTask + Send) -> Result<()> {
         let task = self.store().await?.tasks().find(&IdPrefix::parse("id", id)?).await?;
         self.run(edit(EditTask::new(task.record.id))).await.map(drop)
     }
 
-    /// Cancels a task, also a claimed one; the worker is notified ([`Task::lost`]).
+    /// Cancels a task, even if it has been claimed. Its worker is notified through [`Task::lost`].
     ///
     /// # Errors
-    /// `NotFound`; `WrongState` when the task has ended.
+    /// `NotFound` if the task doesn't exist, or `WrongState` if it has already finished.
     pub async fn cancel_task(&self, id: &str, reason: Option<String>) -> Result<()> {
         self.run(CancelTask {
             key: id.to_owned(),
@@ -109,10 +112,10 @@ impl CoordinationClient {
         .map(drop)
     }
 
-    /// Completes a task that no agent has begun, because its work was done elsewhere.
+    /// Marks a task that no agent has started as completed, because the work was done elsewhere.
     ///
     /// # Errors
-    /// `NotFound`; `WrongState` when an agent has begun it, or when it has ended.
+    /// `NotFound` if the task doesn't exist, or `WrongState` if an agent has started it or it has already finished.
     pub async fn settle_task(&self, id: &str, note: Option<String>) -> Result<()> {
         self.run(SettleTask {
             key: id.to_owned(),
@@ -122,16 +125,20 @@ impl CoordinationClient {
         .map(drop)
     }
 
-    /// Puts a failed, cancelled or dead task back into the queue with a full set of attempts. Returns its new state.
+    /// Retries a failed, cancelled or dead task, by returning it to the queue with a full set of attempts. Returns its
+    /// new status.
     ///
     /// # Errors
-    /// `NotFound`; `WrongState` when the task has not ended or is completed.
+    /// `NotFound` if the task doesn't exist, or `WrongState` if it's completed or hasn't finished yet.
     pub async fn redrive_task(&self, id: &str) -> Result<TaskStatus> {
         Ok(self.run(RedriveTask { key: id.to_owned() }).await?.status)
     }
 
-    /// Describes a claim for the best task that carries any of the tags: `"backend"`, `["backend", "docs"]`, or `[]`
-    /// for any task. Awaiting it returns at once, unless [`wait`](ClaimBuilder::wait) is set.
+    /// Claims the next task that has at least one of `tags`. Pass `"backend"`, `["backend", "docs"]`, or `[]` for any
+    /// task.
+    ///
+    /// Await the builder to make the claim. If no task is ready, it returns `None` immediately, unless you set
+    /// [`wait`](ClaimBuilder::wait).
     pub fn claim_task(&self, tags: impl Tags) -> ClaimBuilder<'_> {
         let body = ClaimTask {
             wait: Some(0),
@@ -140,12 +147,16 @@ impl CoordinationClient {
         ClaimBuilder { client: self, body }
     }
 
-    /// Claims a certain task without waiting. The claim lasts for the task's own lease, else for the session;
-    /// [`Task::extend`] sets another time.
+    /// Claims a specific task, without waiting.
+    ///
+    /// The claim lasts for the task's own lease if it has one, and otherwise for as long as the session. Call
+    /// [`Task::extend`] to change that.
     ///
     /// # Errors
-    /// `NotFound`; `Held` when another agent has it; `WrongState` when it is not pending; `Refused` when it requires a
-    /// capability that the agent lacks.
+    /// - `NotFound` if the task doesn't exist.
+    /// - `Held` if another agent has claimed it.
+    /// - `WrongState` if it isn't pending.
+    /// - `Refused` if it requires a capability that this agent doesn't have.
     pub async fn claim_task_by_id(&self, id: &str) -> Result<Task> {
         let body = ClaimTask {
             id: Some(id.to_owned()),
@@ -153,11 +164,11 @@ impl CoordinationClient {
             ..ClaimTask::new(Vec::new())
         };
         let claimed = claim(self, body).await?;
-        claimed.ok_or_else(|| Error::unavailable("the engine answered no task"))
+        claimed.ok_or_else(|| Error::unavailable("the backend did not return a task"))
     }
 }
 
-/// A claim to be made. Await it.
+/// Builds a claim request. Await it to claim a task.
 #[derive(Debug)]
 #[must_use = "a task is claimed when it is awaited"]
 pub struct ClaimBuilder<'a> {
@@ -166,13 +177,14 @@ pub struct ClaimBuilder<'a> {
 }
 
 impl ClaimBuilder<'_> {
-    /// Sets how long to wait for a task; `Duration::MAX` is without limit. Default: not at all.
+    /// Sets how long to wait for a task. Pass `Duration::MAX` to wait indefinitely. The default is not to wait.
     pub fn wait(mut self, wait: Duration) -> Self {
         self.body.wait = waits(wait);
         self
     }
 
-    /// Sets the lease of the claim. Default: the task's own lease, else as long as the session.
+    /// Sets the claim's lease. Defaults to the task's own lease. If it has none, the claim lasts as long as the
+    /// session.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.body.lease = Some(millis(lease));
         self
@@ -199,9 +211,12 @@ pub(crate) async fn claim(client: &CoordinationClient, body: ClaimTask) -> Resul
     }
 }
 
-/// A claimed task. It stays claimed until it is completed, failed or released, its lease ends, or the session ends;
-/// dropping it does nothing. A call that was refused or had no answer can be repeated; once the claim is over, it
-/// returns `Stale`.
+/// A claimed task.
+///
+/// The claim lasts until you complete, fail or release the task, its lease expires, or the session ends. Dropping this
+/// handle has no effect on it.
+///
+/// It's safe to retry a call that was refused or got no response. Once the claim is over, calls return `Stale`.
 #[derive(Debug)]
 pub struct Task {
     client: CoordinationClient,
@@ -210,7 +225,7 @@ pub struct Task {
 }
 
 impl Task {
-    /// Reads the task of a claim. A task that cannot be read is put back.
+    /// Fetches a newly claimed task. If that fails, the task is returned to the queue.
     pub(crate) async fn read(client: CoordinationClient, claimed: Claimed) -> Result<Self> {
         let detail = claimed.read().await?;
         Ok(Self {
@@ -223,7 +238,7 @@ impl Task {
         })
     }
 
-    /// Returns the short id, which other agents and commands can use too.
+    /// Returns the task's short ID, which other agents and CLI commands also accept.
     #[must_use]
     pub fn id(&self) -> &str {
         &self.claim.key
@@ -235,40 +250,40 @@ impl Task {
         &self.detail.task.title
     }
 
-    /// Returns the task as it was when it was claimed, with its long texts.
+    /// Returns the task as it was when it was claimed, including long fields such as its description and payload.
     #[must_use]
     pub fn detail(&self) -> &TaskDetail {
         &self.detail
     }
 
-    /// Returns the fencing token of the claim, with which a resource can refuse an outdated run.
+    /// Returns the claim's fencing token, which an external resource can use to reject an outdated attempt.
     #[must_use]
     pub fn token(&self) -> Token {
         self.claim.token
     }
 
-    /// Binds this task to a lock: once the lock has ended, writes through this task are refused as stale.
+    /// Ties this task to a lock. Once the lock is no longer held, writes through this handle fail with `Stale`.
     #[must_use]
     pub fn under(mut self, lock: &FileLock) -> Self {
         self.client = self.client.under(lock.number());
         self
     }
 
-    /// Describes a lock on one file for the work on this task. It ends with the claim and excludes the locks of all
-    /// other tasks; otherwise it is as [`CoordinationClient::lock_file`] describes it.
+    /// Locks a file on behalf of this task. The lock is released along with the claim, and conflicts with the locks of
+    /// all other tasks. Otherwise, it works like [`CoordinationClient::lock_file`].
     #[track_caller]
     pub fn lock_file(&self, path: impl Into<String>) -> LockBuilder {
         self.lock_files([path])
     }
 
-    /// Describes one lock on several files for the work on this task.
+    /// Like [`Task::lock_file`], but locks several files atomically.
     #[track_caller]
     pub fn lock_files<P: Into<String>>(&self, paths: impl IntoIterator<Item = P>) -> LockBuilder {
         LockBuilder::new(self.client.clone(), self.owner().lane, paths)
     }
 
-    /// Returns the owner of this task's locks, for a session below it, or for a command in its environment as
-    /// `AGENTCOORD_OWNER`.
+    /// Returns the owner of this task's locks. Use it as the parent of a child session, or pass it to a command in the
+    /// `AGENTCOORD_OWNER` environment variable.
     #[must_use]
     pub fn owner(&self) -> Owner {
         Owner {
@@ -277,23 +292,23 @@ impl Task {
         }
     }
 
-    /// Returns the number of this attempt, from 1.
+    /// Returns which attempt this is, starting from 1.
     #[must_use]
     pub fn attempt(&self) -> u32 {
         self.claim.attempt
     }
 
-    /// Returns the longest pause before the next attempt if this one fails; none for the last attempt.
+    /// Returns the longest possible retry delay if this attempt fails, or `None` if it's the last attempt.
     pub(crate) fn longest_pause(&self) -> Option<Duration> {
         let task = &self.detail.task;
         let has_more = self.attempt() < task.max_attempts;
         has_more.then(|| Duration::from_millis(task.backoff.unwrap_or_default().longest_pause(self.attempt())))
     }
 
-    /// Decodes the payload; a task without payload has `null`.
+    /// Decodes the task's payload. A missing payload is treated as `null`.
     ///
     /// # Errors
-    /// When the payload is not what `T` expects.
+    /// Fails if the payload can't be deserialized as a `T`.
     pub fn payload<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
         serde_json::from_str(self.detail.payload.as_deref().unwrap_or("null"))
     }
@@ -302,26 +317,26 @@ impl Task {
     /// completed, or this task couldn't have been claimed, but some may have been [pruned](OutcomeKind::Pruned) since.
     ///
     /// # Errors
-    /// `Unavailable` if the backend can't be reached.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn dependency_results(&self) -> Result<Vec<TaskOutcome>> {
         self.client.connection().dependency_results(&self.detail).await
     }
 
-    /// Resolves when the claim is over: the task was cancelled, its lease has ended, another agent has it, or the
-    /// session has ended.
+    /// Waits until the claim is lost. That happens when the task is cancelled, its lease expires, another agent takes
+    /// it over, or the session ends.
     ///
     /// # Cancel safety
-    /// Cancel-safe.
+    /// This method is cancel safe.
     pub async fn lost(&self) {
         self.over(None).await;
     }
 
-    /// Resolves as [`Task::lost`] does, but skips the first check, for a claim that has just been made.
+    /// Like [`Task::lost`], but skips the initial check, which a brand-new claim doesn't need.
     pub(crate) async fn lost_later(&self) {
         self.over(Some(self.lease())).await;
     }
 
-    /// Returns the lease of the claim when the task was read.
+    /// Returns the length of the claim's lease, as of when the task was fetched.
     fn lease(&self) -> Duration {
         let task = &self.detail.task;
         let bounds = task.claimed_at.zip(task.deadline_at);
@@ -330,7 +345,7 @@ impl Task {
         })
     }
 
-    /// Resolves when the claim is over. `known` is its remaining time, if that need not be asked.
+    /// Waits until the claim is over. If the caller knows how much time is left, passing it as `known` saves a query.
     #[boxed]
     async fn over(&self, mut known: Option<Duration>) {
         let taken = async {
@@ -343,7 +358,7 @@ impl Task {
                 let pause = match left {
                     Ok(None) => return,
                     Ok(Some(left)) => left.min(SAFETY),
-                    // A failed check says nothing about the claim. The session reports its own end.
+                    // A failed check says nothing about the claim. If the session ends, we hear about that separately.
                     Err(_) => SAFETY,
                 };
                 news.next(pause).await;
@@ -355,10 +370,10 @@ impl Task {
         }
     }
 
-    /// Returns the remaining time of the claim; none when it is over.
+    /// Returns how much time the claim has left, or `None` if it's over.
     async fn time_left(&self) -> Result<Option<Duration>> {
         let connection = self.client.connection();
-        // Listens before it asks, so that no change is missed.
+        // Subscribe before checking, so that we don't miss a change.
         connection.subscribe_to_tickets().await?;
         let store = connection.store().await?;
         let now = store.tasks().find(&IdPrefix::parse("id", self.id())?).await?;
@@ -374,7 +389,7 @@ impl Task {
         Ok((left > 0).then(|| Duration::from_millis(left + 1)))
     }
 
-    /// Puts the task back in the background, for use in `Drop`.
+    /// Releases the task in the background, for use in `Drop`.
     pub(crate) fn release_later(&self) {
         self.client.connection().unclaim_later(self.client.actor(), &self.claim);
     }
@@ -387,10 +402,10 @@ impl Task {
         self.claim.key.clone()
     }
 
-    /// Marks the task as started, which listings show. This is optional.
+    /// Marks the task as started. This is optional, and shows up in task listings.
     ///
     /// # Errors
-    /// `Stale` when another agent has the task now; so for all methods below.
+    /// `Stale` if the claim is over, for example because another agent now has the task.
     pub async fn start(&self) -> Result<()> {
         self.change(StartTask {
             key: self.key(),
@@ -400,10 +415,10 @@ impl Task {
         .map(drop)
     }
 
-    /// Reports progress, so that the agent does not count as stuck.
+    /// Reports progress, so that the agent isn't flagged as stuck.
     ///
     /// # Errors
-    /// `Stale`.
+    /// `Stale` if the claim is over.
     pub async fn progress(&self, note: impl Into<String> + Send, percent: Option<u8>) -> Result<()> {
         let body = ProgressTask {
             key: self.key(),
@@ -414,10 +429,10 @@ impl Task {
         self.change(body).await.map(drop)
     }
 
-    /// Sets the deadline of the claim to `lease` from now.
+    /// Renews the claim, so that it expires `lease` from now.
     ///
     /// # Errors
-    /// `Stale`.
+    /// `Stale` if the claim is over.
     pub async fn extend(&self, lease: Duration) -> Result<()> {
         self.change(ExtendTask {
             key: self.key(),
@@ -428,11 +443,11 @@ impl Task {
         .map(drop)
     }
 
-    /// Completes the task with a result; `()` is none.
+    /// Completes the task with a result. Pass `()` if there isn't one.
     ///
     /// # Errors
-    /// `Stale`, and then nothing was written; `Invalid` for a result that is too long or no JSON, and the task stays
-    /// claimed.
+    /// - `Stale` if the claim is over. Nothing is written.
+    /// - `Invalid` if the result is too large or can't be encoded as JSON. The task stays claimed.
     pub async fn complete(&self, result: impl Serialize + Send) -> Result<()> {
         let body = self.completion(as_json(&result)?);
         self.change(body).await.map(drop)
@@ -442,10 +457,11 @@ impl Task {
         CompleteTask::new(self.key(), self.detail.task.id.clone(), self.token(), result)
     }
 
-    /// Records that the task was not done: any error, or a [`Failure`], which says whether another attempt may help.
+    /// Records a failed attempt, and returns the task's new status. Pass any error, or a [`Failure`] to control whether
+    /// the task is retried.
     ///
     /// # Errors
-    /// `Stale`, and then nothing was written.
+    /// `Stale` if the claim is over, in which case nothing is written.
     pub async fn fail(&self, failure: impl Into<Failure> + Send) -> Result<TaskStatus> {
         let failure = failure.into();
         match self.failure(&failure)? {
@@ -469,7 +485,7 @@ impl Task {
         .await
     }
 
-    /// Returns the request that records a failure; none when the task is put back.
+    /// Builds the request that records a failure. Returns `None` if the task should just go back in the queue.
     fn failure(&self, failure: &Failure) -> Result<Option<FailTask>> {
         let retry = match failure.policy() {
             RetryPolicy::Retry => true,
@@ -500,10 +516,10 @@ impl Task {
         self.put_back(&Failure::snooze(delay, reason)).await.map(drop)
     }
 
-    /// Puts the task back to its place in the queue.
+    /// Gives up the claim, and returns the task to its place in the queue.
     ///
     /// # Errors
-    /// `Stale`, and then nothing was written.
+    /// `Stale` if the claim is over, in which case nothing is written.
     pub async fn release(&self) -> Result<()> {
         self.change(ReleaseTask {
             key: self.key(),

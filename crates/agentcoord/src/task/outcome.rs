@@ -19,11 +19,11 @@ pub struct TaskOutcome {
     pub id: String,
     /// The task's title, unless it has been pruned.
     pub title: Option<String>,
-    /// How the task ended, if it has.
+    /// How the task finished, or why it hasn't.
     pub kind: OutcomeKind,
 }
 
-/// How a task ended, or why it hasn't.
+/// How a task finished, or why it hasn't.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OutcomeKind {
     /// The task completed.
@@ -48,7 +48,7 @@ pub enum OutcomeKind {
         /// The ID of that dependency.
         dependency: String,
     },
-    /// The task hasn't ended yet.
+    /// The task hasn't finished yet.
     Unfinished {
         /// Its current status.
         status: TaskStatus,
@@ -132,7 +132,7 @@ impl Connection {
     /// them. Pruned tasks come last.
     ///
     /// # Errors
-    /// `Unavailable` if the backend can't be reached.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn dependency_results(&self, task: &TaskDetail) -> Result<Vec<TaskOutcome>> {
         let keys = task.depends_on.iter().map(|one| one.key.clone()).collect();
         self.outcomes_by_age(keys).await

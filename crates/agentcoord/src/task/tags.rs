@@ -1,6 +1,6 @@
-//! Tags of a claim.
+//! Tag filters for claiming tasks.
 
-/// The tags of a claim: one, several, or none, as in `"backend"`, `["backend", "docs"]` and `[]`.
+/// The tags to claim tasks by. You can pass one (`"backend"`), several (`["backend", "docs"]`) or none (`[]`).
 pub trait Tags {
     /// Returns the tags as a list.
     fn into_list(self) -> Vec<String>;

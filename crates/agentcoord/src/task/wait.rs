@@ -1,4 +1,4 @@
-//! Waiting for tasks to end.
+//! Waiting for tasks to finish.
 
 use std::collections::{HashMap, HashSet};
 use std::future::IntoFuture;
@@ -16,10 +16,11 @@ use crate::events::Live;
 use crate::session::{CoordinationClient, Pending};
 
 impl CoordinationClient {
-    /// Waits until all the tasks have ended, and returns their outcomes in the same order.
+    /// Waits until all the tasks have finished, and returns their outcomes in the same order.
     ///
-    /// A task has ended when it's completed, cancelled, or failed with no retry to come. The wait also ends for a task
-    /// that can never run because of its dependencies. Dropping the future stops the wait, but not the tasks.
+    /// A task has finished once it's completed or cancelled, or has failed and won't be retried. This also stops
+    /// waiting for a task that can never run because of its dependencies. Dropping the future stops the wait, but not
+    /// the tasks.
     ///
     /// A worker's handler keeps its slot while it waits, so handlers that wait for subtasks can deadlock. Create a task
     /// that depends on the subtasks instead, and have it call [`dependency_results`](crate::Task::dependency_results).
@@ -31,7 +32,7 @@ impl CoordinationClient {
         self.connection().wait_tasks(ids)
     }
 
-    /// Waits until one task has ended. See [`wait_tasks`](Self::wait_tasks) for the details.
+    /// Waits until one task has finished. See [`wait_tasks`](Self::wait_tasks) for the details.
     pub fn wait_task(&self, id: impl AsRef<str>) -> WaitTaskBuilder {
         self.connection().wait_task(id)
     }
@@ -54,7 +55,7 @@ impl Connection {
     }
 }
 
-/// A wait for several tasks. Await it to get their outcomes.
+/// Builds a request to wait for several tasks. Await it to get their outcomes.
 #[derive(Debug)]
 #[must_use = "the wait only starts when it's awaited"]
 pub struct WaitTasksBuilder {
@@ -65,8 +66,8 @@ pub struct WaitTasksBuilder {
 }
 
 impl WaitTasksBuilder {
-    /// Returns as soon as one of the tasks has ended, whether or not it completed. You still get an outcome for every
-    /// task.
+    /// Returns as soon as one of the tasks has finished, whether or not it succeeded. You still get an outcome for
+    /// every task.
     pub fn any(mut self) -> Self {
         self.any = true;
         self
@@ -107,7 +108,7 @@ impl WaitTasksBuilder {
             }
             drop(watch);
 
-            // The watch only reports endings. Reading also tells a timeout from an outage.
+            // The watch only reports finished tasks. Rereading also distinguishes a timeout from an outage.
             progress.reread(&store).await?;
         }
 
@@ -131,7 +132,7 @@ fn open_log(connection: &Connection) -> OpenLog {
     let connection = connection.waiting_until(None);
 
     Box::pin(async move {
-        // Follow first and read afterwards, so that no ending falls between the two.
+        // Subscribe before reading, so that we don't miss a task that finishes in between.
         let mut events = connection.events(None);
         events.begin().await?;
         let store = connection.store().await?;
@@ -147,7 +148,7 @@ fn open_log(connection: &Connection) -> OpenLog {
     })
 }
 
-/// A wait for one task. Await it to get the outcome.
+/// Builds a request to wait for one task. Await it to get the outcome.
 #[derive(Debug)]
 #[must_use = "the wait only starts when it's awaited"]
 pub struct WaitTaskBuilder(WaitTasksBuilder);
@@ -169,7 +170,7 @@ impl IntoFuture for WaitTaskBuilder {
     }
 }
 
-/// The outcomes of one wait so far. Once a task has ended, its outcome stays, even if someone retries it.
+/// The outcomes collected so far. Once a task has finished, we keep that outcome even if someone retries the task.
 struct Progress {
     outcomes: HashMap<String, TaskOutcome>,
     unfinished: HashSet<String>,

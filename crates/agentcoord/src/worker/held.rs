@@ -1,11 +1,11 @@
-//! A claim of a worker.
+//! A guard for a worker's claim on a task.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::task::Task;
 
-/// A claim that is released on drop unless its result was recorded.
+/// A claim that's released on drop, unless its result has been recorded.
 pub(super) struct Held {
     pub(super) task: Arc<Task>,
     is_settled: AtomicBool,

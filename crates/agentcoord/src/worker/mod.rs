@@ -1,4 +1,4 @@
-//! A worker: claims tasks, passes each to a handler, and records the result.
+//! Workers claim tasks, pass each one to a handler, and record the results.
 
 mod handler;
 mod held;
@@ -28,7 +28,8 @@ use crate::task::{Failure, Tags, Task, as_json};
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 impl CoordinationClient {
-    /// Describes a worker for tasks that carry any of the tags (none: any task). [`Worker::run`] starts it.
+    /// Creates a worker for tasks that have at least one of `tags`, or for any task if `tags` is empty. Call
+    /// [`Worker::run`] to start it.
     pub fn worker(&self, tags: impl Tags) -> Worker {
         Worker {
             client: self.patient(),
@@ -43,19 +44,20 @@ impl CoordinationClient {
     }
 }
 
-/// A claim loop in an agent's session.
+/// Claims tasks in a loop and runs a handler for each one.
 ///
-/// Each of its slots claims a task, runs the handler, and completes or fails the task with the handler's result. Then
-/// it claims the next one. If there is none, it waits, without polling, until a task is assigned to it.
+/// Each of the worker's slots claims a task, runs the handler, completes or fails the task based on the result, and
+/// then claims the next one. When the queue is empty, the slot waits for a task to be assigned to it, without polling.
 ///
-/// - A handler that returns a [`Failure`], or panics, fails its task with that reason. Errors become failures by `?`.
-/// - A handler must not end its task itself: the worker would find the claim over.
-/// - A handler is dropped at its next `await` when its claim is over: the task was cancelled, or its lease has ended.
-/// - During an outage of Redis the worker waits, and so do the calls of its tasks, such as [`Task::progress`].
-/// - When the session has ended, the worker drops all handlers, because others may have their tasks, and returns
+/// - If a handler returns a [`Failure`] or panics, its task fails with that reason. Use `?` to turn any error into a
+///   failure.
+/// - A handler must not complete or fail its own task, because the worker would see that as a lost claim.
+/// - If the task is cancelled or its lease expires, the handler is dropped at its next `await`.
+/// - During a Redis outage, the worker waits for the backend to come back, as do calls such as [`Task::progress`].
+/// - If the session ends, the worker drops all handlers, since other workers may now have their tasks, and returns
 ///   `Stale`.
-/// - When the process dies, its tasks go back to their place in the queue: a task may run more than once.
-///   [`Task::token`] is a fencing token, with which a resource can refuse an outdated run.
+/// - If the process dies, its tasks return to their places in the queue, so a task may run more than once. External
+///   resources can use the fencing token from [`Task::token`] to reject an outdated attempt.
 ///
 /// ```no_run
 /// # async fn resize(_: &str) -> std::io::Result<u32> { Ok(0) }
@@ -104,69 +106,70 @@ impl fmt::Debug for Worker {
 }
 
 impl Worker {
-    /// Sets how many tasks run at a time. Default and minimum: 1.
+    /// Sets how many tasks can run at once. The default, and the minimum, is 1.
     pub fn concurrency(mut self, slots: usize) -> Self {
         self.concurrency = slots.max(1);
         self
     }
 
-    /// Sets the lease of each claim, which the handler can extend. Default: the task's own lease, else as long as the
-    /// session.
+    /// Sets the lease for each claim, which the handler can extend. Defaults to the task's own lease. If it has none,
+    /// the claim lasts as long as the session.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.claim.lease = Some(millis(lease));
         self
     }
 
-    /// Sets how many tasks the worker claims at most. Default: without limit.
+    /// Sets the maximum number of tasks to claim. By default, there's no limit.
     pub fn limit(mut self, tasks: u64) -> Self {
         self.most = tasks;
         self
     }
 
-    /// Stops the worker once there's nothing to claim, and none of the tasks that it has failed or snoozed is still
-    /// to come back. If another worker claims such a task, this one doesn't wait for the result.
+    /// Stops the worker once there's nothing left to claim, and no task that it failed or snoozed is still due to
+    /// return to the queue. If another worker claims one of those tasks, this one doesn't wait for the result.
     pub fn until_empty(mut self) -> Self {
         self.until_empty = true;
         self
     }
 
-    /// Sets a callback for failed attempts. It is called after the failure is recorded, with the task, the reason, and
-    /// the longest pause before the next attempt; none: there is no other attempt.
+    /// Sets a callback to run after each failed attempt is recorded. It receives the task, the reason and the longest
+    /// possible delay before the next attempt, which is `None` if the task won't be retried.
     pub fn on_failure(mut self, tell: impl Fn(&Task, &str, Option<Duration>) + Send + Sync + 'static) -> Self {
         self.on_failure = Box::new(tell);
         self
     }
 
-    /// Stops claiming when `stop` resolves; running tasks are finished.
+    /// Stops claiming new tasks when `stop` resolves. Running tasks are allowed to finish.
     pub fn until(mut self, stop: impl Future<Output = ()> + Send + 'static) -> Self {
         self.until = Box::pin(stop);
         self
     }
 
-    /// Drops the running handlers when `release` resolves, and puts their tasks back. `release` is polled from the
-    /// moment at which the worker stops claiming. Default: never.
+    /// Drops any running handlers and returns their tasks to the queue when `release` resolves. `release` isn't polled
+    /// until the worker stops claiming. By default, handlers can take as long as they need.
     pub fn release_when(mut self, release: impl Future<Output = ()> + Send + 'static) -> Self {
         self.release = Box::pin(release);
         self
     }
 
-    /// Sets [`Worker::release_when`] to a fixed time after the worker stops claiming.
+    /// Gives running handlers this long to finish once the worker stops claiming. This is shorthand for
+    /// [`Worker::release_when`] with a timer.
     pub fn grace(self, grace: Duration) -> Self {
-        // The time starts with the first poll.
+        // The async block keeps the timer from starting until it's first polled.
         self.release_when(async move { tokio::time::sleep(grace).await })
     }
 
-    /// Claims and runs tasks until the worker is stopped. The handler's return value is stored as the task's result, as
-    /// JSON; `()` stores no result.
+    /// Claims and runs tasks until the worker is stopped. The handler's return value is encoded as JSON and stored as
+    /// the task's result. Return `()` for no result.
     ///
-    /// Each handler runs as its own task on the current tokio runtime.
+    /// Each handler is spawned as a separate task on the current Tokio runtime.
     ///
     /// # Errors
-    /// `Stale` when the session has ended; `Invalid` for invalid tags. Running handlers are dropped and their tasks put
-    /// back.
+    /// `Stale` if the session has ended, or `Invalid` if the tags are invalid. Any running handlers are dropped, and
+    /// their tasks return to the queue.
     ///
     /// # Cancel safety
-    /// Dropped, it drops all handlers and puts their tasks back.
+    /// Dropping the future drops all running handlers and returns their tasks to the queue.
     pub async fn run<H, F, T>(self, handler: H) -> Result<Worked>
     where
         H: Fn(Arc<Task>) -> F + Send + Sync + 'static,
@@ -220,7 +223,7 @@ impl Worker {
             tokio::select! {
                 ended = slots.join_next() => {
                     let Some(ended) = ended else { break };
-                    let ended = ended.unwrap_or_else(|e| Err(Error::backend("a slot of the worker has ended", e)));
+                    let ended = ended.unwrap_or_else(|e| Err(Error::backend("a worker slot stopped unexpectedly", e)));
                     if let Err(error) = ended {
                         phase.send_replace(Phase::Releasing);
                         failure.get_or_insert(error);
@@ -229,7 +232,7 @@ impl Worker {
                 () = &mut conduct => {}
             }
         }
-        // When the session ends, the slots may stop without an error, which would look like a normal end.
+        // When the session ends, the slots may stop without an error, which would look like a clean shutdown.
         if client.is_lost() {
             failure = Some(client.lost_session());
         }
@@ -251,7 +254,7 @@ impl Worker {
     }
 }
 
-/// Moves the worker from phase to phase; never ends.
+/// Advances the worker through its phases. This never returns.
 async fn conduct(client: &CoordinationClient, phase: &watch::Sender<Phase>, until: Signal, release: Signal) {
     let orders = async {
         until.await;

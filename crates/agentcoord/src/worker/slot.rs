@@ -1,4 +1,4 @@
-//! One slot of a worker: handles one claim at a time, from the claim to the recorded result.
+//! A worker's slot handles one task at a time, from claiming it to recording the result.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,21 +19,21 @@ use super::worked::Worked;
 use crate::session::CoordinationClient;
 use crate::task::{self, Failure, Outcome, RetryPolicy, Task};
 
-/// Callback for a failed attempt: the task, the reason, and the longest pause before the next attempt, if there is one.
+/// A callback for failed attempts. It takes the task, the reason, and the longest retry delay if there will be a retry.
 pub(super) type OnFailure = Box<dyn Fn(&Task, &str, Option<Duration>) + Send + Sync>;
 
-/// Phase of the worker; it only advances.
+/// The worker's phase, which only moves forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
     Claiming,
-    /// Running tasks are finished, and no more are claimed.
+    /// Running tasks are allowed to finish, but no more are claimed.
     Finishing,
-    /// Running tasks are dropped and put back.
+    /// Running handlers are dropped, and their tasks return to the queue.
     Releasing,
 }
 
 impl Phase {
-    /// Advances to a phase. Returns whether that changed anything.
+    /// Advances to `to`, and returns whether the phase changed.
     pub(super) fn advance(&mut self, to: Self) -> bool {
         let forward = *self < to;
         *self = (*self).max(to);
@@ -49,7 +49,7 @@ enum Ending {
     Lost,
 }
 
-/// Permission to claim one more task. It is returned unless it is used.
+/// Permission to claim one more task. It's given back if it's dropped unused.
 struct ClaimPermit<'a>(Option<&'a AtomicU64>);
 
 impl ClaimPermit<'_> {
@@ -77,7 +77,7 @@ pub(super) struct Shared {
     phases: watch::Receiver<Phase>,
     handler: Handler,
     claims: AtomicU64,
-    /// When the last of the tasks that failed or were snoozed here is back in the queue.
+    /// The time by which every task that this worker failed or snoozed will be back in the queue.
     rested: Mutex<Option<Instant>>,
     endings: [AtomicU64; 5],
 }
@@ -121,23 +121,23 @@ impl Shared {
 
     async fn until(&self, phase: Phase) {
         let mut phases = self.phases.clone();
-        // A worker that is gone reaches no further phase.
+        // If the worker is gone, it will never reach another phase.
         if phases.wait_for(|now| *now >= phase).await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 
-    /// Resolves when a worker that puts its tasks back has waited long enough for an engine that does not answer.
+    /// Resolves once a worker that's releasing its tasks has waited long enough for an unresponsive backend.
     async fn gives_up(&self) {
         self.until(Phase::Releasing).await;
         tokio::time::sleep(self.client.connection().config().patience).await;
     }
 
-    /// Returns a permission for one more claim, if there is one, and counts it.
+    /// Reserves one more claim, unless the worker is stopping or has reached its limit.
     fn permit(&self) -> Option<ClaimPermit<'_>> {
         let count = |n| (n < self.most).then_some(n + 1);
         let is_claiming = *self.phases.borrow() == Phase::Claiming;
-        // Counted before the claim, because other slots claim at the same time.
+        // Count the claim before making it, because other slots are claiming concurrently.
         let is_mine = is_claiming
             && self
                 .claims
@@ -146,17 +146,17 @@ impl Shared {
         is_mine.then(|| ClaimPermit(Some(&self.claims)))
     }
 
-    /// Returns how long a claim waits, in milliseconds; none: without limit.
+    /// Returns how long a claim should wait, in milliseconds, or `None` to wait indefinitely.
     ///
-    /// With `until_empty`, a claim waits until the pauses of all tasks that failed here are over. By then, each of
-    /// these tasks was assigned to the longest waiting claim, here or elsewhere.
+    /// With `until_empty`, a claim waits out the retry delays of all tasks that failed in this worker. By then, each of
+    /// them will have been assigned to the longest-waiting claim, whether in this worker or another.
     fn claim_wait(&self) -> Option<u64> {
         if !self.until_empty {
             return None;
         }
         let rested = *self.rested.lock();
         let left = rested.map_or(Duration::ZERO, |at| at.saturating_duration_since(Instant::now()));
-        // The engine counts whole milliseconds.
+        // The backend counts in whole milliseconds.
         Some(if left.is_zero() {
             0
         } else {
@@ -176,12 +176,12 @@ impl Shared {
         task::claim(&self.client, request).await
     }
 
-    /// Returns the next task, or none when this slot is done.
+    /// Returns the next task, or `None` if this slot is done.
     async fn next(&self) -> Result<Option<Task>> {
         while let Some(permit) = self.permit() {
             let wait = self.claim_wait();
             let claimed = tokio::select! {
-                // A task that arrives while the worker stops is put back.
+                // If a task arrives while the worker is stopping, it goes back in the queue.
                 biased;
                 () = self.until(Phase::Finishing) => None,
                 claimed = self.claim_task(wait) => claimed?,
@@ -191,7 +191,7 @@ impl Shared {
                     permit.used();
                     return Ok(Some(task));
                 }
-                // The pauses are over: the next claim gets what is left of the failed tasks.
+                // The retry delays have passed, so the next claim will pick up any failed tasks that remain.
                 None if wait.is_some_and(|wait| wait > 0) => {}
                 // There is nothing to claim or to wait for, or the session's waits were cancelled.
                 None => return Ok(None),
@@ -219,8 +219,8 @@ impl Shared {
 
         let pause = match failure.policy() {
             RetryPolicy::PutBack => {
-                // A task that is put back keeps no reason in its record.
-                tracing::info!(task = task.id(), reason, "a task returns to the queue");
+                // The reason isn't stored with the task, so log it instead.
+                tracing::info!(task = task.id(), reason, "returned a task to the queue");
                 return Ending::Released;
             }
             RetryPolicy::Snooze(delay) => {
@@ -245,8 +245,8 @@ impl Shared {
         *rested = (*rested).max(Instant::now().checked_add(delay));
     }
 
-    /// Ends a task. Claims the next one in the same round trip if one is ready and the worker may claim it. Returns
-    /// whether the claim had already ended, and the next task.
+    /// Records a task's outcome. In the same round trip, this claims the next task if one is ready and the worker may
+    /// take it. Returns whether the claim had already been lost, along with the next task.
     async fn end(&self, held: &Arc<Held>, outcome: &Outcome) -> Result<(bool, Option<Task>)> {
         let end = match held.task.ending(outcome)? {
             task::Ending::InTurn(end) => end,
@@ -255,7 +255,7 @@ impl Shared {
                 return Ok((false, None));
             }
         };
-        // The engine would refuse a whole turn for one invalid end.
+        // The backend would refuse the whole batch because of one invalid outcome.
         end.validate()?;
         let permit = self.permit();
         let part = Part {
@@ -278,7 +278,7 @@ impl Shared {
                 Ok((is_lost, Some(next)))
             }
             Err(error) => {
-                tracing::warn!(%error, "the next task cannot be read and returns to the queue");
+                tracing::warn!(%error, "could not read the next task; returning it to the queue");
                 Ok((is_lost, None))
             }
         }
@@ -311,7 +311,7 @@ impl Shared {
                     ready = next;
                 }
                 Err(Error::Stale { .. }) => self.count(Ending::Lost),
-                // What was begun is done in the background once the engine is back.
+                // The request will finish in the background once the backend is back.
                 Err(Error::Unavailable { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -320,7 +320,7 @@ impl Shared {
 
     /// Runs the handler. Returns `None` if the claim was lost in the meantime.
     async fn run_handler(&self, task: &Arc<Task>) -> Option<Handled> {
-        // Alone in its set, so that it is dropped with the set, before the task is put back.
+        // A `JoinSet` aborts the handler when it's dropped, which happens before the task is released.
         let mut running = JoinSet::new();
         let (handler, its) = (Arc::clone(&self.handler), Arc::clone(task));
         let (notify_over, claim_over) = oneshot::channel();
@@ -340,7 +340,7 @@ impl Shared {
                 () = task.lost_later(), if notify_over.is_some() => notify_over = None,
                 () = self.until(Phase::Releasing) => {
                     running.shutdown().await;
-                    break failed(Failure::put_back("the worker ends"));
+                    break failed(Failure::put_back("the worker is shutting down"));
                 }
             }
         };
@@ -359,7 +359,7 @@ impl Shared {
 
         let settled = async {
             match self.settle(held, &outcome).await {
-                // The task's record does not accept the result, and no other attempt would help.
+                // The backend won't accept this result, and retrying wouldn't help.
                 Err(Error::Invalid { field, given, allowed }) => {
                     let failure = Failure::fatal(Error::Invalid { field, given, allowed });
                     self.settle(held, &Err(failure)).await
@@ -369,7 +369,7 @@ impl Shared {
         };
         tokio::select! {
             answer = settled => answer,
-            () = self.gives_up() => Err(Error::unavailable("the worker has stopped during an outage")),
+            () = self.gives_up() => Err(Error::unavailable("the worker stopped during an outage")),
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Turns that the slots of a worker share. While few calls are under way, an end of a task is sent at once, with all
-//! others that are ready. Otherwise it waits for a call to return, and goes together with the ends that have come
-//! meanwhile.
+//! Batches the outcomes from a worker's slots into shared requests, called turns. While few requests are in flight, an
+//! outcome is sent immediately, along with any others that are ready. Otherwise it waits for a request to return, and
+//! is then sent with the outcomes that arrived in the meantime.
 //!
-//! The slot that ends first sends the turn and passes the answers to the others.
+//! The slot that finishes first sends the batch, and passes the replies on to the others.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,25 +16,25 @@ use super::held::Held;
 use crate::connection::{Claimed, Ended};
 use crate::session::CoordinationClient;
 
-/// Most turns that a worker has under way. With more, each has fewer ends, and costs more for each of them.
+/// The maximum number of batches in flight per worker. More would mean smaller batches, and a higher cost per task.
 const CALLS: usize = 2;
 
-/// The end of a task, as its slot hands it in.
+/// One slot's contribution to a batch.
 pub(super) struct Part {
     pub(super) end: EndTask,
-    /// Whether the slot takes the next task, if there is one.
+    /// Whether the slot wants another task, if there is one.
     pub(super) takes_next: bool,
-    /// Puts the task back if the slot and the turn are gone before the end is recorded.
+    /// Releases the task if both the slot and the batch are dropped before the outcome is recorded.
     pub(super) held: Arc<Held>,
 }
 
-/// The answer to an end, and the next task if the slot takes one.
+/// The reply to an outcome, and the next task if the slot wanted one.
 type Answer = (Ended, Option<Claimed>);
 
-/// What a slot that waits is told.
+/// A message to a waiting slot.
 enum Word {
     Answer(Result<Answer>),
-    /// To send the next turn.
+    /// This slot should send the next batch.
     Lead(Turn),
 }
 
@@ -49,7 +49,7 @@ pub(super) struct Turns {
 #[derive(Default)]
 struct Queue {
     calls: usize,
-    /// Empty unless all calls are under way.
+    /// This is empty unless the maximum number of batches is in flight.
     waiting: VecDeque<(Part, oneshot::Sender<Word>)>,
 }
 
@@ -63,10 +63,10 @@ impl Turns {
         }
     }
 
-    /// Ends a task, and claims the next one if the slot takes it.
+    /// Records a task's outcome, and claims the next task if the slot wants one.
     ///
     /// # Errors
-    /// Those of the whole turn. A refusal of this end is part of the answer.
+    /// Fails only if the whole batch fails. If just this outcome is refused, the reply says so.
     pub(super) async fn end(self: &Arc<Self>, part: Part) -> Result<Answer> {
         let turn = match self.begin(part) {
             Ok(turn) => turn,
@@ -79,7 +79,7 @@ impl Turns {
         turn.send().await
     }
 
-    /// Returns a turn with this end, or what tells how it goes on when enough calls are under way.
+    /// Starts a batch with this outcome. If too many are in flight, queues it instead and returns a channel to wait on.
     fn begin(self: &Arc<Self>, part: Part) -> Result<Turn, oneshot::Receiver<Word>> {
         let mut queue = self.queue.lock();
         if queue.calls < CALLS {
@@ -101,18 +101,18 @@ impl Turns {
     }
 }
 
-/// One turn. When it is over or dropped, the next one goes.
+/// One batch. When it finishes or is dropped, the next one starts.
 struct Turn {
     turns: Arc<Turns>,
-    /// The first part is that of the slot that sends the turn.
+    /// The first part belongs to the slot that sends the batch.
     parts: Vec<Part>,
-    /// The slots of the other parts.
+    /// The slots that the other parts belong to.
     others: Vec<oneshot::Sender<Word>>,
     takes_others: bool,
 }
 
 impl Turn {
-    /// Adds the ends that wait: as many as may go together, and fewer when their results are large.
+    /// Adds as many waiting outcomes as fit, given the limits on batch length and total result size.
     fn take_others(&mut self) {
         let mut bytes: usize = self.parts.iter().map(|part| part.end.result_bytes()).sum();
         let mut queue = self.turns.queue.lock();
@@ -131,10 +131,10 @@ impl Turn {
         }
     }
 
-    /// Sends the turn, and returns the answer to its first part.
+    /// Sends the batch, and returns the reply to its first part.
     async fn send(mut self) -> Result<Answer> {
         if self.takes_others {
-            // The slots that got their tasks together may be ready together, too.
+            // Slots that received their tasks together often finish together, so give them a chance to join.
             tokio::task::yield_now().await;
             self.take_others();
         }
@@ -157,11 +157,11 @@ impl Turn {
             Err(error) => {
                 for (part, slot) in parts.into_iter().skip(1).zip(others) {
                     if let Error::OutcomeUnknown { request, .. } = error {
-                        // The connection settles the turn in the background.
+                        // The connection will resolve this batch in the background.
                         slot.send(Word::Answer(Err(Error::OutcomeUnknown { request, source: None })))
                             .ok();
                     } else {
-                        // One end may be the reason, so each of the others goes alone.
+                        // A single outcome may have caused the error, so resend each of the others separately.
                         self.turns.queue.lock().calls += 1;
                         slot.send(Word::Lead(self.turns.turn(part, false))).ok();
                     }
@@ -169,7 +169,7 @@ impl Turn {
                 return Err(error);
             }
         };
-        // Ends this turn, so that the next one goes before the answers are passed on.
+        // Drop this batch now, so that the next one starts before we hand out the replies.
         drop(self);
         let mut claims = claims.into_iter();
         let mut answers = parts.into_iter().zip(ends).map(|(part, ended)| {
@@ -178,7 +178,7 @@ impl Turn {
         });
         let own = answers
             .next()
-            .ok_or_else(|| Error::unavailable("the engine answered no end"));
+            .ok_or_else(|| Error::unavailable("the backend did not confirm the task's outcome"));
         for (other, answer) in others.into_iter().zip(answers) {
             other.send(Word::Answer(Ok(answer))).ok();
         }
@@ -200,7 +200,7 @@ impl Drop for Turn {
             queue.calls += 1;
             next
         };
-        // Without the slot, this turn is dropped as well, and the next one goes.
+        // If the slot is gone, the new batch is dropped too, which starts the one after it.
         slot.send(Word::Lead(self.turns.turn(part, true))).ok();
     }
 }

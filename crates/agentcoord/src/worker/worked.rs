@@ -2,17 +2,17 @@
 
 use serde::Serialize;
 
-/// Numbers of a worker's results.
+/// A summary of a worker's results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Worked {
     /// Completed tasks.
     pub completed: u64,
-    /// Failed attempts of tasks that are tried again.
+    /// Failed attempts that left the task to be retried.
     pub retried: u64,
-    /// Tasks that failed for good: no other attempt would help, or none is left.
+    /// Tasks that failed permanently, because of a fatal failure or because they ran out of attempts.
     pub failed: u64,
     /// Tasks that were put back or snoozed.
     pub released: u64,
-    /// Claims that ended before the result was recorded: nothing was written.
+    /// Claims that were lost before the result could be recorded, so nothing was written.
     pub lost: u64,
 }
