@@ -1,4 +1,4 @@
-//! The names of the backends. People say `sqlite` for the one that stored data and JSON output call `files`.
+//! Backend names. People type `sqlite` for the backend that stored data and JSON output call `files`.
 
 use agentcoord::BackendChoice;
 

@@ -15,16 +15,16 @@ use crate::synonyms;
 #[command(name = "agentcoord", version, arg_required_else_help = true, max_term_width = 100)]
 #[command(disable_help_subcommand = true)]
 pub(crate) struct Cli {
-    /// Flags of every command.
+    /// The global options.
     #[command(flatten)]
     pub(crate) global: Global,
-    /// What to do.
+    /// The command to run.
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
 impl Cli {
-    /// Returns the words of the command line, with short forms spelled out.
+    /// Returns the command-line arguments, with shorthands expanded.
     pub(crate) fn words() -> Result<Vec<OsString>, CliError> {
         let words = piped_args::read_command_line()
             .map_err(|error| CliError::invalid(format!("{} expects a JSON array: {error}", piped_args::FLAG)))?;
@@ -32,11 +32,11 @@ impl Cli {
         Ok(synonyms::spelled_out(words, Self::command))
     }
 
-    /// Parses the command line with only those commands that a word of it names. Clap gives each command a copy of all
-    /// global options, and to copy them for every command takes longer than a short command does.
+    /// Parses the command line, declaring only the commands that it mentions. Clap copies every global option into each
+    /// command, and doing that for all of them takes longer than running a short command.
     ///
     /// # Errors
-    /// As [`Parser::try_parse`].
+    /// The same as [`Parser::try_parse`].
     pub(crate) fn read(words: &[OsString]) -> Result<Self, clap::Error> {
         let all = Self::command();
         let is_word = |name: &str| words.iter().any(|word| word == name);
@@ -48,7 +48,7 @@ impl Cli {
         let read = line
             .try_get_matches_from(words)
             .and_then(|mut matches| Self::from_arg_matches_mut(&mut matches));
-        // Only all commands together have the right errors and the help.
+        // Errors and help are only correct with the full set of commands.
         read.or_else(|_| Self::try_parse_from(words))
     }
 }

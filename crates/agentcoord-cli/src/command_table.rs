@@ -32,7 +32,7 @@ use crate::ui::notifications;
 use crate::ui::top;
 
 commands! {
-    /// What to do.
+    /// The command to run.
     pub(crate) enum Command {
         /// Set up this repository for your coding agents
         Init(init),
@@ -58,10 +58,10 @@ commands! {
         Commit(commit),
         /// Merge your branch into main through the merge queue
         Land(land),
-        /// The process that lands a branch
+        /// Land a branch in the background
         #[command(hide = true)]
         LandWorker(land_worker),
-        /// The process that holds a slot of the machine
+        /// Hold a build slot for another command
         #[command(hide = true)]
         TurnKeeper(turn_keeper),
         /// Run the project's check on only your own changes
@@ -105,7 +105,7 @@ commands! {
         Export(export),
         /// Run a team of scripted agents in a scratch directory
         Demo(demo),
-        /// One agent of the demo
+        /// Run one of the demo's agents
         #[command(hide = true)]
         DemoAgent(demo_agent),
         /// Show the settings and where each one comes from

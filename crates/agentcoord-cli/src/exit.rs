@@ -1,22 +1,22 @@
-//! The one table of exit codes. Scripts depend on it: rows are added, never changed.
+//! The exit codes. Scripts depend on them, so add new ones but never change existing ones.
 //!
 //! | code | meaning |
 //! |---|---|
 //! | 0 | success |
 //! | 1 | unexpected failure |
-//! | 2 | invalid input, wrong usage or ambiguous id |
+//! | 2 | invalid input, incorrect usage or an ambiguous ID |
 //! | 3 | not found |
 //! | 4 | locked by another agent, or not granted within `--wait` |
-//! | 5 | refused by a rule, wrong state, rejected by a person |
+//! | 5 | refused by a rule, not allowed in the current state, or rejected by a person |
 //! | 6 | nothing yet: no task or message, or the task or approval you waited for is still open |
-//! | 7 | the store is unavailable; nothing was written |
+//! | 7 | the backend is unavailable; nothing was written |
 //! | 8 | a check failed (`hung --check`, `audit verify`, `tasks work`, `tasks wait`), or a stored record is unreadable |
-//! | 9 | lost: the lock, claim or session has ended or has another owner |
+//! | 9 | the lock, claim or session was lost: it has expired, was released or has another owner |
 //! | 10 | the outcome is unknown: the request may or may not have been executed |
-//! | 11 | the approval expired, or it, a task or a landing was cancelled |
-//! | 12 | conflict: a landing waits until the agent has resolved it |
-//! | 126, 127 | `run`, `tasks work`: the command cannot be executed, or was not found |
-//! | 128 + n | ended by signal n (130 interrupt, 143 terminate); for `run`, the signal that ended its command |
+//! | 11 | the approval expired, or the approval, task or landing was cancelled |
+//! | 12 | conflict: the branch can't land until the agent resolves it |
+//! | 126, 127 | `run`, `tasks work`: the command couldn't be executed (126) or wasn't found (127) |
+//! | 128 + n | killed by signal n (130 SIGINT, 143 SIGTERM); for `run`, the signal that killed its command |
 //!
 //! `run` and `locks run` otherwise exit with their command's code.
 
@@ -52,7 +52,7 @@ pub(crate) enum Exit {
     Conflict,
     /// The exit code of a command that was run, or one that the caller chose.
     Code(u8),
-    /// Ended by a signal.
+    /// Killed by a signal.
     Signal(u8),
 }
 

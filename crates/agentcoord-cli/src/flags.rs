@@ -1,4 +1,4 @@
-//! The global flags: those of every command.
+//! The global options, which every command accepts.
 
 use std::path::PathBuf;
 
@@ -9,14 +9,14 @@ use clap::{ArgAction, Args, ValueEnum};
 
 use crate::output::{Colour, Format};
 
-/// Flags of every command.
+/// Options that every command accepts.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Global {
-    /// Act as this agent: a name, an id, or a unique id prefix [env: AGENTCOORD_AGENT]
+    /// Act as this agent: a name, an ID, or a unique ID prefix [env: AGENTCOORD_AGENT]
     #[arg(id = "as", long, value_name = "AGENT", global = true)]
     pub(crate) agent: Option<String>,
-    /// Refuse to write to tasks, the board, approvals or the audit log if this lock has been lost; takes the id from
+    /// Refuse to write to tasks, the board, approvals or the audit log if this lock has been lost; takes the ID from
     /// `locks acquire -o id` [env: AGENTCOORD_LOCK]
     #[arg(long, value_name = "LOCK", alias = "fence", global = true)]
     pub(crate) under_lock: Option<UnderLock>,
@@ -38,7 +38,7 @@ pub(crate) struct Global {
     /// Short for -o json
     #[arg(long, global = true, conflicts_with = "output")]
     pub(crate) json: bool,
-    /// When to use colour: auto, always or never [env: NO_COLOR] [default: auto]
+    /// When to use color: auto, always or never [env: NO_COLOR] [default: auto]
     #[arg(long, value_enum, value_name = "WHEN", global = true)]
     pub(crate) color: Option<Colour>,
     /// Print only results and errors

@@ -1,4 +1,4 @@
-//! The command `agentcoord`: parse, run one command, write its answer, exit.
+//! The `agentcoord` binary. It parses the command line, runs one command, prints the result and exits.
 //!
 //! This file contains only that sequence. Each module imports only modules below it:
 //!
@@ -14,7 +14,7 @@
 //! - [`output`]: tables and JSON; the only module that prints
 //! - [`clock`], [`error`], [`exit`]
 
-// Commands that are left out use some of the rest.
+// Some shared code is only used by the optional commands.
 #![cfg_attr(
     not(all(feature = "mcp", feature = "notify", feature = "serve", feature = "top")),
     allow(dead_code)
@@ -57,7 +57,7 @@ use crate::flags::Global;
 use crate::output::Format;
 
 fn main() -> ExitCode {
-    // A hook never fails, also not because of wrong arguments.
+    // A hook never fails, even if its arguments are invalid.
     if let Some(args) = commands::hook::Args::from_command_line() {
         return ExitCode::from(commands::hook::run_hook(&args).code());
     }
@@ -79,7 +79,7 @@ fn answer(cli: Cli) -> Exit {
     let environment = Environment::process();
     let settings = match Settings::resolve(&cli.global.overrides(), &environment) {
         Ok(settings) => settings,
-        // Commands that need no workspace also work in a broken one.
+        // Commands that don't need a workspace still work in a broken one.
         Err(_) if cli.command.standalone() => Settings::without_workspace(&environment),
         Err(error) => return output::fail(&error.into(), cli.global.early_format()),
     };
@@ -101,7 +101,7 @@ async fn work(context: &Context, cli: Cli) -> Result<Exit, CliError> {
     let answer = cli.command.run(context).await?;
     let meta = context.meta().await;
     let (exit, delivered) = output::emit(answer.as_ref(), &meta, context.form());
-    // Messages count as read only after they were written out.
+    // Messages are only marked as read once they've been printed.
     if let Some(receipt) = answer.receipt().filter(|_| delivered) {
         let body = ReadInbox { up_to: receipt.up_to };
         context.connection().await?.run(&receipt.actor, body).await?;
@@ -114,10 +114,11 @@ async fn work(context: &Context, cli: Cli) -> Result<Exit, CliError> {
     Ok(exit)
 }
 
-/// Prints help and version to stdout, with exit code 0, or a usage error to stderr, as JSON if asked for, with 2.
+/// Prints help or the version to stdout and returns 0, or prints a usage error to stderr (as JSON, if requested) and
+/// returns 2.
 fn refuse_usage(error: clap::Error, words: &[OsString]) -> Exit {
     let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-    // Parses again for the texts of the help, and with escaped control characters, so that an error shows them.
+    // Parse again with the full help text, and with control characters escaped so that they're visible in errors.
     let again = commands::help::texts(Cli::command())
         .try_get_matches_from(words.iter().map(|word| escape_line(word)))
         .err();

@@ -1,18 +1,18 @@
-//! A test that no command and no option disappears. A better name keeps the old one as an alias.
+//! Tests that no released command or option disappears. When one is renamed, the old name stays as an alias.
 
 use agentcoord_testkit::released;
 use clap::{Arg, Command, CommandFactory};
 
 use crate::cli::Cli;
 
-/// Returns a command with its options and its verbs, each under all its names.
+/// Lists a command, its options and its subcommands, under all of their names.
 fn all_of(command: &Command, parents: &[String]) -> Vec<String> {
     let names = std::iter::once(command.get_name()).chain(command.get_all_aliases());
     let names = Vec::from_iter(names.flat_map(|name| match parents {
         [] => vec![name.to_owned()],
         parents => parents.iter().map(|parent| format!("{parent} {name}")).collect(),
     }));
-    // Clap gives each command the options that all of them have.
+    // Clap copies the global options into every command.
     let is_own = |argument: &&Arg| parents.is_empty() || !argument.is_global_set() && argument.get_id() != "help";
     let arguments = Vec::from_iter(command.get_arguments().filter(is_own).flat_map(all_of_argument));
     let own = names
@@ -23,7 +23,7 @@ fn all_of(command: &Command, parents: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// Returns an option under all its names, or the place of an argument without a name; and the words that it takes.
+/// Lists an option under all of its names, or a positional argument by its index, along with the values it accepts.
 fn all_of_argument(argument: &Arg) -> Vec<String> {
     let long = argument
         .get_long()

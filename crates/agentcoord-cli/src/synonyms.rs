@@ -1,4 +1,4 @@
-//! Words that people type for commands: short forms that run, and tips for words that could mean something else.
+//! Handles other words that people type for commands. Shorthands are expanded, and ambiguous words get a tip.
 
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -10,11 +10,11 @@ use clap::{Arg, Command, Error};
 
 use crate::error::Next;
 
-/// Words that are no commands, with what they may be meant for and the command for it.
+/// Words that aren't commands, each with what the user probably wants and the command that does it.
 const TIPS: &[(&[&str], &str, &str)] = &[
     (
         &["kill", "stop", "evict", "end"],
-        "to end an agent",
+        "to stop an agent",
         "agentcoord agents evict NAME --kill -m REASON",
     ),
     (
@@ -26,22 +26,22 @@ const TIPS: &[(&[&str], &str, &str)] = &[
             "agents remove",
             "agents end",
         ],
-        "to end an agent",
+        "to stop an agent",
         "agentcoord agents evict NAME --kill -m REASON",
     ),
     (
         &["send", "mail", "msg"],
-        "to write to an agent",
+        "to message an agent",
         "agentcoord message NAME TEXT",
     ),
     (
         &["post", "ask"],
-        "to write to the board",
+        "to post on the board",
         "agentcoord board post TITLE TEXT",
     ),
     (
         &["reply", "answer"],
-        "to answer a message",
+        "to reply to a message",
         "agentcoord board reply ID TEXT",
     ),
     (&["read", "messages"], "to read your messages", "agentcoord board read"),
@@ -54,7 +54,7 @@ const TIPS: &[(&[&str], &str, &str)] = &[
     ),
     (
         &["import", "plan"],
-        "to add the tasks of a plan",
+        "to import tasks from a plan",
         "agentcoord tasks import FILE",
     ),
     (&["claim", "next", "start"], "to claim a task", "agentcoord tasks claim"),
@@ -68,25 +68,22 @@ const TIPS: &[(&[&str], &str, &str)] = &[
         "to cancel a task",
         "agentcoord tasks cancel ID",
     ),
-    (
-        &["retry", "redrive"],
-        "to queue a task again",
-        "agentcoord tasks retry ID",
-    ),
-    (&["merge"], "to bring your branch onto main", "agentcoord land"),
+    (&["retry", "redrive"], "to retry a task", "agentcoord tasks retry ID"),
+    (&["merge"], "to merge your branch into main", "agentcoord land"),
     (&["install", "setup"], "to set up the hooks", "agentcoord init"),
 ];
 
-/// Commands for which another noun has the verb.
+/// Shorthands, and the noun and verb that each one expands to.
 const SHORT: &[(&str, [&str; 2])] = &[
     ("unlock", ["locks", "release"]),
     ("message", ["agents", "tell"]),
     ("tell", ["agents", "tell"]),
 ];
 
-/// Returns the whole command line for a short form, such as `lock PATH`. After `lock`, a verb stays a verb.
+/// Expands a shorthand, such as `lock PATH`, into the full command line. If `lock` is followed by a verb, it's left
+/// alone.
 pub(crate) fn spelled_out(mut words: Vec<OsString>, commands: impl Fn() -> Command) -> Vec<OsString> {
-    // Most command lines have none of these words, and to declare the commands takes time.
+    // Most command lines contain none of these words, and building the clap definition takes time.
     if !words
         .iter()
         .any(|word| word == "lock" || SHORT.iter().any(|(short, _)| word == short))
@@ -123,7 +120,7 @@ fn is_option(word: &OsStr) -> bool {
     word.as_encoded_bytes().starts_with(b"-")
 }
 
-/// Returns the place of the command: the first word that is neither a global option nor the value of one.
+/// Returns the index of the command, which is the first word that isn't a global option or an option's value.
 fn command_at(commands: &Command, words: &[OsString]) -> Option<usize> {
     let mut at = 1;
     while is_option(words.get(at)?) {
@@ -143,14 +140,14 @@ fn is_named(arg: &Arg, option: &str) -> bool {
             .is_some_and(|short| option.strip_prefix('-') == Some(&short.to_string()))
 }
 
-/// Returns whether a word is a verb, or a slip in one.
+/// Returns whether a word is a verb, or a likely typo for one.
 fn is_verb(locks: &Command, word: &OsStr) -> bool {
     let typed = word.to_string_lossy();
     let verbs = || locks.get_subcommands().flat_map(Command::get_name_and_visible_aliases);
     locks.find_subcommand(word).is_some() || (!is_path(word) && suggest::closest(&typed, verbs()).is_some())
 }
 
-/// Returns whether `locks acquire` has an option of its own.
+/// Returns whether `option` belongs to `locks acquire`, rather than being a global option.
 fn takes(locks: &Command, option: &OsStr) -> bool {
     let option = option.to_string_lossy();
     let name = option.split('=').next().unwrap_or_default();
@@ -161,12 +158,12 @@ fn takes(locks: &Command, option: &OsStr) -> bool {
     own.any(|arg| !arg.is_global_set() && is_named(arg, name))
 }
 
-/// Returns whether a word can only be a path, or is the name of a file here.
+/// Returns whether a word looks like a path, or names an existing file.
 fn is_path(word: &OsStr) -> bool {
     word.as_encoded_bytes().iter().any(|byte| b"/.*@".contains(byte)) || Path::new(word).symlink_metadata().is_ok()
 }
 
-/// Returns what a person may have meant, and the command for it.
+/// Suggests what the user may have meant, along with the command for it.
 pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
     let value = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.as_str()),
@@ -181,7 +178,7 @@ pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
         let has_slip = error.get(ContextKind::SuggestedSubcommand).is_some();
         if noun == "locks" && (is_path(OsStr::new(word)) || !has_slip) {
             return Some(Next::new(
-                "to see who has it",
+                "to see who holds it",
                 format!("agentcoord locks show {}", shell_quote(word)),
             ));
         }
@@ -190,7 +187,7 @@ pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
         let known = known.or_else(|| TIPS.iter().find(|(typed, ..)| typed.contains(&word)));
         return known.map(|(_, purpose, command)| Next::new(*purpose, *command));
     }
-    // Text without quotes, or between those of a word processor: its second word is one too many.
+    // If text is unquoted, or in curly quotes, its second word is reported as an unexpected argument.
     let second = value(ContextKind::InvalidArg).filter(|word| !word.starts_with('-'))?;
     let at = words.iter().position(|word| word == second)?;
     let is_option = |word: &&String| word.starts_with('-');
@@ -206,7 +203,7 @@ pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
             "board reply ID \"TEXT\""
         };
         return Some(Next::new(
-            "put each text in straight quotes",
+            "put each argument in straight quotes",
             format!("agentcoord {command}"),
         ));
     }

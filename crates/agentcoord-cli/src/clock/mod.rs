@@ -1,4 +1,4 @@
-//! Times: relative for people, RFC 3339 in UTC for programs. [`moment`] parses them as people type them.
+//! Formats times: relative for people, RFC 3339 in UTC for scripts. [`moment`] parses the times that people type.
 
 pub(crate) mod moment;
 
@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde::{Serialize, Serializer};
 
-/// A point in wall time, in milliseconds since 1970; in JSON it is RFC 3339 in UTC.
+/// A wall-clock time, in milliseconds since the Unix epoch. It's serialized as RFC 3339 in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Stamp(pub(crate) u64);
 
@@ -28,7 +28,7 @@ impl Stamp {
         format!("{:.3}", self.timestamp())
     }
 
-    /// Formats the time in the zone of this machine, to the minute.
+    /// Formats the time in the local time zone, to the minute.
     pub(crate) fn local(self) -> String {
         self.timestamp()
             .to_zoned_datetime(TimeZone::system())
@@ -36,7 +36,7 @@ impl Stamp {
             .to_string()
     }
 
-    /// Formats a later time as `in 42m`, or `now`. It is rounded up, so that an hour from now is `in 1h`.
+    /// Formats a future time as `in 42m`, or `now`. Rounds up, so that an hour from now is `in 1h`.
     pub(crate) fn ahead(self) -> String {
         duration::format_ahead(self.0)
     }
@@ -48,7 +48,7 @@ impl Serialize for Stamp {
     }
 }
 
-/// Formats an earlier time as `4m ago`, or `just now`.
+/// Formats a past time as `4m ago`, or `just now`.
 pub(crate) fn ago(at: Stamp) -> String {
     duration::format_ago(at.0)
 }

@@ -1,5 +1,5 @@
-//! Points in time as people type them: a time of a day, or a duration before or after now. Without a time zone, that of the
-//! machine counts.
+//! Parses times the way people type them: a time of day, a date, or a duration before or after now. The time zone
+//! defaults to the local one.
 
 use std::cell::RefCell;
 
@@ -11,16 +11,16 @@ use jiff::{Timestamp, ToSpan, ZonedDateTime};
 use super::Stamp;
 
 thread_local! {
-    // Clap's parsers return only the value, so the sentences for the user wait here.
+    // A clap parser can only return its value, so notes for the user are collected here.
     static TAKEN: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Returns a sentence for each moment that was taken from words such as `tomorrow 9:00`, for a note.
+/// Takes the notes that tell the user how each local time, such as `tomorrow 9:00`, was resolved.
 pub(crate) fn taken() -> Vec<String> {
     TAKEN.take()
 }
 
-/// Parses a time, or a duration before now, for clap, which names the flag in the error.
+/// Parses a time, or a duration before now. This is a value parser for clap, which adds the flag's name to errors.
 ///
 /// # Errors
 /// A message for the user.
@@ -28,7 +28,7 @@ pub(crate) fn past(text: &str) -> Result<Stamp, String> {
     parse(text.trim().strip_suffix(" ago").unwrap_or(text), true)
 }
 
-/// Parses a time, or a duration from now, for clap, which names the flag in the error.
+/// Parses a time, or a duration from now. This is a value parser for clap, which adds the flag's name to errors.
 ///
 /// # Errors
 /// A message for the user.
@@ -36,7 +36,7 @@ pub(crate) fn future(text: &str) -> Result<Stamp, String> {
     parse(text.trim().strip_prefix("in ").unwrap_or(text), false)
 }
 
-/// Parses an RFC 3339 timestamp, and none of the relative or local forms.
+/// Parses an RFC 3339 timestamp. Relative and local times aren't accepted.
 pub(crate) fn exact(text: &str) -> Result<Stamp, TimestampError> {
     timestamp::parse(text).map(Stamp)
 }
@@ -71,7 +71,8 @@ fn parse(text: &str, is_past: bool) -> Result<Stamp, String> {
     }))
 }
 
-/// Parses the words of a time in the zone of `now`. A time without a day is the nearest one before or after now.
+/// Parses a local time relative to `now`. A time without a date means its most recent occurrence if `is_past` is set,
+/// and its next one otherwise.
 fn local(text: &str, now: DateTime, is_past: bool) -> Option<DateTime> {
     let today = now.date();
     let named = [
@@ -102,7 +103,7 @@ fn local(text: &str, now: DateTime, is_past: bool) -> Option<DateTime> {
     }
 }
 
-/// Parses a time of a day, such as `9:00`.
+/// Parses a time of day, such as `9:00`.
 fn of_day(text: &str) -> Option<Time> {
     let (hour, _) = text.split_once(':')?;
     let padded = if hour.len() == 1 {

@@ -1,10 +1,10 @@
-//! A command that this program was built without.
+//! A stand-in for commands that were left out of this build.
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 
-/// Any arguments.
+/// Accepts any arguments.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
@@ -12,13 +12,16 @@ pub(crate) struct Args {
     _words: Vec<String>,
 }
 
-/// Refuses.
+/// Explains that the command isn't available.
 ///
 /// # Errors
 /// Always.
 pub(crate) async fn run(_: &Context, _: Args) -> Result<Exit, CliError> {
-    let error = CliError::invalid("this program was built without this command");
-    Err(error.next("build all commands", "cargo install --path crates/agentcoord-cli"))
+    let error = CliError::invalid("this command isn't included in this build of agentcoord");
+    Err(error.next(
+        "to build with all commands",
+        "cargo install --path crates/agentcoord-cli",
+    ))
 }
 
 /// The same stand-in for a user interface, which takes one more argument.

@@ -33,11 +33,11 @@ const INDEX_LOCK: &str = "@git/index";
 /// What to commit.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Other agents can edit and stage their files meanwhile: git's hooks run in a scratch worktree. Locks on the \
-                  committed files are released."
+    after_help = "Other agents can keep editing and staging their files while you commit, because git hooks run in a \
+        scratch worktree. Your locks on the committed files are released."
 )]
 pub(crate) struct Args {
-    /// The message
+    /// The commit message
     #[arg(
         short,
         long,
@@ -46,25 +46,25 @@ pub(crate) struct Args {
         allow_hyphen_values = true
     )]
     message: Option<String>,
-    /// Files and directories [default: the files that you have locked]
+    /// Files and directories to commit [default: the files you've locked]
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
     /// Keep the locks on the committed files
     #[arg(long)]
     keep: bool,
-    /// Also complete the task that you have claimed, and release all your files
+    /// Also complete the task you've claimed, and release all your file locks
     #[arg(long, conflicts_with = "keep")]
     done: bool,
     /// Add `Closes #42` to the message if the task comes from an issue
     #[arg(long, requires = "done")]
     closes: bool,
-    /// Then claim the next task, and show it
+    /// Claim and show the next task afterward
     #[arg(long, requires = "done")]
     next: bool,
-    /// Run the project's check first, on exactly this commit; commit nothing unless it passes
+    /// Run the project's check on exactly this commit first, and only commit if it passes
     #[arg(long = "try")]
     tries: bool,
-    /// Commit nothing: only fail with exit code 4 if another agent holds a staged file; git's pre-commit hook calls this
+    /// Don't commit; just exit with 4 if another agent has locked a staged file (used by the pre-commit hook)
     #[arg(long, conflicts_with_all = ["message", "paths", "keep", "done", "tries"])]
     check: bool,
 }
@@ -76,7 +76,7 @@ pub(crate) struct View {
     branch: Option<String>,
     files: Vec<String>,
     released: Vec<String>,
-    /// Files that the agent has locked and not changed.
+    /// Files that the agent has locked but not changed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unchanged: Vec<String>,
     /// The task that was completed.
@@ -112,10 +112,10 @@ impl Render for View {
             .map(String::as_str)
             .collect();
         if !others.is_empty() {
-            page.line(format!("released without a change: {}", others.join(", ")));
+            page.line(format!("released (unchanged): {}", others.join(", ")));
         }
         if !self.unchanged.is_empty() {
-            page.line(format!("still locked, without a change: {}", self.unchanged.join(", ")));
+            page.line(format!("still locked (unchanged): {}", self.unchanged.join(", ")));
         }
 
         went_on(self.done.as_ref(), self.next.as_ref(), page);
@@ -173,7 +173,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         message = message::with_trailer(&message, trailer, &owner.name);
     }
 
-    // The check runs without the index lock, because it can take long and others need to commit in the meantime.
+    // The check runs without the index lock, because it can be slow and others need to commit in the meantime.
     let checkout = selection.checkout();
     let checked_tree = if args.tries {
         match run_check(context, checkout, Candidate::Files(selection.files())).await? {

@@ -1,4 +1,4 @@
-//! `completions`: the script that a shell reads.
+//! `completions`: prints a shell completion script.
 
 use clap_complete::Shell;
 use serde::Serialize;
@@ -10,7 +10,7 @@ use crate::output::{Page, Render};
 /// Which shell.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The shell
+    /// The shell to generate completions for
     #[arg(value_enum)]
     shell: Shell,
 }
@@ -27,10 +27,10 @@ impl Render for View {
     }
 }
 
-/// Writes the script.
+/// Generates the script.
 ///
 /// # Errors
-/// None.
+/// Never fails.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut (context.command_line)(), "agentcoord", &mut script);

@@ -29,13 +29,14 @@ use crate::process::StopConditions;
 /// `init` tells coding agents to kill a hook after 10 seconds. We give up earlier, so that we can log the problem.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// The program that calls.
+/// The coding agent that's calling the hook.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "`agentcoord init` writes the configuration that calls this. It always exits with 0.")]
+#[command(after_help = "`agentcoord init` configures coding agents to call this. It exits with 0 even on errors.")]
 pub(crate) struct Args {
-    /// The name that `agentcoord init --host` takes; the event is read from stdin
+    /// The coding agent, named as in `agentcoord init --host`; its event is read from stdin
     program: String,
-    /// `--check` reaches the store and does nothing else; all other words are ignored, so that newer configurations work
+    /// `--check` only tests the connection to the backend; other arguments are ignored, so that newer configurations
+    /// work
     #[arg(hide = true, trailing_var_arg = true, allow_hyphen_values = true)]
     rest: Vec<String>,
 }
@@ -84,7 +85,7 @@ pub(crate) fn run_hook(args: &Args) -> Exit {
 
     let Some(integration) = Integration::find(&args.program) else {
         let problem = format!(
-            "unknown program `{}`; use one of {}",
+            "unknown coding agent `{}`; use one of {}",
             args.program,
             Integration::list_names()
         );
@@ -106,7 +107,7 @@ pub(crate) fn run_hook(args: &Args) -> Exit {
             let seconds = HOOK_TIMEOUT.as_secs();
             log_unhandled_event(
                 source,
-                format!("a hook had no answer within {seconds} s, or has failed"),
+                format!("the hook crashed, or didn't respond within {seconds} s"),
             );
             fallback
         }
@@ -114,7 +115,7 @@ pub(crate) fn run_hook(args: &Args) -> Exit {
     response.map_or(Exit::Done, write_response)
 }
 
-/// How the attempt to handle an event has ended.
+/// The result of trying to handle an event.
 enum Handling {
     Finished(Result<Option<Response>, EventError>),
     /// It hung or panicked. The response tells the model so.

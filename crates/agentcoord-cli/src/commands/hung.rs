@@ -1,4 +1,4 @@
-//! `hung`: agents that are silent or stuck, with evidence.
+//! `hung`: lists agents that are silent or stuck, with the evidence.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Grid, Page, Render, Stamp, Tone, items};
 
-/// When an agent counts as hanging.
+/// When an agent counts as hung.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Time without a heartbeat or progress [default: the setting stuck_after, else 5m]
+    /// How long an agent may go without a heartbeat or progress [default: the `stuck_after` setting, or 5m]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse_positive)]
     #[arg(allow_hyphen_values = true)]
     threshold: Option<Duration>,
@@ -107,10 +107,10 @@ impl Render for View {
     }
 }
 
-/// Finds agents that hang.
+/// Finds hung agents.
 ///
 /// # Errors
-/// When the engine cannot be reached.
+/// If the backend is unavailable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let threshold = args.threshold.unwrap_or(context.settings().duration(STUCK_AFTER));
     let suspects = context
@@ -119,7 +119,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         .agents()
         .hung(duration::millis(threshold))
         .await?;
-    // An agent that waits for its person cannot go on.
+    // An agent that's waiting for a person can't make progress, so it doesn't count as hung.
     let hangs = suspects
         .into_iter()
         .filter(|suspect| WaitingFor::from_agent(&suspect.agent).is_none());

@@ -15,7 +15,7 @@ use crate::output::{Page, Render, items};
 /// Whether to check or to show the inbox.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Exit with code 8 if something waits
+    /// Exit with code 8 if anything needs you
     #[arg(long)]
     check: bool,
 }

@@ -20,22 +20,23 @@ const PROMPTS_HINT: &str = "to answer permission prompts in the inbox or on your
 /// What to write.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The hooks lock each file that an agent edits, and refuse edits of files that another agent holds. \
-     The MCP server offers tools for tasks, messages and approvals. `agentcoord try` gets the project's check, such \
-     as `make test`, if there is one. Everything else in the files stays as it is. The \
-     hooks do nothing where `agentcoord` is not installed, so you can commit them. Guide: docs/guides/coding-agents.md"
+    after_help = "The hooks lock each file that an agent edits, and block edits to files that another agent has \
+        locked. The MCP server provides tools for tasks, messages and approvals. If the project has a check, such as \
+        `make test`, it's set up for `agentcoord try`. Everything else in your config files is left as it is. The \
+        hooks do nothing on machines without `agentcoord`, so they're safe to commit. Guide: \
+        docs/guides/coding-agents.md"
 )]
 pub(crate) struct Args {
-    /// The program, such as claude-code; repeat for several [default: those that are found]
+    /// The coding agent to set up, such as claude-code (can be repeated) [default: all that are detected]
     #[arg(long = "host", value_name = "NAME", value_parser = parse_integration)]
     integrations: Vec<&'static Integration>,
-    /// Only show what would be written
+    /// Show what would be written, without writing it
     #[arg(long)]
     dry_run: bool,
-    /// Write without asking
+    /// Don't ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Remove the hooks and the server
+    /// Remove the hooks and the MCP server configuration
     #[arg(long)]
     remove: bool,
 }
@@ -106,7 +107,7 @@ fn make_plan(settings: &Settings, args: &Args) -> Result<Plan, CliError> {
     };
     if integrations.is_empty() {
         let names = Integration::list_names();
-        let message = format!("no coding agent was found here; name it with --host: {names}");
+        let message = format!("no coding agent was found here; choose one with --host: {names}");
         return Err(CliError::new(Exit::NotFound, "NOT_FOUND", message));
     }
 
@@ -119,14 +120,14 @@ fn make_plan(settings: &Settings, args: &Args) -> Result<Plan, CliError> {
 
 /// Shows the planned changes, and fails unless the user agrees to them.
 fn confirm_plan(context: &Context, plan: &Plan) -> Result<(), CliError> {
-    let question = format!("{}Write this?", describe_files(plan.files()));
+    let question = format!("{}Make these changes?", describe_files(plan.files()));
 
     let message = match input::confirm(context, &question)? {
         Some(true) => return Ok(()),
-        Some(false) => "the answer was no; nothing was written",
-        None => "`init` asks before it writes, and there is no terminal; nothing was written",
+        Some(false) => "you declined, so nothing was written",
+        None => "`init` needs a terminal to ask for confirmation, so nothing was written",
     };
-    Err(CliError::new(Exit::Refused, "REFUSED", message).next("write it without asking", "agentcoord init --yes"))
+    Err(CliError::new(Exit::Refused, "REFUSED", message).next("to skip the confirmation", "agentcoord init --yes"))
 }
 
 /// Suggests answering permission prompts remotely, if that would work and isn't set up yet.
@@ -188,7 +189,7 @@ impl Render for View {
             page.toned(Tone::Bad, format!("missing {skipped}"));
         }
         if !report.skipped.is_empty() {
-            page.toned(Tone::Faint, "run `agentcoord init` again when you have changed that");
+            page.toned(Tone::Faint, "run `agentcoord init` again once you've fixed that");
         }
 
         for gap in &self.gaps {

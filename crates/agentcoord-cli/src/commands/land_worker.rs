@@ -1,3 +1,3 @@
-//! `land-worker`, hidden: the process that lands a branch. The table of commands names one module for each command.
+//! `land-worker`, a hidden command: the process that lands a branch. The command table needs one module per command.
 
 pub(crate) use super::land::worker::{Args, run};

@@ -1,6 +1,6 @@
-//! `mcp`: the MCP server. Each call of a tool runs the commands that the agent could also type.
+//! `mcp`: the MCP server. Each tool call runs the same commands that the agent could type itself.
 //!
-//! They run as processes of their own. A cancelled call interrupts its command, which then withdraws its request.
+//! Each command runs in its own process. Cancelling a call interrupts its command, which then withdraws its request.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -21,18 +21,19 @@ use crate::exit::Exit;
 use crate::output::{self, text};
 use crate::process::{Signals, piped_args};
 
-/// Most unread messages that an answer counts.
+/// The maximum number of unread messages that a response counts.
 const COUNTED: usize = 20;
 
-/// Variable with the token of the server over HTTP.
+/// The environment variable that holds the HTTP server's token.
 const TOKEN: &str = "AGENTCOORD_MCP_TOKEN";
 
-/// How to serve.
+/// Which transport to use.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Coding agents start this command. It speaks the Model Context Protocol on stdin and stdout.")]
 pub(crate) struct Args {
-    /// Serve over HTTP at this address, such as 127.0.0.1:7700; each agent adds its name, as in
-    /// http://127.0.0.1:7700/amber, and sends the token in AGENTCOORD_MCP_TOKEN, or the one that is printed
+    /// Serve over HTTP at this address, such as 127.0.0.1:7700. Each agent appends its name to the URL
+    /// (http://127.0.0.1:7700/amber) and sends a bearer token, which is taken from AGENTCOORD_MCP_TOKEN or else printed
+    /// at startup
     #[arg(long, value_name = "ADDR")]
     http: Option<String>,
 }
@@ -40,12 +41,13 @@ pub(crate) struct Args {
 /// Serves a client until it closes the connection.
 ///
 /// # Errors
-/// When the client does not speak the protocol.
+/// If the client doesn't follow the protocol.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
-    let program = std::env::current_exe().map_err(|cause| CliError::internal("this program", cause))?;
+    let program = std::env::current_exe()
+        .map_err(|cause| CliError::internal("could not find the agentcoord executable", cause))?;
     let mut words = std::env::args_os().skip(1);
     let mut options: Vec<_> = words.by_ref().take_while(|word| word != "mcp").collect();
-    // Global options can also follow the command, between its own.
+    // Global options can also come after `mcp`, mixed in with its own.
     options.extend(words.by_ref().take_while(|word| word != "--http"));
     options.extend(words.skip(1));
     options.retain(|word| !word.as_encoded_bytes().starts_with(b"--http="));
@@ -59,7 +61,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     match args.http {
         None => agentcoord_mcp::serve(server)
             .await
-            .map_err(|cause| CliError::internal("the MCP client", cause))?,
+            .map_err(|cause| CliError::internal("could not talk to the MCP client", cause))?,
         Some(address) => serve_http(server, &address).await?,
     }
     Ok(Exit::Done)
@@ -77,7 +79,7 @@ async fn serve_http(server: Server, address: &str) -> Result<(), CliError> {
     BearerToken::new(&token).map_err(|error| CliError::invalid(format!("{TOKEN} {error}")))?;
 
     let mut signals = Signals::catch_termination()?;
-    let refused = |cause| CliError::invalid(format!("--http: {address} cannot be used: {cause}"));
+    let refused = |cause| CliError::invalid(format!("--http: could not listen on {address}: {cause}"));
     let listener = TcpListener::bind(address).await.map_err(refused)?;
     let at = listener.local_addr().map_err(refused)?;
 
@@ -95,7 +97,7 @@ struct Server {
     context: Context,
     client: McpClient,
     program: PathBuf,
-    /// The global options with which the server was started; its commands get them too.
+    /// The global options that the server was started with, which it passes on to its commands.
     options: Vec<OsString>,
 }
 
@@ -110,7 +112,7 @@ impl Runner for Server {
 
     async fn end(&self) {
         if let Some(agent) = self.client.own_agent().await {
-            // The client has gone, so nothing can be reported. The session otherwise ends with its time to live.
+            // The client is gone, so there's nobody to report a failure to. The session would expire anyway.
             drop(
                 self.command(Command::new("agents deregister"), &agent.variables())
                     .await,
@@ -129,7 +131,7 @@ impl Server {
             }
             Caller::Name(name) => McpAgent::for_http_client(self.context.invocation(), name).await?,
         };
-        // `me` has this number in its answer, and `board read` the messages.
+        // `me` already shows the count, and `board read` shows the messages themselves.
         let shows_messages = commands
             .iter()
             .any(|command| matches!(command.words[0].as_str(), "board" | "me"));
@@ -159,7 +161,7 @@ impl Server {
     }
 
     async fn command(&self, command: Command, agent: &[(&str, &str)]) -> Result<Output, CliError> {
-        let failed = |cause: std::io::Error| CliError::internal("the command cannot be run", cause);
+        let failed = |cause: std::io::Error| CliError::internal("could not run the command", cause);
         let mut process = tokio::process::Command::new(&self.program);
         process
             .arg(piped_args::FLAG)
@@ -183,10 +185,10 @@ impl Server {
         // Either pipe can fill up, so neither may wait for the other.
         let ((), output) = tokio::join!(write_input, child.wait_with_output());
         let output = output.map_err(failed)?;
-        // The process has ended, and its id may belong to another one from here on.
+        // The process has exited, so its ID may be reused from now on.
         running.0 = None;
         let text = [output.stdout, output.stderr].concat();
-        // That there is no task, message or decision yet is an answer too.
+        // Exit code 6 means that there's no task, message or decision yet, which is a normal result.
         let is_error = !matches!(output.status.code(), Some(0 | 6));
         Ok(Output {
             text: String::from_utf8_lossy(&text).into_owned(),
@@ -195,14 +197,13 @@ impl Server {
     }
 }
 
-/// The id of a running command. Dropping it interrupts the command.
+/// The process ID of a running command. Dropping this interrupts the command.
 struct Running(Option<u32>);
 
 impl Drop for Running {
     fn drop(&mut self) {
         if let Some(pid) = self.0 {
-            // No kill: the command withdraws its request when it gets this signal, and would otherwise leave it in the
-            // queue.
+            // Don't use SIGKILL, which would leave the command's request in the queue. On SIGTERM, it withdraws it.
             send(pid, Signal::TERM);
         }
     }

@@ -1,4 +1,4 @@
-//! `me`: the calling agent and all that it holds, for an agent that has lost its context.
+//! `me`: shows the calling agent and everything it holds, for an agent that has lost its context.
 
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::store::Backend;
@@ -13,7 +13,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, Tone};
 
-/// The most locks, and the most unread messages, that the answer counts.
+/// The maximum number of locks, approvals and unread messages to report.
 const MOST: usize = 100;
 
 /// No arguments.
@@ -23,7 +23,7 @@ pub(crate) struct Args;
 
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
-    /// The agent's id. A person has none.
+    /// The agent's ID, or `None` for a person.
     id: Option<String>,
     name: String,
     locks: LockList,

@@ -1,7 +1,7 @@
-//! The commands. Each is one module with its arguments (`Args`), its answer (`View`) and `run`, which never prints.
+//! The commands. Each is a module with its arguments (`Args`), its result (`View`), and `run`, which never prints.
 //!
-//! A new command is a module and one line in [`crate::command_table`]; a noun with verbs is a folder with a table of its
-//! own.
+//! To add a command, add a module here and a line in [`crate::command_table`]. A noun with verbs, such as `tasks`, is a
+//! directory with its own table.
 
 #[cfg(not(all(feature = "mcp", feature = "notify", feature = "serve", feature = "top")))]
 pub(crate) mod absent;
@@ -51,8 +51,8 @@ pub(crate) type Running<'a> = LocalBoxFuture<'a, Result<Box<dyn Answer>, CliErro
 /// Parses a command line, without the program name, and starts the command.
 pub(crate) type Dispatch = for<'a> fn(&'a Context, &[String]) -> Result<Running<'a>, CliError>;
 
-/// Declares a set of commands: one line each, `Name(module)`. `Name(module, value)` passes a value to the `run` of the
-/// module.
+/// Declares a set of commands, with one `Name(module)` line for each. `Name(module, value)` also passes `value` to the
+/// module's `run`.
 macro_rules! commands {
     ($(#[$outer:meta])* $vis:vis enum $set:ident {
         $($(#[$meta:meta])* $name:ident($module:ident $(, $given:expr)?),)+
@@ -67,7 +67,7 @@ macro_rules! commands {
             /// Runs the command.
             ///
             /// # Errors
-            /// Those of the command.
+            /// Any error from the command.
             $vis fn run(self, context: &$crate::context::Context) -> $crate::commands::Running<'_> {
                 match self {
                     $(Self::$name(args) => Box::pin(async move {
@@ -81,7 +81,8 @@ macro_rules! commands {
 }
 pub(crate) use commands;
 
-/// Declares a noun: its verbs as for [`commands`]. Without a verb, it runs the module that is named first, else `list`.
+/// Declares a noun, with its verbs listed as in [`commands`]. If no verb is given, the noun runs `list`, or the module
+/// that's named before the enum.
 macro_rules! noun {
     ($(#[$outer:meta])* enum $set:ident { $($verbs:tt)+ }) => {
         $crate::commands::noun! { list; $(#[$outer])* enum $set { $($verbs)+ } }
@@ -92,7 +93,7 @@ macro_rules! noun {
             enum $set { $($verbs)+ }
         }
 
-        /// A verb, or the arguments of the default.
+        /// A verb, or the arguments for the default verb.
         #[derive(Debug, clap::Args)]
         #[command(args_conflicts_with_subcommands = true)]
         pub(crate) struct Args {
@@ -105,7 +106,7 @@ macro_rules! noun {
         /// Runs the verb.
         ///
         /// # Errors
-        /// Those of the verb.
+        /// Any error from the verb.
         pub(crate) async fn run(
             context: &$crate::context::Context,
             args: Args,

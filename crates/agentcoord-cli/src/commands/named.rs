@@ -3,14 +3,14 @@
 use clap::builder::Resettable;
 use clap::{ArgMatches, Args, Command, Error, FromArgMatches};
 
-/// The arguments of a command. To declare those of all commands would take longer than a short command does.
+/// A command's arguments. Declaring them for every command would take longer than running a short command.
 #[derive(Debug)]
 pub(crate) struct Named<A>(pub(crate) A);
 
 impl<A: Args> Args for Named<A> {
     fn augment_args(command: Command) -> Command {
         command.defer(|command| {
-            // The list of commands describes a command, and its arguments must not replace that.
+            // The description comes from the command table, so don't let the doc comment on the arguments replace it.
             let (about, long) = (command.get_about().cloned(), command.get_long_about().cloned());
             A::augment_args(command)
                 .about(Resettable::from(about))

@@ -17,16 +17,16 @@ const EVICTION_REASON_PREFIX: &str = "evicted by human:";
 /// The agent, and the command to run.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Role, such as "Engineer"
+    /// The agent's role, such as "Engineer"
     #[arg(long, value_name = "ROLE", default_value = "agent")]
     role: String,
-    /// Name of the agent [default: the value of --as, or the command's name]
+    /// The agent's name [default: the value of --as, or the command's name]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// A capability, which tasks may require; repeat for several
+    /// A capability that tasks may require (can be repeated)
     #[arg(long = "capability", value_name = "WORD")]
     capabilities: Vec<String>,
-    /// Current work, in one line
+    /// What the agent is working on, in one line
     #[arg(long, value_name = "TEXT")]
     working_on: Option<String>,
     /// The command and its arguments
@@ -50,10 +50,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
 
     if client.is_lost() {
         output::complain(
-            "warning: the agent's session ended before the command; other agents may have its locks and tasks\n",
+            "warning: the agent's session ended before the command did; others may have taken its locks and tasks\n",
         );
     }
-    close_session(&client, "its locks and claims end when it expires").await;
+    close_session(&client, "its locks and claims are released when it expires").await;
     Ok(exit)
 }
 
@@ -80,8 +80,8 @@ async fn open_session(context: &Context, connection: &Connection, args: &Args) -
     Ok(session.on(connection.clone()).await?)
 }
 
-/// Resolves if a person evicts the agent. A session can also be lost because the machine was asleep, and the command
-/// keeps running then.
+/// Resolves if a person evicts the agent. A session can also be lost because the machine was asleep, in which case the
+/// command keeps running.
 async fn wait_for_eviction(connection: &Connection, client: &CoordinationClient) {
     client.lost().await;
 
@@ -89,7 +89,7 @@ async fn wait_for_eviction(connection: &Connection, client: &CoordinationClient)
     if !was_evicted(connection, client.session_id()).await.unwrap_or(false) {
         std::future::pending::<()>().await;
     }
-    output::complain("a person has ended this agent; its command is stopped\n");
+    output::complain("a person evicted this agent; stopping its command\n");
 }
 
 async fn was_evicted(connection: &Connection, session: &Id) -> agentcoord::Result<bool> {

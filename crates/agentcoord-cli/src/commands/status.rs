@@ -1,4 +1,4 @@
-//! `status`: the agents, their locks and tasks, and what waits for a person; at most a screen.
+//! `status`: a one-screen overview of the agents, their locks and tasks, and anything that needs a person.
 
 use std::time::Duration;
 
@@ -36,8 +36,8 @@ const AGES: Duration = Duration::from_secs(10);
 /// Whether to show the status once or continuously.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Update the overview with each event, until you press `q`; without a terminal, print events as lines, or an
-    /// object each time
+    /// Keep the overview up to date until you press `q`. Without a terminal, print a line for each event, or a new
+    /// object for each update in JSON formats
     #[arg(long)]
     watch: bool,
 }
@@ -49,16 +49,16 @@ pub(crate) struct View {
     omitted: Omitted,
     agents: Vec<AgentView>,
     locks: Locks,
-    /// The number of tasks in each state, in the order of a task's life.
+    /// The number of tasks in each state, in lifecycle order.
     tasks: IndexMap<&'static str, i64>,
-    /// The branches that land, the first one first.
+    /// The branches in the merge queue, in queue order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     landing: Vec<Landing>,
-    /// What commands use and wait for on this machine.
+    /// Which commands hold or are waiting for this machine's build slots.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     machine: Vec<SlotUsage>,
     audit: Audit,
-    /// The parts of the protection that are off.
+    /// The protections that aren't active.
     unprotected: Vec<Gap>,
     /// The active backend, for people. The JSON has it in `meta`.
     #[serde(skip)]
@@ -81,7 +81,7 @@ struct Locks {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        // The totals take six rows. What needs a person gets at most half of the others, and the agents get the rest.
+        // The totals take six rows. Items that need a person get at most half of what's left, and agents get the rest.
         let more =
             usize::from(!self.unprotected.is_empty()) + usize::from(!self.landing.is_empty()) + self.machine.len();
         let mut rows = page.screen().saturating_sub(6 + more);
@@ -93,7 +93,7 @@ impl Render for View {
             rows = rows.saturating_sub(page.len() - before);
         }
         page.line(format!("agents  {}", view::totals(&self.agents)));
-        // On a small screen, some agents are worth more than the limit of one screen.
+        // Always show a few agents, even if that overflows a small screen.
         page.grid(view::grid(&self.agents), rows.max(3), "agentcoord agents");
         page.gap();
         page.line(format!(
@@ -133,7 +133,10 @@ impl Render for View {
             let parts: Vec<&str> = self.unprotected.iter().map(|gap| gap.part.scope()).collect();
             page.toned(
                 Tone::Warn,
-                format!("guard   off for {}; agentcoord doctor says why", parts.join(", ")),
+                format!(
+                    "guard   off for {}; run `agentcoord doctor` to see why",
+                    parts.join(", ")
+                ),
             );
         }
     }
@@ -146,7 +149,7 @@ impl Render for View {
 /// Shows the status.
 ///
 /// # Errors
-/// When the engine cannot be reached.
+/// If the backend is unavailable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
     if args.watch {
         return Ok(watch(context).await?.into_answer());
@@ -154,11 +157,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     Ok(look(context).await?.into_answer())
 }
 
-/// Shows the status again after each change, until the command is stopped. On a screen, a new window size counts as a
-/// change.
+/// Redraws the status after each change, until the command is stopped. Resizing the terminal counts as a change.
 ///
 /// # Errors
-/// Those of the engine, except while it is unavailable.
+/// Any backend error other than an outage, which is waited out.
 async fn watch(context: &Context) -> Result<Exit, CliError> {
     let mut stop = if is_screen() {
         StopConditions::for_screen()?
@@ -167,7 +169,7 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
     };
     let mut resized = Signals::catch(&[Signal::WINCH])?;
     let mut stream = context.connection().await?.events(None);
-    // The stream begins before the first reading, so that no change falls between the two.
+    // Start the stream before the first read, so that no change is missed in between.
     stream.begin().await?;
     loop {
         let answer = tokio::select! {
@@ -175,7 +177,7 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
             exit = stop.next() => return Ok(exit),
         };
         let text = rendered(&answer, &context.meta().await, context.form())
-            .map_err(|cause| CliError::internal("the answer cannot be written as JSON", cause))?;
+            .map_err(|cause| CliError::internal("could not write the output as JSON", cause))?;
         let text = if is_screen() { redrawn(&text) } else { text };
         if let Some(exit) = write(&text).break_value() {
             return Ok(exit);
@@ -188,11 +190,11 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
             if stream.ready().is_none() {
                 tokio::select! {
                     next = events::next_event(context, &mut stream) => drop(next?),
-                    // The ages on the screen grow even without events.
+                    // Relative times on the screen change even when there are no events.
                     () = tokio::time::sleep(AGES), if is_screen() => {}
                 }
             }
-            // One new overview covers all the events that are there.
+            // One redraw covers all pending events.
             while stream.ready().is_some() {}
             Ok::<_, CliError>(())
         };
@@ -204,15 +206,15 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
     }
 }
 
-/// Returns a page that overwrites the one before.
+/// Adds the escape sequences that make a page overwrite the previous one.
 fn redrawn(text: &str) -> String {
-    // Each line is erased to its end, and the rest of the old page below the last one. The screen is never blank in
-    // between, so it does not flicker.
+    // Erase the rest of each line, and then everything below the last one. The screen is never cleared, so it doesn't
+    // flicker.
     format!("\u{1b}[H{}\u{1b}[J", text.replace('\n', "\u{1b}[K\n"))
 }
 
 async fn look(context: &Context) -> Result<View, CliError> {
-    // It starts git, which costs no time while the store answers.
+    // This runs git, so do it in parallel with the backend queries.
     let settings = context.settings().clone();
     let unprotected = tokio::task::spawn_blocking(move || find_gaps(&settings));
     let store = context.store().await?;
@@ -220,7 +222,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let connection = context.connection().await?;
     let (agents, backlog, mut state) = loop {
         let read = tokio::try_join!(biased; agents.list(false), Backlog::read(&store), store.state())?;
-        // The end of a session releases its locks and tasks, so what was read with it is outdated.
+        // Ending a session releases its locks and tasks, so read everything again if any were evicted.
         if !connection.evict_ended(&read.0).await {
             break read;
         }

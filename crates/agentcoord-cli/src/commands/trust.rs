@@ -14,19 +14,19 @@ use crate::output::Fact;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(
-    after_help = "Some settings in a repository's .agentcoord/config.toml count only after a person has approved them \
-     here; `agentcoord help settings` lists them. The approval covers this repository with all its worktrees, and \
-     exactly these values and files: after a change you are asked again, unless you approved that content before. It is \
-     stored in your state home, never in the repository. In CI, set AGENTCOORD_TRUST to the digest that this command \
-     prints."
+    after_help = "Some settings in a repository's .agentcoord/config.toml only take effect once a person has approved \
+        them with this command; `agentcoord help settings` lists them. The approval covers this repository and all its \
+        worktrees, but only these exact values and files. If they change, you'll be asked again, unless you've \
+        approved that content before. Approvals are stored in your user state directory, never in the repository. In \
+        CI, set AGENTCOORD_TRUST to the digest that this command prints."
 )]
 pub(crate) struct Args;
 
 /// Shows what the repository's file sets, asks for approval, and stores the approval.
 ///
 /// # Errors
-/// `HUMANS_ONLY` for agents and without a terminal; `NOT_TRUSTED` when the answer is no; `INVALID` for values that
-/// cannot be approved.
+/// `HUMANS_ONLY` for an agent, or without a terminal; `NOT_TRUSTED` if the person declines; `INVALID` if a value can't
+/// be approved.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let settings = context.settings();
     require_person(settings, "trust")?;
@@ -47,14 +47,14 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
         return Err(CliError::new(
             Exit::Refused,
             "HUMANS_ONLY",
-            "`trust` needs the answer of a person at a terminal",
+            "`trust` must be confirmed by a person at a terminal",
         ));
     };
     if !is_yes {
         return Err(CliError::new(
             Exit::Refused,
             "NOT_TRUSTED",
-            "the answer was no; nothing has changed",
+            "you declined, so nothing was changed",
         ));
     }
     trust.approve()?;
@@ -64,15 +64,15 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
 /// Describes everything that the digest covers.
 fn described(trust: &Trust) -> Result<String, CliError> {
     let mut out = String::new();
-    // All texts come from the repository. They are escaped, because control characters could hide a line from the
-    // person who decides.
+    // All of this text comes from the repository. Escape it, because control characters could hide a line from the
+    // person who's reviewing it.
     for KeyFile { key, path, contents } in trust.key_files()? {
         out.push_str(&format!("{key}, {}:\n", escape_line(&path.display().to_string())));
         String::from_utf8_lossy(contents)
             .lines()
             .for_each(|line| out.push_str(&format!("    {}\n", escape_line(line))));
     }
-    // The values come last, so that a long file does not move them out of sight.
+    // The values come last, so that a long file doesn't scroll them off the screen.
     out.push_str(&format!("{} sets:\n", escape_line(&trust.file.display().to_string())));
     for (key, value) in &trust.values {
         out.push_str(&format!("    {key} = {}\n", escape_line(value)));

@@ -13,11 +13,11 @@ use crate::output::Fact;
 /// What to check.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The check is the setting `check`. It runs in a scratch worktree, on the last commit and your changes alone. \
-                  `agentcoord commit --try` commits exactly what has passed."
+    after_help = "Runs the command in the `check` setting in a scratch worktree that contains the last commit plus \
+        only your changes. Use `agentcoord commit --try` to commit exactly what passed."
 )]
 pub(crate) struct Args {
-    /// Files and directories [default: the files that you have locked]
+    /// Files and directories whose changes to check [default: the files you've locked]
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
 }
@@ -41,6 +41,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let files: Vec<String> = selection.files().iter().map(ToString::to_string).collect();
     let passed = exit == Exit::Done;
     let verdict = if passed { "passed" } else { "failed" };
-    let line = format!("{verdict}, with your changes alone: {}", files.join(", "));
+    let line = format!("{verdict} with only your changes: {}", files.join(", "));
     Ok(Fact::of_lines(vec![line], [("passed", passed.into()), ("files", files.into())]).with_exit(exit))
 }

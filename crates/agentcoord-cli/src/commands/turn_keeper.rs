@@ -16,12 +16,12 @@ use crate::process::wait_in_thread;
 /// Which slots, and for what.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The name of the slots
+    /// The name of the slot pool
     name: String,
-    /// The agent, and what it runs
+    /// The agent and the command it's running
     #[arg(long)]
     intent: String,
-    /// The longest wait, in milliseconds
+    /// The maximum time to wait, in milliseconds
     #[arg(long = "most", value_name = "MOST")]
     max_wait_ms: u64,
 }

@@ -1,4 +1,4 @@
-//! `version`.
+//! `version`: prints the version.
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -11,7 +11,7 @@ pub(crate) struct Args;
 /// Shows the version.
 ///
 /// # Errors
-/// None.
+/// Never fails.
 pub(crate) async fn run(_: &Context, _: Args) -> Result<Fact, CliError> {
     let (name, version) = ("agentcoord", env!("CARGO_PKG_VERSION"));
     Ok(Fact::new(

@@ -1,4 +1,4 @@
-//! `watch`: prints the events of the workspace as they happen.
+//! `watch`: prints the workspace's events as they happen.
 
 use agentcoord::core::ids::Csn;
 
@@ -10,15 +10,15 @@ use crate::exit::Exit;
 /// Where to begin, and which events to show.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "One line per event; with -o jsonl one object. {\"gap\": {\"from\", \"to\"}} stands for events that \
-     the log no longer keeps, {\"lost\": ..} for events that were shown and that the store has lost since. {\"ahead\": \
-     {\"since\", \"last\"}} says that the log does not have the event of --since."
+    after_help = "Prints one line per event, or one object with -o jsonl. {\"gap\": {\"from\", \"to\"}} marks events \
+        that the log no longer keeps, and {\"lost\": ..} marks events that were already shown but that the backend has \
+        since lost. {\"ahead\": {\"since\", \"last\"}} means that the event given with --since isn't in the log."
 )]
 pub(crate) struct Args {
     /// Start after the event with this number [default: new events only]
     #[arg(long, value_name = "CSN")]
     since: Option<u64>,
-    /// Only events of this noun; repeat for several
+    /// Only show events of this kind (can be repeated)
     #[arg(long = "noun", value_name = "NOUN", value_parser = ["lock", "agent", "task", "board", "approval", "audit"])]
     nouns: Vec<String>,
 }

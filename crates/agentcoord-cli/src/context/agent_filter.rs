@@ -12,7 +12,7 @@ pub(crate) struct AgentFilter {
     /// Only show your own
     #[arg(long)]
     mine: bool,
-    /// Only show this agent's
+    /// Only show those that belong to this agent
     #[arg(long = "agent", aliases = ["by", "claimed-by"], value_name = "NAME")]
     name: Option<String>,
 }

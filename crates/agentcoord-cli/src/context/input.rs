@@ -1,5 +1,4 @@
-//! Long texts that a command line names instead of containing: `-` is stdin, `@FILE` is a file. And the yes or
-//! no of a person.
+//! Reads user input: long values given as `-` (stdin) or `@FILE`, and yes-or-no confirmations.
 
 use std::fs::File;
 use std::io::{IsTerminal, Read};
@@ -11,10 +10,10 @@ use super::Context;
 use crate::error::CliError;
 use crate::output;
 
-/// Returns the typed text, or stdin for `-`.
+/// Returns the argument itself, or the contents of stdin for `-`.
 ///
 /// # Errors
-/// `INVALID` for text that is too long or not UTF-8.
+/// `INVALID` if the text is too long or isn't UTF-8.
 pub(crate) fn text(field: &str, typed: String) -> Result<String, CliError> {
     if typed == "-" {
         read(field, "stdin", std::io::stdin().lock())
@@ -23,45 +22,43 @@ pub(crate) fn text(field: &str, typed: String) -> Result<String, CliError> {
     }
 }
 
-/// Returns the typed text, the file for `@FILE`, or stdin for `-`.
+/// Returns the argument itself, the file's contents for `@FILE`, or the contents of stdin for `-`.
 ///
 /// # Errors
-/// As [`text`], and for files that cannot be read.
+/// The same as [`text`], or if the file can't be read.
 pub(crate) fn text_or_file(context: &Context, field: &str, typed: String) -> Result<String, CliError> {
     let Some(name) = typed.strip_prefix('@') else {
         return text(field, typed);
     };
     let file = File::open(context.settings().cwd.join(name))
-        .map_err(|e| CliError::invalid(format!("{field}: {name} cannot be read: {e}")))?;
+        .map_err(|e| CliError::invalid(format!("{field}: could not read {name}: {e}")))?;
     read(field, name, file)
 }
 
-/// Returns JSON text from a source as in [`text_or_file`]. Plain text becomes a JSON string; text that begins as an
-/// object, a list or a string must be JSON.
+/// Reads JSON from the same sources as [`text_or_file`]. Plain text becomes a JSON string, but anything that starts
+/// like an object, array or string must be valid JSON.
 ///
 /// # Errors
-/// As [`text_or_file`], and for broken JSON.
+/// The same as [`text_or_file`], or if the JSON is invalid.
 pub(crate) fn json(context: &Context, field: &str, typed: String) -> Result<String, CliError> {
     let text = text_or_file(context, field, typed)?;
     match serde_json::from_str::<serde::de::IgnoredAny>(&text) {
         Ok(_) => Ok(text),
         Err(_) if !text.trim_start().starts_with(['{', '[', '"']) => Ok(Value::String(text).to_string()),
-        Err(cause) => {
-            Err(CliError::invalid(format!("{field} is not valid JSON: {cause}"))
-                .next("from a file or stdin", "@FILE or -"))
-        }
+        Err(cause) => Err(CliError::invalid(format!("{field} is not valid JSON: {cause}"))
+            .next("to read it from a file or stdin", "@FILE or -")),
     }
 }
 
-/// Parses stored JSON text. Text that is no JSON becomes a string.
+/// Parses stored JSON. Text that isn't valid JSON becomes a string.
 pub(crate) fn value(stored: String) -> Value {
     serde_json::from_str(&stored).unwrap_or(Value::String(stored))
 }
 
-/// Asks a person, and returns whether the answer is yes; none when no person can be asked.
+/// Asks a yes-or-no question. Returns `None` if there's nobody to ask.
 ///
 /// # Errors
-/// When stdin cannot be read.
+/// If stdin can't be read.
 pub(crate) fn confirm(context: &Context, question: &str) -> Result<Option<bool>, CliError> {
     // Both the question and the answer go through the terminal.
     if context.options().no_input || !std::io::stdin().is_terminal() || !output::is_watched() {
@@ -71,23 +68,23 @@ pub(crate) fn confirm(context: &Context, question: &str) -> Result<Option<bool>,
     let mut answer = String::new();
     std::io::stdin()
         .read_line(&mut answer)
-        .map_err(|e| CliError::internal("the answer cannot be read", e))?;
+        .map_err(|e| CliError::internal("could not read your answer", e))?;
     Ok(Some(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")))
 }
 
 fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> {
     let mut bytes = Vec::new();
-    // One byte more than the limit is enough to detect a text that is too long.
+    // Reading one byte past the limit is enough to tell that the text is too long.
     let most = limits::BLOB_BYTES as u64 + 1;
     source
         .take(most)
         .read_to_end(&mut bytes)
-        .map_err(|e| CliError::invalid(format!("{field}: {name} cannot be read: {e}")))?;
+        .map_err(|e| CliError::invalid(format!("{field}: could not read {name}: {e}")))?;
     if bytes.len() > limits::BLOB_BYTES {
         return Err(CliError::invalid(format!(
-            "{field}: {name} has more than {} bytes",
+            "{field}: {name} is larger than {} bytes",
             limits::BLOB_BYTES
         )));
     }
-    String::from_utf8(bytes).map_err(|_| CliError::invalid(format!("{field}: {name} is not UTF-8")))
+    String::from_utf8(bytes).map_err(|_| CliError::invalid(format!("{field}: {name} is not valid UTF-8")))
 }

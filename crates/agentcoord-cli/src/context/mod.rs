@@ -138,7 +138,7 @@ impl Context {
 
         let announce_wait = async {
             tokio::time::sleep(NOTICEABLE_WAIT).await;
-            let limit = limit.map(|limit| format!(", at most {}", duration::format_short(duration::millis(limit))));
+            let limit = limit.map(|limit| format!(", for up to {}", duration::format_short(duration::millis(limit))));
             self.note(&format!("waiting for {subject}{}", limit.unwrap_or_default()));
             self.run_housekeeping().await
         };

@@ -39,13 +39,13 @@ impl Context {
         }
 
         let name = slot.split('/').next().unwrap_or_default();
-        let message = format!("`{argument}` is a slot of this machine, and belongs to the command that runs in it");
+        let message = format!("`{argument}` is a build slot, which can only be held by a running command");
         Err(CliError::invalid(message)
             .next(
-                "run a command in its turn",
+                "to run a command in it",
                 format!("agentcoord locks run {SLOT_PREFIX}{name} -- COMMAND"),
             )
-            .next("see what runs", "agentcoord status"))
+            .next("to see what's running", "agentcoord status"))
     }
 }
 

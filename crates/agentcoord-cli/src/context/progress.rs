@@ -1,4 +1,4 @@
-//! The progress of a long command: one line on stderr that is redrawn, only on terminals.
+//! Shows a long-running command's progress as a single line on stderr, if that's a terminal.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use super::Context;
 use crate::output::{draw, is_watched};
 
 const SECOND: Duration = Duration::from_secs(1);
-/// Cells of the bar.
+/// The bar's width, in columns.
 const WIDTH: u64 = 30;
 
 /// A progress bar. It draws nothing without a terminal or with `--quiet`.
@@ -38,7 +38,7 @@ impl Progress {
         }
     }
 
-    /// Waits for work of unknown length, and shows for how long.
+    /// Awaits work of unknown length, showing the elapsed time.
     pub(crate) async fn during<T>(context: &Context, what: &'static str, work: impl Future<Output = T>) -> T {
         let (bar, began) = (Self::new(context, what, 0), Instant::now());
         let mut seconds = tokio::time::interval_at(began + SECOND, SECOND);

@@ -26,7 +26,7 @@ impl From<SlotNameError> for CliError {
         match error {
             SlotNameError::Invalid(_) => invalid,
             SlotNameError::NotAlone(name) => invalid.next(
-                "one inside the other",
+                "nest the commands instead",
                 format!("agentcoord locks run FILE -- agentcoord locks run {SLOT_PREFIX}{name} -- COMMAND"),
             ),
         }

@@ -66,7 +66,7 @@ impl From<CallerError> for CliError {
                 Self::new(Exit::Stale, "STALE", message).next("to act as the agent itself", format!("unset {OWNER}"))
             }
             CallerError::WouldDeadlock { .. } => {
-                Self::new(Exit::Held, "DEADLOCK", message).next("to use the lock of that command", "leave out --as")
+                Self::new(Exit::Held, "DEADLOCK", message).next("to use that command's lock", "leave out --as")
             }
             CallerError::InvalidOwner { .. } | CallerError::InvalidLock { .. } | CallerError::InvalidPersonName(_) => {
                 Self::invalid(message)

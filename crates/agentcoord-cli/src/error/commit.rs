@@ -34,7 +34,7 @@ impl From<CommitError> for CliError {
                 if is_agent {
                     error
                 } else {
-                    error.next("commit all the same", "git commit --no-verify")
+                    error.next("commit anyway", "git commit --no-verify")
                 }
             }
 

@@ -52,11 +52,11 @@ impl From<LandError> for CliError {
             LandError::Coordination(error) => error.into(),
             LandError::Io { .. } | LandError::NotQueued(_) => failed,
             LandError::DamagedState { path, .. } => failed.next(
-                "your branches are safe; to start over, move it away",
+                "your branches are safe; to start over, move it aside",
                 format!("mv {0} {0}.bad", path.display()),
             ),
             LandError::PartlyUpdated { .. } => Self::with_output(Exit::Failed, "GIT", &message)
-                .next("to see which files are affected, run there", "git status"),
+                .next("to see the affected files, run this there", "git status"),
             LandError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
             LandError::NoCheck => not_found.next("to set one", "agentcoord init"),
             LandError::NoTarget(_) => not_found.next("name it in .agentcoord/config.toml", "[land] onto = \"develop\""),
@@ -87,7 +87,7 @@ impl From<LandError> for CliError {
             LandError::ConflictWithoutFiles(_) => Self::with_output(Exit::Conflict, "CONFLICT", &message)
                 .next("put the files where they belong, and stage that", "git mv OLD NEW")
                 .next("then continue", "agentcoord land"),
-            LandError::IgnoredFilesInTheWay(_) => refused.next("move them away, then try again", "agentcoord land"),
+            LandError::IgnoredFilesInTheWay(_) => refused.next("move them aside, then try again", "agentcoord land"),
 
             LandError::UndoesQueuedBranch(branch) => refused.retryable().next(
                 format!("wait for {branch} to land, or cancel it in its worktree"),

@@ -1,6 +1,6 @@
-//! Errors as people and programs see them: the message, the next steps, and the exit code.
+//! Errors as they're shown to people and scripts: a message, next steps, and an exit code.
 //!
-//! Commands add the next steps, because these depend on what was asked for.
+//! Each command adds its own next steps, because they depend on what the user was trying to do.
 
 mod build_queue;
 mod caller;
@@ -17,15 +17,15 @@ use crate::exit::Exit;
 
 #[derive(Clone, Debug)]
 pub(crate) struct CliError {
-    /// The error code for programs, `UPPER_SNAKE`.
+    /// The machine-readable error code, in `UPPER_SNAKE_CASE`.
     pub(crate) code: &'static str,
     /// What failed and why, in a sentence.
     pub(crate) message: String,
-    /// True when the same call may succeed later.
+    /// Whether the same call might succeed later.
     pub(crate) retryable: bool,
-    /// Facts for programs.
+    /// Machine-readable details.
     pub(crate) details: Value,
-    /// More lines for people; programs find the same facts in the details.
+    /// Extra lines for people. Scripts find the same information in `details`.
     pub(crate) notes: Box<[String]>,
     pub(crate) next: Vec<Next>,
     pub(crate) exit: Exit,
@@ -34,7 +34,7 @@ pub(crate) struct CliError {
 /// A next step: its purpose, and the exact command.
 #[derive(Clone, Debug)]
 pub(crate) struct Next {
-    /// The purpose, in two or three words.
+    /// What the step achieves, in a few words.
     pub(crate) purpose: String,
     pub(crate) command: String,
 }
@@ -67,19 +67,19 @@ impl CliError {
         Self::new(Exit::Invalid, "INVALID", message)
     }
 
-    /// Creates an error for a fault of the machine or of AgentCoord.
+    /// Creates an error for a system failure, or a bug in AgentCoord.
     pub(crate) fn internal(what: &str, cause: impl std::fmt::Display) -> Self {
         Self::new(Exit::Failed, "FAILED", format!("{what}: {cause}"))
     }
 
-    /// Creates an error for a command line that cannot be parsed.
+    /// Creates an error for a command line that couldn't be parsed.
     pub(crate) fn usage(error: &clap::Error) -> Self {
         let text = error.to_string();
         let first = text.lines().next().unwrap_or_default();
         Self::new(Exit::Invalid, "USAGE", first.strip_prefix("error: ").unwrap_or(first))
     }
 
-    /// Adds facts for programs.
+    /// Sets the machine-readable details.
     pub(crate) fn details(mut self, details: Value) -> Self {
         self.details = details;
         self
@@ -90,7 +90,7 @@ impl CliError {
         self
     }
 
-    /// Adds lines for people.
+    /// Sets the extra lines that are shown to people.
     pub(crate) fn notes(mut self, lines: Vec<String>) -> Self {
         self.notes = lines.into();
         self
@@ -115,7 +115,7 @@ impl From<&Error> for CliError {
         let mut source = error.source();
         while let Some(cause) = source {
             let text = cause.to_string();
-            // Some errors have the text of their cause in their own.
+            // Some errors already include their cause in their own message.
             if !message.contains(&text) {
                 message = format!("{message}: {text}");
             }
@@ -150,12 +150,12 @@ fn classify(error: &Error) -> (Exit, &'static str) {
         Error::OutcomeUnknown { .. } => (Exit::OutcomeUnknown, "OUTCOME_UNKNOWN"),
         Error::Corrupt { .. } => (Exit::CheckFailed, "CORRUPT"),
         Error::Backend { .. } => (Exit::Failed, "BACKEND"),
-        // The enum may grow: variants without a row here exit with 1.
+        // The enum may grow, and any variant that isn't listed here exits with 1.
         _ => (Exit::Failed, "FAILED"),
     }
 }
 
-/// Returns the facts of an error for programs.
+/// Returns an error's machine-readable details.
 fn details(error: &Error) -> Value {
     match error {
         Error::NotFound { noun, id } => json!({"noun": noun, "id": id}),
@@ -191,7 +191,7 @@ fn details(error: &Error) -> Value {
     }
 }
 
-/// Returns the command that lists the things of which one was not found.
+/// For a "not found" error, returns the command that lists things of that kind.
 fn listing(error: &Error) -> Option<&'static str> {
     let Error::NotFound { noun, .. } = error else {
         return None;

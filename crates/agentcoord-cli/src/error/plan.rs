@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::CliError;
 use crate::exit::Exit;
 
-const SUPPORTED_FORMATS: &str = "an import reads Markdown, JSON lines, a JSON array, `gh issue list --json`, and the \
-                                 tasks of Task Master and Beads";
+const SUPPORTED_FORMATS: &str = "supported formats are Markdown, JSON lines, a JSON array, `gh issue list --json`, \
+                                 Task Master and Beads";
 
 impl From<PlanError> for CliError {
     fn from(error: PlanError) -> Self {
@@ -24,9 +24,9 @@ impl From<PlanError> for CliError {
             | PlanError::ChangedDuringPreview { .. } => Self::invalid(message),
             PlanError::UnsupportedFormat { .. } => Self::invalid(message)
                 .notes(vec![SUPPORTED_FORMATS.to_owned()])
-                .next("see the forms", "agentcoord tasks import --help"),
+                .next("to see the formats", "agentcoord tasks import --help"),
             PlanError::TooManyGuessedItems { .. } => {
-                Self::invalid(message).notes(vec!["write `- [ ]` before those that are tasks".to_owned()])
+                Self::invalid(message).notes(vec!["mark the items that are tasks with `- [ ]`".to_owned()])
             }
             PlanError::MalformedIssue { .. } => {
                 Self::invalid(message).next("list the issues with all fields", Issues::EXPORT_COMMAND)
@@ -55,7 +55,7 @@ impl From<PlanError> for CliError {
 
                 Self {
                     message: format!(
-                        "{message}: {}; {created} tasks were created before{advice}",
+                        "{message}: {}; {created} tasks were already created{advice}",
                         cause.message
                     ),
                     details: json!({

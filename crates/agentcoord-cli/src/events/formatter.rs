@@ -143,8 +143,8 @@ fn format_json(event: &Event, Description { actor, sentence }: Description) -> R
         text: &text,
         changes: changes.collect(),
     };
-    let object = serde_json::to_string(&view)
-        .map_err(|cause| CliError::internal("an event cannot be written as JSON", cause))?;
+    let object =
+        serde_json::to_string(&view).map_err(|cause| CliError::internal("could not write an event as JSON", cause))?;
 
     Ok(json::visible(&object) + "\n")
 }
@@ -153,7 +153,7 @@ fn is_internal_table(table: Table) -> bool {
     matches!(table, Table::Ring | Table::Client | Table::Key)
 }
 
-/// Reports events that the log no longer keeps (`gap`), or that the store lost after they were shown (`lost`).
+/// Reports events that the log no longer keeps (`gap`), or that the backend lost after they were shown (`lost`).
 fn format_missing_range(label: &str, Csn(from): Csn, Csn(to): Csn, format: Format) -> String {
     match format {
         Format::Table => format!("{label}: events {from} to {to}\n"),
@@ -166,8 +166,8 @@ fn format_missing_range(label: &str, Csn(from): Csn, Csn(to): Csn, format: Forma
 fn format_unknown_start(since: Csn, last: Csn, format: Format) -> String {
     match format {
         Format::Table => format!(
-            "event {since} is not in the log, which ends with event {last}: the number is from another \
-             workspace, or the store has lost the event; new events follow\n"
+            "event {since} is not in the log, which ends with event {last}. Either the number is from another \
+             workspace, or the backend has lost the event. Showing new events.\n"
         ),
         Format::Json | Format::Jsonl => format!("{{\"ahead\":{{\"since\":{since},\"last\":{last}}}}}\n"),
         Format::Id => String::new(),

@@ -47,21 +47,21 @@ fn describe_side_effects(event: &Event) -> Vec<String> {
             if session.ended_at.is_some()
                 && let Some(reason) = &session.reason
             {
-                effects.push(format!("the session of {} ended ({reason})", session.name));
+                effects.push(format!("{}'s session ended ({reason})", session.name));
             }
         }
     }
 
     for lock in written_records::<LockRecord>(event).filter(|lock| lock.offer.is_some()) {
         effects.push(format!(
-            "{} is offered the lock on {}",
+            "{} was offered the lock on {}",
             lock.name,
             join_paths(&lock.paths)
         ));
     }
     for task in written_records::<TaskRecord>(event).filter(|task| task.offer.is_some()) {
         effects.push(format!(
-            "{} is offered to {}",
+            "{} was offered to {}",
             task.key,
             task.name.as_deref().unwrap_or_default()
         ));
@@ -79,8 +79,8 @@ fn describe_agent_event(event: &Event, verb: &str, who: &str, names: &NameCache)
             None => format!("{name} registered"),
         },
         "deregister" => format!("{who} ended its session"),
-        "evict" => format!("{who} ended the session of {name}"),
-        "leave" => format!("{who} leaves {name} alone for a time"),
+        "evict" => format!("{who} evicted {name}"),
+        "leave" => format!("{who} snoozed alerts for {name}"),
         "update" => describe_agent_update(&session, who, names)?,
         _ => return None,
     })
@@ -99,7 +99,7 @@ fn describe_agent_update(session: &Keyed<SessionRecord>, who: &str, names: &Name
         && let Some(activity) = Activity::from_status(status)
     {
         return Some(match activity {
-            Activity::Idle => format!("{who} has ended its turn"),
+            Activity::Idle => format!("{who} finished its turn"),
             _ => format!("{who} {status}"),
         });
     }
@@ -124,10 +124,10 @@ fn describe_lock_event(event: &Event, verb: &str, who: &str, names: &NameCache) 
             let lock = written_records::<LockRecord>(event).next()?;
             format!("{who} renewed {}", join_paths(&lock.paths))
         }
-        "release" if removed.is_empty() => format!("{who} released a part of a lock"),
+        "release" if removed.is_empty() => format!("{who} released part of a lock"),
         "release" => format!("{who} released {}", removed.join(", ")),
         "revoke" if !removed.is_empty() => format!("{who} revoked {}", removed.join(", ")),
-        "withdraw" => format!("{who} no longer waits for a lock"),
+        "withdraw" => format!("{who} stopped waiting for a lock"),
         _ => return None,
     })
 }
@@ -140,7 +140,7 @@ fn describe_lock_request(event: &Event) -> Option<String> {
     }
 
     let ticket = written_records::<LockTicketRecord>(event).next()?;
-    let sentence = format!("{} waits for {}", ticket.name, join_paths(&ticket.paths));
+    let sentence = format!("{} is waiting for {}", ticket.name, join_paths(&ticket.paths));
     Some(with_reason(sentence, ticket.intent.as_deref()))
 }
 
@@ -176,7 +176,7 @@ fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
     let Some(task) = tasks.first() else {
         let is_waiting =
             matches!(verb, "claim" | "confirm") && written_records::<TaskTicketRecord>(event).next().is_some();
-        return is_waiting.then(|| format!("{who} waits for a task"));
+        return is_waiting.then(|| format!("{who} is waiting for a task"));
     };
 
     let label = format!("{} {}", task.key, task.title);
@@ -185,25 +185,25 @@ fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
         "claim" | "confirm" => format!("{who} claimed {label}"),
         "start" => format!("{who} started {label}"),
         "progress" => {
-            let percent = task.percent.map(|percent| format!("{percent} %"));
+            let percent = task.percent.map(|percent| format!("{percent}%"));
             let facts: Vec<String> = [percent, task.note.clone()].into_iter().flatten().collect();
             format!("{label}: {}", facts.join(", "))
         }
-        "extend" => format!("{who} extended the claim of {label}"),
+        "extend" => format!("{who} extended the claim on {label}"),
         "complete" | "settle" => format!("{who} completed {label}"),
         "fail" => with_reason(
             format!("{who} failed {label}, now {}", task.status.word()),
             task.error.as_deref(),
         ),
-        "release" | "withdraw" => format!("{who} returned {label}"),
+        "release" | "withdraw" => format!("{who} released {label}"),
         "snooze" => with_reason(format!("{who} snoozed {label}"), task.note.as_deref()),
         "assign" if task.session.is_some() => {
-            format!("{who} gave {label} to {}", task.name.as_deref().unwrap_or_default())
+            format!("{who} assigned {label} to {}", task.name.as_deref().unwrap_or_default())
         }
-        "assign" => format!("{who} gave {label} back to the queue"),
+        "assign" => format!("{who} returned {label} to the queue"),
         "update" | "edit" => format!("{who} changed {label}"),
         "cancel" => format!("{who} cancelled {label}"),
-        "redrive" => format!("{who} queued {label} again"),
+        "redrive" => format!("{who} retried {label}"),
         _ => return None,
     })
 }

@@ -1,4 +1,4 @@
-//! An answer of a few plain lines, such as what a command has done.
+//! A simple result that consists of a few lines of text.
 
 use serde::{Serialize, Serializer};
 use serde_json::Value;
@@ -7,14 +7,14 @@ use super::tone::Line;
 use super::{Page, Render, Tone};
 use crate::exit::Exit;
 
-/// What a command has done or found out.
+/// What a command did or found.
 #[derive(Debug)]
 pub(crate) struct Fact {
     lines: Vec<String>,
-    /// A line in a tone, after the plain ones.
+    /// A styled line that follows the plain ones.
     last: Option<Line>,
     ids: Vec<String>,
-    /// The fields of the JSON, in their order.
+    /// The JSON fields, in order.
     data: Vec<(&'static str, Value)>,
     exit: Exit,
 }
@@ -28,7 +28,7 @@ impl Fact {
         Self::of_lines(vec![line.into()], data).with_ids(vec![id.into()])
     }
 
-    /// Returns an answer without ids.
+    /// Creates a result that has no IDs.
     pub(crate) fn of_lines<const N: usize>(lines: Vec<String>, data: [(&'static str, Value); N]) -> Self {
         Self {
             lines,
@@ -39,7 +39,7 @@ impl Fact {
         }
     }
 
-    /// Returns a line for each of some files. `name` is their field in the JSON.
+    /// Creates a result with one line per file. `name` is the JSON field that lists the files.
     pub(crate) fn of_each(name: &'static str, files: Vec<String>, line: impl Fn(&String) -> String) -> Self {
         Self::of_lines(files.iter().map(line).collect(), [(name, files.as_slice().into())]).with_ids(files)
     }
@@ -48,7 +48,7 @@ impl Fact {
         Self { ids, ..self }
     }
 
-    /// Returns the same answer with a last line in a tone.
+    /// Adds a styled line at the end.
     pub(crate) fn with_last(self, tone: Tone, line: String) -> Self {
         Self {
             last: Some((tone, line)),
@@ -60,7 +60,7 @@ impl Fact {
         Self { exit, ..self }
     }
 
-    /// Returns the same answer with a line that says why it has none.
+    /// Sets the line to show if there are no others.
     pub(crate) fn or_line(mut self, none: &str) -> Self {
         self.lines.extend(self.lines.is_empty().then(|| none.to_owned()));
         self

@@ -1,29 +1,29 @@
-//! How a table fits into a width: which columns it does without, and which texts are cut.
+//! Fits a table to a width, by dropping columns and truncating text.
 
 use agentcoord::escape::escape_line;
 use tabled::grid::util::string::get_line_width;
 
-/// Columns that a narrow terminal does without, the first one first. The command that shows a row has them all.
+/// Columns that can be dropped in a narrow terminal, least important first. A row's `show` command still has them all.
 const SPARE: [&str; 11] = [
     "PRIO", "TAGS", "ROLE", "ENDED", "MESSAGES", "SINCE", "AGE", "PROGRESS", "SEEN", "ENDS", "EXPIRES",
 ];
-/// Columns of prose are not cut below this width.
+/// The minimum width of a truncated prose column.
 const PROSE: usize = 12;
-/// Columns of paths are not cut below this width.
+/// The minimum width of a truncated path column.
 const PATH: usize = 16;
-/// Blanks between columns.
+/// The number of spaces between columns.
 pub(super) const GAP: usize = 2;
 
-/// What the texts of a column are.
+/// The kind of text in a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sort {
-    /// Words and numbers, which are never cut.
+    /// Words and numbers, which are never truncated.
     Word,
-    /// Prose, which is cut first.
+    /// Prose, which is truncated first.
     Prose,
-    /// Paths, which are cut from the left, because their end says most; and after all prose.
+    /// Paths, which are truncated after all prose, and from the left, because the end matters most.
     Path,
-    /// Paths that are cut as early as prose.
+    /// Paths that are truncated along with the prose.
     Aside,
 }
 
@@ -35,7 +35,7 @@ pub(super) struct Column {
 }
 
 impl Column {
-    /// Creates a column from its header and its cells, which may be foreign text.
+    /// Creates a column from its header and cells, which may contain untrusted text.
     pub(super) fn new<'a>(sort: Sort, header: &str, cells: impl Iterator<Item = &'a String>) -> Self {
         let cells: Vec<String> = std::iter::once(header.to_owned())
             .chain(cells.map(|cell| escape_line(cell)))
@@ -48,8 +48,7 @@ impl Column {
         matches!(self.sort, Sort::Prose | Sort::Aside)
     }
 
-    /// Returns the place of the column among those that a table can do without. Those that say the same in each row go
-    /// first.
+    /// Returns the column's rank among those that can be dropped. Columns with the same value in every row go first.
     fn spare(&self) -> Option<(bool, usize)> {
         let place = SPARE.iter().position(|name| *name == self.cells[0])?;
         let mut rows = self.cells.iter().skip(1);
@@ -58,9 +57,9 @@ impl Column {
     }
 }
 
-/// Returns the rows of a table, with its header, so that they fit into a width as far as possible.
+/// Returns a table's header and rows, fitted to `width` as closely as possible.
 pub(super) fn fitted(mut columns: Vec<Column>, width: usize) -> Vec<Vec<String>> {
-    // Some column must give way. The first one names the row.
+    // Some column has to shrink, but not the first, which identifies the row.
     if !columns.iter().any(Column::is_prose)
         && let Some(widest) = columns
             .iter_mut()
@@ -70,13 +69,13 @@ pub(super) fn fitted(mut columns: Vec<Column>, width: usize) -> Vec<Vec<String>>
     {
         widest.sort = Sort::Prose;
     }
-    // Columns of little use make room for prose.
+    // Drop the less useful columns to make room for prose.
     while lacks(&columns, width) > 0
         && let Some((_, next)) = (0..columns.len()).filter_map(|i| Some((columns[i].spare()?, i))).min()
     {
         columns.remove(next);
     }
-    // Always the widest one loses a cell, so that no column vanishes for another one.
+    // Always shrink the widest column, so that none is squeezed out by another.
     let mut over = total(&columns).saturating_sub(width);
     for (is_path, least) in [(false, PROSE), (true, PATH)] {
         let is_member = |column: &Column| {
@@ -112,8 +111,8 @@ fn total(columns: &[Column]) -> usize {
     columns.iter().map(|column| column.width).sum::<usize>() + GAP * columns.len().saturating_sub(1)
 }
 
-/// Returns by how much a table is too wide when prose has its share: one column a third of the width, several a quarter
-/// each. A path takes up to half of the width.
+/// Returns how much too wide the table would be if each column shrank to its share of the width. That's a third for a
+/// single prose column, a quarter each for several, and half for a path.
 fn lacks(columns: &[Column], width: usize) -> usize {
     let share = width / (2 + columns.iter().filter(|column| column.is_prose()).count().min(2));
     let spared = |column: &Column| match column.sort {
@@ -124,7 +123,7 @@ fn lacks(columns: &[Column], width: usize) -> usize {
     total(columns).saturating_sub(columns.iter().map(spared).sum::<usize>() + width)
 }
 
-/// Cuts text to a width: paths at the beginning, others at the end.
+/// Truncates text to a width. Paths lose their start, and anything else loses its end.
 fn cut(text: &str, width: usize, sort: Sort) -> String {
     if get_line_width(text) <= width {
         return text.to_owned();
@@ -137,7 +136,7 @@ fn cut(text: &str, width: usize, sort: Sort) -> String {
     let mut kept = String::new();
     for c in chars {
         kept.push(c);
-        // Not the sum of all letters: some join the one before, and some take two cells.
+        // Measure the whole string, because some characters combine with the previous one and some are double-width.
         if get_line_width(&kept) >= width {
             kept.pop();
             break;

@@ -1,4 +1,4 @@
-//! Tables without borders, cut to the width of the terminal.
+//! Borderless tables that fit the terminal's width.
 
 use serde::Serialize;
 use tabled::builder::Builder;
@@ -13,7 +13,7 @@ use super::tone::{Line, Tone};
 pub(crate) struct Total {
     /// The number that was counted.
     total: usize,
-    /// True when there may be more, because counting costs too much.
+    /// Whether there may be more, because an exact count would be too expensive.
     #[serde(rename = "total_is_minimum", skip_serializing_if = "std::ops::Not::not")]
     is_minimum: bool,
 }
@@ -37,7 +37,7 @@ impl Total {
         self.total
     }
 
-    /// Returns whether there are exactly so many.
+    /// Returns whether the total is exactly `number`.
     pub(crate) fn is(self, number: usize) -> bool {
         self.total == number && !self.is_minimum
     }
@@ -56,27 +56,27 @@ pub(crate) struct Grid {
     prose: Vec<&'static str>,
     path: Option<&'static str>,
     rows: Vec<Row>,
-    /// What a page says when the table has no rows.
+    /// The line to show if the table has no rows.
     pub(super) none: Option<String>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Row {
     pub(crate) tone: Tone,
-    /// Texts, which may be foreign.
+    /// The cells, which may contain untrusted text.
     pub(crate) cells: Vec<String>,
-    /// What it stands for; none: only a text.
+    /// What the row represents, or `None` if it's just text.
     pub(crate) subject: Option<Subject>,
 }
 
-/// What a row stands for.
+/// What a row represents.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Subject {
-    /// The command that shows more about it, without the program.
+    /// The subcommand that shows its details.
     pub(crate) opens: &'static str,
-    /// The argument of that command: an id, a name or a path.
+    /// The argument for that subcommand: an ID, a name or a path.
     pub(crate) id: String,
-    /// Its state, which says what a person can do with it.
+    /// Its state, which determines what a person can do with it.
     pub(crate) state: &'static str,
 }
 
@@ -102,20 +102,20 @@ impl Grid {
         }
     }
 
-    /// Sets the columns that are cut first when the terminal is too narrow. Without any, that is the widest one.
+    /// Sets the columns to truncate first when the terminal is too narrow. The default is the widest column.
     pub(crate) fn prose<const N: usize>(mut self, columns: [&'static str; N]) -> Self {
         self.prose = columns.to_vec();
         self
     }
 
-    /// Sets the column of paths. They are cut from the left, because the end of a path says most, and after all prose,
-    /// unless the column is also prose.
+    /// Sets the column that contains paths. They're truncated from the left, because the end of a path matters most.
+    /// That happens after all prose has been truncated, unless this column is also marked as prose.
     pub(crate) fn path(mut self, column: &'static str) -> Self {
         self.path = Some(column);
         self
     }
 
-    /// Sets the line that says why the table has no rows, in case it has none.
+    /// Sets the line to show if the table has no rows.
     pub(crate) fn or_line(self, none: impl Into<String>) -> Self {
         Self {
             none: Some(none.into()),
@@ -142,7 +142,7 @@ impl Grid {
         self.rows.len()
     }
 
-    /// Returns the columns that are not empty in the first `most` rows: their positions and names.
+    /// Returns the index and name of each column that has a value in the first `most` rows.
     pub(crate) fn columns(&self, most: usize) -> Vec<(usize, &'static str)> {
         let has_any = |i: usize| self.rows.iter().take(most).any(|row| !row.cells[i].is_empty());
         self.header
@@ -168,7 +168,7 @@ impl Grid {
         }
         let mut table = Builder::from_iter(fitted(columns, width)).build();
         table.with(Style::empty()).with(Padding::new(0, GAP, 0, 0));
-        // Words are not cut before, so a line can still be too long.
+        // Word columns haven't been truncated yet, so a line can still be too long.
         table.with(Width::truncate(width + GAP).suffix("…").priority(PriorityMax::right()));
         let tones = std::iter::once(Tone::Strong).chain(self.rows.iter().map(|row| row.tone));
         tones

@@ -1,4 +1,4 @@
-//! The JSON forms: the envelope on stdout and the error line on stderr. Fields are only ever added.
+//! JSON output: the envelope on stdout and the error line on stderr. Fields may be added, but never changed or removed.
 
 use agentcoord::core::invisible::is_invisible;
 use serde::Serialize;
@@ -9,16 +9,16 @@ use crate::error::CliError;
 
 const VERSION: u8 = 1;
 
-/// What the envelope says about the engine and the time.
+/// The envelope's metadata about the backend and the time.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Meta {
-    /// The engine that answered; none when the command needed none.
+    /// The backend that handled the command, or `None` if it didn't need one.
     pub(crate) backend: Option<&'static str>,
-    /// True when Redis was asked for and files serve.
+    /// Whether SQLite is standing in for Redis.
     pub(crate) degraded: Option<bool>,
     pub(crate) namespace: Option<String>,
     pub(crate) now: Stamp,
-    /// What a person should correct in the settings.
+    /// Problems in the settings that a person should fix.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) warnings: Vec<String>,
 }
@@ -32,7 +32,7 @@ struct Envelope<'a, T> {
 }
 
 /// # Errors
-/// When the answer cannot be written as JSON.
+/// If the result can't be serialized.
 pub(crate) fn envelope<T: Serialize>(data: &T, meta: &Meta) -> serde_json::Result<String> {
     serde_json::to_string(&Envelope {
         v: VERSION,
@@ -42,7 +42,7 @@ pub(crate) fn envelope<T: Serialize>(data: &T, meta: &Meta) -> serde_json::Resul
     })
 }
 
-/// Escapes hidden characters in JSON text. The values stay the same, and no text can control a terminal.
+/// Escapes invisible characters in JSON, so that it can't control a terminal. The values don't change.
 ///
 /// JSON contains such characters only inside strings.
 pub(crate) fn visible(text: &str) -> String {
@@ -59,10 +59,10 @@ pub(crate) fn visible(text: &str) -> String {
     out
 }
 
-/// Lines of JSON; an error when an item cannot be written.
+/// Lines of JSON, or an error if an item can't be serialized.
 pub(crate) type Lines = serde_json::Result<Vec<String>>;
 
-/// Returns one line for each item of a list.
+/// Serializes each item in a list as one line.
 pub(crate) fn lines<T: Serialize>(items: &[T]) -> Option<Lines> {
     Some(items.iter().map(serde_json::to_string).collect())
 }

@@ -1,4 +1,4 @@
-//! The log on stderr, for `-v` and for long-running commands.
+//! Logs to stderr, for `-v` and for long-running commands.
 
 use std::io::{self, Write};
 use std::sync::{Mutex, PoisonError};
@@ -9,7 +9,7 @@ use super::{Complaints, complain};
 
 static LAST_WARNING: Mutex<String> = Mutex::new(String::new());
 
-/// Starts to log to stderr: warnings, or more with each `-v`. A second start changes nothing.
+/// Starts logging warnings to stderr, and more with each `-v`. Calling it again has no effect.
 pub(crate) fn start(verbosity: u8) {
     let level = match verbosity {
         0 => LevelFilter::WARN,

@@ -1,6 +1,6 @@
-//! The only module that writes to stdout and stderr. The answer goes to stdout, everything else to stderr.
+//! The only module that writes to stdout and stderr. A command's result goes to stdout, and everything else to stderr.
 //!
-//! A command returns a view. The view's [`Render`] defines its table, its ids and its JSON.
+//! A command returns a view. The view's [`Render`] defines its table, its IDs and its JSON.
 
 mod fact;
 mod fitting;
@@ -32,7 +32,7 @@ pub(crate) use crate::clock::{Stamp, ago};
 use crate::error::CliError;
 use crate::exit::Exit;
 
-/// Writes what a list answers to `-o id` and `-o jsonl`: a line for each of its `items`.
+/// Implements `-o id` and `-o jsonl` for a list, with one line for each of its `items`.
 macro_rules! items {
     ($id:expr) => {
         fn ids(&self) -> Vec<String> {
@@ -46,32 +46,32 @@ macro_rules! items {
 }
 pub(crate) use items;
 
-/// How to answer.
+/// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Table,
-    /// One object.
+    /// A single JSON object.
     Json,
-    /// One item a line.
+    /// One JSON object per line.
     Jsonl,
-    /// Ids only, one a line.
+    /// Only IDs, one per line.
     Id,
 }
 
-/// The settings for answers.
+/// The options that control how a result is rendered.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Form<'a> {
     pub(crate) format: Format,
     pub(crate) colour: Colour,
-    /// The agent that the caller has named, for the commands in errors.
+    /// The agent that the caller named, for use in the commands that errors suggest.
     pub(crate) agent: Option<&'a str>,
 }
 
-/// How the answer of a command looks. Its serialized form is the JSON `data`.
+/// How a command's result is displayed. Its serialized form is the `data` field in JSON output.
 pub(crate) trait Render: 'static {
-    /// Prints the answer for people.
+    /// Renders the result for people.
     fn table(&self, page: &mut Page);
 
     /// Returns the lines of `-o id`.
@@ -79,7 +79,7 @@ pub(crate) trait Render: 'static {
         Vec::new()
     }
 
-    /// Returns the items of a list, a line of JSON each (see [`json::lines`]); none for all other answers.
+    /// Returns a list's items as lines of JSON (see [`json::lines`]), or `None` if the result isn't a list.
     fn lines(&self) -> Option<json::Lines> {
         None
     }
@@ -88,23 +88,23 @@ pub(crate) trait Render: 'static {
         Exit::Done
     }
 
-    /// Returns true when stdout is used for other output. No format then writes the answer.
+    /// Returns true if stdout is being used for something else, in which case the result isn't printed in any format.
     fn silent(&self) -> bool {
         false
     }
 
-    /// Returns the messages that count as read once this answer was written.
+    /// Returns the messages to mark as read once this result has been printed.
     fn receipt(&self) -> Option<&Receipt> {
         None
     }
 
-    /// Returns the lock or claim that the answer reports. If the answer cannot be written, the error names it instead.
+    /// Returns the lock or claim that this result reports, so that the error can name it if printing fails.
     fn taken(&self) -> Option<Taken> {
         None
     }
 }
 
-/// The answer of a command that has written its output itself.
+/// The result of a command that has already printed its own output.
 impl Render for Exit {
     fn table(&self, _page: &mut Page) {}
 
@@ -120,13 +120,13 @@ impl Render for Exit {
 /// A lock or claim that lasts until it is released.
 #[derive(Debug)]
 pub(crate) struct Taken {
-    /// What is taken, in a sentence.
+    /// A sentence that describes what was locked or claimed.
     pub(crate) fact: String,
-    /// The command that releases it, without the program and its global flags.
+    /// The subcommand that releases it, without global options.
     pub(crate) undo: String,
 }
 
-/// The messages to mark as read, once the whole answer was written.
+/// The messages to mark as read once the whole result has been printed.
 #[derive(Debug)]
 pub(crate) struct Receipt {
     /// The owner of the inbox.
@@ -135,12 +135,12 @@ pub(crate) struct Receipt {
     pub(crate) up_to: u64,
 }
 
-/// The answer of any command.
+/// The result of any command.
 pub(crate) trait Answer: Render {
-    /// Returns the answer as JSON.
+    /// Serializes the result as JSON.
     fn json(&self) -> serde_json::Result<String>;
 
-    /// Returns the JSON envelope around the answer.
+    /// Serializes the result inside the JSON envelope.
     fn envelope(&self, meta: &Meta) -> serde_json::Result<String>;
 }
 
@@ -154,7 +154,7 @@ impl<T: Render + Serialize> Answer for T {
     }
 }
 
-/// A view, or an answer that is boxed already: the possible results of a command.
+/// Anything that a command can return: a view, or a result that's already boxed.
 pub(crate) trait IntoAnswer {
     fn into_answer(self) -> Box<dyn Answer>;
 }
@@ -171,7 +171,7 @@ impl IntoAnswer for Box<dyn Answer> {
     }
 }
 
-/// Writes an answer to stdout. Returns the exit code, and whether the whole answer was written.
+/// Prints a result to stdout. Returns the exit code, and whether all of it was written.
 pub(crate) fn emit(answer: &dyn Answer, meta: &Meta, form: Form<'_>) -> (Exit, bool) {
     if answer.silent() {
         return (answer.exit(), false);
@@ -179,13 +179,13 @@ pub(crate) fn emit(answer: &dyn Answer, meta: &Meta, form: Form<'_>) -> (Exit, b
     match rendered(answer, meta, form) {
         Ok(text) => match (put(&text), answer.taken()) {
             (Ok(()), _) => (answer.exit(), true),
-            // A reader such as `head` ends early. But a lock that the answer reports must not get lost with it.
+            // Readers such as `head` exit early, which is fine unless the caller would miss that it now holds a lock.
             (Err(error), None) if error.kind() == ErrorKind::BrokenPipe => (answer.exit(), false),
             (Err(error), taken) => (fail(&unwritten(&error, taken, form), form.format), false),
         },
         Err(cause) => (
             fail(
-                &CliError::internal("the answer cannot be written as JSON", cause),
+                &CliError::internal("could not write the output as JSON", cause),
                 form.format,
             ),
             false,
@@ -194,7 +194,7 @@ pub(crate) fn emit(answer: &dyn Answer, meta: &Meta, form: Form<'_>) -> (Exit, b
 }
 
 /// # Errors
-/// When it cannot be written as JSON.
+/// If the result can't be serialized.
 pub(crate) fn rendered(answer: &dyn Answer, meta: &Meta, form: Form<'_>) -> serde_json::Result<String> {
     let list = |lines: Vec<String>| lines.into_iter().map(|line| line + "\n").collect::<String>();
     match form.format {
@@ -217,7 +217,7 @@ fn put(text: &str) -> std::io::Result<()> {
     out.write_all(text.as_bytes()).and_then(|()| out.flush())
 }
 
-/// Returns the error for an answer that could not be written. It names the lock or claim that the answer reports.
+/// Builds the error for a result that couldn't be printed. It names any lock or claim that the result reports.
 fn unwritten(error: &std::io::Error, taken: Option<Taken>, form: Form<'_>) -> CliError {
     let Some(Taken { fact, undo }) = taken else {
         return CliError::internal("stdout", error);
@@ -226,12 +226,12 @@ fn unwritten(error: &std::io::Error, taken: Option<Taken>, form: Form<'_>) -> Cl
         .agent
         .map(|name| format!("--as {} ", shell_quote(name)))
         .unwrap_or_default();
-    CliError::internal("stdout", format!("{error}; nevertheless, {fact}"))
+    CliError::internal("stdout", format!("{error}; however, {fact}"))
         .next("to undo this", format!("agentcoord {agent}{undo}"))
 }
 
-/// Writes text to stdout. Breaks with the exit code when no more can be written: a reader that is gone is no failure, and
-/// any other error is printed.
+/// Writes text to stdout, and breaks with an exit code if nothing more can be written. A closed pipe counts as success,
+/// and any other error is printed.
 pub(crate) fn write(text: &str) -> ControlFlow<Exit> {
     match put(text) {
         Ok(()) => ControlFlow::Continue(()),
@@ -240,12 +240,12 @@ pub(crate) fn write(text: &str) -> ControlFlow<Exit> {
     }
 }
 
-/// Writes text to stdout. A missing reader is no failure.
+/// Writes text to stdout. A closed pipe isn't a failure.
 pub(crate) fn print(text: &str) -> Exit {
     write(text).break_value().unwrap_or(Exit::Done)
 }
 
-/// Returns stdout, for an answer that is too long to be kept in memory.
+/// Returns stdout, for output that's too large to hold in memory.
 pub(crate) fn stdout() -> impl Write {
     std::io::stdout().lock()
 }
@@ -254,13 +254,13 @@ pub(crate) fn is_screen() -> bool {
     std::io::stdout().is_terminal()
 }
 
-/// Writes text to stderr. Foreign text in it cannot control the terminal, apart from line ends and tabs. Write errors
-/// are ignored.
+/// Writes text to stderr, ignoring errors. Control characters other than newlines and tabs are escaped, so untrusted
+/// text is safe.
 pub(crate) fn complain(foreign: &str) {
     draw(&escape_block(foreign));
 }
 
-/// Writes text to stderr that may move the cursor. It must not contain foreign text.
+/// Writes text to stderr without escaping it, so that it can move the cursor. Never pass untrusted text.
 pub(crate) fn draw(own: &str) {
     drop(std::io::stderr().lock().write_all(own.as_bytes()));
 }

@@ -16,7 +16,7 @@ const MAX_NAMED_TASKS: usize = 5;
 /// One thing that needs a person, in words.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct NeedView {
-    /// The id of the approval, thread or task, or the name of the agent.
+    /// The ID of the approval, thread or task, or the name of the agent.
     pub(crate) id: String,
     #[serde(serialize_with = "serialize_kind")]
     kind: NeedKind,
@@ -111,7 +111,7 @@ pub(crate) fn is_complete(omitted: &Omitted) -> bool {
 }
 
 fn add_row(grid: &mut Grid, need: &NeedView) {
-    // An agent's id is its name, which already has a column.
+    // An agent's ID is its name, which already has a column.
     let is_about_agent = matches!(
         need.kind,
         NeedKind::Prompt | NeedKind::TurnOver | NeedKind::Silent | NeedKind::Stuck
@@ -159,7 +159,7 @@ fn serialize_kind<S: Serializer>(kind: &NeedKind, serializer: S) -> Result<S::Ok
     serializer.serialize_str(json_name(*kind))
 }
 
-/// The subcommand that shows a need in full, given its id.
+/// The subcommand that shows a need in full, given its ID.
 pub(crate) fn show_command(kind: NeedKind) -> &'static str {
     match kind {
         NeedKind::Approval => "approvals show",
@@ -187,7 +187,7 @@ fn resolution_hint(kind: NeedKind) -> &'static str {
         NeedKind::Question => "agentcoord board reply ID TEXT, or board resolve ID",
         NeedKind::Prompt | NeedKind::TurnOver => "answer in its terminal; in tmux: tmux switch-client -t PANE",
         NeedKind::FailedTask => "agentcoord tasks retry ID, or tasks cancel ID",
-        NeedKind::BlockingTask => "agentcoord tasks retry ID, or cancel what waits for it: agentcoord tasks",
+        NeedKind::BlockingTask => "agentcoord tasks retry ID, or cancel the tasks that depend on it: agentcoord tasks",
         NeedKind::OrphanedTask => "agentcoord tasks retry ID to run it without the deleted task, or tasks cancel ID",
         NeedKind::Silent => "agentcoord agents evict AGENT --kill -m WHY",
         NeedKind::Stuck => "agentcoord agents tell AGENT TEXT, agents leave AGENT, or agents evict AGENT --kill -m WHY",
@@ -248,9 +248,9 @@ fn with_dependents(summary: String, dependents: &[BlockedTask]) -> String {
 
     match dependents.len() {
         0 => summary,
-        1 => format!("{summary}; {titles} waits for it"),
-        total @ ..=MAX_NAMED_TASKS => format!("{summary}; {total} tasks wait for it: {titles}"),
-        total => format!("{summary}; {total} tasks wait for it, such as {titles}"),
+        1 => format!("{summary}; {titles} is waiting for it"),
+        total @ ..=MAX_NAMED_TASKS => format!("{summary}; {total} tasks are waiting for it: {titles}"),
+        total => format!("{summary}; {total} tasks are waiting for it, such as {titles}"),
     }
 }
 
@@ -262,7 +262,7 @@ fn describe_hung_agent(symptom: &str, agent: &HungAgent) -> String {
         parts.push(format!("holds {}", brief(&paths)));
     }
     if !agent.waiters.is_empty() {
-        parts.push(format!("{} waits for it", brief(&agent.waiters)));
+        parts.push(format!("blocking {}", brief(&agent.waiters)));
     }
     parts.join("; ")
 }

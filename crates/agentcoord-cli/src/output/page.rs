@@ -1,6 +1,6 @@
-//! The page for people: what an answer shows, independent of where it is shown.
+//! A human-readable page: the content of a result, independent of where it's displayed.
 //!
-//! [`Page::lines`] is its form on a terminal, cut to a width.
+//! [`Page::lines`] renders it for a terminal of a given width.
 
 use std::io::IsTerminal;
 
@@ -12,13 +12,13 @@ use super::grid::{Grid, Row, Total};
 use super::text;
 use super::tone::{Colour, Line, Tone};
 
-/// The width when that of the terminal is unknown.
+/// The width to assume if the terminal's is unknown.
 const WIDTH: usize = 120;
-/// The width without a terminal: nothing is cut, because the reader may be a program or an agent.
+/// The width to use without a terminal. Nothing is truncated, because the reader may be a script or an agent.
 const WHOLE: usize = 1 << 16;
-/// The rows of a screen when the height of the terminal is unknown.
+/// The height to assume if the terminal's is unknown.
 const HEIGHT: usize = 40;
-/// Names that only the command line needs, and what pages show instead.
+/// Field names that only make sense on the command line, and what `top` and the dashboard show instead, if anything.
 const NAMES: [(&str, Option<&str>); 4] = [
     ("digest", None),
     ("token", None),
@@ -26,7 +26,7 @@ const NAMES: [(&str, Option<&str>); 4] = [
     ("payload", Some("details")),
 ];
 
-/// A part of a page. Its texts may be foreign and are escaped when they are shown.
+/// One element of a page. Its text may be untrusted, and is escaped when it's displayed.
 #[derive(Debug)]
 pub(crate) enum Part {
     Line(Tone, String),
@@ -37,7 +37,7 @@ pub(crate) enum Part {
     Block(usize, String),
     /// A unified diff, indented.
     Diff(usize, String),
-    /// A table, and the number of its rows that are shown.
+    /// A table, and how many of its rows to show.
     Table(Grid, usize),
 }
 
@@ -45,17 +45,17 @@ pub(crate) enum Part {
 pub(crate) struct Page {
     parts: Vec<Part>,
     width: usize,
-    /// Rows of the screen; none without a screen.
+    /// The screen's height in rows, or `None` if there's no screen.
     height: Option<usize>,
     colour: bool,
-    /// Returns the key or link that does what a command does; none where people type commands.
+    /// Maps a command to the key or link that does the same thing. This is `None` on the command line.
     way: Option<fn(&str) -> String>,
-    /// The state of what the page is about, if it is about one thing. It says what a person can do with it.
+    /// The state of the page's subject, if it has just one. This determines what a person can do with it.
     state: Option<&'static str>,
 }
 
 impl Page {
-    /// Creates a page of a size. Without a height, lists are shown whole.
+    /// Creates a page of the given size. Without a height, lists are shown in full.
     pub(crate) fn new(width: usize, height: Option<usize>) -> Self {
         Self {
             parts: Vec::new(),
@@ -67,7 +67,7 @@ impl Page {
         }
     }
 
-    /// Sets that keys or links do what commands do elsewhere. `way` returns how to get to a command, or nothing.
+    /// Replaces suggested commands with keys or links. `way` returns a command's replacement, which may be empty.
     pub(crate) fn with_ways(self, way: fn(&str) -> String) -> Self {
         Self { way: Some(way), ..self }
     }
@@ -85,7 +85,7 @@ impl Page {
         let dumb = Environment::process()
             .variable("TERM")
             .is_some_and(|term| term == "dumb");
-        // A terminal that does not know its size says 0.
+        // A terminal that doesn't know its size reports 0.
         let width = number("COLUMNS").or(size.map(|(Width(columns), _)| columns.into()).filter(|n| *n > 0));
         let width = width.unwrap_or(if is_terminal { WIDTH } else { WHOLE });
         let height = number("LINES").or(size.map(|(_, Height(rows))| rows.into()).filter(|n| *n > 0));
@@ -100,17 +100,17 @@ impl Page {
         }
     }
 
-    /// Returns the number of rows for a list on a screen. Without a screen there is no limit.
+    /// Returns how many rows of a list fit on the screen. Without a screen, there's no limit.
     pub(crate) fn rows(&self) -> usize {
         self.height.map_or(usize::MAX, |height| height.saturating_sub(3).max(5))
     }
 
-    /// Returns the number of rows for a whole screen. Without a screen it uses a default height.
+    /// Returns how many rows a full-screen view can use. Without a screen, this assumes a default height.
     pub(crate) fn screen(&self) -> usize {
         self.height.unwrap_or(HEIGHT).saturating_sub(3).max(10)
     }
 
-    /// Adds a line. It may be the name of a text that follows, as in `payload, NAME`.
+    /// Adds a line. If it labels the text that follows, as in `payload, NAME`, the label is renamed like a field.
     pub(crate) fn line(&mut self, line: impl Into<String>) {
         let line = line.into();
         let (name, part) = line.split_at(line.find(',').unwrap_or(line.len()));
@@ -118,13 +118,13 @@ impl Page {
         self.toned(Tone::Plain, line);
     }
 
-    /// Returns a name as the reader knows it; none for what the reader does not need.
+    /// Returns the name to display for a field, or `None` if this reader doesn't need the field.
     fn word<'a>(&self, name: &'a str) -> Option<&'a str> {
         let known = NAMES.iter().find(|(known, _)| self.way.is_some() && *known == name);
         known.map_or(Some(name), |(_, word)| *word)
     }
 
-    /// Adds a line in a tone. A faint line that is a command advises it.
+    /// Adds a styled line. A faint line that starts with `agentcoord` is treated as a suggested command.
     pub(crate) fn toned(&mut self, tone: Tone, line: impl Into<String>) {
         let line = line.into();
         if tone == Tone::Faint && line.starts_with("agentcoord ") {
@@ -142,7 +142,7 @@ impl Page {
         }
     }
 
-    /// Adds a fact, and the command that leads on, or what does the same here.
+    /// Adds a statement followed by a suggested command, or by its equivalent in this interface.
     fn advise(&mut self, fact: &str, command: &str) {
         let way = self.way.map_or_else(|| command.to_owned(), |way| way(command));
         let words: Vec<&str> = [fact, &way].into_iter().filter(|words| !words.is_empty()).collect();
@@ -156,7 +156,7 @@ impl Page {
         self.parts.push(Part::Block(indent, lines.into()));
     }
 
-    /// Adds text, indented: a diff with colours, all other text as a block.
+    /// Adds indented text. A diff is colored, and anything else is added as a block.
     pub(crate) fn text(&mut self, text: &str, indent: usize) {
         if text::is_diff(text) {
             self.diff(text, indent);
@@ -165,7 +165,7 @@ impl Page {
         }
     }
 
-    /// Adds a diff, indented, with colours for added and removed lines.
+    /// Adds a diff, indented, with colors for added and removed lines.
     pub(crate) fn diff(&mut self, diff: &str, indent: usize) {
         self.parts.push(Part::Diff(indent, diff.to_owned()));
     }
@@ -177,21 +177,22 @@ impl Page {
         }
     }
 
-    /// Adds names and values, one pair a line. Empty values are left out.
+    /// Adds names and values, one pair per line. Fields without a value are left out.
     pub(crate) fn fields<'a>(&mut self, fields: impl IntoIterator<Item = (&'a str, Option<String>)>) {
         let known = |(name, value): (&str, Option<String>)| Some((self.word(name)?.to_owned(), value?));
         let fields = fields.into_iter().filter_map(known).collect();
         self.parts.push(Part::Fields(fields));
     }
 
-    /// Adds a page of a list and, if there is more, how many of all matching rows it shows. `command` lists them.
+    /// Adds one page of a list. If there are more rows, it also says how many are shown and how to see the rest, using
+    /// `command`.
     pub(crate) fn list(&mut self, grid: Grid, total: Total, command: &str, cursor: Option<&str>) {
         let (loaded, shown) = (grid.len(), self.rows().min(grid.len()));
         self.table(grid, shown);
         if total.is(shown) {
             return;
         }
-        // Rows that are loaded need no other request, only more room.
+        // Rows that are already loaded don't need another request, just more room.
         let next = match cursor {
             _ if shown < loaded => format!("{command} | less"),
             Some(cursor) => format!("next page: --cursor {cursor}"),
@@ -200,7 +201,7 @@ impl Page {
         self.advise(&format!("{shown} of {total}"), &next);
     }
 
-    /// Adds a table with at most `most` rows, then the number of further rows and the command that shows them.
+    /// Adds a table with at most `most` rows, followed by the number of hidden rows and the command that shows them.
     pub(crate) fn grid(&mut self, grid: Grid, most: usize, more: &str) {
         let hidden = grid.len().saturating_sub(most);
         self.table(grid, most);
@@ -216,7 +217,7 @@ impl Page {
         self.parts.push(Part::Table(grid, most));
     }
 
-    /// Says which state the thing has that the page is about.
+    /// Sets the state of the page's subject.
     pub(crate) fn set_state(&mut self, state: &'static str) {
         self.state = Some(state);
     }
@@ -238,7 +239,7 @@ impl Page {
         self.lines_and_rows().map(|(line, _)| line).collect()
     }
 
-    /// Returns the lines of the page, each with the row of a table that it shows.
+    /// Returns the page's lines, each with the table row that it displays, if any.
     pub(crate) fn lines_and_rows(&self) -> impl Iterator<Item = (Line, Option<&Row>)> {
         self.parts.iter().flat_map(|part| {
             let rows = if let Part::Table(grid, _) = part {

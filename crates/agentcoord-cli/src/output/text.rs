@@ -29,7 +29,7 @@ pub(crate) fn shorten_principal(principal: &str) -> &str {
         .unwrap_or(principal)
 }
 
-/// Returns the first word, and the number of the others.
+/// Returns the first word, followed by how many more there are, as in `a.rs +2`.
 pub(crate) fn brief(words: &[impl AsRef<str>]) -> String {
     match words {
         [] => String::new(),

@@ -1,4 +1,4 @@
-//! Lines and their tones, as a terminal colours them.
+//! Line styles, and their terminal colors.
 
 use clap::ValueEnum;
 
@@ -10,13 +10,13 @@ pub(crate) enum Tone {
     Strong,
     /// Needs attention.
     Warn,
-    /// Wrong, or removed by a diff.
+    /// An error, or a removed line in a diff.
     Bad,
-    /// Of little interest.
+    /// Less important text.
     Faint,
-    /// Added by a diff.
+    /// An added line in a diff.
     Added,
-    /// A place in a diff.
+    /// A hunk header in a diff.
     HunkHeader,
 }
 
@@ -49,13 +49,13 @@ impl Tone {
     }
 }
 
-/// A line without foreign control characters.
+/// A styled line, with any untrusted control characters escaped.
 pub(crate) type Line = (Tone, String);
 
-/// When to colour.
+/// When to use color.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Colour {
-    /// On a terminal that supports it.
+    /// Only on terminals that support it.
     #[default]
     Auto,
     /// Always.

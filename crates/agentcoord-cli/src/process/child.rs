@@ -51,7 +51,7 @@ pub(crate) async fn supervise(command: Command, signals: &mut Signals, stop: imp
     supervise_with_pid(command, signals, stop, |_| {}).await
 }
 
-/// Like [`supervise`], but passes the command's process id to `on_start`.
+/// Like [`supervise`], but passes the command's process ID to `on_start`.
 pub(crate) async fn supervise_with_pid(
     mut command: Command,
     signals: &mut Signals,
@@ -65,16 +65,13 @@ pub(crate) async fn supervise_with_pid(
         }
         Err(error) => {
             let program = command.as_std().get_program().to_string_lossy();
-            output::complain(&format!(
-                "error: {} cannot be started: {error}\n",
-                escape_line(&program)
-            ));
+            output::complain(&format!("error: could not start {}: {error}\n", escape_line(&program)));
             start_failure_exit(&error)
         }
     }
 }
 
-/// Starts a command in a process group of its own.
+/// Starts a command in its own process group.
 pub(crate) fn spawn_in_own_group(command: &mut Command) -> io::Result<Child> {
     signals::apart(command.as_std_mut());
     spawn(command)

@@ -13,7 +13,7 @@ impl Signals {
     pub(crate) fn catch(signals: &[Signal]) -> Result<Self, CliError> {
         Caught::of(signals)
             .map(Self)
-            .map_err(|cause| CliError::internal("a signal cannot be caught", cause))
+            .map_err(|cause| CliError::internal("could not install a signal handler", cause))
     }
 
     /// Catches the signals that ask a process to exit.

@@ -10,7 +10,7 @@ pub(crate) fn build_runtime() -> Result<Runtime, CliError> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .map_err(|cause| CliError::internal("the runtime cannot be started", cause))
+        .map_err(|cause| CliError::internal("could not start the async runtime", cause))
 }
 
 /// Starts a thread that's never joined.
@@ -19,7 +19,7 @@ pub(crate) fn start_thread(name: &str, run: impl FnOnce() + Send + 'static) -> R
         .name(name.to_owned())
         .spawn(run)
         .map(drop)
-        .map_err(|cause| CliError::internal("a thread cannot be started", cause))
+        .map_err(|cause| CliError::internal("could not start a thread", cause))
 }
 
 /// Calls `wait` in a new thread, and returns a future that resolves if it returns true.

@@ -135,11 +135,7 @@ fn events_that_no_hook_can_read_are_named_and_those_of_other_programs_are_not() 
         let said = hook(&terminal, &["hook", "claude-code"], event.to_string().as_bytes());
         assert_eq!((said.exit, said.stdout.as_str()), (0, ""));
         let said = terminal.run(&["doctor"]);
-        assert!(
-            !said.stdout.contains("could not do its work"),
-            "{event}: {}",
-            said.stdout
-        );
+        assert!(!said.stdout.contains("a hook failed"), "{event}: {}", said.stdout);
     }
     for (event, problem) in [
         (&b"{\"hook_event_name\":"[..], "an event was not valid JSON"),
@@ -218,7 +214,7 @@ fn part_of_the_guard_that_is_off_is_told_to_people_and_agents() {
         );
         let said = terminal.run(&["status"]).stdout;
         assert!(
-            said.contains(&format!("guard   off for {part}; agentcoord doctor says why")),
+            said.contains(&format!("guard   off for {part}; run `agentcoord doctor` to see why")),
             "{script}: {said}"
         );
         assert_eq!(terminal.data(&["status"])["unprotected"][0]["part"], part);
@@ -255,7 +251,7 @@ fn hook_of_an_unknown_program_is_named() {
     assert_eq!((said.exit, said.stdout.as_str()), (0, ""));
     let said = terminal.run(&["doctor"]);
     assert!(
-        line(&said, "hooks").contains("unknown program `../claud-code`; use one of "),
+        line(&said, "hooks").contains("unknown coding agent `../claud-code`; use one of "),
         "{}",
         said.stdout
     );
@@ -272,7 +268,7 @@ fn store_that_is_away_is_a_problem_of_the_hooks_too() {
     assert_eq!(said.exit, 8);
     assert!(line(&said, "store").starts_with("problem"), "{}", said.stdout);
     assert!(
-        line(&said, "Claude Code").contains("the hooks do not work: "),
+        line(&said, "Claude Code").contains("the hooks don't work: "),
         "{}",
         said.stdout
     );
@@ -314,6 +310,6 @@ fn command_that_only_npx_finds_is_not_on_the_path() {
     assert!(
         npx.run(&["status"])
             .stdout
-            .contains("guard   off for all hooks; agentcoord doctor says why")
+            .contains("guard   off for all hooks; run `agentcoord doctor` to see why")
     );
 }

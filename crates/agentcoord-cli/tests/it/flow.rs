@@ -95,7 +95,7 @@ fn wait_for_a_file_names_only_what_blocks_it_and_what_changed_meanwhile() {
     assert!(
         refused
             .stderr
-            .contains("waiting for src/a.rs (ann: \"rotate keys\"), at most"),
+            .contains("waiting for src/a.rs (ann: \"rotate keys\"), for up to"),
         "{}",
         refused.stderr
     );

@@ -46,7 +46,7 @@ fn log_of_a_file_names_its_agents_and_commits() {
         vec![
             ["agent:finch", "Rename a"],
             ["agent:finch", "locked: rename"],
-            [&name, "began to edit"],
+            [&name, "started editing"],
         ],
     );
     told.sort_unstable();

@@ -132,7 +132,7 @@ fn each_place_names_exactly_the_agents_that_need_a_person() {
         [
             "stuck",
             "hangs",
-            "no progress: rewrite; holds src/e, f.rs; waits waits for it",
+            "no progress: rewrite; holds src/e, f.rs; blocking waits",
         ],
     ];
     assert_eq!(needs(&person), expected.map(|need| need.map(str::to_owned)));
@@ -179,7 +179,7 @@ fn task_that_others_wait_for_in_vain_is_one_need() {
     let [kind, _, what] = needs(&person).remove(0);
     assert_eq!(kind, "blocked");
     assert!(
-        what.contains("not this year; 2 tasks wait for it: `Import`, `Export`"),
+        what.contains("not this year; 2 tasks are waiting for it: `Import`, `Export`"),
         "{what}"
     );
     person.data(&["tasks", "redrive", &first]);
@@ -191,7 +191,7 @@ fn task_that_others_wait_for_in_vain_is_one_need() {
     assert_eq!((failed.len(), failed[0][0].as_str()), (1, "failed"), "{failed:?}");
     person.data(&["tasks", "edit", &first, "--title", "Schema of the shop"]);
     assert!(
-        needs(&person)[0][2].starts_with("Schema of the shop: no disk; 2 tasks wait"),
+        needs(&person)[0][2].starts_with("Schema of the shop: no disk; 2 tasks are waiting"),
         "{:?}",
         needs(&person)
     );

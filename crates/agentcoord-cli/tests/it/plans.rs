@@ -378,7 +378,7 @@ fn other_formats_get_one_error_that_names_them() {
     for (content, format) in files {
         write(&repository, "file", content);
         let said = terminal.run(&["tasks", "import", "file"]);
-        let expected = format!("error: file is {format}; nothing was written\n  an import reads Markdown,");
+        let expected = format!("error: file is {format}; nothing was written\n  supported formats are Markdown,");
         assert!(said.exit == 2 && said.stderr.starts_with(&expected), "{}", said.stderr);
         assert!(said.stderr.lines().count() <= 3, "{}", said.stderr);
     }

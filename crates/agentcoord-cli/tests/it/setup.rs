@@ -187,7 +187,7 @@ fn answer_of_a_person_decides() {
     let terminal = repository.terminal();
     let said = terminal.typing("n", &["init", "--host", "codex"]);
     assert!(
-        said.exit == 5 && said.stderr.contains("Write this? [y/N]"),
+        said.exit == 5 && said.stderr.contains("Make these changes? [y/N]"),
         "{}",
         said.stderr
     );

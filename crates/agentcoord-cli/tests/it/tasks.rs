@@ -456,7 +456,7 @@ fn log_names_the_task_that_was_changed_and_not_its_dependents() {
     }
 
     let log = person.run(&["log"]).stdout;
-    for verb in ["cancelled", "queued", "completed"] {
+    for verb in ["cancelled", "retried", "completed"] {
         assert!(log.contains(&format!("{verb} {id} Schema")), "{log}");
     }
 }

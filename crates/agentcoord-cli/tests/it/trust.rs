@@ -109,7 +109,7 @@ fn agents_are_never_asked_and_get_no_way_around() {
         (person.clone().flag("--as").flag("amber"), agents),
         (person.clone().variable("CLAUDE_CODE_CHILD_SESSION", "1"), agents),
         (person.clone().variable("AI_AGENT", "1"), agents),
-        (person.clone().flag("--no-input"), "the answer of a person"),
+        (person.clone().flag("--no-input"), "must be confirmed by a person"),
     ];
     for (shell, why) in shells {
         let refused = shell.typing("y", &["trust"]);

@@ -1,4 +1,4 @@
-//! `audit anchor`: copies the last hash of the log to a place outside the engine.
+//! `audit anchor`: stores the log's latest hash outside the backend.
 
 use std::path::PathBuf;
 
@@ -13,10 +13,10 @@ use crate::output::{Fact, Tone};
 /// Where to store the anchor.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Append it to this file; `-`: only print it
+    /// Append the anchor to this file, or pass `-` to only print it
     #[arg(value_name = "FILE", required_unless_present = "git")]
     file: Option<PathBuf>,
-    /// Append it to a git note on the current commit, in refs/notes/agentcoord-audit
+    /// Append the anchor to a git note on the current commit, in refs/notes/agentcoord-audit
     #[arg(long, conflicts_with = "file")]
     git: bool,
 }
@@ -24,7 +24,7 @@ pub(crate) struct Args {
 /// Seals the log and anchors it.
 ///
 /// # Errors
-/// `INVALID` for a file that cannot be written; `GIT` where there is no commit to put a note on.
+/// `INVALID` if the file can't be written; `GIT` if there's no commit to attach a note to.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let anchor = audit::anchor(context.long_lived_connection().await?).await?;
     let line = anchor.to_string();

@@ -1,4 +1,4 @@
-//! The places of anchors: files and git notes. Both are text with one anchor a line, and may contain other lines.
+//! Reads and writes anchors in files and git notes. Both hold one anchor per line, and may contain other lines too.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -18,9 +18,9 @@ pub(super) const NOTES: NotesRef = NotesRef::named("agentcoord-audit");
 /// Appends an anchor to a file, and returns the file's name.
 ///
 /// # Errors
-/// `INVALID` when the file cannot be written.
+/// `INVALID` if the file can't be written.
 pub(super) fn append(file: &Path, line: &str) -> Result<String, CliError> {
-    // An anchor counts only at the beginning of a line. A pipe or a device is not read: that could block.
+    // An anchor is only recognized at the start of a line. Don't read a pipe or a device, because that could block.
     let is_open =
         file.is_file() && std::fs::read(file).is_ok_and(|text| text.last().is_some_and(|last| *last != b'\n'));
     let written = OpenOptions::new()
@@ -29,40 +29,40 @@ pub(super) fn append(file: &Path, line: &str) -> Result<String, CliError> {
         .open(file)
         .and_then(|mut out| {
             out.write_all(format!("{}{line}\n", if is_open { "\n" } else { "" }).as_bytes())?;
-            // An anchor shows what a power cut has taken from the log, so it must outlast the power cut itself.
+            // An anchor reveals which entries a power failure destroyed, so it has to survive one itself.
             out.sync_all()
         });
-    written.map_err(|e| CliError::invalid(format!("{} cannot be written: {e}", file.display())))?;
+    written.map_err(|e| CliError::invalid(format!("could not write {}: {e}", file.display())))?;
     Ok(file.display().to_string())
 }
 
-/// Appends an anchor to the note of the current commit, and returns its place.
+/// Appends an anchor to the current commit's note, and describes where it was stored.
 ///
 /// # Errors
-/// `GIT` where there is no repository or no commit.
+/// `GIT` if there's no repository or no commit.
 pub(super) fn note(root: &Path, line: &str) -> Result<String, CliError> {
     let commit = Git::at(root).append_note(NOTES, line)?;
     Ok(format!("{NOTES} on {commit}"))
 }
 
-/// Returns the anchors of a namespace in a file.
+/// Reads a namespace's anchors from a file.
 ///
 /// # Errors
-/// `INVALID` when the file cannot be read, or holds no anchor of this namespace.
+/// `INVALID` if the file can't be read, or has no anchor for this namespace.
 pub(super) fn of_file(file: &Path, namespace: &str) -> Result<Vec<Witness>, CliError> {
     let name = file.display();
     let text = std::fs::read_to_string(file)
-        .map_err(|e| CliError::invalid(format!("the anchors in {name} cannot be read: {e}")))?;
+        .map_err(|e| CliError::invalid(format!("could not read the anchors in {name}: {e}")))?;
     let found = of_text(&text, namespace, &name.to_string())?;
     if found.is_empty() {
         return Err(CliError::invalid(format!(
-            "{name} contains no anchor of namespace {namespace}"
+            "{name} contains no anchor for namespace {namespace}"
         )));
     }
     Ok(found)
 }
 
-/// Returns the anchors of a namespace in the repository's notes; none without a repository.
+/// Reads a namespace's anchors from the repository's git notes. Outside a repository, there are none.
 ///
 /// # Errors
 /// `GIT` if the notes can't be read, since they may prove that the log was changed; `INVALID` for a damaged anchor.
@@ -86,7 +86,7 @@ pub(super) fn of_notes(context: &Context, namespace: &str) -> Result<Vec<Witness
 fn of_text(text: &str, namespace: &str, kept: &str) -> Result<Vec<Witness>, CliError> {
     let mut found = Vec::new();
     for line in text.lines().filter(|line| line.starts_with(MARK)) {
-        // A broken anchor is an error. If it were skipped, a damaged line would hide a changed log.
+        // A malformed anchor is an error, because skipping it could hide tampering.
         let anchor: Anchor = line.parse()?;
         if anchor.namespace == namespace {
             found.push(Witness {

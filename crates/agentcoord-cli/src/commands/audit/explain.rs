@@ -1,4 +1,4 @@
-//! `audit explain`.
+//! `audit explain`: records why entries are missing from the log.
 
 use agentcoord::audit;
 use agentcoord_caller::{person_name, require_person};
@@ -10,14 +10,14 @@ use crate::error::CliError;
 /// The reason.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Why entries are missing, such as "power cut" or "restored the backup of Monday"
+    /// Why the entries are missing, such as "power failure" or "restored Monday's backup"
     reason: String,
 }
 
-/// Records the reason, and lets this host go on with the log as it is.
+/// Records the reason, and lets this machine accept the log as it is now.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell; `REFUSED` when no entry is missing.
+/// `HUMANS_ONLY` in an agent's shell; `REFUSED` if no entries are missing.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliError> {
     require_person(context.settings(), "audit explain")?;
     let person = person_name(None, context.environment())?;

@@ -1,4 +1,4 @@
-//! `audit export`: writes the whole log as JSON lines, from which its hashes can be computed again.
+//! `audit export`: writes the whole log as JSON lines, from which its hashes can be recomputed.
 
 use std::fs::File;
 use std::io::{self, BufWriter, ErrorKind, Write};
@@ -16,13 +16,13 @@ use crate::exit::Exit;
 use crate::output::text::count;
 use crate::output::{self, Answer, Fact, IntoAnswer};
 
-/// Entries read at once.
+/// How many entries to read at a time.
 const PAGE: u64 = 2_000;
 
 /// Where to write the log.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The file, which is replaced; `-`: stdout
+    /// The file to write, replacing any existing one, or `-` for stdout
     #[arg(value_name = "FILE", default_value = "-")]
     file: PathBuf,
 }
@@ -30,10 +30,10 @@ pub(crate) struct Args {
 #[derive(Debug, Serialize)]
 struct Line<'a> {
     seq: u64,
-    /// Milliseconds since 1970, as the hash has it.
+    /// Milliseconds since the Unix epoch, which is the form that's hashed.
     time: u64,
     hash: Option<String>,
-    /// The bytes of the entry; a JSON text itself.
+    /// The entry's exact bytes, which are themselves JSON.
     entry: &'a str,
 }
 
@@ -54,7 +54,7 @@ impl<'a> Line<'a> {
     }
 
     fn write(&self, out: &mut impl Write) -> io::Result<()> {
-        // Escapes in JSON leave the value as it is, so the hashes can still be computed from it.
+        // JSON escapes don't change the value, so the hashes can still be recomputed.
         out.write_all(output::json::visible(&serde_json::to_string(self)?).as_bytes())?;
         out.write_all(b"\n")
     }
@@ -63,14 +63,14 @@ impl<'a> Line<'a> {
 /// Writes the log.
 ///
 /// # Errors
-/// `INVALID` for a file that cannot be written; `CORRUPT` for a missing or unreadable entry.
+/// `INVALID` if the file can't be written; `CORRUPT` if an entry is missing or unreadable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
     let connection = context.long_lived_connection().await?;
-    // Sealed to its end first, because an entry has a hash only once it is sealed.
+    // Seal the whole log first, because an entry has no hash until it's sealed.
     let entries = audit::seal(connection, u64::MAX).await?.entries;
     let to_stdout = args.file.as_os_str() == "-";
     let path = context.settings().cwd.join(&args.file);
-    let cannot = |e: io::Error| CliError::invalid(format!("{} cannot be written: {e}", args.file.display()));
+    let cannot = |e: io::Error| CliError::invalid(format!("could not write {}: {e}", args.file.display()));
     let sink: Box<dyn Write> = if to_stdout {
         Box::new(output::stdout())
     } else {
@@ -91,7 +91,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     }
     match out.flush() {
         Err(e) if e.kind() != ErrorKind::BrokenPipe => return Err(cannot(e)),
-        // A closed pipe is no failure.
+        // A closed pipe isn't a failure.
         _ => drop(progress),
     }
     if to_stdout {

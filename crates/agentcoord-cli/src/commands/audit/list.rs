@@ -1,4 +1,4 @@
-//! `audit list`: reads the log from its end backwards, and shows the entries in the order of the log.
+//! `audit list`: searches the log from newest to oldest, and shows the matching entries in log order.
 
 use agentcoord::core::audit::label::Sought;
 use serde::Serialize;
@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Grid, Page, Render, Stamp, Tone, items};
 
-/// Entries read at once: the first time, and at most. Each read is a round trip to Redis.
+/// How many entries to read at a time. Pages grow up to `LARGEST_PAGE`, because each read is a round trip to Redis.
 const PAGE: u64 = 200;
 const LARGEST_PAGE: u64 = 12_800;
 
@@ -18,25 +18,25 @@ const LARGEST_PAGE: u64 = 12_800;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Only entries since this time, such as 2026-01-31T12:00:00Z, or of the last 2h
+    /// Only show entries since a time, such as 2026-01-31T12:00:00Z, or within a duration, such as 2h
     #[arg(long, value_name = "DURATION|TIME", value_parser = moment::past, allow_hyphen_values = true)]
     since: Option<Stamp>,
-    /// Only entries of this agent or person
+    /// Only show entries by this agent or person
     #[arg(long, value_name = "NAME")]
     agent: Option<String>,
-    /// Only entries of this type
+    /// Only show entries of this type
     #[arg(long = "type", value_name = "TYPE")]
     decision_type: Option<String>,
-    /// Maximum number of rows
+    /// Maximum number of entries to show
     #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u16).range(1..=1000))]
     limit: u16,
-    /// Show older entries: the cursor that an earlier page printed
+    /// Show older entries, starting from the cursor printed by the previous page
     #[arg(long, value_name = "CURSOR")]
     cursor: Option<u64>,
 }
 
 impl Args {
-    /// Every entry that fits is among the sought ones.
+    /// Builds a coarse filter for the backend, which passes at least every entry that `fits` accepts.
     fn sought(&self) -> Sought {
         let since = self.since.map(Stamp::rfc3339);
         Sought::new(since.as_deref(), self.agent.as_deref(), self.decision_type.as_deref())
@@ -49,13 +49,13 @@ impl Args {
             .map_or(entry.agent.as_str(), |(_, name)| name);
         let agent = self.agent.as_ref().is_none_or(|a| *a == entry.agent || a == name);
         let kind = self.decision_type.as_ref().is_none_or(|t| *t == entry.decision_type);
-        // Writers' clocks differ: each entry is compared by its own time, and none ends the search.
+        // Writers' clocks can differ, so check every entry's time instead of stopping at the first one that's too old.
         let time = self.since.is_none_or(|since| entry.at().is_none_or(|at| at >= since));
         agent && kind && time
     }
 }
 
-/// Entries, in the order of the log.
+/// The matching entries, in log order.
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     items: Vec<EntryView>,
@@ -96,16 +96,16 @@ impl Render for View {
 /// Lists entries.
 ///
 /// # Errors
-/// `CORRUPT` for an entry that cannot be read.
+/// `CORRUPT` if an entry can't be read.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let store = context.store().await?;
     let extent = view::share(context).await?;
     let head = extent.entries;
-    // The entries up to `end` are still unread.
+    // The entries up to `end` haven't been searched yet.
     let mut end = args.cursor.map_or(head, |c| c.saturating_sub(1).min(head));
     let limit = usize::from(args.limit);
     let mut newest_first = Vec::new();
-    // Entries without this text are not even parsed.
+    // Entries that don't contain this text can be skipped without parsing them.
     let name = json!(args.agent.as_deref().unwrap_or_default()).to_string();
     let name = name.trim_matches('"');
     let sought = args.sought();
@@ -121,7 +121,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
                 let seq = entry.seq;
                 newest_first.push(entry);
                 if newest_first.len() == limit {
-                    // The next page begins below this entry, although more entries of this page were read.
+                    // The next page starts just before this entry, even though older ones have already been fetched.
                     end = seq - 1;
                     break;
                 }
@@ -129,7 +129,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         }
         if newest_first.len() < limit {
             end = store.last_sought(end, &sought).await?;
-            // The next entry that fits is near. A large page would read the labels of runs that have none.
+            // The next match is close by. A large page would read labels from stretches that have no matches.
             if end < start {
                 size = PAGE;
             }

@@ -1,4 +1,4 @@
-//! `audit log`.
+//! `audit log`: records a decision.
 
 use agentcoord::audit::Entry;
 use agentcoord::core::audit::{AppendAudit, AuditEntry};
@@ -12,19 +12,19 @@ use crate::output::Stamp;
 /// The decision.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Type of the decision, such as "architecture"
+    /// The type of decision, such as "architecture"
     #[arg(value_name = "TYPE")]
     decision_type: String,
     /// What the decision is about
     context: String,
-    /// The reason for the decision
+    /// Why the decision was made
     reason: String,
 }
 
 /// Logs a decision.
 ///
 /// # Errors
-/// `INVALID` for empty fields.
+/// `INVALID` if a field is empty.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliError> {
     let speaker = context.invocation().principal(IfUnknown::Register).await?;
     let entry = Entry::new(speaker.name, args.decision_type, args.context, args.reason).encode()?;
@@ -32,11 +32,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliEr
         .connection()
         .await?
         .run(&speaker.actor, AppendAudit { entry: entry.clone() });
-    // Both travel together, so that sealing costs no further round trip.
+    // Send both requests together, so that sealing doesn't cost an extra round trip.
     let (appended, extent) = tokio::join!(biased; append, view::share(context));
     let appended = appended?;
     if extent?.entries < appended.seq {
-        // The log was read for its seals before the entry was there.
+        // Sealing read the log before the new entry arrived.
         view::share(context).await?;
     }
     Ok(OneEntry {

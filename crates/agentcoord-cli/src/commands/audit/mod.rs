@@ -1,4 +1,4 @@
-//! `audit`: a log of decisions, and the proof that it is unchanged. No verb edits or deletes entries.
+//! `audit`: a tamper-evident log of decisions. No subcommand edits or deletes entries.
 
 mod anchor;
 mod anchors;
@@ -12,15 +12,15 @@ mod view;
 super::noun! {
     /// What to do with the audit log.
     enum Verb {
-        /// List the newest entries, in order of time
+        /// List the most recent entries, oldest first
         List(list),
         /// Record a decision
         Log(log),
-        /// Find the first entry that was changed, removed, moved or copied; exit code 8 if there is one
+        /// Find the first entry that was changed, removed, moved or duplicated, and exit with 8 if there is one
         Verify(verify),
-        /// Record why entries are missing, and go on without them; for people only
+        /// Record why entries are missing, and continue without them (people only)
         Explain(explain),
-        /// Store the log's last hash outside the log, so that later changes to the log can be detected
+        /// Store the log's latest hash elsewhere, so that tampering can be detected later
         Anchor(anchor),
         /// Export the whole log as JSON lines, with the hash of each entry
         Export(export),

@@ -1,4 +1,4 @@
-//! `audit verify`: compares the log with its seals, the kept hash, and the anchors.
+//! `audit verify`: checks the log against its seals, the hash that this machine has kept, and any anchors.
 
 use std::path::PathBuf;
 
@@ -17,7 +17,7 @@ use crate::output::{Page, Render, Tone};
 /// What to compare the log with.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// A file with anchors to check, in addition to those in the git notes; repeat for several
+    /// Also check the anchors in this file, besides those in git notes (can be repeated)
     #[arg(long, value_name = "FILE")]
     anchor: Vec<PathBuf>,
 }
@@ -54,7 +54,7 @@ impl From<Report> for View {
             kept: report.kept.map(|head| head.seq),
             anchored: report.anchored.map(|head| head.seq),
             missing: report.missing(),
-            // As an anchor, the hash of a faulty log would confirm the fault.
+            // Withhold the hash of a damaged log, because anchoring it would vouch for the damage.
             head: (report.finding.is_none()).then(|| report.head.hash.to_string()),
             first_bad: report.finding.map(bad),
         }
@@ -72,11 +72,11 @@ impl Render for View {
             (Some(Bad { why, .. }), Some(missing)) => {
                 page.toned(Tone::Bad, format!("missing   {missing}"));
                 page.line(format!("          {why}"));
-                page.line("          They were lost in a crash, a power cut or with a restored backup, or somebody removed them.");
+                page.line("          Either someone removed them, or a crash, power failure or restore lost them.");
                 page.line("          If you know the reason   agentcoord audit explain REASON");
             }
             (Some(Bad { seq, what, why }), None) => {
-                page.toned(Tone::Bad, format!("bad       from entry {seq} on: {what}"));
+                page.toned(Tone::Bad, format!("bad       starting at entry {seq}: {what}"));
                 page.line(format!("          {why}"));
             }
             (None, _) => page.line(format!("good      {}", self.head.as_deref().unwrap_or_default())),
@@ -99,11 +99,11 @@ impl Render for View {
 /// Verifies the log.
 ///
 /// # Errors
-/// `INVALID` for anchors that cannot be read.
+/// `INVALID` if the anchors can't be read.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let connection = context.long_lived_connection().await?;
     let (settings, namespace) = (context.settings(), connection.namespace());
-    // Anchors in the notes count without being named: the person who verifies may not know of them.
+    // Anchors in git notes are always checked, because whoever is verifying may not know that they exist.
     let mut witnesses = anchors::of_notes(context, namespace)?;
     for file in &args.anchor {
         witnesses.extend(anchors::of_file(&settings.cwd.join(file), namespace)?);

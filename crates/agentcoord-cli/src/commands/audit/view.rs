@@ -1,4 +1,4 @@
-//! An audit entry as answers show it.
+//! How audit entries appear in the output.
 
 use agentcoord::Error;
 use agentcoord::audit::{self, Entry};
@@ -15,7 +15,7 @@ use crate::output::{Page, Render, Stamp, ago};
 pub(super) struct EntryView {
     pub(super) seq: u64,
     id: String,
-    /// The writer's time.
+    /// The time according to the writer's clock.
     pub(super) time: String,
     /// The principal: `agent:<name>`, `human:<name>` or `system`.
     pub(super) agent: String,
@@ -29,7 +29,7 @@ impl EntryView {
     /// Reads a stored entry.
     ///
     /// # Errors
-    /// `CORRUPT` for a record that is no entry.
+    /// `CORRUPT` if the record isn't a valid entry.
     pub(super) fn read(stored: &AuditEntry) -> Result<Self, CliError> {
         let unreadable = |error: Error| {
             let error = CliError::from(error);
@@ -59,7 +59,7 @@ impl EntryView {
         })
     }
 
-    /// Returns the kind for people; that of a vote is its verdict.
+    /// Returns the type to display. For a vote, that's its verdict.
     pub(super) fn kind(&self) -> &str {
         match self.details.as_ref().and_then(|details| details["verdict"].as_str()) {
             Some("approve") => "approved",
@@ -68,7 +68,7 @@ impl EntryView {
         }
     }
 
-    /// Returns the writer's time; none if it cannot be parsed.
+    /// Returns the time that the writer recorded, or `None` if it can't be parsed.
     pub(super) fn at(&self) -> Option<Stamp> {
         moment::exact(&self.time).ok()
     }
@@ -78,18 +78,18 @@ impl EntryView {
     }
 }
 
-/// Entries that one command seals at most.
+/// The maximum number of entries that one command seals.
 const SHARE: u64 = 1_024;
 
 /// Seals part of the log. The leader or the next command seals the rest.
 ///
 /// # Errors
-/// When the engine cannot be reached.
+/// If the backend is unavailable.
 pub(super) async fn share(context: &Context) -> Result<Extent, CliError> {
     let connection = context.connection().await?;
     match audit::seal(connection, SHARE).await {
         Ok(extent) => Ok(extent),
-        // Such a log can still be written and read. `audit verify` reports the fault.
+        // A damaged log can still be read and appended to. `audit verify` reports the damage.
         Err(Error::Corrupt { .. }) => Ok(connection.store().await?.extent().await?),
         Err(error) => Err(error.into()),
     }

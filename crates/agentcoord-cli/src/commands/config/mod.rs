@@ -6,7 +6,7 @@ super::noun! {
     show;
     /// What to do with settings.
     enum Verb {
-        /// List all settings, each with its source
+        /// List all settings and where each one comes from
         Show(show),
     }
 }

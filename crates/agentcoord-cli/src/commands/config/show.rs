@@ -1,4 +1,4 @@
-//! `config show`. It opens no connection, so it also works when the engine does not.
+//! `config show`: lists the settings. It doesn't connect, so it works even when the backend is down.
 
 use agentcoord::core::redact;
 use agentcoord::settings::keys::{BACKEND, Key, REDIS_URL};
@@ -13,7 +13,7 @@ use crate::output::{Grid, Page, Render, Tone, items};
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Without effect, because each setting shows its source; scripts of the first release may have it
+    /// Has no effect, since sources are always shown; scripts written for the first release may pass it
     #[arg(long = "origin", hide = true)]
     _origin: bool,
 }
@@ -62,7 +62,7 @@ impl Render for View {
 /// Shows the settings.
 ///
 /// # Errors
-/// None.
+/// Never fails.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     let items = context.settings().all().iter().map(|setting| Item {
         key: setting.key.name.to_owned(),

@@ -1,4 +1,4 @@
-//! `demo-agent`, hidden: one agent of the demo, in its own process. It works until no task is left.
+//! `demo-agent`, a hidden command: runs one of the demo's agents in its own process, until no tasks are left.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,19 +19,19 @@ const WORK: Duration = Duration::from_millis(2);
 /// Which agent to run.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The directory of the demo
+    /// The demo's directory
     dir: PathBuf,
-    /// Its name
+    /// The agent's name
     name: String,
-    /// Stop in the middle of the first edit, say so, and die by SIGKILL once stdin closes
+    /// Pause in the middle of the first edit, print a line, and die from SIGKILL once stdin closes
     #[arg(long)]
     crash: bool,
 }
 
-/// Claims and makes edits until no task is left.
+/// Claims tasks and makes their edits until none are left.
 ///
 /// # Errors
-/// When the session cannot be opened, or is lost.
+/// If the session can't be opened, or is lost.
 pub(crate) async fn run(_: &Context, args: Args) -> Result<Exit, CliError> {
     let client = session(&args.dir, &args.name).await?;
     let worker = client.worker([]).until_empty();
@@ -40,7 +40,7 @@ pub(crate) async fn run(_: &Context, args: Args) -> Result<Exit, CliError> {
     Ok(Exit::Done)
 }
 
-/// Adds a line to a file under its lock.
+/// Appends a line to a file while holding its lock.
 async fn edit(task: Arc<Task>, Args { dir, name, crash }: Args) -> Result<(), Failure> {
     let edit: Edit = task.payload()?;
     let lock = task
@@ -59,7 +59,7 @@ async fn edit(task: Arc<Task>, Args { dir, name, crash }: Args) -> Result<(), Fa
     }
     // A task may run more than once: the earlier agent may have been killed after the edit.
     if !text.contains(&edit.line()) {
-        // A kill during a write would leave half a file. A rename happens as a whole.
+        // Being killed mid-write would leave half a file, but a rename is atomic.
         std::fs::write(&new, format!("{text}{}{name}\n", edit.line()))?;
         std::fs::rename(new, path)?;
     }

@@ -1,4 +1,4 @@
-//! The edits of the demo, and the sessions of its agents.
+//! The edits that the demo's agents make, and their sessions.
 
 use std::path::Path;
 
@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::CliError;
 
-/// Number of files. Agents that edit the same file wait for each other.
+/// The number of files. Agents that edit the same file wait for each other.
 pub(super) const FILES: usize = 8;
-/// The state directory, in the directory of the demo.
+/// The state directory, relative to the demo's directory.
 pub(super) const STATE: &str = "state";
 
-/// An edit of a file: the payload of a task.
+/// An edit to a file, used as a task's payload.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Edit {
     pub(super) number: usize,

@@ -53,8 +53,8 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     if args.chaos || args.kill_one || args.repo.is_some() {
         context.note(
-            "--chaos, --kill-one and --repo have no effect: the demo always kills one agent, and works on files of its own, \
-             without Redis",
+            "--chaos, --kill-one and --repo have no effect: the demo always kills one agent, and works on its own \
+             files without Redis",
         );
     }
 
@@ -73,7 +73,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     let (counts, _) = team.planner.store().await?.now().await?;
     team.planner.close().await?;
-    // Until here, an error deletes the directory.
+    // Up to this point, an error deletes the directory.
     drop(scratch.keep());
 
     let checks = vec![

@@ -21,10 +21,10 @@ use crate::error::CliError;
 /// How long a hook's failure keeps being reported.
 const MAX_FAILURE_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// What to do about it.
+/// Whether to fix what's found.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Write what is missing in the configuration of coding agents
+    /// Add anything that's missing from your coding agents' configuration
     #[arg(long)]
     fix: bool,
 }
@@ -59,13 +59,13 @@ fn check_installed_command(environment: &Environment) -> Check {
         return Gap::missing_command().into();
     };
     if installed != our_version {
-        let message = format!("your PATH has agentcoord {installed}, and this is {our_version}");
+        let message = format!("your PATH has agentcoord {installed}, but this is {our_version}");
         return Check::problem("command", message);
     }
 
     let next_step = probe::path_hidden_from_desktop().map(|path| {
         format!(
-            "for programs of the desktop: ln -s {} ~/.local/bin/",
+            "GUI apps may not see your PATH. To fix that: ln -s {} ~/.local/bin/",
             shell_quote(&path)
         )
     });
@@ -101,7 +101,10 @@ async fn check_backend(context: &Context) -> Vec<Check> {
 
     let mut checks = vec![health];
     for risk in &condition.risks {
-        checks.push(Check::warning("store", risk.to_string()).with_next_step(format!("set `{}` there", risk.fix())));
+        checks.push(
+            Check::warning("store", risk.to_string())
+                .with_next_step(format!("set `{}` on the Redis server", risk.fix())),
+        );
     }
     checks
 }
@@ -159,7 +162,7 @@ fn check_hooks(settings: &Settings, integration: &'static Integration) -> Vec<Ch
     let calls = CallLog::read(&settings.state_dir, CallSource::CodingAgent(integration));
 
     let check = match result {
-        Err(reason) => Check::problem(subject, format!("the hooks do not work: {reason}")),
+        Err(reason) => Check::problem(subject, format!("the hooks don't work: {reason}")),
         Ok(elapsed) => {
             let works = format!("the hooks work ({} ms)", elapsed.as_millis());
             if calls.last_call_at > 0 {
@@ -194,7 +197,7 @@ fn time_test_call(settings: &Settings, integration: &Integration) -> Result<Dura
         Some(problem) => Err(problem.message),
         None if was_accepted && recorded.last_call_at > 0 => Ok(elapsed),
         None => Err(format!(
-            "`{}` gives no answer",
+            "`{}` didn't respond",
             integration.bare_command(HookCall::Standard)
         )),
     }
@@ -208,10 +211,6 @@ fn check_recent_failure(subject: &'static str, calls: CallLog) -> Option<Check> 
         return None;
     }
 
-    let message = format!(
-        "a hook could not do its work {}: {}",
-        ago(Stamp(problem.at)),
-        problem.message
-    );
+    let message = format!("a hook failed {}: {}", ago(Stamp(problem.at)), problem.message);
     Some(Check::warning(subject, message))
 }

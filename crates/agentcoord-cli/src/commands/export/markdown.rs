@@ -2,7 +2,7 @@
 
 use agentcoord::escape::{escape_block, escape_line};
 
-/// Characters that mean something within a line, in CommonMark or in a common extension such as tables or maths.
+/// Characters that have a meaning inline, in CommonMark or in a common extension such as tables or math.
 const SYNTAX: &str = r"\`*_[]|~#$^{}";
 
 /// Escapes text for a heading, a table cell or the middle of a line.
@@ -15,7 +15,7 @@ pub(super) fn escape(text: &str) -> String {
         let after = &text[index + c.len_utf8()..];
 
         match c {
-            // Not every renderer honours a backslash before these.
+            // Not every renderer honors a backslash before these.
             '<' => escaped.push_str("&lt;"),
             '&' => escaped.push_str("&amp;"),
             _ if is_syntax(before, c, after) => escaped.extend(['\\', c]),

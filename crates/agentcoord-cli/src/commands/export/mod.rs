@@ -17,18 +17,18 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Fact, Stamp};
 
-/// The beginning of every exported file. Without `--force`, files that begin otherwise are not replaced.
+/// The first line of every exported file. A file that doesn't start with it is only replaced with `--force`.
 const MARK: &str = "<!-- Written by `agentcoord export`; the next export overwrites your changes. -->";
-/// Tasks and threads read at once.
+/// How many tasks or threads to read at a time.
 const PAGE: usize = 500;
 
 /// Where to write the files.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The directory [default: the current one]
+    /// The directory to write to [default: the current directory]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Replace files that `export` did not write
+    /// Overwrite existing files even if `export` didn't write them
     #[arg(long)]
     force: bool,
 }
@@ -36,14 +36,14 @@ pub(crate) struct Args {
 /// Writes the files.
 ///
 /// # Errors
-/// `NOT_OURS` for an existing file that `export` did not write; `INVALID` for a directory that cannot be written to.
+/// `NOT_OURS` if a file exists that `export` didn't write; `INVALID` if the directory isn't writable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let dir = args.dir.map_or_else(
         || context.settings().cwd.clone(),
         |dir| context.settings().cwd.join(dir),
     );
     let paths = [dir.join("STATUS.md"), dir.join("BOARD.md")];
-    // Both files are checked before one is written, so that a refusal changes nothing.
+    // Check both files before writing either, so that a refusal changes nothing.
     if !args.force {
         paths.iter().try_for_each(|path| is_ours(path))?;
     }
@@ -51,7 +51,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let texts = [status(&store).await?, board(&store).await?];
     for (path, text) in paths.iter().zip(texts) {
         replace(&dir, path, &text)
-            .map_err(|e| CliError::invalid(format!("{} cannot be written: {e}", path.display())))?;
+            .map_err(|e| CliError::invalid(format!("could not write {}: {e}", path.display())))?;
     }
     Ok(Fact::of_each(
         "files",
@@ -67,17 +67,17 @@ fn is_ours(path: &Path) -> Result<(), CliError> {
             let error = CliError::new(Exit::Refused, "NOT_OURS", message);
             Err(error.next("to replace it", "agentcoord export --force"))
         }
-        // An unreadable file causes an error when it is written.
+        // If the file is unreadable, writing it will report the error.
         Ok(_) | Err(_) => Ok(()),
     }
 }
 
 /// Replaces a file atomically.
 fn replace(dir: &Path, path: &Path, text: &str) -> std::io::Result<()> {
-    // In the same directory, because a rename does not reach another file system.
+    // Use the same directory, because a rename can't cross file systems.
     let mut file = tempfile::NamedTempFile::new_in(dir)?;
     file.write_all(text.as_bytes())?;
-    // Only the owner can read a temporary file, and this one may be meant for others.
+    // A temporary file is only readable by its owner, but this one may be meant for others.
     if let Some(readable) = agentcoord_system::files::permissions(0o644) {
         file.as_file().set_permissions(readable)?;
     }

@@ -1,4 +1,4 @@
-//! `help`: the help of a command, the page of all settings, and the text for an agent's instruction file.
+//! `help`: shows a command's help, the settings reference, or the guide for an agent's instruction file.
 
 mod overview;
 mod reference;
@@ -15,13 +15,13 @@ use crate::output::{Page, Render};
 /// The text for an agent's instruction file.
 const AGENTS: &str = include_str!("agents.md");
 
-/// Where all commands refer to for the global options.
+/// The line that points from each command's help to the global options.
 const GLOBAL: &str = "Global options: agentcoord --help";
 
 /// What to explain.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// `agents`, `settings`, or a command and its verb [default: the overview]
+    /// `agents`, `settings`, or a command with an optional subcommand [default: the overview]
     topic: Vec<String>,
 }
 
@@ -39,7 +39,7 @@ impl Render for View {
 /// Shows the help.
 ///
 /// # Errors
-/// `INVALID` when there is no such command.
+/// `INVALID` if there's no such command.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     if args.topic == ["agents"] {
         return Ok(View {
@@ -59,11 +59,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let mut command = texts((context.command_line)());
     for word in &args.topic {
         let Some(found) = command.find_subcommand(word).cloned() else {
-            let error = CliError::invalid(format!("there is no command `{}`", word.escape_debug()));
+            let error = CliError::invalid(format!("unknown command `{}`", word.escape_debug()));
             let near = suggest::closest(word, command.get_subcommands().map(Command::get_name));
             return Err(match near {
                 Some(near) => error.next("did you mean", format!("agentcoord help {near}")),
-                None => error.next("to list them", "agentcoord --help"),
+                None => error.next("to list the commands", "agentcoord --help"),
             });
         };
         command = found;
@@ -73,7 +73,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     })
 }
 
-/// Prepares the command line for help texts: only `agentcoord --help` lists the global options.
+/// Prepares the clap definition for rendering help, so that only `agentcoord --help` lists the global options.
 pub(crate) fn texts(root: Command) -> Command {
     let hidden: Vec<Arg> = root
         .get_arguments()
@@ -81,14 +81,14 @@ pub(crate) fn texts(root: Command) -> Command {
         .map(|arg| arg.clone().hide(true))
         .collect();
     let mut root = overview::apply(root, GLOBAL)
-        // `build` would give each command a visible copy of the global options. It skips those that are there already.
+        // `build` would give each command a visible copy of the global options, but it skips any that already exist.
         .mut_subcommands(|command| command.args(&hidden));
-    // Only then do the commands have their verbs and texts.
+    // Commands don't have their subcommands and help text until they're built.
     root.build();
     root.mut_subcommands(referring)
 }
 
-/// Adds the reference to the help of a command and of its verbs.
+/// Adds the pointer to the global options to the help for a command and its subcommands.
 fn referring(command: Command) -> Command {
     let text = match command.get_after_help() {
         Some(text) => format!("{text}\n\n{GLOBAL}"),

@@ -75,7 +75,7 @@ pub(super) async fn follow(
         let error = CliError::new(
             Exit::Failed,
             "FAILED",
-            "the landing's worker was killed or has crashed; nothing is lost",
+            "the landing's worker was killed or crashed; nothing was lost",
         );
         return Err(error
             .notes(last_lines(&log))
@@ -85,7 +85,7 @@ pub(super) async fn follow(
     Ok(Some((entry, outcome)))
 }
 
-/// Ctrl-C cancels the landing. Coding agents kill their commands with other signals, and then it continues.
+/// Ctrl-C cancels the landing. Coding agents kill their commands with other signals, which leave it running.
 async fn interrupt(queue: &Queue, entry: &Entry, signal: Signal) -> Result<CliError, CliError> {
     let error = |message| CliError::new(Exit::from(signal), "INTERRUPTED", message);
     if signal != Signal::INT {

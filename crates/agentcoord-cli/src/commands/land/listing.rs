@@ -22,9 +22,9 @@ pub(crate) struct Landing {
     branch: String,
     agent: Option<String>,
     state: State,
-    /// For how many seconds a check that includes this branch has been running.
+    /// How many seconds the check that includes this branch has been running.
     checked_for: Option<u64>,
-    /// Whether its worker was killed, so that it waits for another `land`.
+    /// Whether its worker was killed, which leaves it waiting for another `land`.
     interrupted: bool,
 }
 
@@ -70,11 +70,11 @@ impl Landing {
     pub(crate) fn words(&self) -> String {
         let state = match (self.state, self.checked_for) {
             (State::CheckFailed, _) => "the check failed".to_owned(),
-            (State::Conflict, _) => "a conflict".to_owned(),
+            (State::Conflict, _) => "conflict".to_owned(),
             (State::Error, _) => "didn't land".to_owned(),
             (State::Waits, _) if self.interrupted => "interrupted".to_owned(),
-            (State::Waits, Some(seconds)) => format!("checked for {}", duration::format_short(seconds * 1_000)),
-            (State::Waits, None) => "waits".to_owned(),
+            (State::Waits, Some(seconds)) => format!("checking for {}", duration::format_short(seconds * 1_000)),
+            (State::Waits, None) => "waiting".to_owned(),
         };
         let agent = self
             .agent
@@ -100,7 +100,7 @@ pub(crate) fn landings(context: &Context, agents: &[Agent]) -> Vec<Landing> {
     landings
 }
 
-/// Returns an agent's first such branch.
+/// Returns the first of an agent's branches that's in the queue or couldn't land.
 pub(crate) fn find_agents_landing(context: &Context, agent: &str) -> Option<Landing> {
     let landings = if has_been_used(context) {
         read(context)
@@ -112,7 +112,7 @@ pub(crate) fn find_agents_landing(context: &Context, agent: &str) -> Option<Land
         .find(|landing| landing.agent.as_deref() == Some(agent))
 }
 
-/// Most repositories have no queue, and then there's no need to start git.
+/// Most repositories have no merge queue, in which case there's no need to run git.
 fn has_been_used(context: &Context) -> bool {
     context.settings().state_dir.join("land").exists()
 }
@@ -132,7 +132,7 @@ fn read(context: &Context) -> Vec<Landing> {
             .collect()
     };
     read().unwrap_or_else(|error| {
-        context.note(&format!("the merge queue can't be shown: {}", error.message));
+        context.note(&format!("could not read the merge queue: {}", error.message));
         Vec::new()
     })
 }

@@ -1,7 +1,7 @@
-//! `land`: the command line of the merge queue in `agentcoord-land`.
+//! `land`: the command-line interface to the merge queue in `agentcoord-land`.
 //!
-//! A separate process lands each branch ([`worker`]), because coding agents kill commands that take long. This command
-//! queues the branch, starts that process, waits for it, and shows the outcome.
+//! A separate process lands each branch ([`worker`]), because coding agents kill slow commands. This command queues the
+//! branch, starts that process, waits for it, and shows the outcome.
 
 mod follow;
 pub(crate) mod listing;
@@ -42,35 +42,37 @@ const MAX_SUBMISSIONS: usize = 5;
 /// What to land, and how long to wait for it.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Run it in the branch's worktree, and again after a conflict or a failed check. The setting `check` runs \
-                  on exactly the tree that the main branch will get. Exit codes: 0 landed, 5 refused, 6 still in the \
-                  queue, 8 the check failed, 11 cancelled, 12 conflict."
+    after_help = "Run this in the branch's worktree, and run it again after fixing a conflict or a failed check. The \
+        command in the `check` setting runs on exactly the tree that the main branch will get. Exit codes: 0 landed, 5 \
+        refused, 6 still in the queue, 8 check failed, 11 cancelled, 12 conflict."
 )]
 pub(crate) struct Args {
-    /// As one commit
+    /// Squash the branch into a single commit
     #[arg(long)]
     squash: bool,
-    /// Through a pull request, using `gh`, if the server doesn't allow pushes to the main branch
+    /// Land through a pull request, using `gh`, for remotes that don't allow pushes to the main branch
     #[arg(long)]
     pr: bool,
-    /// Return after this long, while the landing continues [default: 50s in an agent's shell, else no limit]
+    /// Return after this long, and let the landing continue in the background [default: 50s in an agent's shell,
+    /// otherwise no limit]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
-    /// Also complete this task [default: the only one that you have claimed]
+    /// Also complete this task [default: your claimed task, if you have exactly one]
     #[arg(long, value_name = "ID")]
     task: Option<String>,
-    /// Then claim the next task, and show it
+    /// Claim and show the next task afterward
     #[arg(long)]
     next: bool,
-    /// Take this worktree's branch out of the queue
+    /// Remove this worktree's branch from the merge queue
     #[arg(long, conflicts_with_all = ["squash", "pr", "wait", "task", "next"])]
     cancel: bool,
 }
 
-/// Lands the branch of this worktree.
+/// Lands this worktree's branch.
 ///
 /// # Errors
-/// `REFUSED` if there's no finished branch here; `NOT_FOUND` without a check; the worker's error.
+/// `REFUSED` if this worktree has no branch that's ready to land; `NOT_FOUND` if no check is configured; or any error
+/// from the worker.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let checkout = Checkout::discover(&context.settings().cwd)?;
     let default_wait = if args.cancel {
@@ -222,7 +224,7 @@ async fn cancel(
         return Err(CliError::new(
             Exit::NotFound,
             "NOT_FOUND",
-            "no branch of this worktree is in the merge queue",
+            "no branch from this worktree is in the merge queue",
         ));
     };
 

@@ -103,7 +103,7 @@ pub(super) async fn submit(
             if target.contains(git, &git.resolve_head()?)? =>
         {
             context.note(&format!(
-                "this is about {}; the current branch wasn't queued, because {error}",
+                "reporting on {}; the current branch wasn't queued, because {error}",
                 earlier.branch
             ));
             return Ok(Submitted::Queued(earlier, Signals::catch_termination()?));
@@ -125,8 +125,8 @@ pub(super) async fn submit(
                 .filter(|key| !settings.is_set_by_variable(*key))
             {
                 context.note(&format!(
-                    "the `{key}` in the tree that lands isn't approved, so the working copy's settings apply; a person can \
-                     approve it with `agentcoord trust`"
+                    "the `{key}` setting in the tree being landed isn't approved, so the working copy's settings \
+                     apply; a person can approve it with `agentcoord trust`"
                 ));
             }
             complete_entry(context, checkout, queue, entry, default_task).await?
@@ -161,7 +161,7 @@ fn apply_late_options(queue: &Queue, entry: &Entry, options: Options) -> Result<
     Ok(())
 }
 
-/// Returns whether an entry is on its way, or has an outcome that the agent should still see.
+/// Returns whether an entry is still being landed, or has an outcome that the agent should still see.
 fn is_pending(checkout: &Checkout, queue: &Queue, entry: &Entry) -> Result<bool, CliError> {
     if queue.has_worker(&entry.branch) {
         return Ok(true);

@@ -48,7 +48,7 @@ enum Status {
     Nothing,
     UnderWay {
         ahead: Vec<String>,
-        /// The last branch in the check that's running, and its seconds so far.
+        /// The last branch in the running check, and how many seconds that check has taken so far.
         running: Option<(String, u64)>,
         #[serde(skip)]
         position: Position,
@@ -378,7 +378,7 @@ impl Render for View {
                 ));
             }
             Status::UnderWay { position, .. } => {
-                page.line(format!("still under way: {}", describe_position(position, onto)));
+                page.line(format!("still in progress: {}", describe_position(position, onto)));
                 page.line("To keep waiting: agentcoord land");
             }
             Status::Conflict { files, stage } => self.show_conflict(files, *stage, page),
@@ -404,10 +404,10 @@ impl Render for View {
                     page.line(format!("  | {}", escape_block(text)));
                 }
                 self.show_auto_merged(page);
-                page.line(format!("All output: {}", output.display()));
+                page.line(format!("Full output: {}", output.display()));
                 page.line(format!("Fix it, commit, and run `{retry}` again."));
             }
-            Status::Cancelled { .. } => page.line(format!("cancelled: {branch} has not landed, and is unchanged")),
+            Status::Cancelled { .. } => page.line(format!("cancelled: {branch} didn't land, and is unchanged")),
         }
     }
 
@@ -481,7 +481,7 @@ pub(super) fn summarize(entry: &Entry, outcome: &Outcome) -> String {
         Outcome::Error(error) => error.message.clone(),
     };
     format!(
-        "{branch} didn't land by itself: {why}. To try again, switch to it and run `{}`",
+        "{branch} didn't land: {why}. To try again, switch to it and run `{}`",
         retry_command(&entry.options)
     )
 }

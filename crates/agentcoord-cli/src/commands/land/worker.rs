@@ -29,9 +29,9 @@ use crate::process::Signals;
 /// Which branch to land. The queue has everything else.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Its name
+    /// The branch to land
     branch: String,
-    /// The task to complete, in place of the one in the queue
+    /// The task to complete, instead of the one recorded in the queue
     #[arg(long)]
     task: Option<String>,
     /// Has no effect; older versions passed it

@@ -11,7 +11,7 @@ pub(super) struct Entry {
     /// The agent or the person: `agent:finch`, `human:ada`, or the author of a commit.
     pub(super) by: String,
     pub(super) what: String,
-    /// The files that it concerns, if files were asked for.
+    /// The files involved, if the log was filtered by path.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) paths: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,4 +1,4 @@
-//! The events of the workspace, read from the newest one back.
+//! Reads the workspace's events, newest first.
 
 use agentcoord::core::ids::Csn;
 use agentcoord::core::lock::{LockPath, LockRecord};
@@ -10,13 +10,14 @@ use crate::error::CliError;
 use crate::events::{Description, EventFormatter, written_records};
 use crate::output::Stamp;
 
-/// Events that are read at once.
+/// How many events to read at a time.
 const PAGE: u64 = 1_000;
 
-/// Returns what happened after a time, the newest first: to these files, or else everything that people want to know.
+/// Returns the events after `since`, newest first. These are the locks taken on `paths` or, if that's empty, every
+/// event that has a description.
 ///
 /// # Errors
-/// When the engine cannot be reached.
+/// If the backend is unavailable.
 pub(super) async fn read(
     context: &Context,
     paths: &[LockPath],
@@ -31,9 +32,9 @@ pub(super) async fn read(
         let mut events = store
             .events(Csn(begin), usize::try_from(PAGE).unwrap_or(usize::MAX))
             .await?;
-        // The last page begins at 0 and can reach into the page before it.
+        // The last page starts at 0, so it can overlap the one that was just read.
         events.retain(|event| event.csn.0 <= end);
-        // The log keeps only the last events.
+        // The log only keeps the most recent events.
         let Some(first) = events.first().map(|event| event.at) else {
             break;
         };
@@ -46,7 +47,7 @@ pub(super) async fn read(
                 sentence: Some(what),
             } = formatter.describe(&event).await?
             {
-                // The name has a column of its own.
+                // The name has its own column.
                 let name = by.split_once(':').map_or(by.as_str(), |(_, name)| name);
                 let rest = what.strip_prefix(&by).or_else(|| what.strip_prefix(name));
                 let what = rest.map_or(what.clone(), |rest| rest.trim_start_matches([':', ' ']).to_owned());
@@ -69,7 +70,7 @@ pub(super) async fn read(
     Ok(found)
 }
 
-/// Returns the locks on some files that an event has granted.
+/// Returns an entry for each lock that an event granted on the `wanted` paths.
 fn edits(event: &Event, wanted: &[LockPath]) -> Vec<Entry> {
     if !matches!(event.verb.as_str(), "lock/acquire" | "lock/confirm") {
         return Vec::new();
@@ -84,9 +85,9 @@ fn edits(event: &Event, wanted: &[LockPath]) -> Vec<Entry> {
             .filter(|path| wanted.iter().any(|wanted| wanted.overlaps(path)))
             .map(ToString::to_string)
             .collect();
-        // The hooks of coding agents lock the files of one checkout, at each edit.
+        // Locks that are tied to a checkout come from a coding agent's hooks, which take them on each edit.
         let verb = if lock.checkout.is_some() {
-            "began to edit"
+            "started editing"
         } else {
             "locked"
         };

@@ -1,4 +1,4 @@
-//! `log`: what agents and people have done. For files, it also has the commits.
+//! `log`: shows what agents and people have done. Given paths, it also lists the commits that changed them.
 
 mod commits;
 mod entry;
@@ -16,23 +16,23 @@ use crate::output::{Grid, Page, Render, Stamp, Tone, json};
 /// Which files, and since when.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The log keeps the last 100,000 events of the workspace; commits come from this branch. A commit that \
-                  an agent made on this machine is credited to it. Set `commit.trailer` to name the agent in the commit \
-                  itself, for other clones."
+    after_help = "The log keeps the workspace's last 100,000 events. Commits come from the current branch, and those \
+        made by an agent on this machine are credited to that agent. To credit agents in other clones too, set \
+        `commit.trailer`, which names the agent in the commit message."
 )]
 pub(crate) struct Args {
-    /// Files and directories: which agents changed them, and in which commits [default: everything that happened]
+    /// Show which agents and commits changed these files or directories [default: show all activity]
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
-    /// Only what happened after a time, such as yesterday, or a duration before now
+    /// Only show activity since a time, such as yesterday, or within a duration, such as 2h
     #[arg(long, value_name = "TIME|DURATION", value_parser = moment::past, allow_hyphen_values = true)]
     since: Option<Stamp>,
-    /// Maximum number of rows
+    /// Maximum number of entries to show
     #[arg(short = 'n', long, value_name = "N", default_value = "50")]
     limit: usize,
 }
 
-/// What has happened, the newest first.
+/// The log entries, newest first.
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     items: Vec<Entry>,
@@ -43,7 +43,7 @@ impl Render for View {
         let mut grid = Grid::new(["WHEN", "BY", "WHAT", "COMMIT", "FILES"])
             .prose(["WHAT", "FILES"])
             .path("FILES");
-        // One file is known from the command.
+        // If every row is about the same files, the command line already names them.
         let is_one = self.items.windows(2).all(|two| two[0].paths == two[1].paths);
         for entry in &self.items {
             let files = if is_one { String::new() } else { entry.paths.join(", ") };
@@ -60,11 +60,7 @@ impl Render for View {
                 ],
             );
         }
-        page.grid(
-            grid.or_line("nothing is known to have happened"),
-            usize::MAX,
-            "agentcoord log",
-        );
+        page.grid(grid.or_line("no recorded activity"), usize::MAX, "agentcoord log");
     }
 
     fn lines(&self) -> Option<json::Lines> {
@@ -75,7 +71,7 @@ impl Render for View {
 /// Reads the log.
 ///
 /// # Errors
-/// `INVALID` for a word that is no path.
+/// `INVALID` if an argument isn't a valid path.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let paths = context.lock_paths(&args.paths)?;
     let since = args.since.unwrap_or(Stamp(0));

@@ -1,4 +1,4 @@
-//! `store join`: the agents here meet those of the other clones of this repository.
+//! `store join`: joins the workspace that other clones of this repository use.
 
 use std::collections::BTreeSet;
 
@@ -16,11 +16,11 @@ use crate::output::Fact;
 /// Whether to join.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Clones find the workspace by the first commit of the repository, which anyone can copy: check the \
-     hosts before you join. The present tasks and messages of this clone stay in their namespace."
+    after_help = "Clones find the workspace by the repository's first commit, which anyone can copy, so check the list \
+        of hosts before you join. This clone's existing tasks and messages stay behind in its old namespace."
 )]
 pub(crate) struct Args {
-    /// Join; without this flag the error lists the hosts that are there
+    /// Confirm joining; without this flag, the command only lists the hosts that use the workspace
     #[arg(long)]
     yes: bool,
 }
@@ -28,11 +28,11 @@ pub(crate) struct Args {
 /// Joins the workspace of the other clones.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell; `UNCONFIRMED` without `--yes`; `REFUSED` while a session lives here.
+/// `HUMANS_ONLY` in an agent's shell; `UNCONFIRMED` without `--yes`; `REFUSED` if this clone has a live session.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store join")?;
     let config = context.settings().connection_config()?;
-    // The present workspace may be on files.
+    // The current workspace may be on SQLite.
     let here = Connection::unopened(
         Config {
             backend: BackendChoice::Fallback,
@@ -55,7 +55,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     };
     let there = Connection::open(config, Style::OneShot).await?;
     let agents = there.store().await?.list(false).await?;
-    // The host that has founded the workspace counts also while it has no agent.
+    // Include the host that created the workspace, even if it has no agents right now.
     let hosts: BTreeSet<String> = agents.into_iter().map(|agent| agent.host).chain([founder]).collect();
     let hosts: Vec<String> = hosts.iter().map(|host| escape_line(host)).collect();
     if !args.yes {
@@ -67,12 +67,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
             .details(json!({ "namespace": namespace, "hosts": hosts }))
             .next("to join it", "agentcoord store join --yes"));
     }
-    // This clone may have joined before, and a live session would then be a reason to refuse.
+    // If this clone has already joined, joining again would be refused because of its live sessions.
     if here.namespace() != namespace {
         here.join(&namespace).await?;
     }
     let line = format!(
-        "this clone now uses namespace {namespace}, as does {}",
+        "this clone now uses namespace {namespace}, along with {}",
         hosts.join(", ")
     );
     Ok(Fact::new(

@@ -1,4 +1,4 @@
-//! `store`: the engine that serves the workspace, and the switch to the other one.
+//! `store`: inspects and manages the workspace's backend.
 
 mod join;
 mod prune;
@@ -10,21 +10,21 @@ mod switch;
 
 super::noun! {
     show;
-    /// What to do with the store.
+    /// What to do with the backend.
     enum Verb {
         /// Show which backend is active and why, and the state of the other one
         Show(show),
         /// Move the workspace to Redis or SQLite while agents keep working
         Use(switch),
-        /// Use the workspace that other clones of this repository have in Redis; for people only
+        /// Join the Redis workspace that other clones of this repository use (people only)
         Join(join),
-        /// Open the workspace in Redis for other hosts; for people only
+        /// Let other hosts use this Redis workspace (people only)
         Share(share),
-        /// Delete old finished records; for people only
+        /// Delete old finished records (people only)
         Prune(prune),
-        /// Delete a namespace with all its data; for people only
+        /// Delete a namespace and all its data (people only)
         Purge(purge),
-        /// Start with an empty database after the old one was lost; for people only
+        /// Start over with an empty database after losing the old one (people only)
         Recover(recover),
     }
 }

@@ -1,4 +1,4 @@
-//! `store prune`: deletes old records that are final.
+//! `store prune`: deletes old finished records.
 
 use std::time::Duration;
 
@@ -24,10 +24,11 @@ use crate::output::text::count;
      records are pruned automatically, according to the `retention` and `retained` settings."
 )]
 pub(crate) struct Args {
-    /// Delete records that were finished this long ago [default: the setting `retention`, 7d]
+    /// Delete records that finished more than this long ago [default: the `retention` setting, or 7d]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     older_than: Option<Duration>,
-    /// Keep at most the newest N tasks, threads, approvals and sessions each [default: the setting `retained`, 100000]
+    /// Keep at most N each of the newest tasks, threads, approvals and sessions [default: the `retained` setting, or
+    /// 100000]
     #[arg(long, value_name = "N")]
     keep: Option<u64>,
 }
@@ -50,7 +51,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let mut pruned = Pruned::default();
     loop {
         pruned.add(&connection.run(&actor, body).await?);
-        // A step has a limit, so that agents can work between two of them.
+        // Each step is bounded, so that agents can work in between.
         if !pruned.more {
             break;
         }
@@ -76,7 +77,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         "deleted: {}",
         deleted.map(|(number, noun)| count(number, noun)).join(", ")
     )];
-    lines.extend(earlier_copy.then(|| "deleted the copy of an earlier state".to_owned()));
+    lines.extend(earlier_copy.then(|| "deleted the old copy of the database".to_owned()));
     if conversations > 0 {
         lines.push(format!(
             "deleted the hook state of {}",
@@ -90,13 +91,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         ("approvals", approvals.into()),
         ("sessions", sessions.into()),
         ("agents", agents.into()),
-        // Whether a copy that an update or a loss of Redis has left was deleted.
+        // Whether a copy left behind by an upgrade or a loss of Redis was deleted.
         ("earlier_copy", earlier_copy.into()),
     ];
     Ok(Fact::of_lines(lines, data))
 }
 
-/// Deletes what hooks remember about conversations that have ended, and returns their number.
+/// Deletes the hook state of conversations that have ended, and returns how many there were.
 async fn prune_conversations(context: &Context, older_than: Duration) -> Result<u64, CliError> {
     let agents = context.store().await?.agents().list(false).await?;
     let live_sessions = agents.into_iter().map(|agent| agent.session).collect();

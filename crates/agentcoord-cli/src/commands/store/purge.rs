@@ -22,26 +22,25 @@ const NAMED_BY: &str = "--namespace";
 /// Whether the deletion is confirmed.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Deletes only the namespace given with the flag --namespace, never one from the environment or a \
-     file. In Redis it deletes all keys of the namespace and no others; on this host, the directory of the namespace \
-     in the state directory. This cannot be undone: to keep a copy, make a backup first. Refused while an \
-     agent has a live session. An interrupted purge is finished by the next one; until then the namespace cannot be \
-     used."
+    after_help = "The namespace must be given with --namespace; one from the environment or a config file is never \
+        deleted. This deletes the namespace's keys in Redis, leaving all other keys alone, and its folder in this \
+        machine's state directory. It can't be undone, so make a backup first if you want a copy. It's refused while \
+        any agent has a live session. If a purge is interrupted, the namespace is unusable until you run it again."
 )]
 pub(crate) struct Args {
-    /// Delete; without this flag nothing is deleted, and the error lists what would be
+    /// Confirm the deletion; without this flag, the command only lists what would be deleted
     #[arg(long)]
     yes: bool,
 }
 
-/// Deletes the namespace that the flag names.
+/// Deletes the namespace given with `--namespace`.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell; `UNCONFIRMED` without `--yes`; `REFUSED` while a session lives.
+/// `HUMANS_ONLY` in an agent's shell; `UNCONFIRMED` without `--yes`; `REFUSED` if there's a live session.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store purge")?;
     let name = named(context.settings())?;
-    // An interrupted purge leaves a namespace that no connection can open, and that the next one must finish.
+    // Don't open a connection, because that would fail after an interrupted purge, which this one has to finish.
     let purge = Purge::of(context.settings().connection_config()?)?;
     if !args.yes {
         return Err(unconfirmed(&name, &purge.extent().await?));
@@ -72,14 +71,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     Ok(Fact::new(line, &namespace, data))
 }
 
-/// Returns the namespace that the flag names.
+/// Returns the namespace given with `--namespace`.
 fn named(settings: &Settings) -> Result<String, CliError> {
     let setting = settings.setting(NAMESPACE);
     match setting.and_then(|setting| Some((setting.value.as_deref()?, &setting.origin))) {
-        // Only from the flag: the person may not think of a name that is in the environment or in a file.
+        // Only accept the flag, because the user may have forgotten about a name in the environment or a config file.
         Some((name, Origin::Argument(_))) => Ok(name.to_owned()),
         found => {
-            let message = format!("`store purge` needs the flag {NAMED_BY}, and deletes only that namespace");
+            let message = format!("`store purge` requires {NAMED_BY}, and only deletes the namespace named there");
             let name = found.map_or("NAME", |(name, _)| name);
             let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell_quote(name));
             Err(CliError::invalid(message).next("to delete one", command))
@@ -87,7 +86,7 @@ fn named(settings: &Settings) -> Result<String, CliError> {
     }
 }
 
-/// Returns the error that lists what would be deleted.
+/// Builds the error that lists what would be deleted.
 fn unconfirmed(name: &str, extent: &Extent) -> CliError {
     let mut counts = extent.counts.clone();
     let tasks: i64 = TaskStatus::ALL.iter().map(|status| *status.counter(&mut counts)).sum();

@@ -11,20 +11,21 @@ use crate::output::Fact;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(
-    after_help = "Works only if the database is missing or empty although an earlier epoch is on record. Afterwards \
-     the workspace is empty, except for the data in Redis if Redis was in use last. New tokens are higher than all \
-     earlier ones, so an agent with an old lock cannot overwrite newer work. To keep the old data, restore \
-     agentcoord.db from a backup instead."
+    after_help = "This only works if the database is missing or empty and an earlier epoch is on record. The workspace \
+        starts out empty, unless Redis was the last active backend, in which case the data there is kept. New fencing \
+        tokens are higher than all earlier ones, so an agent with an old lock can't overwrite newer work. To keep the \
+        old data, restore agentcoord.db from a backup instead."
 )]
 pub(crate) struct Args;
 
 /// Starts the new workspace.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell; `REFUSED` when nothing is lost; `UNAVAILABLE` when Redis served last and is away.
+/// `HUMANS_ONLY` in an agent's shell; `REFUSED` if nothing was lost; `UNAVAILABLE` if Redis was the last active backend
+/// and is down.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store recover")?;
-    // Not opened, because without its database the workspace cannot be.
+    // The workspace can't be opened without its database.
     let connection = Connection::unopened(context.settings().connection_config()?, Style::OneShot)?;
     connection.recover(&shell_principal(context.environment())).await?;
     let serving = &connection.opened().await?.serving;

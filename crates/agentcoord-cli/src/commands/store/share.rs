@@ -1,4 +1,4 @@
-//! `store share`: other hosts may use the workspace, which then has no fallback.
+//! `store share`: lets other hosts use the workspace, which means giving up the SQLite fallback.
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::{Config, Connection, Style};
@@ -12,20 +12,22 @@ use crate::output::Fact;
 /// Which workspace.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Agents keep their locks and tasks. Afterwards, commands fail while Redis is away, on all hosts. Run \
-     this on the host that uses the workspace. When that host is gone for good, run it here with --owner-is-gone: if \
-     it still runs on its files, two agents could hold the same lock."
+    after_help = "Agents keep their locks and tasks. Once the workspace is shared, commands fail on every host \
+        whenever Redis is down. Run this on the host that uses the workspace. If that host is gone for good, run it on \
+        another one with --owner-is-gone. Make sure that it really is gone: if it's still running on SQLite, two \
+        agents could hold the same lock."
 )]
 pub(crate) struct Args {
-    /// Open and join the workspace of a host that is gone for good
+    /// Share and join the workspace of a host that's gone for good
     #[arg(long)]
     owner_is_gone: bool,
 }
 
-/// Opens the workspace for other hosts.
+/// Shares the workspace with other hosts.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell; `REFUSED` while files serve; `UNAVAILABLE` when Redis does not answer.
+/// `HUMANS_ONLY` in an agent's shell; `REFUSED` if SQLite is the active backend; `UNAVAILABLE` if Redis doesn't
+/// respond.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store share")?;
     let config = context.settings().connection_config()?;
@@ -40,7 +42,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         .await?
         .is_some_and(|now| now.engine == EngineKind::Redis.word());
     let Some((namespace, _)) = here.of_clones().await?.filter(|_| !is_served) else {
-        let message = "this host uses the workspace itself; run it without --owner-is-gone";
+        let message = "this host already uses the workspace; run the command without --owner-is-gone";
         return Err(CliError::new(Exit::Refused, "REFUSED", message));
     };
     let there = Connection::unopened(
@@ -50,7 +52,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         },
         Style::OneShot,
     )?;
-    // Joined last, so that this clone stays where it is if the workspace cannot be opened.
+    // Join last, so that this clone is unaffected if the workspace can't be shared.
     there.share(&by).await?;
     here.join(&namespace).await?;
     Ok(shared(&namespace))

@@ -1,4 +1,4 @@
-//! `store` alone: the engine of the workspace, the state of the other one, and the places of the data.
+//! `store show`: shows the active backend, the state of the other one, and where the data is kept.
 
 use agentcoord::outage::name_server;
 use agentcoord::{RedisNow, duration};
@@ -33,11 +33,11 @@ pub(crate) struct View {
     risks: Vec<RiskView>,
 }
 
-/// A setting of Redis that puts locks and tasks at risk.
+/// A Redis setting that puts locks and tasks at risk.
 #[derive(Debug, Serialize)]
 struct RiskView {
     what: String,
-    /// The setting that ends it.
+    /// The setting that fixes it.
     fix: &'static str,
 }
 
@@ -53,9 +53,10 @@ struct Files {
     serves: bool,
     state_dir: String,
     disk_full: bool,
-    /// Why other machines that use the repository do not see its state.
+    /// Why other machines that use the repository can't see its state.
     unseen: Option<&'static str>,
-    /// The last change in the files while Redis serves, and the number of later changes that this host knows of.
+    /// While Redis is active, the last change that reached SQLite. `lag` counts the later changes that this host knows
+    /// of.
     replica_csn: Option<u64>,
     lag: Option<u64>,
 }
@@ -79,8 +80,8 @@ impl Render for View {
         let protected = (self.engine == "redis").then(|| {
             let words = match (self.protected, self.shared) {
                 (true, _) => "yes: if Redis fails, SQLite takes over with all the data",
-                (false, true) => "no: several hosts may use this workspace, so commands fail while Redis is away",
-                (false, false) => "no: this host does not have all data of Redis",
+                (false, true) => "no: several hosts may use this workspace, so commands fail while Redis is down",
+                (false, false) => "no: this host doesn't have a full copy of the data in Redis",
             };
             words.to_owned()
         });
@@ -88,7 +89,7 @@ impl Render for View {
         let replica = self.files.lag.map(|lag| match lag {
             0 => "up to date".to_owned(),
             lag => format!(
-                "{} behind Redis; the local journals contain what is missing",
+                "{} behind Redis; the local journals have the missing changes",
                 count(lag, "change")
             ),
         });
@@ -127,10 +128,10 @@ impl Render for View {
     }
 }
 
-/// Shows the engine, even when none can be reached.
+/// Shows the backend's status, even if it's unavailable.
 ///
 /// # Errors
-/// When the state directory cannot be read.
+/// If the state directory can't be read.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     let settings = context.settings();
     let BackendStatus { connection, condition } = context.invocation().backend_status().await?;
@@ -147,11 +148,11 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     let now = match &condition.redis {
         RedisNow::NotAsked => "not configured".to_owned(),
         RedisNow::Serves => "serves".to_owned(),
-        // What a person has moved, only a person moves back.
+        // A workspace that was moved manually has to be moved back manually.
         RedisNow::Ready if condition.by_hand => {
             "healthy; to move the workspace back: agentcoord store use redis".to_owned()
         }
-        RedisNow::Ready => format!("healthy; the workspace moves there after {return_after}"),
+        RedisNow::Ready => format!("healthy; the workspace will move there after {return_after}"),
         RedisNow::Other(what) | RedisNow::Away(what) => what.clone(),
     };
     let url = (condition.redis != RedisNow::NotAsked).then(|| connection.shown_redis_url());

@@ -1,4 +1,4 @@
-//! `store use`: moves the workspace, with all its data, to the other engine.
+//! `store use`: moves the workspace, with all its data, to the other backend.
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::{BackendChoice, Connection, Error, Style};
@@ -18,7 +18,7 @@ use crate::output::Fact;
      move is interrupted, the next command finishes or undoes it."
 )]
 pub(crate) struct Args {
-    /// redis or sqlite
+    /// The backend to move to: redis or sqlite
     #[arg(value_name = "BACKEND", value_parser = parse_backend)]
     to: EngineKind,
 }
@@ -34,14 +34,15 @@ fn parse_backend(word: &str) -> Result<EngineKind, String> {
 /// Moves the workspace.
 ///
 /// # Errors
-/// `REFUSED` when Redis holds foreign data; `UNAVAILABLE` when an engine cannot be reached, and then nothing has moved.
+/// `REFUSED` if Redis holds another workspace's data; `UNAVAILABLE` if either backend is down, in which case nothing is
+/// moved.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let mut config = context.settings().connection_config()?;
-    // The setting does not limit the switch.
+    // The `backend` setting doesn't restrict where the workspace can move.
     if config.backend == BackendChoice::Files {
         config.backend = BackendChoice::Auto;
     }
-    // Not opened: after an interrupted move, no engine serves until this command has finished it.
+    // Don't open it yet. After an interrupted move, neither backend is active until this command finishes the move.
     let connection = Connection::unopened(config, Style::OneShot)?;
     context.invocation().report_if_copied(&connection);
     let by = shell_principal(context.environment());

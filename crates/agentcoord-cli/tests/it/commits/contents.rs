@@ -187,7 +187,7 @@ fn check_sees_the_changes_of_one_agent_alone() {
     write("a.rs", "good\n");
     let said = ann.run(&["try"]);
     assert!(
-        said.exit == 0 && said.stdout.contains("passed, with your changes alone: a.rs"),
+        said.exit == 0 && said.stdout.contains("passed with only your changes: a.rs"),
         "{}",
         said.stderr
     );

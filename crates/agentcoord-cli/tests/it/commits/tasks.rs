@@ -40,7 +40,7 @@ fn commit_ends_the_task_and_answers_with_the_next_one() {
     ann.data(&["locks", "acquire", "a.rs", "b.rs"]);
     let said = ann.run(&["commit", "-m", "y"]);
     assert!(
-        said.stdout.contains("still locked, without a change: b.rs"),
+        said.stdout.contains("still locked (unchanged): b.rs"),
         "{}",
         said.stdout
     );

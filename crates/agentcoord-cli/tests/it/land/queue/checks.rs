@@ -15,7 +15,7 @@ fn failed_check_leaves_main_alone_and_a_passed_tree_is_not_checked_again() {
         &[
             "check failed (exit code 1) with ann on top of main",
             "  | ./a.rs:bad",
-            "All output: /",
+            "Full output: /",
             "run `agentcoord land` again",
         ],
     );
@@ -91,7 +91,7 @@ fn one_check_lands_all_that_wait_and_a_bad_one_stops_no_other() {
     assert_said(&agents[2].run(&["land", "--wait", "0"]), 6, &[place]);
     let status = agents[0].run(&["status"]).stdout;
     assert!(
-        status.contains("landing ann (ann, checked for ") && status.contains("ben (ben, waits), cid"),
+        status.contains("landing ann (ann, checking for ") && status.contains("ben (ben, waiting), cid"),
         "{status}"
     );
     std::fs::write(&gate, "go\n").unwrap();

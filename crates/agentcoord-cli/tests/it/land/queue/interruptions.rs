@@ -22,9 +22,9 @@ fn landing_outlives_its_command_and_ends_on_request() {
     assert_said(
         &slow.run(&["land", "--wait", "0"]),
         6,
-        &["still under way: first in the merge queue", "agentcoord land"],
+        &["still in progress: first in the merge queue", "agentcoord land"],
     );
-    assert_said(&ann.run(&["land", "--cancel"]), 0, &["cancelled: ann has not landed"]);
+    assert_said(&ann.run(&["land", "--cancel"]), 0, &["cancelled: ann didn't land"]);
     assert_eq!(yard.main(), "start\n");
     assert_said(&slow.run(&["land", "--wait", "0"]), 6, &[]);
     std::fs::write(&gate, "go\n").unwrap();

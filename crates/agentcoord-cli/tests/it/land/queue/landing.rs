@@ -66,7 +66,7 @@ fn what_is_no_finished_branch_is_refused_with_the_way_on() {
     git(&["bisect", "start"]);
     assert_said(&ann.run(&LAND), 5, &["a bisect is in progress", "git bisect reset"]);
     git(&["bisect", "reset"]);
-    assert_said(&ann.run(&["land", "--cancel"]), 3, &["no branch of this worktree"]);
+    assert_said(&ann.run(&["land", "--cancel"]), 3, &["no branch from this worktree"]);
     assert_eq!((yard.main().as_str(), yard.checks()), ("start\n", 0));
 }
 
