@@ -1,7 +1,7 @@
-//! Sealed heads of the audit log that this host has seen. They have a file of their own, so that a change of the
-//! engine's records and seals does not change them as well.
+//! The sealed audit log heads that this host has seen. They're kept in a separate file, so that changing the backend's
+//! records and seals doesn't change them too.
 //!
-//! The file has one head a line, the newest first. Older versions of the program read and write only the first line.
+//! The file has one head per line, newest first. Older releases only read and write the first line.
 
 use std::fs::File;
 use std::io::Read;
@@ -15,14 +15,14 @@ use crate::error::Fault;
 use crate::ipc::file_lock;
 use crate::namespace::Namespace;
 
-/// The file with the heads.
+/// The file that stores the sealed heads.
 #[derive(Clone, Debug)]
 pub struct AuditCheckpoint {
     path: PathBuf,
 }
 
 impl AuditCheckpoint {
-    /// Names the checkpoint of a namespace, and opens no file.
+    /// Returns a namespace's checkpoint, without opening its file.
     #[must_use]
     pub fn of(namespace: &Namespace) -> Self {
         Self {
@@ -30,24 +30,24 @@ impl AuditCheckpoint {
         }
     }
 
-    /// Returns the path of the file, which need not exist.
+    /// Returns the file's path. The file may not exist yet.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Returns the heads, the newest first; none when this host has not sealed anything yet.
+    /// Returns the heads, newest first. The list is empty if this host hasn't sealed anything yet.
     ///
     /// # Errors
-    /// `Corrupt` when the file holds something else.
+    /// `Corrupt` if the file contains anything other than heads.
     pub fn read(&self) -> Result<Vec<Head>> {
         file_lock::share_existing(&self.path)?.map_or_else(|| Ok(Vec::new()), |file| self.heads(&file))
     }
 
-    /// Replaces the heads by others, if they are still those that were `seen`. Returns false when they have changed.
+    /// Replaces the stored heads if they still match `seen`. Returns `false` if they've changed.
     ///
     /// # Errors
-    /// As [`AuditCheckpoint::read`].
+    /// The same as [`AuditCheckpoint::read`].
     pub fn replace(&self, seen: &[Head], heads: Vec<Head>) -> Result<bool> {
         let file = file_lock::lock(&self.path)?;
         if self.heads(&file)? != seen {
@@ -69,8 +69,8 @@ impl AuditCheckpoint {
     }
 }
 
-/// Drops heads whose neighbours are closer to each other than to the newest head. So the gaps grow with the distance: a
-/// few dozen heads are enough for any log, and still tell almost exactly where a lost part began.
+/// Drops each head whose neighbors are closer to each other than to the newest head, so the gaps grow with age. That
+/// way a few dozen heads cover a log of any length, and still show almost exactly where data was lost.
 fn thinned(heads: Vec<Head>) -> Vec<Head> {
     let newest = heads.first().map_or(0, |head| head.seq);
     let mut kept: Vec<Head> = Vec::new();

@@ -1,4 +1,4 @@
-//! Follows the event log. Commits write to a file, the feed, while a process follows the log.
+//! Follows the event log. While any process is following it, each commit writes to a file called the feed.
 
 use std::fs::File;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::error::Fault;
 use crate::ipc::signals;
 use crate::namespace::Namespace;
 
-/// Longest wait without a notification.
+/// How long to wait for a notification before reading the log anyway.
 const SAFETY: Duration = Duration::from_secs(5);
 
 /// The event log of one namespace.
@@ -26,7 +26,7 @@ pub struct FsFeed {
 }
 
 impl FsFeed {
-    /// Returns the event log of an engine on this namespace.
+    /// Creates a feed of the events that `engine` logs in this namespace.
     #[must_use]
     pub fn new(namespace: &Namespace, engine: Arc<dyn Engine>) -> Self {
         Self {
@@ -40,7 +40,7 @@ impl FsFeed {
 impl Feed for FsFeed {
     async fn follow(&self) -> Result<Box<dyn Follower>> {
         let files = self.namespace.files();
-        // First, because commits write to the feed only while it is followed.
+        // This must come first, because commits only write to the feed while it has a follower.
         let followed = signals::follow(files)?;
         let changes = Changes::of(&files.feed).map_err(Fault::io("watch", &files.feed))?;
         Ok(Box::new(FsFollower {
@@ -55,14 +55,14 @@ impl Feed for FsFeed {
 struct FsFollower {
     engine: Arc<dyn Engine>,
     changes: Changes,
-    /// Holds the lock that shows commits that there is a follower.
+    /// Holds the lock that commits test to find out whether anyone is following.
     _followed: File,
 }
 
 impl FsFollower {
     async fn notified(&self) -> Result<()> {
         let noticed = self.changes.next().await;
-        match noticed.map_err(|e| Error::backend("changes of the event log cannot be watched", e))? {
+        match noticed.map_err(|e| Error::backend("could not watch the event log for changes", e))? {
             Noticed::Writes => Ok(()),
             Noticed::Removed => Err(Error::unavailable("the workspace's files were removed")),
         }

@@ -1,4 +1,4 @@
-//! The file engine: steps run through the writer, reads on the calling thread.
+//! The SQLite backend. Steps go through the writer, and reads run on the calling thread.
 
 use std::sync::{Arc, OnceLock};
 
@@ -20,20 +20,20 @@ use crate::sqlite::connection::Durability;
 use crate::sqlite::reads::Reader;
 use crate::sqlite::writer::Writer;
 
-/// The engine of one namespace in one epoch.
+/// The SQLite backend for one namespace and one epoch.
 #[derive(Debug)]
 pub struct FsEngine {
     namespace: Namespace,
     epoch: Epoch,
     clock: Arc<dyn Clock>,
     durability: Durability,
-    /// Opened by the first step; a command that only reads needs none.
+    /// Opened by the first step, since a read-only command doesn't need a writer.
     writer: OnceLock<Writer>,
 }
 
 impl FsEngine {
-    /// Creates the engine for an epoch, which the caller has read from the mode. Steps of any other epoch are refused
-    /// with `Fenced`, and so are all steps while this engine does not serve.
+    /// Creates the backend for an epoch that the caller has read from the mode. A step fails with `Fenced` if it
+    /// belongs to another epoch, or if SQLite isn't the active backend.
     #[must_use]
     pub fn new(namespace: &Namespace, epoch: Epoch, clock: Arc<dyn Clock>, durability: Durability) -> Self {
         Self {
@@ -51,12 +51,12 @@ impl FsEngine {
         self.durability
     }
 
-    /// Returns a copy of everything that is stored, as one snapshot.
+    /// Returns a consistent snapshot of everything in the database.
     pub fn dump(&self) -> Result<MemoryRows> {
         self.read(Reader::dump)
     }
 
-    /// Reads on the calling thread. A read waits for no other process, and in this one only for quick commits.
+    /// Reads on the calling thread. A read never waits for another process, only for this process's quick commits.
     fn read<T>(&self, read: impl FnOnce(&Reader) -> Result<T>) -> Result<T> {
         self.namespace.database().still_there()?;
         read(&*self.namespace.database().reader()?)
@@ -69,7 +69,7 @@ impl FsEngine {
         let (database, clock) = (Arc::clone(self.namespace.database()), Arc::clone(&self.clock));
         let signals = Signals::open(self.namespace.files(), database.file())?;
         let writer = Writer::new(Committer::new(database, clock, self.durability), signals);
-        // Another thread may have opened one meanwhile. This one is dropped then, and has committed nothing.
+        // If another thread has opened a writer in the meantime, ours is dropped before it has committed anything.
         Ok(self.writer.get_or_init(|| writer))
     }
 }

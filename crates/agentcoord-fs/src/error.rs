@@ -1,4 +1,4 @@
-//! Faults of the file engine, and their conversion into public errors.
+//! The SQLite backend's internal errors, and their conversion to public ones.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -9,22 +9,23 @@ use agentcoord_core::ids::RequestNo;
 use rusqlite::ErrorCode;
 use rusqlite::ffi::SQLITE_IOERR_SHMSIZE;
 
-/// A fault of the file engine. Cheap to clone, because one failed commit answers a whole batch.
+/// An internal error. It's cheap to clone, because a failed commit is reported to every request in its batch.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Fault {
-    #[error("cannot {doing}")]
+    #[error("could not {doing}")]
     Sqlite {
         doing: &'static str,
         source: Arc<rusqlite::Error>,
     },
-    #[error("cannot {doing} {}", path.display())]
+    #[error("could not {doing} {}", path.display())]
     Io {
         doing: &'static str,
         path: PathBuf,
         source: Arc<io::Error>,
     },
     #[error(
-        "{what} has been busy for {} s{}; if it hangs, end it and try again", waited.as_secs(),
+        "{what} has been busy for {}s{}; if the process is stuck, kill it and try again",
+        waited.as_secs(),
         pid.map(|p| format!(": process {p} is using it")).unwrap_or_default()
     )]
     Stuck {
@@ -32,37 +33,41 @@ pub(crate) enum Fault {
         pid: Option<u32>,
         waited: std::time::Duration,
     },
-    #[error("the state directory {} was removed or replaced while this process used it; start again", path.display())]
+    #[error(
+        "the state directory {} was removed or replaced while this process was using it; restart the process",
+        path.display()
+    )]
     Removed { path: PathBuf },
     #[error(
-        "{} is a symbolic link, which a state directory must not contain; remove it, or use another state \
+        "{} is a symbolic link, which isn't allowed in a state directory; remove it, or use another state \
          directory", path.display()
     )]
     Link { path: PathBuf },
     #[error(
-        "other users own {0} or can write to it, so its data is not trusted; change its owner and mode (chown, chmod \
-         go-w), use another state directory, or accept it: git config --global --add safe.directory {0}", path.display()
+        "{0} is owned or writable by other users, so its data isn't trusted; fix its owner and permissions (chown, \
+         chmod go-w), use another state directory, or trust it with: git config --global --add safe.directory {0}",
+        path.display()
     )]
     Shared { path: PathBuf },
-    #[error("this namespace has no engine yet")]
+    #[error("no backend has been chosen for this namespace yet")]
     NoMode,
     #[error("{reason}")]
     NotCommitted { reason: String },
 }
 
-/// The cause of an error when the disk has no space left.
+/// The source of an error that was caused by a full disk.
 #[derive(Debug, thiserror::Error)]
 #[error("the disk is full")]
 struct DiskFull;
 
-/// Returns whether an operation failed because the disk of the state directory is full. Another try does not help then,
-/// until there is space. Reads go on working.
+/// Returns whether an operation failed because the state directory's disk is full. Retrying won't help until space is
+/// freed, but reads keep working.
 #[must_use]
 pub fn is_disk_full(error: &Error) -> bool {
     matches!(error, Error::Unavailable { source: Some(source), .. } if source.is::<DiskFull>())
 }
 
-/// Returns a function that adds the place of the full disk to an error.
+/// Returns a function that adds the affected directory to a "disk is full" error.
 pub(crate) fn on_disk_of(directory: &Path) -> impl Fn(Error) -> Error {
     move |error| match error {
         Error::Unavailable { reason, source } if source.as_ref().is_some_and(|cause| cause.is::<DiskFull>()) => {
@@ -94,7 +99,7 @@ impl Fault {
 
     pub(crate) fn is_disk_full(&self) -> bool {
         match self {
-            // SQLite reports a full disk as an I/O error when it makes the index of the write-ahead log.
+            // If the disk fills up while SQLite creates the write-ahead log's index, it reports an I/O error.
             Self::Sqlite { source, .. } => {
                 source.sqlite_error_code() == Some(ErrorCode::DiskFull)
                     || source
@@ -106,8 +111,8 @@ impl Fault {
         }
     }
 
-    /// Returns the error for a request when its commit failed. After an I/O error the outcome is unknown: the data may
-    /// have reached the disk or not.
+    /// Returns the error for a request whose commit failed. After an I/O error the outcome is unknown, because the data
+    /// may or may not have reached the disk.
     pub(crate) fn at_commit(self, request: RequestNo) -> Error {
         match &self {
             Self::Sqlite { source, .. } if source.sqlite_error_code() == Some(ErrorCode::SystemIoFailure) => {
@@ -154,16 +159,16 @@ impl From<Fault> for Error {
     }
 }
 
-/// Returns the cause of a failure that is no fault of the program.
+/// Explains a failure that's caused by the environment rather than by a bug.
 fn hint(code: ErrorCode) -> Option<&'static str> {
     Some(match code {
         ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked => "the database is locked by another program",
         ErrorCode::ReadOnly => "the database is read-only",
         ErrorCode::PermissionDenied | ErrorCode::AuthorizationForStatementDenied => "permission denied",
-        ErrorCode::CannotOpen => "the database file cannot be opened",
-        ErrorCode::SystemIoFailure => "an I/O error",
+        ErrorCode::CannotOpen => "the database file is missing or inaccessible",
+        ErrorCode::SystemIoFailure => "I/O error",
         ErrorCode::OutOfMemory => "out of memory",
-        ErrorCode::FileLockingProtocolFailed => "file locks do not work on this file system",
+        ErrorCode::FileLockingProtocolFailed => "file locking doesn't work on this file system",
         _ => return None,
     })
 }

@@ -1,4 +1,4 @@
-//! Finds files of other users, and the directories that the user has accepted nevertheless.
+//! Detects files that belong to other users, and directories that the user has chosen to trust anyway.
 
 use std::fs::Metadata;
 use std::path::Path;
@@ -8,26 +8,26 @@ use std::sync::OnceLock;
 use agentcoord_system::files::{give, others_can_write, owner, real};
 use agentcoord_system::machine::user;
 
-/// The user that has called this process with `sudo`.
+/// The user who ran this process with `sudo`.
 static CALLER: OnceLock<u32> = OnceLock::new();
 
-/// Returns the uid of another user that owns a path. A link is not followed.
+/// Returns the owner's UID if a path belongs to another user. Symlinks aren't followed.
 ///
 /// # Errors
-/// When the metadata of the path cannot be read.
+/// Fails if the path's metadata can't be read.
 pub fn foreign_owner(path: &Path) -> std::io::Result<Option<u32>> {
     let uid = owner(&path.symlink_metadata()?);
     Ok((!is_own(uid)).then_some(uid))
 }
 
-/// Accepts the files of the user that has called this process with `sudo`, by the uid in `SUDO_UID`. Git does the same:
-/// root already runs what this user has typed. Has no effect unless this process is root.
+/// Trusts the files of the user who ran this process with `sudo`, given the UID from `SUDO_UID`. Git does the same,
+/// since root is already running what that user typed. This has no effect unless the process is running as root.
 pub fn accept_caller(uid: u32) {
-    // The caller of a process does not change.
+    // A process's caller never changes, so a second call can be ignored.
     let _ = CALLER.set(uid);
 }
 
-/// Returns whether a uid is that of this process, or that of its caller under `sudo`.
+/// Returns whether a UID belongs to this process's user, or to the user who ran it with `sudo`.
 fn is_own(uid: u32) -> bool {
     uid == user() || Some(uid) == sudo_caller()
 }
@@ -36,8 +36,8 @@ fn sudo_caller() -> Option<u32> {
     CALLER.get().copied().filter(|_| user() == 0)
 }
 
-/// Gives a new file under `sudo` to the owner of its directory, as SQLite does with its log. Otherwise the calling user
-/// could not open it later.
+/// Under `sudo`, transfers a new file to its directory's owner, as SQLite does with its log. Otherwise the user who ran
+/// `sudo` couldn't open it later.
 pub(crate) fn hand_over(path: &Path) -> std::io::Result<()> {
     let Some(caller) = sudo_caller() else { return Ok(()) };
     let directory = path.parent().unwrap_or(path).metadata()?;
@@ -49,25 +49,25 @@ pub(crate) fn hand_over(path: &Path) -> std::io::Result<()> {
     }
 }
 
-/// Returns whether git's `safe.directory` names a directory.
+/// Returns whether a directory is listed in git's `safe.directory`.
 #[must_use]
 pub fn is_safe(dir: &Path) -> bool {
     static SAFE: OnceLock<Vec<String>> = OnceLock::new();
     names(SAFE.get_or_init(safe_directories), dir)
 }
 
-/// Returns whether other users own a directory or can write in it, unless git accepts it or a directory above it.
+/// Returns whether other users own or can write to a directory, unless git trusts it or one of its ancestors.
 pub(crate) fn is_shared(dir: &Path, meta: &Metadata) -> bool {
     (!is_own(owner(meta)) || others_can_write(meta)) && !dir.ancestors().any(is_safe)
 }
 
-/// Reads `safe.directory` as git does: from the configuration of the system, the user and the command, never from that
-/// of a repository. The working directory `/` keeps repositories out.
+/// Reads `safe.directory` the way git does: from the system, global and command scopes, but never from a repository's
+/// config. Running in `/` keeps git from finding a repository.
 fn safe_directories() -> Vec<String> {
     let mut git = Command::new("git");
     git.args(["config", "--type=path", "--get-all", "safe.directory"])
         .current_dir("/");
-    // Git hooks run with a repository in these variables.
+    // In a git hook, these variables point to a repository.
     for name in ["GIT_DIR", "GIT_COMMON_DIR", "GIT_WORK_TREE", "GIT_CONFIG"] {
         git.env_remove(name);
     }
@@ -79,8 +79,8 @@ fn safe_directories() -> Vec<String> {
         .collect()
 }
 
-/// Returns whether a list names a directory, by git's rules: an empty value cancels all values before it, `*` is every
-/// directory, and `dir/*` is every directory below `dir`.
+/// Returns whether a list matches a directory under git's rules: an empty value resets the list, `*` matches every
+/// directory, and `dir/*` matches every directory under `dir`.
 fn names(safe: &[String], dir: &Path) -> bool {
     let from = safe.iter().rposition(String::is_empty).map_or(0, |at| at + 1);
     let real = |path: &Path| real(path).unwrap_or_else(|_| path.to_owned());

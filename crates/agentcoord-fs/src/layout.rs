@@ -1,43 +1,43 @@
-//! Names of the files of a state directory. No other file of this crate names one.
+//! The names of the files in a state directory. They're all defined here, and nowhere else in this crate.
 
 use std::path::{Path, PathBuf};
 
 use agentcoord_core::ids::Id;
 use agentcoord_core::{Error, Result};
 
-/// Longest name of a namespace, in bytes.
+/// The maximum length of a namespace's name, in bytes.
 const NAMESPACE_BYTES: usize = 64;
 
-/// Prefix of directories that are being deleted.
+/// The prefix for directories that are being deleted.
 const PURGED: &str = ".purged-";
 
-/// Returns the file with the name of the state directory's own namespace.
+/// Returns the file that names the state directory's default namespace.
 pub(crate) fn own_namespace(state_dir: &Path) -> PathBuf {
     state_dir.join("namespace")
 }
 
-/// Returns the file with the host id of a state directory.
+/// Returns the file that holds a state directory's host ID.
 pub(crate) fn host(state_dir: &Path) -> PathBuf {
     state_dir.join("host")
 }
 
-/// Returns the link to the git directory to which this state belongs, when that is on a file system of no disk of this
-/// machine.
+/// Returns the link back to the git directory that this state belongs to. It only exists if that directory isn't on a
+/// local disk.
 pub(crate) fn repository(state_dir: &Path) -> PathBuf {
     state_dir.join("repository")
 }
 
-/// Returns the directory in a repository that names its state directories: it has an empty file with the name of each.
+/// Returns the directory in a repository that lists its state directories, with an empty file named after each.
 pub(crate) fn elsewhere(beside: &Path) -> PathBuf {
     beside.join("elsewhere")
 }
 
-/// Returns the directory for the namespaces that a copy of a state directory has brought along.
+/// Returns the directory in which a copied state directory sets aside the namespaces that came with it.
 pub(crate) fn copied(state_dir: &Path, id: &Id) -> PathBuf {
     state_dir.join(format!("copied-{}", &id.as_str()[..8]))
 }
 
-/// Returns the file for the next content of a file, before it is renamed over the file.
+/// Returns the temporary file that new contents are written to before it's renamed over `path`.
 pub(crate) fn draft(path: &Path) -> PathBuf {
     path.with_extension(format!("draft-{}", std::process::id()))
 }
@@ -52,25 +52,25 @@ pub(crate) fn namespace(state_dir: &Path, name: &str) -> Result<PathBuf> {
         return Err(Error::invalid(
             "namespace",
             name,
-            "1 to 64 letters, digits, `.`, `_` or `-`, not beginning with `.`",
+            "1 to 64 letters, digits, `.`, `_` or `-`, not starting with `.`",
         ));
     }
     Ok(namespaces(state_dir).join(name))
 }
 
-/// Returns a new name for the directory of a namespace that is being deleted. No namespace can have such a name.
+/// Returns the name to give a namespace's directory while it's being deleted. It's never a valid namespace name.
 pub(crate) fn purged(namespace: &Path, id: &Id) -> PathBuf {
     namespace.with_file_name(format!("{PURGED}{id}"))
 }
 
-/// Returns whether a path is one of [`purged`].
+/// Returns whether a path came from [`purged`].
 pub(crate) fn is_purged(path: &Path) -> bool {
     path.file_name()
         .is_some_and(|name| name.to_string_lossy().starts_with(PURGED))
 }
 
-/// Returns the file that is written to after a commit that concerns the tickets of a client. Clients share 256 files, so a
-/// killed process leaves nothing to delete.
+/// Returns the file that's written to after a commit that affects a client's tickets. All clients share 256 files, so a
+/// killed process leaves nothing to clean up.
 pub(crate) fn wakes_of(waiters: &Path, client: &Id) -> PathBuf {
     waiters.join(&client.as_str()[..2])
 }
@@ -82,43 +82,43 @@ pub(crate) struct Files {
     pub(crate) directory: PathBuf,
     /// The SQLite database.
     pub(crate) database: PathBuf,
-    /// The write-ahead log of the database, and the index of the log.
+    /// The database's write-ahead log, and the log's index.
     pub(crate) database_log: [PathBuf; 2],
-    /// The database as an earlier release has left it, before it was converted.
+    /// A copy of the database as an earlier release left it, made before converting it.
     pub(crate) earlier_database: PathBuf,
-    /// What the files had when Redis, which had more, lost the workspace.
+    /// A copy of the database, made when Redis lost the workspace while it was ahead of SQLite.
     pub(crate) lost_database: PathBuf,
     /// The mode word, 8 bytes.
     pub(crate) mode: PathBuf,
     /// Locked while the mode changes.
     pub(crate) mode_lock: PathBuf,
-    /// First lock of the turnstile, for processes that wait to write.
+    /// The turnstile's first lock, where processes queue to write.
     pub(crate) queue_lock: PathBuf,
-    /// Second lock of the turnstile, for the process that writes.
+    /// The turnstile's second lock, held by the process that's writing.
     pub(crate) writer_lock: PathBuf,
-    /// Locked by the process that is the leader.
+    /// Locked by the leader.
     pub(crate) leader_lock: PathBuf,
-    /// Directory with one file per session of a process, which is locked while that process lives.
+    /// A directory with one file per process-bound session, which stays locked while that process is alive.
     pub(crate) sessions: PathBuf,
-    /// Written to after a commit that concerns waiters.
+    /// Written to after a commit that affects waiters.
     pub(crate) wakes: PathBuf,
-    /// Directory of the files of [`wakes_of`].
+    /// The directory for the files that [`wakes_of`] returns.
     pub(crate) waiters: PathBuf,
-    /// Heads of the audit log that this host has sealed.
+    /// The audit log heads that this host has sealed.
     pub(crate) audit_head: PathBuf,
     /// Locked by processes that follow the event log, and written to after every commit while it is locked.
     pub(crate) feed: PathBuf,
-    /// Directory of the journals of Redis' answers. Each process has a slot of two files.
+    /// The directory for the journals of Redis's replies. Each process has a slot with two files.
     pub(crate) journals: PathBuf,
-    /// How far the journals and the replica go.
+    /// The last events in the journals and the replica.
     pub(crate) watermarks: PathBuf,
-    /// Since when Redis is healthy, as commands have seen it.
+    /// When Redis became healthy, as observed by commands.
     pub(crate) redis_health: PathBuf,
-    /// The URL of the Redis that has served the namespace, without a password.
+    /// The URL of the Redis server that the namespace has used, without its password.
     pub(crate) redis_url: PathBuf,
     /// The retention that a command was last configured with.
     pub(crate) retention: PathBuf,
-    /// When a process last pruned and sealed in place of a leader.
+    /// When a process last pruned and sealed on the leader's behalf.
     pub(crate) upkeep: PathBuf,
 }
 
@@ -150,7 +150,7 @@ impl Files {
         }
     }
 
-    /// Returns the two files of a journal's slot.
+    /// Returns the two files of a journal slot.
     pub(crate) fn journal(&self, slot: usize) -> [PathBuf; 2] {
         ["a", "b"].map(|half| self.journals.join(format!("{slot}.{half}")))
     }

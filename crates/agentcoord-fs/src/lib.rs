@@ -1,21 +1,21 @@
-//! AgentCoord on an embedded SQLite file, shared by all processes of one host. No server.
+//! AgentCoord's SQLite backend: an embedded database that all the processes on one host share, with no server.
 //!
-//! The crate opens a transaction, runs the rules of `agentcoord-core` over rows, and commits. It decides nothing about
-//! domain state, nor which engine a host uses. It stores that choice, and refuses a step when the choice does not name
-//! this engine and the epoch of the call.
+//! This crate opens a transaction, runs the rules from `agentcoord-core` on its rows, and commits. It makes no
+//! decisions about domain state, or about which backend a host uses. It only stores that choice, and refuses a step
+//! unless SQLite is the active backend in the call's epoch.
 //!
-//! Start with [`StateDir::open`], then [`Namespace::open`], then [`FsEngine::new`]. Everything else that belongs to a
-//! namespace is opened from it too.
+//! Start with [`StateDir::open`], then [`Namespace::open`], then [`FsEngine::new`]. Everything else in a namespace is
+//! opened from the [`Namespace`] too.
 //!
-//! From the top down; each place imports only places below it:
+//! The modules form layers, and each layer only imports from the ones below it:
 //!
-//! - `purge`, and `relocation/`, which finds a disk of this machine for the state of a repository on NFS, 9p or FUSE;
-//! - `failover/`: journals, replica, and the switch of the active engine;
-//! - `engine`, `wakes` and `change_feed`, the three ports of core; `sessions` and `audit_checkpoint`;
-//! - `namespace` and `state_dir`, the directories;
+//! - `purge`, and `relocation/`, which moves the state to a local disk if a repository is on NFS, 9p or FUSE;
+//! - `failover/`: the journals, the replica, and switching the active backend;
+//! - `engine`, `wakes` and `change_feed`, which implement core's three ports, plus `sessions` and `audit_checkpoint`;
+//! - `namespace` and `state_dir`: the directories;
 //! - `sqlite/`: transactions, rows and SQL;
-//! - `ipc/`: file locks, notifications and liveness of processes;
-//! - `open`, `file_owner`, `layout` and `error`: names of files, and how they are opened.
+//! - `ipc/`: file locks, notifications and process liveness;
+//! - `open`, `file_owner`, `layout` and `error`: file names, and how files are opened.
 
 mod audit_checkpoint;
 mod change_feed;

@@ -1,4 +1,4 @@
-//! A namespace on disk: its files, its database, and which engine is active.
+//! A namespace on disk: its files, its database, and which backend is active.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::sqlite::reads::Reader;
 use crate::sqlite::{copies, snapshot};
 use crate::state_dir::StateDir;
 
-/// An open namespace. Clones share one connection for reads.
+/// An open namespace. Clones share one read connection.
 #[derive(Clone, Debug)]
 pub struct Namespace {
     inner: Arc<Inner>,
@@ -34,12 +34,12 @@ struct Inner {
 }
 
 impl Namespace {
-    /// Opens a namespace of a state directory, and creates its directory when it does not exist. The database is
-    /// created when an engine is chosen: a command that is refused leaves none behind.
+    /// Opens a namespace in a state directory, creating its directory if necessary. The database isn't created until a
+    /// backend is chosen, so a refused command doesn't leave one behind.
     ///
     /// # Errors
-    /// `Invalid` for a name that is not 1..=64 of `[A-Za-z0-9._-]` or begins with `.`; `Refused` when a newer version
-    /// wrote the namespace; `Corrupt` when its database file is no database.
+    /// `Invalid` unless the name is 1 to 64 characters from `[A-Za-z0-9._-]` and doesn't start with `.`. `Refused` if a
+    /// newer version wrote the namespace, and `Corrupt` if its database file isn't a database.
     pub fn open(state_dir: &StateDir, name: &str) -> Result<Self> {
         let files = Files::of(layout::namespace(state_dir.path(), name)?);
         // A symbolic link in place of one of these directories would redirect all files below it.
@@ -59,30 +59,31 @@ impl Namespace {
         Ok(Self { inner: Arc::new(inner) })
     }
 
-    /// Returns the name, which is also that of its directory.
+    /// Returns the namespace's name, which is also the name of its directory.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.inner.name
     }
 
-    /// Returns the directory, which exists also before an engine was chosen.
+    /// Returns the namespace's directory, which exists even before a backend has been chosen.
     #[must_use]
     pub fn directory(&self) -> &Path {
         &self.inner.files.directory
     }
 
-    /// Returns the mode word; none when it was not written yet or cannot be read. Read the [`Namespace::row`] then.
+    /// Returns the mode word, or `None` if it's unreadable or hasn't been written yet. In that case, use
+    /// [`Namespace::row`].
     #[must_use]
     pub fn word(&self) -> Option<ModeWord> {
         self.inner.mode.read()
     }
 
-    /// Returns the URL of the Redis that has served the namespace, for processes that were given none.
+    /// Returns the URL of the Redis server that the namespace has used, for processes that weren't given one.
     pub fn redis_url(&self) -> Result<Option<String>> {
         Ok(open::text(&self.inner.files.redis_url)?)
     }
 
-    /// Keeps a URL for [`Namespace::redis_url`]. It must not contain a password.
+    /// Stores the URL for [`Namespace::redis_url`]. It must not contain a password.
     pub fn keep_redis_url(&self, url: &str) -> Result<()> {
         if self.redis_url()?.as_deref() != Some(url) {
             open::replace(&self.inner.files.redis_url, url)?;
@@ -103,13 +104,13 @@ impl Namespace {
         Ok(())
     }
 
-    /// The file in which processes note when they last pruned and sealed in place of a leader.
+    /// Returns the file that records when a process last pruned and sealed on the leader's behalf.
     #[must_use]
     pub fn upkeep_file(&self) -> &Path {
         &self.inner.files.upkeep
     }
 
-    /// Returns the mode row; none before an engine was chosen.
+    /// Returns the mode row, or `None` if no backend has been chosen yet.
     pub fn row(&self) -> Result<Option<ModeRow>> {
         self.database().still_there()?;
         if self.database().exists()? {
@@ -119,7 +120,7 @@ impl Namespace {
         }
     }
 
-    /// Returns the last event of the files: of the state when the files serve, of the replica when Redis serves.
+    /// Returns the last event in the database, whether SQLite is the active backend or a replica of Redis.
     pub fn csn(&self) -> Result<Csn> {
         Ok(self.database().reader()?.state()?.csn)
     }
@@ -129,39 +130,42 @@ impl Namespace {
         self.database().reader()?.count()
     }
 
-    /// Returns the size of the database in bytes, as an estimate of what a return to Redis would copy.
+    /// Returns the database's size in bytes, as an estimate of how much a failback to Redis would copy.
     #[must_use]
     pub fn size(&self) -> u64 {
         std::fs::metadata(&self.inner.files.database).map_or(0, |meta| meta.len())
     }
 
-    /// Opens a connection to copy the files elsewhere in pages, while they serve. Later pages can be newer than earlier
-    /// ones; the events since the first page tell what has changed.
+    /// Opens a connection for copying the database page by page while it's in use. Later pages can be newer than
+    /// earlier ones, and the events since the first page show what has changed.
     pub fn open_reader(&self) -> Result<Reader> {
         self.database().connect_reader()
     }
 
-    /// Returns everything that is stored, without the event log.
+    /// Returns everything in the database except the event log.
     pub fn read_snapshot(&self) -> Result<Snapshot> {
         snapshot::read(&self.open_reader()?)
     }
 
-    /// Replaces everything that is stored. The caller holds the mode lock, and no engine serves. An error writes
-    /// nothing.
+    /// Replaces everything in the database. The caller must hold the mode lock, and no backend may be active. Nothing
+    /// is written on error.
     pub fn write_snapshot(&self, snapshot: Snapshot) -> Result<()> {
         self.database().create()?;
         self.database()
             .write_durably("load the snapshot", |txn| snapshot::write(txn, snapshot))
     }
 
-    /// Empties the files, because the state that they lag behind is lost. Keeps a copy of what they have. The caller
-    /// holds the mode lock, and no engine serves.
+    /// Empties the database, because the newer state that it was following has been lost. A copy of the old contents is
+    /// kept. The caller must hold the mode lock, and no backend may be active.
     pub fn begin_anew(&self) -> Result<()> {
         if self.database().exists()? && self.csn()? > Csn(0) {
             let copy = &self.files().lost_database;
             let conn = self.database().connect(Durability::Power)?;
-            copies::write(&conn, copy, "copy the database before it is emptied")?;
-            tracing::warn!(copy = %copy.display(), "Redis has lost the workspace, which begins anew; what the files had is kept");
+            copies::write(&conn, copy, "copy the database before emptying it")?;
+            tracing::warn!(
+                copy = %copy.display(),
+                "Redis has lost the workspace, so it's starting out empty; a copy of the SQLite data has been kept"
+            );
         }
         self.write_snapshot(Snapshot::default())
     }

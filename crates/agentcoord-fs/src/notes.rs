@@ -1,5 +1,5 @@
-//! Short texts that several processes of one host read and change, each under a lock: ids, and what hooks of coding
-//! agents remember from one call to the next.
+//! Small state files that the processes on one host read and update under a lock. They hold IDs, and whatever a coding
+//! agent's hooks need to remember between calls.
 
 use std::fs::File;
 use std::io::{Read, Seek, Write};
@@ -12,12 +12,12 @@ use crate::error::Fault;
 use crate::ipc::file_lock;
 use crate::open;
 
-/// Most bytes of a note.
+/// The maximum size of a state file, in bytes.
 const MOST: u64 = 1 << 20;
-/// Most notes are shorter.
+/// Most state files are smaller than this.
 const USUAL: usize = 4 << 10;
 
-/// An open note. Other processes wait until it is dropped.
+/// An open state file. Other processes that open it wait until this is dropped.
 #[derive(Debug)]
 pub struct Note {
     file: File,
@@ -25,11 +25,10 @@ pub struct Note {
 }
 
 impl Note {
-    /// Opens a note, and waits until no other process has it open. Creates the file and its directory when they do not
-    /// exist.
+    /// Opens a state file, waiting until no other process has it open. Creates the file and its directory if necessary.
     ///
     /// # Errors
-    /// `Unavailable` on I/O errors; `Refused` when the file is a link, or another user can write the directory.
+    /// `Unavailable` on I/O errors. `Refused` if the file is a symlink, or another user can write to the directory.
     pub fn open(path: &Path) -> Result<Self> {
         if let Some(dir) = path.parent() {
             open::directory(dir)?;
@@ -40,12 +39,12 @@ impl Note {
         })
     }
 
-    /// Returns the text. A new note is empty, and so is one that is no text.
+    /// Returns the contents, or an empty string if the file is new or isn't valid UTF-8.
     ///
     /// # Errors
     /// `Unavailable` on I/O errors.
     pub fn read(&mut self) -> Result<String> {
-        // Into an empty vector, the first reads would have 32 bytes each.
+        // With an empty vector, the first reads would only fetch 32 bytes each.
         let mut bytes = Vec::with_capacity(USUAL);
         let read = self
             .file
@@ -55,32 +54,32 @@ impl Note {
         Ok(String::from_utf8(bytes).unwrap_or_default())
     }
 
-    /// Replaces the text. A process that is killed meanwhile can leave invalid text.
+    /// Replaces the contents. If the process is killed partway through, they may be left invalid.
     ///
     /// # Errors
     /// `Unavailable` on I/O errors.
     pub fn write(&mut self, text: &str) -> Result<()> {
-        // The file is cut last, because ext4 waits for the disk to write to an emptied file. A process that is killed
-        // in between leaves invalid text, which readers treat as an empty note.
+        // Truncate last, because ext4 waits for the disk when an emptied file is rewritten. A process that's killed in
+        // between leaves invalid contents, which readers treat as empty.
         let written = self.file.rewind().and_then(|()| self.file.write_all(text.as_bytes()));
         let written = written.and_then(|()| self.file.set_len(text.len() as u64));
         Ok(written.map_err(Fault::io("write", &self.path))?)
     }
 
-    /// Removes the note.
+    /// Deletes the file.
     pub fn remove(self) {
         // Another process may have removed it.
         drop(std::fs::remove_file(&self.path));
     }
 }
 
-/// Returns whether a process has a note open.
+/// Returns whether any process has a state file open.
 #[must_use]
 pub fn is_open(path: &Path) -> bool {
     file_lock::is_locked(path) == Some(true)
 }
 
-/// Returns the notes in a directory; none when it does not exist.
+/// Lists the state files in a directory. The list is empty if the directory doesn't exist.
 #[must_use]
 pub fn all(dir: &Path) -> Vec<PathBuf> {
     let Ok(entries) = std::fs::read_dir(dir) else {
@@ -89,15 +88,15 @@ pub fn all(dir: &Path) -> Vec<PathBuf> {
     entries.filter_map(|entry| Some(entry.ok()?.path())).collect()
 }
 
-/// Returns the random id in a file. The first call writes it.
+/// Returns the random ID that's stored in a file, generating it on the first call.
 ///
 /// # Errors
-/// As [`Note::open`].
+/// The same as [`Note::open`].
 pub fn id(path: &Path) -> Result<Id> {
     if let Some(id) = open::text(path)?.and_then(|text| text.trim().parse().ok()) {
         return Ok(id);
     }
-    // Locked, so that two first calls do not write two ids.
+    // Take the lock, so that two concurrent first calls don't generate different IDs.
     let mut note = Note::open(path)?;
     if let Ok(id) = note.read()?.trim().parse() {
         return Ok(id);

@@ -1,5 +1,5 @@
-//! Opens the files of a state directory: regular files only, never through a link, in directories that no other user
-//! owns or can write. Also reads files that a configuration names, which may be of any kind.
+//! Opens the files in a state directory safely: only regular files, never through a symlink, and only in directories
+//! that no other user owns or can write to. Also reads files that the settings point to, which could be of any type.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Error, ErrorKind, Read, Result as IoResult};
@@ -12,10 +12,10 @@ use agentcoord_system::machine::foreign_file_system;
 use crate::error::Fault;
 use crate::{file_owner, layout};
 
-/// Most bytes of a short text in a state directory.
+/// The maximum size of a small text file in a state directory, in bytes.
 const TEXT: u64 = 64 * 1024;
 
-/// Opens a file for reading and writing, and creates it when it does not exist.
+/// Opens a file for reading and writing, creating it if necessary.
 pub(crate) fn file(path: &Path) -> Result<File, Fault> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false);
@@ -25,12 +25,12 @@ pub(crate) fn file(path: &Path) -> Result<File, Fault> {
         .map_err(|e| fault(path, e))
 }
 
-/// Opens a file for reading; none when it does not exist.
+/// Opens a file for reading, or returns `None` if it doesn't exist.
 pub(crate) fn existing(path: &Path) -> Result<Option<File>, Fault> {
     if_there(OpenOptions::new().read(true), path)
 }
 
-/// Opens a file for writing; none when it does not exist.
+/// Opens a file for writing, or returns `None` if it doesn't exist.
 pub(crate) fn existing_for_writes(path: &Path) -> Result<Option<File>, Fault> {
     if_there(OpenOptions::new().write(true), path)
 }
@@ -43,38 +43,38 @@ fn if_there(options: &mut OpenOptions, path: &Path) -> Result<Option<File>, Faul
     }
 }
 
-/// Reads a short text; none when the file does not exist.
+/// Reads a small text file, or returns `None` if it doesn't exist.
 pub(crate) fn text(path: &Path) -> Result<Option<String>, Fault> {
     let Some(file) = existing(path)? else { return Ok(None) };
     let bytes = limited(file, TEXT).map_err(Fault::io("read", path))?;
     Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
 }
 
-/// Replaces the text of a file. Readers see the old text or the new one, also after a power cut.
+/// Atomically replaces a file's contents. Readers see either the old text or the new, even after a power failure.
 pub(crate) fn replace(path: &Path, text: &str) -> Result<(), Fault> {
     replace_from(path, text.as_bytes())
 }
 
-/// As [`replace`], with everything that can be read from `content`.
+/// Like [`replace`], but reads the new contents from `content`.
 pub(crate) fn replace_from(path: &Path, mut content: impl Read) -> Result<(), Fault> {
     let draft = layout::draft(path);
     let mut out = file(&draft)?;
     let written = (|| {
         out.set_len(0)?;
         std::io::copy(&mut content, &mut out)?;
-        // Without this, a power cut could leave the new name with an empty file.
+        // Without this, a power failure could leave an empty file under the new name.
         out.sync_data()?;
         files::replace(&draft, path)
     })();
     written.map_err(Fault::io("write", path))
 }
 
-/// Opens what locks a directory.
+/// Opens the handle that's used to lock a directory.
 pub(crate) fn directory_lock(path: &Path) -> Result<File, Fault> {
     files::open_directory_lock(path).map_err(|e| fault(path, e))
 }
 
-/// Creates a directory that only the user can read, with its parents, unless it exists.
+/// Creates a directory that only the user can read, along with its parents, unless it already exists.
 pub(crate) fn create_directory(path: &Path) -> IoResult<()> {
     let create = || files::create_private_directory(path);
     let created = match (create(), path.parent()) {
@@ -87,7 +87,7 @@ pub(crate) fn create_directory(path: &Path) -> IoResult<()> {
     }
 }
 
-/// Creates a directory that only the user can write, or checks that an existing one is such a directory.
+/// Creates a directory that only the user can write to. If it already exists, checks that nobody else can.
 pub(crate) fn directory(path: &Path) -> Result<(), Fault> {
     let meta = match path.symlink_metadata() {
         Ok(meta) if meta.is_dir() => meta,
@@ -109,8 +109,8 @@ pub(crate) fn entries(dir: &Path) -> Result<Vec<PathBuf>, Fault> {
     list().map_err(Fault::io("list", dir))
 }
 
-/// Returns whether a file was removed, or another one has its name. A look can also fail for other reasons: on Windows,
-/// another program can have the file open for a moment.
+/// Returns whether a file has been removed or replaced. Other errors don't count, because on Windows the check can fail
+/// while another program briefly has the file open.
 pub(crate) fn is_replaced(path: &Path, file: FileId) -> bool {
     match files::id(path) {
         Ok(found) => found != file,
@@ -118,13 +118,13 @@ pub(crate) fn is_replaced(path: &Path, file: FileId) -> bool {
     }
 }
 
-/// Returns whether a path lies on a foreign file system, such as NFS, 9p or FUSE.
+/// Returns whether a path is on a foreign file system, such as NFS, 9p or FUSE.
 pub(crate) fn is_foreign(path: &Path) -> bool {
     foreign_file_system(path).is_ok_and(|name| name.is_some())
 }
 
-/// Returns whether two paths are one directory, perhaps through two mounts: a file that is made in one is seen in the
-/// other.
+/// Returns whether two paths lead to the same directory, possibly through different mounts. The test is whether a file
+/// created in one shows up in the other.
 pub(crate) fn is_one_directory(one: &Path, other: &Path) -> bool {
     if files::id(one).is_ok_and(|found| files::id(other).ok() == Some(found)) {
         return true;
@@ -135,10 +135,10 @@ pub(crate) fn is_one_directory(one: &Path, other: &Path) -> bool {
     is_seen
 }
 
-/// Reads a file that a configuration names. Links are followed, because the user has chosen the file.
+/// Reads a file that the settings point to. Symlinks are followed, because the user chose the path.
 ///
 /// # Errors
-/// When the file is not a regular file, so that a pipe or a device never blocks, or when it has more bytes than `most`.
+/// Fails if the file is larger than `most` bytes, or isn't a regular file, since a pipe or device could block.
 pub fn read_named(path: &Path, most: u64) -> IoResult<Vec<u8>> {
     limited(
         regular(files::open_followed(OpenOptions::new().read(true), path)?)?,
@@ -150,7 +150,7 @@ fn regular(file: File) -> IoResult<File> {
     if file.metadata()?.is_file() {
         Ok(file)
     } else {
-        Err(Error::other("it is not a regular file"))
+        Err(Error::other("not a regular file"))
     }
 }
 
@@ -158,7 +158,7 @@ fn limited(file: File, most: u64) -> IoResult<Vec<u8>> {
     let mut bytes = Vec::new();
     file.take(most + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > most {
-        return Err(Error::other(format!("it has more than {most} bytes")));
+        return Err(Error::other(format!("the file is larger than {most} bytes")));
     }
     Ok(bytes)
 }

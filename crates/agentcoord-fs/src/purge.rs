@@ -1,4 +1,4 @@
-//! Deletes a namespace from the disk. Its directory is renamed first, so that no process finds a part of it.
+//! Deletes a namespace from disk. Its directory is renamed first, so that no process sees it half deleted.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -13,15 +13,15 @@ use crate::failover::mode::ModeLock;
 use crate::layout;
 use crate::open;
 
-/// Deletes the namespace of a mode lock with everything in it. Processes that have it open get an error from then on.
-/// `serves` says whether its files serve; then a live session prevents the deletion.
+/// Deletes the namespace that `lock` belongs to, and everything in it. Processes that have it open will get errors from
+/// then on. `serves` says whether SQLite is the active backend, in which case a live session prevents the deletion.
 ///
 /// # Errors
-/// `Refused` while a session lives in it; `Unavailable` on I/O errors. Files may be left then under another name, and
-/// the next purge deletes them.
+/// `Refused` if the namespace has a live session. `Unavailable` on I/O errors, which may leave files behind under
+/// another name for the next purge to delete.
 pub fn purge(lock: &ModeLock, serves: bool) -> Result<()> {
     let namespace = lock.namespace();
-    // No process can write until the directory is renamed; the next writer then finds that it is gone.
+    // Block writers until the directory has been renamed. The next writer will then find that it's gone.
     let turn = namespace.database().turn()?;
     let sessions = if serves {
         namespace.database().reader()?.state()?.counts.sessions
@@ -30,7 +30,7 @@ pub fn purge(lock: &ModeLock, serves: bool) -> Result<()> {
     };
     if sessions > 0 {
         let reason = format!(
-            "namespace {} has {sessions} live sessions; end them first",
+            "namespace {} still has {sessions} live session(s); close them first",
             namespace.name()
         );
         return Err(Error::Refused {
@@ -41,25 +41,25 @@ pub fn purge(lock: &ModeLock, serves: bool) -> Result<()> {
     remove(namespace.directory(), turn)
 }
 
-/// Deletes the directory of a namespace that this process has closed. It is for Windows, which moves no directory with
-/// an open file, and so needs no lock.
+/// Deletes the directory of a namespace that this process has closed. This is for Windows, which refuses to move a
+/// directory that has open files, so no lock is needed.
 ///
 /// # Errors
-/// `Unavailable` while another process has the namespace open, and as [`purge`].
+/// `Unavailable` if another process has the namespace open, and otherwise the same as [`purge`].
 pub fn purge_closed(dir: &Path) -> Result<()> {
     remove(dir, ())
 }
 
-/// `guard` keeps writers out until the directory has lost its name.
+/// `guard` keeps writers out until the directory has been renamed.
 fn remove(dir: &Path, guard: impl Sized) -> Result<()> {
     let all = dir.parent().unwrap_or(dir);
     let purged = layout::purged(dir, &Id::random());
     replace(dir, &purged).map_err(Fault::io("move", dir))?;
     drop(guard);
-    // Before anything is deleted: after a power cut, the old name must not lead to a part of the files.
+    // Sync before deleting anything, so that a power failure can't leave a half-deleted directory under the old name.
     sync_directory(all).map_err(Fault::io("write", all))?;
     delete(&purged)?;
-    // Leftovers of purges that were interrupted.
+    // Clean up after interrupted purges.
     open::entries(all)?
         .iter()
         .filter(|path| layout::is_purged(path))
@@ -68,7 +68,7 @@ fn remove(dir: &Path, guard: impl Sized) -> Result<()> {
 
 fn delete(dir: &Path) -> Result<()> {
     match fs::remove_dir_all(dir) {
-        // Another purge has deleted it.
+        // If it's not found, another purge has already deleted it.
         Err(e) if e.kind() != ErrorKind::NotFound => Err(Fault::io("delete", dir)(e).into()),
         _ => Ok(()),
     }

@@ -1,6 +1,7 @@
-//! Lock files that show which processes live: one of the leader, and one for each session. They end with their process.
+//! Lock files that show which processes are alive: one for the leader, and one per session. Each lock is released when
+//! its process exits.
 //!
-//! The leader decides what follows from the end of a process.
+//! The leader decides what to do when a process exits.
 
 use std::fs::{File, remove_file};
 use std::path::{Path, PathBuf};
@@ -13,7 +14,7 @@ use crate::ipc::process::Liveness;
 use crate::namespace::Namespace;
 use crate::open;
 
-/// The lock that makes a process the leader of a namespace. Released on drop, and when the process ends.
+/// The lock that makes a process a namespace's leader. It's released on drop, or when the process exits.
 #[derive(Debug)]
 pub struct LeaderLock {
     _file: File,
@@ -33,7 +34,7 @@ impl LeaderLock {
         })
     }
 
-    /// Takes the lock if it is free; does not wait.
+    /// Takes the lock if it's free, without waiting.
     #[must_use]
     pub fn take_if_free(namespace: &Namespace) -> Option<Self> {
         Some(Self {
@@ -42,7 +43,7 @@ impl LeaderLock {
     }
 }
 
-/// The lock that shows that the process of a session lives, for processes that cannot see it. Released on drop.
+/// A lock that shows that a session's process is alive, to processes that can't see it directly. It's released on drop.
 #[derive(Debug)]
 pub struct SessionLock {
     _file: File,
@@ -51,18 +52,18 @@ pub struct SessionLock {
 
 impl Drop for SessionLock {
     fn drop(&mut self) {
-        // The next leader removes a file that stays.
+        // If the file is left behind, the next leader removes it.
         drop(remove_file(&self.path));
     }
 }
 
 impl SessionLock {
-    /// Takes the lock of a session for its process.
+    /// Takes a session's lock for the current process.
     pub fn take(namespace: &Namespace, session: &Id) -> Result<Self> {
         // The directory may have been removed since the namespace was opened.
         open::directory(&namespace.files().sessions)?;
         let path = path(namespace, session);
-        // Other processes take this lock only for a moment, to test it.
+        // Other processes only hold this lock briefly, to test it.
         Ok(Self {
             _file: file_lock::lock(&path)?,
             path,
@@ -70,7 +71,7 @@ impl SessionLock {
     }
 }
 
-/// Returns the sessions that have or had a lock here.
+/// Returns the sessions that have a lock file here, whether or not it's still locked.
 #[must_use]
 pub fn locked_sessions(namespace: &Namespace) -> Vec<Id> {
     let files = open::entries(&namespace.files().sessions).unwrap_or_default();
@@ -80,7 +81,7 @@ pub fn locked_sessions(namespace: &Namespace) -> Vec<Id> {
         .collect()
 }
 
-/// Returns whether the process that holds a session lives, according to its lock; `Unknown` when there is no lock here.
+/// Checks a session's lock to see whether its process is alive. Returns `Unknown` if there's no lock file here.
 #[must_use]
 pub fn liveness(namespace: &Namespace, session: &Id) -> Liveness {
     match file_lock::is_locked(&path(namespace, session)) {
@@ -90,7 +91,7 @@ pub fn liveness(namespace: &Namespace, session: &Id) -> Liveness {
     }
 }
 
-/// Removes the lock file of an ended session.
+/// Removes the lock file of a session that has ended.
 pub fn forget(namespace: &Namespace, session: &Id) {
     // The file may not exist.
     drop(remove_file(path(namespace, session)));

@@ -1,4 +1,4 @@
-//! The state directory, which is checked when it is opened, and the names of its namespaces.
+//! Opens and validates the state directory, and lists its namespaces.
 
 pub(crate) mod host_id;
 
@@ -15,7 +15,7 @@ use crate::error::Fault;
 use crate::ipc::file_lock;
 use crate::{layout, open};
 
-/// Bytes that a small change may need.
+/// The free space that a small change may need, in bytes.
 const SPACE: u64 = 64 << 10;
 
 /// A directory that holds namespaces. Only its owner can read it.
@@ -26,20 +26,20 @@ pub struct StateDir {
 }
 
 impl StateDir {
-    /// Opens the directory, and creates it (mode 0700, with its parents) when it does not exist.
+    /// Opens the directory. If it doesn't exist, it's created with mode 0700, along with its parents.
     ///
     /// # Errors
-    /// `Invalid` when the path is a file, cannot be written, or is not on a disk of this machine; `Refused` when another
-    /// user owns the directory or can write in it; `Unavailable` on I/O errors.
+    /// `Invalid` if the path is a file, isn't writable, or isn't on a local disk. `Refused` if another user owns the
+    /// directory or can write to it. `Unavailable` on I/O errors.
     pub fn open(path: impl AsRef<Path>) -> Result<Self> {
         let path = path.as_ref();
         open::create_directory(path).map_err(|e| refusal(path, e, "create"))?;
         let path = real(path).map_err(|e| refusal(path, e, "open"))?;
-        let foreign = foreign_file_system(&path).map_err(|e| refusal(&path, e, "read the properties of"))?;
+        let foreign = foreign_file_system(&path).map_err(|e| refusal(&path, e, "read the metadata of"))?;
         if let Some(name) = foreign {
             let allowed = format!(
-                "a directory on a disk of this machine; this one is on {name}, where two agents can get the same lock: \
-                 name another one in AGENTCOORD_STATE_DIR, or a Redis in AGENTCOORD_REDIS_URL"
+                "a directory on a local disk; this one is on {name}, where two agents could acquire the same lock, so \
+                 set AGENTCOORD_STATE_DIR to another directory, or AGENTCOORD_REDIS_URL to a Redis server"
             );
             return Err(Error::invalid("state-dir", path.to_string_lossy(), allowed));
         }
@@ -52,15 +52,15 @@ impl StateDir {
         Ok(Self { path, host })
     }
 
-    /// Returns whether a state directory could be at this path: it can be written, and is on a disk of this machine.
-    /// Changes nothing.
+    /// Returns whether this path could hold a state directory, which means that it's writable and on a local disk.
+    /// Nothing is changed on disk.
     #[must_use]
     pub fn can_be_at(path: &Path) -> bool {
         let nearest = path.ancestors().find(|path| path.exists());
         nearest.is_some_and(|path| check_writable(path).is_ok() && !open::is_foreign(path))
     }
 
-    /// Returns whether the disk has space for changes.
+    /// Returns whether the disk has enough free space for changes.
     #[must_use]
     pub fn has_space(&self) -> bool {
         free_space(&self.path).map_or(true, |free| free >= SPACE)
@@ -72,21 +72,21 @@ impl StateDir {
         &self.path
     }
 
-    /// Returns the random id of this directory. A copy has another one.
+    /// Returns this directory's random ID. A copy of the directory gets a different one.
     #[must_use]
     pub fn host_id(&self) -> &Id {
         &self.host.id
     }
 
-    /// Returns the directory that this one was copied from, when this call of [`StateDir::open`] has detected the copy.
-    /// The copied data are set aside, and this directory starts empty.
+    /// Returns the directory that this one was copied from, if [`StateDir::open`] detected the copy just now. In that
+    /// case the copied data has been set aside, and this directory starts out empty.
     #[must_use]
     pub fn copied_from(&self) -> Option<&Path> {
         self.host.copied_from.as_deref()
     }
 
-    /// Returns the name of the namespace that is used when no other is named. The first call stores it: `first`, else a
-    /// random name.
+    /// Returns the name of the default namespace. The first call stores it, using `first` if it's given and a random
+    /// name otherwise.
     pub fn own_namespace(&self, first: Option<&str>) -> Result<String> {
         let file = layout::own_namespace(&self.path);
         let read = || {
@@ -99,7 +99,7 @@ impl StateDir {
         if let Some(name) = read()? {
             return Ok(name);
         }
-        // Two processes that start together must not choose two names.
+        // Two processes that start at the same time must not choose different names.
         let _lock = file_lock::lock_directory(&self.path)?;
         if let Some(name) = read()? {
             return Ok(name);
@@ -110,7 +110,7 @@ impl StateDir {
         Ok(name)
     }
 
-    /// Makes another namespace the one that is used when no other is named.
+    /// Changes the default namespace.
     pub fn use_namespace(&self, name: &str) -> Result<()> {
         layout::namespace(&self.path, name)?;
         let _lock = file_lock::lock_directory(&self.path)?;
@@ -120,7 +120,7 @@ impl StateDir {
     /// Returns the names of the namespaces in this directory, sorted.
     ///
     /// # Errors
-    /// `Unavailable` when they cannot be listed.
+    /// `Unavailable` if they can't be listed.
     pub fn namespaces(&self) -> Result<Vec<String>> {
         let paths = open::entries(&layout::namespaces(&self.path))?;
         let names = paths
@@ -139,15 +139,15 @@ fn refusal(path: &Path, error: std::io::Error, doing: &'static str) -> Error {
     let invalid = |allowed: &str| Error::invalid("state-dir", &given, allowed);
     match error.kind() {
         ErrorKind::AlreadyExists | ErrorKind::NotADirectory => {
-            invalid("a directory; this path is a file, or has a file as a parent")
+            invalid("a directory; this path is a file, or one of its parents is")
         }
         ErrorKind::ReadOnlyFilesystem => invalid(
-            "a directory that can be written; this file system is read-only: name another one in AGENTCOORD_STATE_DIR, \
-             or a Redis in AGENTCOORD_REDIS_URL",
+            "a writable directory; this file system is read-only, so set AGENTCOORD_STATE_DIR to another directory, \
+             or AGENTCOORD_REDIS_URL to a Redis server",
         ),
         ErrorKind::PermissionDenied => invalid(
-            "a directory that you may write; change its permissions, or name another one in AGENTCOORD_STATE_DIR, \
-                 or a Redis in AGENTCOORD_REDIS_URL",
+            "a directory that you can write to; change its permissions, set AGENTCOORD_STATE_DIR to another \
+             directory, or set AGENTCOORD_REDIS_URL to a Redis server",
         ),
         ErrorKind::InvalidFilename => invalid("a shorter path"),
         _ if path.as_os_str().is_empty() => invalid("a directory"),

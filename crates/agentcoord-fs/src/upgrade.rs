@@ -1,7 +1,8 @@
-//! Converts a namespace that an earlier release has written. [`agentcoord_core::formats`] has the step itself.
+//! Converts a namespace that was written by an earlier release. The conversion itself is in
+//! [`agentcoord_core::formats`].
 //!
-//! One transaction replaces all tables, so a program that is killed here, or finds the disk full, leaves the namespace
-//! as it was. Programs of the earlier release cannot read the mode of a converted namespace, so they write nothing.
+//! All the tables are replaced in one transaction, so the namespace is left unchanged if the process is killed or the
+//! disk fills up. The earlier release can't read a converted namespace's mode, so it won't write to it.
 
 use std::collections::BTreeMap;
 
@@ -23,39 +24,39 @@ use crate::sqlite::connection::Durability;
 use crate::sqlite::rows::SqliteRows;
 use crate::sqlite::{copies, mode_row, schema, snapshot, statements};
 
-/// The Redis that the first release used when it was given no URL.
+/// The first release's default Redis URL.
 const FIRST_URL: &str = "redis://127.0.0.1:6379";
 
-/// Why the files serve when an earlier release has used Redis: its state there is in its own format.
+/// The reason that's recorded when SQLite takes over because the state in Redis is in an earlier release's format.
 const REASON: &str = "an earlier version of agentcoord has used this workspace";
 
-const CONVERT: &str = "convert the database from the format of an earlier version";
+const CONVERT: &str = "convert the database from an earlier version's format";
 
-/// Converts a namespace to the present format, if an earlier release has written it. A copy of its database stays
-/// beside it.
+/// Converts a namespace to the current format, if it was written by an earlier release. A copy of the old database is
+/// kept next to the new one.
 ///
 /// # Errors
-/// `Unavailable` when the disk is full or another process is busy with the namespace; `Corrupt` when a record cannot be
-/// read. On an error nothing has changed.
+/// `Unavailable` if the disk is full or another process is busy with the namespace, and `Corrupt` if a record can't be
+/// read. Nothing is changed on error.
 pub fn upgrade(namespace: &Namespace) -> Result<()> {
     if !namespace.database().exists()? || !namespace.database().reader()?.is_earlier()? {
         return Ok(());
     }
     let _mode = namespace.mode_lock().lock()?;
     let _turn = namespace.database().turn()?;
-    // Another process may have done it meanwhile.
+    // Another process may have converted it while we waited.
     if !namespace.database().reader()?.is_earlier()? {
         return Ok(());
     }
     tracing::warn!(
         namespace = namespace.name(),
-        "converting the workspace from the format of an earlier version"
+        "converting the workspace from an earlier version's format"
     );
     let mut conn = namespace.database().connect(Durability::Power)?;
     copies::write(
         &conn,
         &namespace.files().earlier_database,
-        "copy the database before its conversion",
+        "copy the database before converting it",
     )?;
     failpoint::reached("upgrade/copied");
     let txn = conn
@@ -68,10 +69,10 @@ pub fn upgrade(namespace: &Namespace) -> Result<()> {
     Ok(())
 }
 
-/// Deletes the copies that stay when the content of the database is replaced. Returns whether there was one.
+/// Deletes the copies that were kept when the database's contents were replaced. Returns whether there were any.
 ///
 /// # Errors
-/// `Unavailable` when one cannot be deleted.
+/// `Unavailable` if a copy can't be deleted.
 pub fn forget_earlier(namespace: &Namespace) -> Result<bool> {
     let Files {
         earlier_database,
@@ -107,7 +108,7 @@ fn convert(namespace: &Namespace, txn: &Transaction<'_>) -> Result<()> {
     mode_row::write(txn, &row)
 }
 
-/// Reads the records that are to be converted, and the names of all tables that are replaced.
+/// Reads the records to convert, and the names of all the tables to replace.
 fn read(txn: &Transaction<'_>) -> Result<(Earlier, Vec<String>)> {
     let query = || {
         let mut names = txn.prepare(statements::EARLIER_TABLES)?;
@@ -125,11 +126,11 @@ fn read(txn: &Transaction<'_>) -> Result<(Earlier, Vec<String>)> {
         let state = txn.query_row(statements::STATE_GET, [], |row| row.get(0)).optional()?;
         Ok((Earlier { state, records }, names))
     };
-    Ok(query().map_err(Fault::sqlite("read the store"))?)
+    Ok(query().map_err(Fault::sqlite("read the database"))?)
 }
 
-/// Returns the mode after the conversion. If this host has kept everything that Redis has acknowledged, its files take
-/// over with it, because the state in Redis has the earlier format too. They return to Redis as after an outage.
+/// Returns the mode to use after the conversion. The state in Redis is in the earlier format too, so SQLite takes over
+/// if this host has everything that Redis acknowledged. It later fails back to Redis, as it would after an outage.
 fn next(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(ModeRow, Texts)> {
     if row.instance.is_some() && namespace.redis_url()?.is_none() {
         namespace.keep_redis_url(FIRST_URL)?;
@@ -145,7 +146,7 @@ fn next(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(M
         ..row
     };
     let journaled = match row.begin_failover("", REASON) {
-        // Processes of the earlier release acknowledge nothing more once they see this word.
+        // The earlier release's processes stop acknowledging writes once they see this word.
         Some(preparing) => {
             namespace.mode_file().write(preparing.word())?;
             Some(row.epoch)
@@ -164,9 +165,9 @@ fn next(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(M
                 };
                 Ok((files(row), texts))
             }
-            // Redis may have what is missing here.
+            // Redis may still have the missing events.
             Err(gap) => {
-                tracing::warn!(%gap, "the files lack changes, so the workspace is copied from Redis");
+                tracing::warn!(%gap, "SQLite is missing some changes, so the workspace will be copied from Redis");
                 Ok((
                     ModeRow {
                         replica_complete: false,
@@ -179,9 +180,9 @@ fn next(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(M
         };
     }
     let row = match (row.engine, row.phase) {
-        // Another run is a reason to look at the state in Redis.
+        // Clearing the run ID forces a check of the state in Redis.
         (ModeEngine::Redis, _) => ModeRow { run_id: None, ..row },
-        // The state is still in Redis, and the person that has begun this switch can complete it.
+        // The state is still in Redis, and whoever started this switch can complete it.
         (ModeEngine::Files, Phase::Preparing) => row,
         (ModeEngine::Files, _) => files(row),
     };

@@ -1,9 +1,9 @@
-//! Wake-ups. A commit notifies the waiters of its own process directly. For those of other processes it writes to a
-//! file, and a thread waits for these writes.
+//! Wakes up waiters. A commit notifies the waiters in its own process directly. To reach other processes it writes to a
+//! file, which a thread in each of them watches.
 //!
-//! The file is written after the commit. A watch on the write-ahead log would miss wake-ups, because its write event
-//! comes before the commit is visible. The write carries no data; the thread reads from the new events which waiters
-//! they concern. It also reads the log at intervals, in case a notification was lost.
+//! The file is written after the commit. Watching the write-ahead log instead would miss wake-ups, because its write
+//! event fires before the commit is visible. The write carries no data, so the thread reads the new events to find out
+//! which waiters they affect. It also polls the log, in case a notification was lost.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,10 +24,10 @@ use crate::layout::wakes_of;
 use crate::namespace::Namespace;
 use crate::sqlite::reads::{Notifications, Reader};
 
-/// Time between two reads of the log without a notification.
+/// How long to wait for a notification before reading the log anyway.
 const SAFETY: Duration = Duration::from_secs(1);
 
-/// Delivers wake-ups of one namespace to one process. Its thread starts with the first subscription and ends on drop.
+/// Delivers a namespace's wake-ups to one process. Its thread starts with the first subscription, and stops on drop.
 #[derive(Debug)]
 pub struct FsWakes {
     namespace: Namespace,
@@ -35,7 +35,7 @@ pub struct FsWakes {
     thread: Mutex<Option<Thread>>,
 }
 
-/// The thread. It watches a file until the waker is dropped, and then goes on with the next listener.
+/// A handle to the thread, which watches a file until the waker is dropped and then moves on to the next listener.
 #[derive(Debug)]
 struct Thread {
     file: PathBuf,
@@ -44,7 +44,7 @@ struct Thread {
 }
 
 impl FsWakes {
-    /// Creates the wake-ups for `sink`. Nothing is delivered before the first subscription.
+    /// Prepares to deliver wake-ups to `sink`. Nothing is delivered until the first subscription.
     #[must_use]
     pub fn new(namespace: &Namespace, sink: WakeSink) -> Self {
         let subscriber = Subscriber::new(namespace.database().file(), sink);
@@ -55,8 +55,8 @@ impl FsWakes {
         }
     }
 
-    /// Returns the file that tells of all subscribed channels. Most processes wait only for their own tickets. If they all
-    /// watched one file, each handover of a lock would wake the whole queue.
+    /// Returns the file that covers all the subscribed channels. Most processes only wait for their own tickets, and if
+    /// they all watched the same file, every lock handover would wake the whole queue.
     fn file(&self) -> PathBuf {
         let (files, channels) = (self.namespace.files(), self.subscriber.channels.lock());
         match channels.iter().next() {
@@ -65,7 +65,7 @@ impl FsWakes {
         }
     }
 
-    /// Reads the position of the log, and starts the thread. Returns where it takes its listeners from.
+    /// Reads the log's current position, and starts the thread. Returns the sender that passes it listeners.
     fn start(&self) -> Result<Sender<Listener>> {
         let reader = self.namespace.open_reader()?;
         let seen = Csn(reader.bounds()?.1);
@@ -80,7 +80,7 @@ impl FsWakes {
         drop(
             thread
                 .spawn(run)
-                .map_err(Fault::io("start a thread that watches", self.namespace.directory()))?,
+                .map_err(Fault::io("start a thread to watch", self.namespace.directory()))?,
         );
         Ok(next)
     }
@@ -89,7 +89,7 @@ impl FsWakes {
 #[async_trait]
 impl Wakes for FsWakes {
     async fn subscribe(&self, channel: &Channel) -> Result<()> {
-        // The channel is added first, so that the thread knows it when it starts.
+        // Add the channel first, so that the thread sees it when it starts.
         self.subscriber.channels.lock().insert(channel.clone());
         let mut thread = self.thread.lock();
         let file = self.file();
@@ -97,11 +97,11 @@ impl Wakes for FsWakes {
             thread.waker.wake();
             return Ok(());
         }
-        // The new file must not bring the directory of a purged namespace back.
+        // Creating the new file must not recreate a purged namespace's directory.
         self.namespace.database().still_there()?;
-        // A full disk has no space for it, and the common file tells the same.
+        // If the disk is too full to create it, fall back to the shared file, which gets the same notifications.
         let (waker, listener) = signals::listen(&file).or_else(|_| signals::listen(&self.namespace.files().wakes))?;
-        // The thread reads the log before it waits on a listener, so no commit falls between two of them.
+        // The thread reads the log before it waits on a listener, so it can't miss a commit while switching.
         let next = thread.take().map_or_else(|| self.start(), |thread| Ok(thread.next))?;
         drop(next.send(listener));
         *thread = Some(Thread { file, waker, next });
@@ -114,7 +114,7 @@ impl Wakes for FsWakes {
     }
 }
 
-/// State of the thread.
+/// The thread's state.
 struct Delivery {
     reader: Reader,
     /// The last event that was read.
@@ -135,19 +135,19 @@ impl Delivery {
             match listener.wait(longest) {
                 None => return,
                 Some(Noticed::Writes) => {}
-                // After a removal the next step reports an error; this thread goes on at intervals.
+                // If the file was removed, the next step reports an error. This thread falls back to polling.
                 Some(Noticed::Removed) => self.subscriber.wake(Wake::Everything),
             }
         }
     }
 
-    /// Delivers the wake-ups of the events since the last read.
+    /// Delivers wake-ups for the events since the last read.
     fn deliver(&mut self) {
         let Notifications { csn, topics } = match self.reader.notifications(self.seen) {
             Ok(notifications) => notifications,
             Err(error) => {
-                // The next read starts from the same place.
-                tracing::debug!(%error, "events could not be read");
+                // The next read will retry from the same position.
+                tracing::debug!(%error, "could not read the event log");
                 return;
             }
         };

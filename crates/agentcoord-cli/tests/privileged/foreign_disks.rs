@@ -84,12 +84,7 @@ fn directory_on_a_foreign_file_system_is_refused_with_the_way_out() {
     ] {
         let repository = Repository::new();
         let said = elsewhere(&repository.terminal(), script);
-        let expected = [
-            "invalid state-dir",
-            "disk of this machine",
-            "AGENTCOORD_STATE_DIR",
-            "[exit 2]",
-        ];
+        let expected = ["invalid state-dir", "local disk", "AGENTCOORD_STATE_DIR", "[exit 2]"];
         assert!(expected.iter().all(|part| said.contains(part)), "{script}: {said}");
     }
 }

@@ -1,9 +1,10 @@
-//! Journal of the requests that this process sent to Redis and of the events that Redis returned. An answer is
+//! A journal of the requests that this process sent to Redis, and the events that Redis returned. Each reply is
 //! journaled on this host before the process acts on it.
 //!
-//! Each process writes to its own slot, which it holds by a file lock. When the lock of a slot is free, its process has
-//! ended. A slot has two files that take turns, so that one can be emptied when the replica has its records. The
-//! journal decides nothing about state: a failover reads all slots and applies the events that continue the replica.
+//! Each process writes to its own slot, which it holds with a file lock, so an unlocked slot means that its process has
+//! exited. A slot alternates between two files, so that one can be emptied once the replica has its records. The
+//! journal makes no decisions about state. A failover reads all the slots, and applies the events that pick up where
+//! the replica left off.
 
 mod records;
 mod slot;
@@ -27,7 +28,7 @@ use crate::namespace::Namespace;
 use crate::sqlite::connection::Durability;
 use parking_lot::Mutex;
 
-/// A journal grows beyond this many bytes only when no process updates the replica.
+/// A journal only grows beyond this many bytes if no process is updating the replica.
 const MUCH: u64 = 8 << 20;
 
 /// The journal of one process. Clones share it.
@@ -41,7 +42,7 @@ struct Inner {
     namespace: Namespace,
     watermarks: Watermarks,
     durability: Durability,
-    // A std mutex: appends are short, and it is never held across an await.
+    // A blocking mutex is fine here: appends are short, and it's never held across an await.
     writing: Mutex<Writing>,
 }
 
@@ -51,25 +52,25 @@ struct Writing {
     epoch: Epoch,
     /// Every event up to this one is in a journal or in the replica.
     known: Csn,
-    /// Events that arrived before their predecessors, by the number that they follow on.
+    /// Events that arrived before their predecessors, keyed by the number of the event they follow.
     early: BTreeMap<Csn, Vec<Logged>>,
-    /// Number of records that are on the disk.
+    /// The number of records that have been synced to disk.
     synced: u64,
 }
 
-/// Result of [`Journal::note`].
+/// The result of [`Journal::note`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Noted {
-    /// The events are on this host, with all events before them.
+    /// The events are stored on this host, along with all earlier ones.
     Kept,
-    /// The events are kept in memory, because earlier events are missing, from this number on. Another answer brings
-    /// them, or a read does.
+    /// The events are held in memory, because earlier ones are missing, starting at this number. Another reply or a
+    /// read will supply them.
     Early(Csn),
-    /// The events belong to an epoch that is over.
+    /// The events belong to a past epoch.
     Over,
 }
 
-/// The slot of a process that has ended.
+/// The slot of a process that has exited.
 #[derive(Debug)]
 pub struct Orphaned {
     slot: Slot,
@@ -77,21 +78,21 @@ pub struct Orphaned {
 }
 
 impl Orphaned {
-    /// Returns the requests of the epoch for which the process has received no answer.
+    /// Returns the requests in this epoch that the process never got a reply to.
     #[must_use]
     pub fn requests(&self) -> Vec<InDoubtRequest> {
         self.slot.in_doubt(self.epoch)
     }
 
-    /// Records that these requests are settled, and that the log went as far as `csn` then.
+    /// Records that these requests have been resolved, and that the log had reached `csn` by then.
     ///
     /// # Errors
-    /// `Unavailable`: the requests are found again.
+    /// `Unavailable`, in which case the requests will be found again.
     pub fn settled(&mut self, in_doubt: &[InDoubtRequest], csn: Csn) -> Result<()> {
         self.slot.settle(self.epoch, in_doubt, csn)
     }
 
-    /// Removes records of earlier epochs and records that the replica has.
+    /// Removes records that belong to earlier epochs or are already in the replica.
     pub fn tidy(mut self, replica: Csn) {
         self.slot.forget_before(self.epoch);
         self.slot.forget_replicated(replica);
@@ -120,7 +121,7 @@ impl Journal {
         Ok(Self { inner: Arc::new(inner) })
     }
 
-    /// Returns the slots of ended processes that hold any records. Each slot stays locked until it is dropped.
+    /// Returns the non-empty slots of processes that have exited. Each slot stays locked until it's dropped.
     #[must_use]
     pub fn orphaned(&self, epoch: Epoch) -> Vec<Orphaned> {
         let own = self.inner.writing.lock().slot.number();
@@ -132,8 +133,8 @@ impl Journal {
             .collect()
     }
 
-    /// Starts to write for an epoch in which Redis serves; `replica` is how far the replica goes. Records of earlier
-    /// epochs are deleted: a decision has been made about them.
+    /// Starts journaling an epoch in which Redis is active. `replica` is the replica's last event. Records from earlier
+    /// epochs are deleted, because they've already been dealt with.
     pub fn begin(&self, epoch: Epoch, replica: Csn) {
         let mut writing = self.inner.writing.lock();
         if writing.epoch < epoch {
@@ -146,40 +147,40 @@ impl Journal {
         writing.slot.forget_replicated(replica);
     }
 
-    /// Records that the caller of a request no longer waits. Without an answer, the request is in doubt.
+    /// Records that a request's caller has stopped waiting. If there's been no reply, the request is now in doubt.
     pub fn give_up(&self, client: &Id, request: RequestNo) {
         self.inner.writing.lock().slot.give_up(client, request);
     }
 
-    /// Returns the requests of this epoch that have no answer and no waiting caller, including those of the process
-    /// that had this slot before.
+    /// Returns this epoch's requests that have neither a reply nor a waiting caller, including any left by the slot's
+    /// previous owner.
     #[must_use]
     pub fn in_doubt(&self) -> Vec<InDoubtRequest> {
         let writing = self.inner.writing.lock();
         writing.slot.in_doubt(writing.epoch)
     }
 
-    /// Records that these requests are settled, and that the log went as far as `csn` then.
+    /// Records that these requests have been resolved, and that the log had reached `csn` by then.
     ///
     /// # Errors
-    /// `Unavailable`: the requests remain in doubt.
+    /// `Unavailable`, in which case the requests remain in doubt.
     pub fn settled(&self, in_doubt: &[InDoubtRequest], csn: Csn) -> Result<()> {
         let mut writing = self.inner.writing.lock();
         let epoch = writing.epoch;
         writing.slot.settle(epoch, in_doubt, csn)
     }
 
-    /// Returns the last event up to which this host has the whole log. The value is sent to Redis with a request.
+    /// Returns the last event up to which this host's copy of the log is complete. Requests send this value to Redis.
     ///
-    /// What other processes have journaled counts only while the mode word, read after it, still says that Redis
-    /// serves. Once a failover reads the journals, an event can be written to a journal that was read already, and
-    /// later events in this journal would then follow a gap.
+    /// Events that other processes have journaled only count if the mode word, read afterwards, still says that Redis
+    /// is active. Once a failover starts reading the journals, an event can land in one that it has already read, which
+    /// would leave a gap before the later events in this journal.
     #[must_use]
     pub fn known(&self, epoch: Epoch) -> Csn {
         let shared = self.inner.watermarks.get(Watermark::Known, epoch);
         let mut writing = self.inner.writing.lock();
         if writing.epoch == epoch && shared.is_some_and(|shared| shared > writing.known) {
-            // The word must be read after the mark. Some processors could swap the two.
+            // The mode word must be read after the watermark, and some processors could reorder the two reads.
             fence(Ordering::SeqCst);
             if self
                 .inner
@@ -194,17 +195,16 @@ impl Journal {
         writing.known
     }
 
-    /// Returns whether the journal is so large that no process seems to update the replica.
+    /// Returns whether the journal has grown so large that nothing seems to be updating the replica.
     #[must_use]
     pub fn holds_much(&self) -> bool {
         self.inner.writing.lock().slot.bytes() > MUCH
     }
 
-    /// Writes that a request is about to be sent, with the texts that it stores, because the log holds only their
-    /// names.
+    /// Records that a request is about to be sent. Its blobs are recorded too, because the log only holds their names.
     ///
     /// # Errors
-    /// `Unavailable`, or `Fenced` when a later epoch has begun: do not send it.
+    /// `Unavailable`, or `Fenced` if a later epoch has begun. Either way, don't send the request.
     pub fn intend(&self, epoch: Epoch, client: &Id, request: RequestNo, blobs: &[Blob]) -> Result<()> {
         let record = Record::Intent {
             epoch,
@@ -216,7 +216,7 @@ impl Journal {
         if writing.epoch != epoch {
             return Err(Error::Fenced {
                 epoch,
-                reason: "this process already writes for another epoch".to_owned(),
+                reason: "this process has already moved on to another epoch".to_owned(),
             });
         }
         writing
@@ -224,11 +224,11 @@ impl Journal {
             .append(&record, || self.inner.watermarks.get(Watermark::Replica, epoch))
     }
 
-    /// Writes the events that Redis returned. `answered` is the request that they answer, if any. Events that are
-    /// [`Noted::Kept`] survive this process. Read the mode word before you act on them.
+    /// Records the events that Redis returned. `answered` is the request that they're a reply to, if any. Events that
+    /// are [`Noted::Kept`] outlive this process. Read the mode word before you act on them.
     ///
     /// # Errors
-    /// `Unavailable`: do not act on the answer.
+    /// `Unavailable`, in which case you must not act on the reply.
     pub fn note(&self, epoch: Epoch, answered: Option<(&Id, RequestNo)>, reply: WithLog<()>) -> Result<Noted> {
         let mut writing = self.inner.writing.lock();
         if writing.epoch != epoch {
@@ -242,7 +242,8 @@ impl Journal {
         });
         if reply.after > writing.known {
             if let Some(answered) = &answered {
-                // Only in memory: after a kill, the request counts as unanswered, because its events were not written.
+                // Keep this in memory only. The events aren't written yet, so after a crash the request has to count as
+                // unanswered.
                 writing.slot.answered(answered);
             }
             let missing = Csn(writing.known.0 + 1);
@@ -251,7 +252,7 @@ impl Journal {
         }
         let mut fresh = reply.events;
         fresh.retain(|logged| logged.csn > writing.known);
-        // A read that tells nothing new is not written.
+        // Don't journal a read that returned nothing new.
         if answered.is_some() || !fresh.is_empty() {
             writing.keep(answered, fresh, || self.inner.watermarks.get(Watermark::Replica, epoch))?;
             writing.take_up_early();
@@ -259,20 +260,20 @@ impl Journal {
         let known = writing.known;
         drop(writing);
         if self.inner.watermarks.get(Watermark::Known, epoch).is_none_or(|shared| shared < known)
-            // Otherwise `sync` sets the mark, once the events are on the disk.
+            // With stronger durability, `sync` sets the watermark once the events are on disk.
             && self.inner.durability == Durability::Process
         {
             self.inner.watermarks.set(Watermark::Known, epoch, known);
         }
-        // The write must come before the next read of the mode word; some processors could reorder the two.
+        // The write must precede the next read of the mode word, and some processors could reorder the two.
         fence(Ordering::SeqCst);
         Ok(Noted::Kept)
     }
 
-    /// Waits for the disk, when acknowledged writes are to survive a power cut.
+    /// Syncs the journal to disk, if acknowledged writes have to survive a power failure.
     ///
     /// # Errors
-    /// `Unavailable`: do not act on the answer.
+    /// `Unavailable`, in which case you must not act on the reply.
     pub fn sync(&self, epoch: Epoch) -> Result<()> {
         if self.inner.durability == Durability::Process {
             return Ok(());
@@ -284,7 +285,7 @@ impl Journal {
             }
             (writing.slot.files()?, writing.slot.appended(), writing.known)
         };
-        // The journal is not locked meanwhile, so that other answers can be written.
+        // Sync without holding the mutex, so that other replies can be journaled in the meantime.
         for (file, path) in files {
             file.sync_data().map_err(Fault::io("write", &path))?;
         }
@@ -298,7 +299,7 @@ impl Journal {
 }
 
 impl Writing {
-    /// Appends an answer, and events that follow on the last known one.
+    /// Appends a reply, with the events that directly follow the last known one.
     fn keep(
         &mut self,
         answered: Option<Answered>,
@@ -316,7 +317,7 @@ impl Writing {
         Ok(())
     }
 
-    /// Appends events that arrived too early and now follow on the last known one.
+    /// Appends the early events whose predecessors have now arrived.
     fn take_up_early(&mut self) {
         while let Some(first) = self.early.first_entry() {
             if *first.key() > self.known {
@@ -328,36 +329,36 @@ impl Writing {
                 .filter(|logged| logged.csn > self.known)
                 .collect();
             if !events.is_empty() && self.keep(None, events, || None).is_err() {
-                // The waiting caller reads these events again.
+                // The waiting caller will read these events again.
                 return;
             }
         }
     }
 }
 
-/// The content of all journals for one epoch.
+/// The contents of all journals for one epoch.
 #[derive(Debug, Default)]
 pub struct Found {
     /// Events by number.
     pub events: BTreeMap<Csn, Logged>,
-    /// Texts by name, of answered and unanswered requests.
+    /// Blobs by name, from both answered and unanswered requests.
     pub blobs: HashMap<String, Vec<u8>>,
 }
 
 impl Found {
-    /// Returns the number of the last event; 0 when there is none.
+    /// Returns the number of the last event, or 0 if there are no events.
     #[must_use]
     pub fn last(&self) -> Csn {
         self.events.last_key_value().map_or(Csn(0), |(csn, _)| *csn)
     }
 }
 
-/// Reads all journals. Records that are written afterwards do not count, because the mode has changed already.
+/// Reads all journals. Records written after this don't count, because the mode has already changed.
 ///
 /// # Errors
-/// `Unavailable` when a journal cannot be read.
+/// `Unavailable` if a journal can't be read.
 pub fn read_all(namespace: &Namespace, epoch: Epoch) -> Result<Found> {
-    // With the fence in `note`: either this finds an event, or the process that writes it finds the new mode word.
+    // Pairs with the fence in `note`: either we see an event, or the process that wrote it sees the new mode word.
     fence(Ordering::SeqCst);
     let mut found = Found::default();
     for record in slot::read_all(namespace.files())? {
@@ -378,7 +379,7 @@ pub fn read_all(namespace: &Namespace, epoch: Epoch) -> Result<Found> {
     Ok(found)
 }
 
-/// Returns how far the journals of an epoch go, for status output. The true value may be higher.
+/// Returns the last journaled event of an epoch, for status output. The true value may be higher.
 #[must_use]
 pub fn known(namespace: &Namespace, epoch: Epoch) -> Option<Csn> {
     Watermarks::open(&namespace.files().watermarks)
@@ -386,7 +387,7 @@ pub fn known(namespace: &Namespace, epoch: Epoch) -> Option<Csn> {
         .get(Watermark::Known, epoch)
 }
 
-/// Returns the bytes in all journals, and the number of journals that belong to living processes, for status output.
+/// Returns the total size of the journals in bytes, and how many belong to running processes, for status output.
 #[must_use]
 pub fn size(namespace: &Namespace) -> (u64, usize) {
     slot::size(namespace.files())

@@ -1,9 +1,9 @@
-//! This host's part of the failover between Redis and the files; `docs/internals/failover.md` describes the protocol.
+//! This host's side of the failover between Redis and SQLite. `docs/internals/failover.md` describes the protocol.
 //!
-//! While Redis serves, each process writes its answers to a [`journal`], and a [`replica`] follows the log of Redis.
-//! [`watermarks`] tell how far both go. Without journals, [`seen_changes`] tells what the host has seen. [`mode`]
-//! switches the engine, and [`mode_watch`] notices the switch. [`redis_health`] stores since when Redis is healthy
-//! again.
+//! While Redis is active, each process writes the replies it gets to a [`journal`], and a [`replica`] follows Redis's
+//! log. [`watermarks`] track the progress of both. If there are no journals, [`seen_changes`] tracks what the host has
+//! seen. [`mode`] switches backends, and [`mode_watch`] detects the switch. [`redis_health`] records when Redis
+//! recovered.
 
 pub mod journal;
 pub(crate) mod mode;

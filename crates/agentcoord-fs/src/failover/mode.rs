@@ -1,8 +1,8 @@
-//! Changes the mode, which says what engine is active on this host: the mode row (the truth) and the mode word (its
-//! published copy). [`agentcoord_core::mode`] defines what the changes mean.
+//! Changes the mode, which says which backend is active on this host. The mode row is the source of truth, and the mode
+//! word is its published copy. [`agentcoord_core::mode`] defines what the changes mean.
 //!
-//! A change is made under the mode lock and in one order: row, then word. A process that finds the two to differ takes
-//! the lock and publishes the row again, so a change completes even if the process that began it has ended.
+//! Every change is made under the mode lock, first to the row and then to the word. A process that sees a mismatch
+//! takes the lock and republishes the row, so a change completes even if the process that started it has died.
 
 use std::fs::File;
 use std::sync::atomic::{Ordering, fence};
@@ -18,7 +18,7 @@ use crate::error::Fault;
 use crate::namespace::Namespace;
 use crate::sqlite::mode_row;
 
-/// The lock that is needed to change the mode. Released on drop.
+/// The lock that you must hold to change the mode. It's released on drop.
 #[derive(Debug)]
 pub struct ModeLock {
     namespace: Namespace,
@@ -26,20 +26,21 @@ pub struct ModeLock {
     _file: Option<File>,
 }
 
-/// Result of a failover.
+/// The result of a failover.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Installed {
-    /// The row in force.
+    /// The mode row that's now in effect.
     pub row: ModeRow,
-    /// Number of events that the journals had beyond the replica.
+    /// The number of events that were in the journals but not yet in the replica.
     pub carried: usize,
 }
 
 impl ModeLock {
-    /// Waits for the lock, at most 10 s.
+    /// Waits up to 10 seconds for the lock.
     ///
     /// # Errors
-    /// `Unavailable`, with the process that holds the lock. The lock is never broken; it ends with its process.
+    /// `Unavailable` on a timeout, naming the process that holds the lock. The lock is never broken, but it's released
+    /// when that process exits.
     pub fn take(namespace: &Namespace) -> Result<Self> {
         let lock = Self {
             namespace: namespace.clone(),
@@ -53,7 +54,7 @@ impl ModeLock {
         &self.namespace
     }
 
-    /// Returns the row of the database; none when there is no database.
+    /// Returns the database's mode row, or `None` if there's no database.
     pub fn row(&self) -> Result<Option<ModeRow>> {
         let row = self.namespace.row()?;
         if !self.namespace.database().exists()? {
@@ -62,20 +63,21 @@ impl ModeLock {
         Ok(row)
     }
 
-    /// Writes the row durably, then the word. Once the row is written it is in force, even if writing the word fails.
+    /// Durably writes the row, and then the word. The row takes effect once it's written, even if writing the word
+    /// fails.
     ///
     /// # Errors
-    /// `Refused` when the row's epoch is lower than the current one or does not fit a fencing token.
+    /// `Refused` if the row's epoch is lower than the current one, or doesn't fit in a fencing token.
     pub fn write(&self, row: &ModeRow) -> Result<()> {
         if row.epoch.0 >= TOKEN_LIMIT / TOKENS_OF_EPOCH {
-            return Err(refused(format!("epoch {} does not fit a fencing token", row.epoch)));
+            return Err(refused(format!("epoch {} is too large for a fencing token", row.epoch)));
         }
         self.namespace.database().create()?;
         self.namespace
             .database()
             .write_durably("write the mode", |txn| match mode_row::read(txn)? {
                 Some(old) if old.epoch > row.epoch => Err(refused(format!(
-                    "epoch {} is over, {} is in force",
+                    "epoch {} is over; the current epoch is {}",
                     row.epoch, old.epoch
                 ))),
                 _ => mode_row::write(txn, row),
@@ -86,10 +88,11 @@ impl ModeLock {
         Ok(self.namespace.mode_file().write(row.word())?)
     }
 
-    /// Returns the row in force, and writes the word again when it differs. This completes a change if its process
-    /// ended between the two.
+    /// Returns the row that's in effect, and rewrites the word if it doesn't match. This completes a change whose
+    /// process died between the two writes.
     ///
-    /// No row is in force when the word names a later epoch that has served: the database is then a restored backup.
+    /// Returns `None` if the word names a later epoch that has been active, because that means the database was
+    /// restored from a backup.
     pub fn publish(&self) -> Result<Option<ModeRow>> {
         let (Some(row), word) = (self.row()?, self.namespace.word()) else {
             return Ok(None);
@@ -103,15 +106,15 @@ impl ModeLock {
         Ok(Some(row))
     }
 
-    /// Completes a failover: applies the events that the journals have beyond the replica and lets the files serve, in
-    /// one transaction; then publishes the mode. The time to live of every session starts again, because the journals
-    /// hold no heartbeats. Does nothing when the failover is already complete.
+    /// Completes a failover. In one transaction, this applies the journaled events that the replica is missing and
+    /// makes SQLite the active backend. It then publishes the mode. Every session's TTL restarts, because heartbeats
+    /// aren't journaled. Does nothing if the failover is already complete.
     ///
     /// # Errors
-    /// `Unavailable`, with the gap, when an event is missing in the journals. The files do not serve then, because later
-    /// events were acknowledged.
+    /// `Unavailable`, naming the gap, if an event is missing from the journals. SQLite doesn't take over in that case,
+    /// because later events have been acknowledged.
     pub fn install(&self, found: Found, reading: &Reading, audit: &str) -> Result<Installed> {
-        let installed = self.namespace.database().write_durably("take over", |txn| {
+        let installed = self.namespace.database().write_durably("fail over to SQLite", |txn| {
             let preparing = mode_row::read(txn)?.ok_or(Fault::NoMode)?;
             let Some(serving) = preparing.finish_failover() else {
                 return Ok(Installed {

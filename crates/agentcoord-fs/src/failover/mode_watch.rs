@@ -1,4 +1,4 @@
-//! Notifies a process when the mode of its namespace changes, so that its waits continue on the next engine.
+//! Notifies a process when its namespace's mode changes, so that it can resume waiting on the new backend.
 
 use std::time::Duration;
 
@@ -9,20 +9,20 @@ use crate::error::Fault;
 use crate::ipc::signals;
 use crate::namespace::Namespace;
 
-/// Time between two reads of the mode word without a notification.
+/// How long to wait for a notification before reading the mode word anyway.
 const SAFETY: Duration = Duration::from_secs(5);
 
-/// A thread that reads the mode word whenever its file is written. Ends on drop.
+/// A thread that reads the mode word whenever its file is written to. It stops on drop.
 #[derive(Debug)]
 pub struct ModeWatch {
     _thread: Waker,
 }
 
 impl ModeWatch {
-    /// Calls `changed` from its thread after every change of the word. `changed` must not block.
+    /// Starts a thread that calls `changed` whenever the word changes. `changed` must not block.
     ///
     /// # Errors
-    /// `Unavailable` when no thread can be started.
+    /// `Unavailable` if the thread can't be started.
     pub fn start(namespace: &Namespace, changed: impl Fn() + Send + 'static) -> Result<Self> {
         let path = &namespace.files().mode;
         let (waker, mut listener) = signals::listen(path)?;
@@ -37,7 +37,7 @@ impl ModeWatch {
             }
         };
         let started = std::thread::Builder::new().name("agentcoord-mode".into()).spawn(thread);
-        drop(started.map_err(Fault::io("start a thread that watches", path))?);
+        drop(started.map_err(Fault::io("start a thread to watch", path))?);
         Ok(Self { _thread: waker })
     }
 }

@@ -1,4 +1,4 @@
-//! The state of Redis as short-lived commands have seen it, stored for the next command.
+//! Redis's health as last observed by a short-lived command, saved for the next one.
 
 use agentcoord_core::Result;
 use agentcoord_core::time::Reading;
@@ -8,17 +8,17 @@ use crate::error::Fault;
 use crate::namespace::Namespace;
 use crate::open;
 
-/// The state of Redis at the last check.
+/// Redis's health at the last check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RedisHealth {
-    /// Time of the last check, in milliseconds of the boot clock.
+    /// The time of the last check, in milliseconds on the boot clock.
     pub looked: u64,
-    /// Since when Redis is healthy; none: it was not healthy.
+    /// When Redis became healthy, or `None` if it was unhealthy.
     pub since: Option<u64>,
 }
 
 impl RedisHealth {
-    /// Returns the state that a command has stored since this boot.
+    /// Returns the saved health, if a command has saved it since the machine booted.
     #[must_use]
     pub fn read(namespace: &Namespace, now: &Reading) -> Option<Self> {
         let text = open::text(&namespace.files().redis_health).ok()??;
@@ -31,7 +31,7 @@ impl RedisHealth {
         })
     }
 
-    /// Stores the state for the next command.
+    /// Saves the health for the next command.
     pub fn write(self, namespace: &Namespace, now: &Reading) -> Result<()> {
         let path = &namespace.files().redis_health;
         let since = self.since.map(|since| since.to_string()).unwrap_or_default();

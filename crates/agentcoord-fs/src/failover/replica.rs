@@ -1,7 +1,7 @@
-//! The files as a replica of Redis: events are applied in order, a snapshot replaces the whole state, and a failover
-//! lets the files serve.
+//! SQLite as a replica of Redis. Events are applied in order, a snapshot replaces the whole state, and a failover makes
+//! the replica the active backend.
 //!
-//! Every transaction checks the mode row first, so that a batch that was read before a switch is not applied after it.
+//! Every transaction checks the mode row first, so a batch that was read before a switch is never applied after it.
 
 use std::collections::HashMap;
 
@@ -25,7 +25,7 @@ use crate::sqlite::reads::read_blob;
 use crate::sqlite::rows::{SqliteRows, read_entries, read_state};
 use crate::sqlite::{mode_row, snapshot};
 
-/// Applies the events of Redis to the files.
+/// Applies events from Redis to the SQLite database.
 #[derive(Debug)]
 pub struct Replica {
     namespace: Namespace,
@@ -34,7 +34,7 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Opens the files as a replica; applies nothing yet.
+    /// Opens the database as a replica, without applying anything yet.
     pub fn open(namespace: &Namespace, durability: Durability) -> Result<Self> {
         let conn = namespace.database().connect(durability)?;
         let watermarks = Watermarks::open(&namespace.files().watermarks)?;
@@ -45,11 +45,11 @@ impl Replica {
         })
     }
 
-    /// Replaces the replica with a state of an epoch that was read while other processes wrote. The events after it
-    /// make it consistent.
+    /// Replaces the replica's contents with a snapshot from `epoch`. Other processes may have been writing while the
+    /// snapshot was read, so it only becomes consistent once the events that follow it are applied.
     ///
     /// # Errors
-    /// `Fenced` when that epoch is over; `Corrupt` or `Unavailable`. On an error nothing was written.
+    /// `Fenced` if that epoch is over, and otherwise `Corrupt` or `Unavailable`. Nothing is written on error.
     pub fn begin_anew(&mut self, epoch: Epoch, snapshot: Snapshot) -> Result<()> {
         self.namespace
             .database()
@@ -59,17 +59,17 @@ impl Replica {
             })
     }
 
-    /// Applies events of an epoch, and returns how far the replica goes then. Events that the replica has are skipped,
-    /// and events that are missing before the first one are read from the journals. `blobs` are the texts that the
-    /// events have stored.
+    /// Applies an epoch's events, and returns the replica's new last event. Events that the replica already has are
+    /// skipped, and any that are missing before the first one are read from the journals. `blobs` holds the blobs that
+    /// the events stored.
     ///
     /// # Errors
-    /// `Fenced` when that epoch is over; `Corrupt`, with the [`Gap`], when an event is missing. On an error nothing was
-    /// applied.
+    /// `Fenced` if that epoch is over, or `Corrupt` with the [`Gap`] if an event is missing. Nothing is applied on
+    /// error.
     pub fn apply(&mut self, epoch: Epoch, mut events: Vec<Logged>, mut blobs: HashMap<String, Vec<u8>>) -> Result<Csn> {
         let last = self.namespace.csn()?;
         if events.first().is_some_and(|first| first.csn.0 > last.0 + 1) {
-            // Redis keeps a limited number of events. This host has journaled all that it has seen.
+            // Redis only keeps a limited number of events, but this host has journaled every one it has seen.
             let mut found = journal::read_all(&self.namespace, epoch)?;
             found.events.extend(events.drain(..).map(|logged| (logged.csn, logged)));
             let missing = |gap: Gap| Error::corrupt("journals", gap);
@@ -81,7 +81,7 @@ impl Replica {
             apply_all(txn, &events, &blobs)
         })?;
         failpoint::reached("replica/applied");
-        // After the commit, because journals forget what the mark covers.
+        // This must follow the commit, because journals discard everything up to the watermark.
         self.watermarks.set(Watermark::Replica, epoch, last);
         Ok(last)
     }
@@ -108,7 +108,7 @@ fn apply_all(txn: &Transaction<'_>, events: &[Logged], blobs: &HashMap<String, V
         }
         replica::apply(&mut rows, logged, |name| match blobs.get(name) {
             Some(bytes) => Ok(Some(bytes.clone())),
-            // A snapshot that was read while others wrote may have brought it already.
+            // A snapshot that was read during concurrent writes may already contain the blob.
             None => read_blob(txn, name),
         })?;
         last = logged.csn;
@@ -117,8 +117,8 @@ fn apply_all(txn: &Transaction<'_>, events: &[Logged], blobs: &HashMap<String, V
     Ok(last)
 }
 
-/// Applies the events that the journals have beyond the replica, and returns their number. Revives the sessions, and
-/// writes an entry to the audit log.
+/// Applies the journaled events that the replica is missing, and returns how many there were. Also refreshes the
+/// sessions' heartbeats, and writes an audit log entry.
 pub(super) fn complete_failover(
     txn: &Transaction<'_>,
     epoch: Epoch,
@@ -148,7 +148,7 @@ pub(super) fn complete_failover(
 
 fn lost(last: Csn, gap: Gap) -> Error {
     let reason = format!(
-        "the local files end at change {last}, and changes {} to {} are missing from the journals; start Redis again \
+        "SQLite only has changes up to {last}, and changes {} to {} are missing from the journals; restart Redis \
          and run `agentcoord store use sqlite`",
         gap.from, gap.to
     );
@@ -158,7 +158,7 @@ fn lost(last: Csn, gap: Gap) -> Error {
     }
 }
 
-/// Gives every live session a heartbeat with the current time.
+/// Sets every live session's heartbeat to the current time.
 fn revive(txn: &Transaction<'_>, rows: &mut SqliteRows<'_>, reading: &Reading, epoch: Epoch) -> Result<()> {
     let mut state = rows.state()?;
     state.advance(reading, epoch);

@@ -1,4 +1,5 @@
-//! The last change that this host knows of a Redis without journals. A server that knows less has lost data.
+//! Tracks the last change that this host has seen in Redis when it keeps no journals. A server that's behind this point
+//! has lost data.
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::{Csn, Epoch};
@@ -6,7 +7,7 @@ use agentcoord_core::ids::{Csn, Epoch};
 use super::watermarks::{Watermark, Watermarks};
 use crate::namespace::Namespace;
 
-/// The last change of one epoch that any process of this host has seen.
+/// The last change that any process on this host has seen in one epoch.
 #[derive(Debug)]
 pub struct SeenChanges {
     watermarks: Watermarks,
@@ -14,10 +15,10 @@ pub struct SeenChanges {
 }
 
 impl SeenChanges {
-    /// Opens the mark of an epoch.
+    /// Opens the watermark for an epoch.
     ///
     /// # Errors
-    /// When the file cannot be opened.
+    /// Fails if the file can't be opened.
     pub fn open(namespace: &Namespace, epoch: Epoch) -> Result<Self> {
         Ok(Self {
             watermarks: Watermarks::open(&namespace.files().watermarks)?,
@@ -25,13 +26,13 @@ impl SeenChanges {
         })
     }
 
-    /// Returns the last change; none when this host has seen none.
+    /// Returns the last change, or `None` if this host hasn't seen any.
     #[must_use]
     pub fn last(&self) -> Option<Csn> {
         self.watermarks.get(Watermark::Seen, self.epoch)
     }
 
-    /// Records a change, if it is the last one.
+    /// Records a change, if it's the newest so far.
     pub fn add(&self, csn: Csn) {
         if self.last().is_none_or(|last| last < csn) {
             self.watermarks.set(Watermark::Seen, self.epoch, csn);

@@ -1,6 +1,8 @@
-//! How far this host has or knows the log of Redis: small marks in a file that all its processes share.
+//! Watermarks that track how much of Redis's log this host has stored or seen. All its processes share them in one
+//! file.
 //!
-//! A mark can lag but never leads. Two processes that write at once may set it back, which only costs repeated events.
+//! A watermark can lag behind, but it never runs ahead. Concurrent writes may move it back, which only causes some
+//! events to be repeated.
 
 use std::fs::File;
 use std::path::Path;
@@ -11,7 +13,7 @@ use agentcoord_system::files::FileExt;
 use crate::error::Fault;
 use crate::open;
 
-/// Bytes of a mark: epoch, csn, and a checksum of both.
+/// The size of a watermark in bytes: an epoch, a CSN, and a checksum of both.
 const MARK: usize = 24;
 
 #[derive(Debug)]
@@ -21,11 +23,11 @@ pub(crate) struct Watermarks {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Watermark {
-    /// The last event that the journals and the replica have together.
+    /// The last event that the journals and the replica cover between them.
     Known = 0,
     /// The last event that the replica has committed.
     Replica = 1,
-    /// The last event that an answer has shown, when this host keeps no journals.
+    /// The last event seen in a reply, if this host keeps no journals.
     Seen = 2,
 }
 
@@ -36,7 +38,7 @@ impl Watermarks {
         })
     }
 
-    /// Returns the mark of an epoch; none when the mark belongs to another epoch, is torn, or was not written yet.
+    /// Returns an epoch's watermark, or `None` if it belongs to another epoch, is torn, or hasn't been written yet.
     pub(crate) fn get(&self, mark: Watermark, epoch: Epoch) -> Option<Csn> {
         let mut bytes = [0; MARK];
         self.file.read_exact_at(&mut bytes, mark as u64 * MARK as u64).ok()?;
@@ -45,7 +47,7 @@ impl Watermarks {
         (of == epoch.0 && sum == check(of, csn)).then_some(Csn(csn))
     }
 
-    /// Sets a mark. A failed write is ignored, because the mark then only lags.
+    /// Sets a watermark. A failed write is safe to ignore, because it only makes the watermark lag.
     pub(crate) fn set(&self, mark: Watermark, epoch: Epoch, csn: Csn) {
         let mut bytes = [0; MARK];
         for (at, number) in [epoch.0, csn.0, check(epoch.0, csn.0)].into_iter().enumerate() {
@@ -55,8 +57,7 @@ impl Watermarks {
     }
 }
 
-/// Returns a checksum that changes with every single bit of the numbers, so that a mark mixed from two writes is
-/// rejected.
+/// Returns a checksum that depends on every bit of both numbers, so that a mix of two writes is rejected.
 fn check(epoch: u64, csn: u64) -> u64 {
     (epoch.rotate_left(32) ^ csn).wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1
 }

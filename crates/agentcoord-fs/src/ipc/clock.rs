@@ -1,18 +1,18 @@
-//! The clocks of this machine.
+//! This machine's clocks.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use agentcoord_core::time::{Clock, Reading, millis};
 use agentcoord_system::machine;
 
-/// The wall clock and the boot clock of the machine.
+/// The machine's wall clock and boot clock.
 #[derive(Clone, Debug)]
 pub struct SystemClock {
     boot_id: String,
 }
 
 impl SystemClock {
-    /// Creates the clock, and reads the id of this boot.
+    /// Creates the clock, and reads the current boot ID.
     #[must_use]
     pub fn new() -> Self {
         Self {

@@ -1,10 +1,10 @@
-//! Exclusive file locks with a bounded wait, taken in sequence.
+//! Exclusive file locks that are granted in order, with a timeout.
 //!
-//! A lock has one or more lock files, in order. Taking it locks each file in turn and releases the one before, so
-//! only one process at a time competes for the last file. The system grants a lock roughly in order of arrival but has no
-//! time-out, and repeated attempts would lose the place in the queue. A separate thread therefore waits for the lock,
-//! started at the first contention, and the caller can stop waiting for the thread. Locks end with their process and
-//! are never broken.
+//! A lock consists of one or more lock files. A caller locks each file in turn and releases the previous one, so only
+//! one process at a time competes for the last file. The OS grants locks in roughly the order they were requested, but
+//! it offers no timeout, and polling would lose our place in the queue. So the first time a lock is contended, we start
+//! a thread to do the waiting, and the caller waits for that thread with a timeout. Locks are released when their
+//! process exits, and are never broken.
 
 use std::fs::File;
 use std::io;
@@ -21,14 +21,14 @@ use super::file_lock::{is_locked, uninterrupted};
 use crate::error::Fault;
 use crate::open;
 
-/// Longest wait for a lock.
+/// The longest that a caller waits for a lock.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Length of the pid that is written to a file.
+/// The size in bytes of the PID that's written to a lock file.
 const PID_BYTES: usize = 11;
 
 type Outcome = Result<LockFiles, Failure>;
-/// The place of a lock file in the list, and why it could not be locked.
+/// The index of a lock file, and why it couldn't be locked.
 type Failure = (usize, io::Error);
 
 /// A lock, shared by all threads of a process.
@@ -37,15 +37,15 @@ pub(crate) struct FairFileLock {
     what: &'static str,
     paths: Vec<PathBuf>,
     patience: Duration,
-    /// Slots that are not in use. The next caller reuses one, so the number of threads and open files never exceeds
-    /// the largest number of callers at one time.
+    /// Idle slots. The next caller reuses one, so the number of threads and open files is bounded by the peak number of
+    /// concurrent callers.
     slots: Mutex<Vec<Slot>>,
 }
 
 /// The open lock files and the waiting thread that one caller needs.
 #[derive(Debug, Default)]
 struct Slot {
-    /// Open files; none while they are locked or waited for.
+    /// The open files, or `None` while they're locked or being waited for.
     idle: Option<LockFiles>,
     thread: Option<WaiterThread>,
 }
@@ -53,7 +53,7 @@ struct Slot {
 #[derive(Debug)]
 struct WaiterThread {
     jobs: Sender<LockFiles>,
-    /// The caller that the thread waits for; its `waits` is none after it gave up.
+    /// The caller that the thread is waiting on behalf of. Its `waits` is `None` once it has given up.
     request: Arc<Mutex<Request>>,
 }
 
@@ -63,11 +63,11 @@ struct Request {
     under_way: bool,
 }
 
-/// Open lock files. A caller goes through them in order, and can go on where it was interrupted.
+/// The open lock files. A caller locks them in order, and can resume where it was interrupted.
 #[derive(Debug, Default)]
 struct LockFiles {
     all: Vec<File>,
-    /// The number of files that were locked. The last of them still is.
+    /// How many files have been locked so far. Only the last of them is still locked.
     passed: usize,
 }
 
@@ -80,7 +80,7 @@ pub(crate) struct Guard<'g> {
 }
 
 impl FairFileLock {
-    /// Creates a lock; `what` names the busy thing in an error.
+    /// Creates a lock. `what` names the protected resource in error messages.
     pub(crate) fn new(what: &'static str, paths: Vec<PathBuf>) -> Self {
         Self {
             what,
@@ -90,13 +90,13 @@ impl FairFileLock {
         }
     }
 
-    /// Locks the last file, and waits at most as long as `patience`.
+    /// Locks the last file, waiting no longer than `patience`.
     pub(crate) fn lock(&self) -> Result<Guard<'_>, Fault> {
         let mut guard = self.guard();
         let slot = &mut guard.slot;
         guard.files = match self.attempt(slot)? {
             Some(files) => files,
-            // Files that the thread did not get are closed, because some may be locked.
+            // If the wait fails, close any files that the thread didn't take, because some may be locked.
             None => self.wait(slot).inspect_err(|_| slot.idle = None)?,
         };
         guard.files.all.last().into_iter().for_each(sign);
@@ -123,10 +123,10 @@ impl FairFileLock {
         }
     }
 
-    /// Returns the locked files; none when the caller has to wait. Then some of the idle files may be locked, and the
-    /// thread continues from there.
+    /// Returns the locked files, or `None` if the caller has to wait. In that case some of the idle files may be
+    /// locked, and the thread picks up from there.
     fn attempt(&self, slot: &mut Slot) -> Result<Option<LockFiles>, Fault> {
-        // The thread still waits for a caller that gave up, and this one takes over its place in the queue.
+        // The thread is still waiting on behalf of a caller that gave up, so we inherit its place in the queue.
         if slot.thread.as_ref().is_some_and(WaiterThread::is_under_way) {
             return Ok(None);
         }
@@ -155,7 +155,7 @@ impl FairFileLock {
         }
     }
 
-    /// Waits for the thread, which may still wait for the files of a caller that gave up.
+    /// Waits for the thread, which may still be trying to lock the files of a caller that gave up.
     fn wait(&self, slot: &mut Slot) -> Result<LockFiles, Fault> {
         let thread = match &mut slot.thread {
             Some(thread) => thread,
@@ -166,11 +166,11 @@ impl FairFileLock {
             Ok(outcome) => Some(outcome),
             Err(RecvTimeoutError::Timeout) => {
                 thread.give_up();
-                // The answer may have arrived between the time-out and giving up.
+                // The result may have arrived between timing out and giving up.
                 answer.try_recv().ok()
             }
             Err(RecvTimeoutError::Disconnected) => {
-                // The next caller starts another thread.
+                // The next caller will start a new thread.
                 slot.thread = None;
                 None
             }
@@ -184,7 +184,7 @@ impl FairFileLock {
         Fault::io("lock", &self.paths[file])(error)
     }
 
-    /// Returns an error with the process that holds the last file, or else the last file that is locked.
+    /// Returns an error that names the process holding the last locked file.
     fn stuck(&self) -> Fault {
         let held = self.paths.iter().rev().find(|path| is_locked(path) == Some(true));
         let pid = held
@@ -199,7 +199,7 @@ impl FairFileLock {
 }
 
 impl Guard<'_> {
-    /// Returns the last file, which stays locked for as long as the file is open.
+    /// Returns the last file, which stays locked until it's closed.
     pub(crate) fn keep(mut self) -> Option<File> {
         std::mem::take(&mut self.files).all.pop()
     }
@@ -216,7 +216,7 @@ impl Drop for Guard<'_> {
 }
 
 impl WaiterThread {
-    /// Starts the thread. An error names `path`.
+    /// Starts the thread. `path` is only used in error messages.
     fn start(path: &Path) -> Result<Self, Fault> {
         let (jobs, inbox) = mpsc::channel::<LockFiles>();
         let request = Arc::new(Mutex::new(Request::default()));
@@ -235,7 +235,7 @@ impl WaiterThread {
         let started = std::thread::Builder::new()
             .name("agentcoord-flock".into())
             .spawn(thread);
-        drop(started.map_err(Fault::io("start a thread that locks", path))?);
+        drop(started.map_err(Fault::io("start a thread to lock", path))?);
         Ok(Self { jobs, request })
     }
 
@@ -243,11 +243,11 @@ impl WaiterThread {
         self.request.lock().under_way
     }
 
-    /// Returns where the outcome arrives. The thread gets `files` unless it still waits for earlier ones.
+    /// Returns a receiver for the outcome. `files` is sent to the thread, unless it's still waiting for earlier ones.
     fn ask(&self, files: impl FnOnce() -> Result<LockFiles, Fault>) -> Result<Receiver<Outcome>, Fault> {
         let (waits, answer) = mpsc::channel();
         let mut request = self.request.lock();
-        // A thread that has ended gets no request, so the receiver is disconnected.
+        // If the thread has exited, the sender isn't stored, so the receiver is disconnected.
         let under_way = request.under_way || self.jobs.send(files()?).is_ok();
         *request = Request {
             waits: under_way.then_some(waits),
@@ -262,7 +262,7 @@ impl WaiterThread {
 }
 
 impl LockFiles {
-    /// Locks each file and releases the one before.
+    /// Locks each file in turn, releasing the previous one.
     fn lock(&mut self, lock: impl Fn(&File) -> io::Result<()>) -> Result<(), Failure> {
         while let Some(file) = self.all.get(self.passed) {
             let at = self.passed;
@@ -271,7 +271,7 @@ impl LockFiles {
             if self.passed < self.all.len() {
                 sign(file);
             }
-            // Released only once the next file is locked, so that no process can overtake this one.
+            // Hold each file until the next one is locked, so that no other process can jump the queue.
             if at > 0 {
                 locks::unlock(&self.all[at - 1]).map_err(|error| (at - 1, error))?;
             }
@@ -279,15 +279,15 @@ impl LockFiles {
         Ok(())
     }
 
-    /// Unlocks the files to use them again. Returns none if that fails: they are closed then, which unlocks them too.
+    /// Unlocks the files for reuse. If that fails, this returns `None` and closes them, which also unlocks them.
     fn unlocked(self) -> Option<Self> {
         let is_free = self.passed == 0 || locks::unlock(&self.all[self.passed - 1]).is_ok();
         is_free.then_some(Self { passed: 0, ..self })
     }
 }
 
-/// Writes the pid into the file, for the error of a caller that times out. The pid is only informative, so a full disk
-/// does not matter.
+/// Writes our PID to the file, so that a caller that times out can report it. It's only informational, so a failed
+/// write (on a full disk, say) doesn't matter.
 fn sign(file: &File) {
     let pid = format!("{:<width$}\n", std::process::id(), width = PID_BYTES - 1);
     drop(file.write_all_at(pid.as_bytes(), 0));

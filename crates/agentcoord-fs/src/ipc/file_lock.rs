@@ -1,4 +1,4 @@
-//! Locks on files. A lock ends when its file is closed, and so with its process.
+//! File locks. A lock is released when its file is closed, so it never outlives its process.
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -9,7 +9,7 @@ use agentcoord_system::locks;
 use crate::error::Fault;
 use crate::open;
 
-/// Opens a file, and waits until it is locked. Creates the file when it does not exist.
+/// Opens a file, creating it if necessary, and waits for an exclusive lock on it.
 pub(crate) fn lock(path: &Path) -> Result<File, Fault> {
     wait(open::file(path)?, path, locks::lock)
 }
@@ -18,19 +18,19 @@ pub(crate) fn lock_directory(path: &Path) -> Result<File, Fault> {
     wait(open::directory_lock(path)?, path, locks::lock)
 }
 
-/// Waits until a file is locked together with others that share its lock.
+/// Waits for a shared lock on a file.
 pub(crate) fn share(path: &Path) -> Result<File, Fault> {
     wait(open::file(path)?, path, locks::lock_shared)
 }
 
-/// Does the same as [`share`], but creates no file; returns none when it does not exist.
+/// Like [`share`], but returns `None` instead of creating a missing file.
 pub(crate) fn share_existing(path: &Path) -> Result<Option<File>, Fault> {
     open::existing(path)?
         .map(|file| wait(file, path, locks::lock_shared))
         .transpose()
 }
 
-/// Locks a file; returns none when another process has locked it.
+/// Locks a file, or returns `None` if another process has it locked.
 pub(crate) fn lock_if_free(path: &Path) -> Result<Option<File>, Fault> {
     let file = open::file(path)?;
     match locks::try_lock(&file) {
@@ -40,7 +40,7 @@ pub(crate) fn lock_if_free(path: &Path) -> Result<Option<File>, Fault> {
     }
 }
 
-/// Returns whether a process has locked a file; none when the file does not exist or cannot be read.
+/// Returns whether a process has a file locked, or `None` if the file is missing or unreadable.
 pub(crate) fn is_locked(path: &Path) -> Option<bool> {
     match locks::try_lock_shared(&open::existing(path).ok()??) {
         Ok(()) => Some(false),
@@ -54,7 +54,7 @@ fn wait(file: File, path: &Path, lock: fn(&File) -> io::Result<()>) -> Result<Fi
     Ok(file)
 }
 
-/// Repeats a wait that a signal has interrupted.
+/// Retries a wait that was interrupted by a signal.
 pub(super) fn uninterrupted(wait: impl Fn() -> io::Result<()>) -> io::Result<()> {
     loop {
         match wait() {

@@ -1,8 +1,8 @@
-//! What the processes of one host tell each other without a server.
+//! Communication between the processes on one host, without a server.
 //!
-//! [`file_lock`] and [`fair_file_lock`] lock files. [`signals`] notifies waiters of commits: those of this process
-//! through their [`subscriber`], others through a file. [`mode_word`] publishes the active engine. [`process`] tells
-//! which processes live, and [`clock`] reads a clock that all of them share.
+//! [`file_lock`] and [`fair_file_lock`] lock files. [`signals`] notifies waiters of commits, through their
+//! [`subscriber`] if they're in this process and through a file otherwise. [`mode_word`] publishes the active backend.
+//! [`process`] checks which processes are alive, and [`clock`] reads a clock that they all share.
 
 pub(crate) mod clock;
 pub(crate) mod fair_file_lock;

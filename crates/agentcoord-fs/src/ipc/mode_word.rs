@@ -1,5 +1,4 @@
-//! The mode word: a copy of the most important fields of the mode row, in 8 bytes that every process reads before it
-//! acts.
+//! The mode word: an 8-byte copy of the mode row's most important fields, which every process reads before it acts.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -11,7 +10,7 @@ use agentcoord_system::files::{self, FileExt};
 use crate::error::Fault;
 use crate::open;
 
-/// Format version of the word. A word of another format is ignored, and the row is read instead.
+/// The word's format version. A word in any other format is ignored, and the row is read instead.
 const FORM: u8 = 1;
 
 #[derive(Debug)]
@@ -28,9 +27,10 @@ impl ModeFile {
         })
     }
 
-    /// Reads the word; none when it was not written yet, is torn or has another format. The row decides then.
+    /// Reads the word. Returns `None` if it hasn't been written yet, is torn or is in another format, in which case the
+    /// row is authoritative.
     ///
-    /// A removed file has no word either, so two processes never serve two stores of one name.
+    /// A deleted file also yields `None`, so two processes never use different databases under the same name.
     pub(crate) fn read(&self) -> Option<ModeWord> {
         let mut bytes = [0; 8];
         if !files::is_named(&self.file) {
@@ -40,8 +40,8 @@ impl ModeFile {
         decode(bytes)
     }
 
-    /// Writes the word to the disk: after a power cut an old word beside a new row would send writes to the wrong
-    /// engine.
+    /// Writes the word and syncs it to disk. Otherwise a power failure could leave an old word next to a new row, which
+    /// would send writes to the wrong backend.
     pub(crate) fn write(&self, word: ModeWord) -> Result<(), Fault> {
         let written = self
             .file
@@ -52,7 +52,8 @@ impl ModeFile {
 }
 
 fn encode(word: ModeWord) -> [u8; 8] {
-    // An epoch that does not fit would be no fencing token either. Its word differs from its row, which decides then.
+    // An epoch that doesn't fit here wouldn't fit in a fencing token either. Its word won't match the row, so the row
+    // wins.
     let [a, b, c, d] = u32::try_from(word.epoch.0).unwrap_or(u32::MAX).to_le_bytes();
     let mut bytes = [a, b, c, d, word.engine.number(), word.phase.number(), FORM, 0];
     bytes[7] = check(&bytes[..7]);
@@ -72,7 +73,7 @@ fn decode(bytes: [u8; 8]) -> Option<ModeWord> {
     })
 }
 
-/// Returns a CRC-8 (polynomial 0x07) that starts at 1, so that a file of zeros is not a word.
+/// Returns a CRC-8 (polynomial 0x07). It starts at 1, so that a file of zeros isn't a valid word.
 fn check(bytes: &[u8]) -> u8 {
     bytes.iter().fold(1, |crc, byte| {
         (0..8).fold(crc ^ byte, |c: u8, _| (c << 1) ^ if c & 0x80 == 0 { 0 } else { 7 })

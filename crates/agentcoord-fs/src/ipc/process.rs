@@ -1,4 +1,4 @@
-//! Identity and liveness of processes of this machine.
+//! Identifies processes on this machine, and checks whether they're alive.
 
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
@@ -8,39 +8,39 @@ use agentcoord_system::machine::{self, boot_id, machine_id, pid_namespace};
 use agentcoord_system::processes::{self, End, Stat, command_line};
 use sha2::{Digest, Sha256};
 
-/// The time between two looks at a process, where the system does not tell its end.
+/// How often to poll a process if the OS can't notify us when it exits.
 const LOOK: Duration = Duration::from_millis(100);
 
 /// What is known about a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liveness {
-    /// The same process still runs.
+    /// The same process is still running.
     Alive,
-    /// The process has ended; its number may belong to another process now.
+    /// The process has exited, and its PID may have been reused.
     Dead,
-    /// The state is unknown from here: another boot, another pid namespace, or no access.
+    /// There's no way to tell, because the process is from another boot or PID namespace, or is inaccessible.
     Unknown,
 }
 
-/// State of a process when its watch begins.
+/// The state of a process when we start watching it.
 #[derive(Debug)]
 pub enum Sight {
-    /// The process runs; [`processes::ended`] tells when it ends.
+    /// The process is running. [`processes::ended`] reports when it exits.
     Watched(End),
-    /// The process has ended; its number may belong to another process now.
+    /// The process has exited, and its PID may have been reused.
     Ended,
-    /// The kernel cannot tell from here.
+    /// The kernel can't watch the process from here.
     Unseen,
 }
 
-/// Returns an id of this machine that tells nothing else about it; empty when it has none.
+/// Returns an ID for this machine that reveals nothing else about it, or an empty string if it has no ID.
 #[must_use]
 pub fn machine() -> String {
     let id = machine_id();
     if id.is_empty() {
         return id;
     }
-    // The system's own id must not leave the machine.
+    // The raw machine ID must not leave the machine.
     Sha256::digest(format!("agentcoord {id}"))
         .iter()
         .take(8)
@@ -48,19 +48,19 @@ pub fn machine() -> String {
         .collect()
 }
 
-/// Returns the size of this machine's memory in bytes; 0 when it is unknown.
+/// Returns this machine's total memory in bytes, or 0 if it's unknown.
 #[must_use]
 pub fn memory() -> u64 {
     machine::memory()
 }
 
-/// Returns the identity of the calling process; the default one when the system hides it.
+/// Returns the current process's identity, or the default identity if the OS hides it.
 #[must_use]
 pub fn own_identity() -> ProcessIdentity {
     of(std::process::id()).unwrap_or_default()
 }
 
-/// Returns the identity of a process of this machine; none when it has ended or cannot be read.
+/// Returns the identity of a process on this machine, or `None` if it has exited or can't be inspected.
 #[must_use]
 pub fn of(pid: u32) -> Option<ProcessIdentity> {
     let stat = Stat::read(pid)?;
@@ -72,20 +72,20 @@ pub fn of(pid: u32) -> Option<ProcessIdentity> {
     })
 }
 
-/// Returns the processes above the calling one, the nearest first, each with the words of its command line.
+/// Returns the current process's ancestors, starting with its parent, each with its command-line arguments.
 pub fn ancestors() -> impl Iterator<Item = (u32, Vec<String>)> {
     let parent = |pid: &u32| Stat::read(*pid).map(|stat| stat.parent).filter(|parent| *parent > 0);
     std::iter::successors(parent(&std::process::id()), parent).map(|pid| (pid, command_line(pid)))
 }
 
-/// A process of this machine.
+/// A process on this machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Running {
-    /// Its number.
+    /// Its PID.
     pub pid: u32,
-    /// The number of its parent.
+    /// Its parent's PID.
     pub parent: u32,
-    /// The words of its command line; none when they are hidden.
+    /// Its command-line arguments, which are empty if they're hidden.
     pub command: Vec<String>,
 }
 
@@ -101,7 +101,7 @@ impl Running {
     }
 }
 
-/// Returns the processes that run, as far as this one may see them.
+/// Returns all running processes that are visible to this one.
 #[must_use]
 pub fn all() -> Vec<Running> {
     let running = |(pid, command)| {
@@ -115,14 +115,14 @@ pub fn all() -> Vec<Running> {
     processes::command_lines().into_iter().filter_map(running).collect()
 }
 
-/// Waits for the end of a process, at most for some time. Returns whether it has ended.
+/// Waits up to `most` for a process to exit, and returns whether it did.
 #[must_use]
 pub fn ends_within(process: &ProcessIdentity, most: Duration) -> bool {
     let until = Instant::now() + most;
     match watch(process) {
         Sight::Ended => true,
         Sight::Watched(end) => processes::ends_within(&end, most),
-        // This system does not tell when a process ends.
+        // The OS can't notify us when this process exits, so poll.
         Sight::Unseen => loop {
             match is_alive(process) {
                 Liveness::Dead => return true,
@@ -133,7 +133,7 @@ pub fn ends_within(process: &ProcessIdentity, most: Duration) -> bool {
     }
 }
 
-/// Returns whether a process still runs. Zombies have ended.
+/// Returns whether a process is still running. Zombies count as dead.
 #[must_use]
 pub fn is_alive(process: &ProcessIdentity) -> Liveness {
     let here = boot_id();
@@ -149,7 +149,7 @@ pub fn is_alive(process: &ProcessIdentity) -> Liveness {
     }
 }
 
-/// Begins to watch a process for its end.
+/// Starts watching for a process to exit.
 #[must_use]
 pub fn watch(process: &ProcessIdentity) -> Sight {
     match is_alive(process) {
@@ -158,7 +158,7 @@ pub fn watch(process: &ProcessIdentity) -> Sight {
         Liveness::Alive => {}
     }
     match processes::end_of(process.pid) {
-        // The process may have ended after the check, and its number may belong to another process now.
+        // The process may have exited since the check, and its PID may have been reused.
         Ok(end) if is_alive(process) == Liveness::Alive => Sight::Watched(end),
         Ok(_) => Sight::Ended,
         Err(error) if error.kind() == ErrorKind::NotFound => Sight::Ended,

@@ -1,10 +1,10 @@
-//! Notifies waiters of commits: those of this process directly, and other processes by writes to files: `wakes` when
-//! a commit concerns any waiter, one in `waiters/` when it concerns a client, and `feed` when a process follows the event
-//! log.
+//! Notifies waiters of commits. Waiters in this process are notified directly, and other processes by a write to a
+//! file: `wakes` if the commit affects any waiter, a file in `waiters/` if it affects a particular client, and `feed`
+//! if a process is following the event log.
 //!
-//! A follower shares a lock on the feed. A commit tries to take this lock, which costs two system calls and no write,
-//! and writes only when it is taken. The lock ends with its process, so a commit never notifies a follower that has
-//! ended.
+//! Each follower holds a shared lock on the feed. A commit tries to lock the feed, which costs two system calls and no
+//! write, and only writes to it if it's already locked. A lock is released when its process exits, so a commit never
+//! notifies a dead follower.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ use crate::error::Fault;
 use crate::layout::{Files, wakes_of};
 use crate::open;
 
-/// The files, open for writes.
+/// The notification files, opened for writing.
 #[derive(Debug)]
 pub(crate) struct Signals {
     /// Device and inode.
@@ -39,8 +39,8 @@ impl Signals {
         })
     }
 
-    /// Notifies the waiters of a commit, by its topics. A failure is ignored: the work is committed, and waiters and
-    /// followers also check at intervals.
+    /// Notifies everyone who's waiting on a commit's topics. Failures are safe to ignore, because the work is already
+    /// committed, and waiters and followers also poll.
     pub(crate) fn send(&self, topics: &[String]) {
         let mut others_may_wait = false;
         for topic in topics
@@ -67,11 +67,11 @@ impl Signals {
 
 /// Makes commits write to the feed for as long as the returned file is open.
 pub(crate) fn follow(files: &Files) -> Result<File, Fault> {
-    // A commit can hold the lock for a moment, while it tests for followers.
+    // This may wait briefly, because a commit takes the lock to test for followers.
     file_lock::share(&files.feed)
 }
 
-/// Starts to watch a file for a thread that waits for writes. Creates it when it does not exist.
+/// Starts watching a file, so that a thread can wait for writes to it. Creates the file if it doesn't exist.
 pub(crate) fn listen(path: &Path) -> Result<(Waker, Listener), Fault> {
     path.parent().map(open::directory).transpose()?;
     drop(open::file(path)?);

@@ -1,4 +1,4 @@
-//! The waiters of this process. Commits of this process notify them directly, which is much faster than a file.
+//! The waiters in this process. Its own commits notify them directly, which is much faster than going through a file.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -7,13 +7,13 @@ use std::sync::{Arc, Weak};
 use agentcoord_core::engine::{Channel, Wake, WakeSink};
 use parking_lot::Mutex;
 
-/// All subscribers of this process. Each agent of a process has its own.
+/// All the subscribers in this process, one per agent.
 static ALL: Mutex<Vec<Weak<Subscriber>>> = Mutex::new(Vec::new());
 
-/// Device and inode of a database.
+/// A database file's device and inode.
 type FileId = (u64, u64);
 
-/// The channels to which one client of a database has subscribed.
+/// The channels that one database client has subscribed to.
 pub(crate) struct Subscriber {
     database: FileId,
     sink: WakeSink,
@@ -41,7 +41,7 @@ impl Subscriber {
         subscriber
     }
 
-    /// Delivers a topic if its channel is subscribed. Returns whether it is.
+    /// Delivers a topic if the client has subscribed to its channel, and returns whether it has.
     pub(crate) fn deliver(&self, topic: &str) -> bool {
         let is_subscribed = Channel::of(topic).is_some_and(|channel| self.channels.lock().contains(&channel));
         if is_subscribed {
@@ -55,7 +55,8 @@ impl Subscriber {
     }
 }
 
-/// Delivers a topic of a commit to the waiters of this process. Returns whether other processes can have waiters too.
+/// Delivers one of a commit's topics to the waiters in this process. Returns whether other processes might be waiting
+/// for it too.
 pub(super) fn deliver_here(database: FileId, topic: &str) -> bool {
     let all: Vec<_> = ALL.lock().iter().filter_map(Weak::upgrade).collect();
     let here = all

@@ -1,8 +1,9 @@
-//! Moves the state that a repository on a foreign file system has to a disk of this machine.
+//! Moves a repository's existing state from a foreign file system to a local disk.
 //!
-//! Each database is copied while its locks are held. Then one without tables takes its place, which older programs
-//! refuse: from that moment the copy counts. All other files are copied after that, when no process can write to them
-//! any more, as often as it takes. So a process that is killed anywhere here loses nothing, and the next one goes on.
+//! Each database is copied while its locks are held, and then replaced with an empty one that older releases refuse to
+//! open. From that moment on, the copy is authoritative. The remaining files are copied afterwards, when no process can
+//! write to them, and that step can safely be repeated. So a process can be killed at any point without losing data,
+//! and the next one finishes the job.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -18,29 +19,30 @@ use crate::open;
 use crate::sqlite::schema;
 use crate::state_dir::host_id;
 
-/// Copies the state into a new state directory, if this machine has used it last. The state of another machine stays
-/// where it is, because agents there may work with it.
+/// Copies the state to a new state directory, if this machine was the last to use it. Another machine's state is left
+/// where it is, because agents there may still be using it.
 pub(super) fn adopt(beside: &Path, dir: &Path) -> Result<()> {
     if host_id::last_path(beside)?.is_none() {
         return Ok(());
     }
-    tracing::warn!(from = %beside.display(), to = %dir.display(), "moving the state to a disk of this machine");
+    tracing::warn!(from = %beside.display(), to = %dir.display(), "moving the state to a local disk");
     open::directory(beside)?;
     for directory in open::entries(&layout::namespaces(beside))? {
         let name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        // Directories with other names are those of namespaces that were deleted.
+        // A directory with an invalid name is left over from a deleted namespace.
         if let Ok(new) = layout::namespace(dir, &name) {
             move_database(&Files::of(directory), &Files::of(new))?;
         }
     }
     copy(beside, dir)?;
-    // An older program that finds the place of another path there would set all data aside as a copy, and begin anew.
+    // If an older release found another path recorded there, it would mistake the data for a copy, set it aside and
+    // start from scratch.
     remove(&layout::host(beside))
 }
 
 fn move_database(old: &Files, new: &Files) -> Result<()> {
     let mode = FairFileLock::new("the mode lock", vec![old.mode_lock.clone()]);
-    let writers = FairFileLock::new("the store", vec![old.queue_lock.clone(), old.writer_lock.clone()]);
+    let writers = FairFileLock::new("the database", vec![old.queue_lock.clone(), old.writer_lock.clone()]);
     let (_mode, _turn) = (mode.lock()?, writers.lock()?);
     open::directory(&new.directory)?;
     if old.database.exists() && schema::empty_log(&old.database)? {
@@ -49,12 +51,12 @@ fn move_database(old: &Files, new: &Files) -> Result<()> {
         close(old, new)?;
         failpoint::reached("relocation/closed");
     }
-    // A process that has the mode open sees that it is gone, and acknowledges nothing more.
+    // A process that has the mode file open will see that it's gone, and stop acknowledging writes.
     copy_file(&old.mode, &new.mode)?;
     remove(&old.mode)
 }
 
-/// Copies all other files of a directory.
+/// Copies the remaining files in a directory.
 fn copy(from: &Path, to: &Path) -> Result<()> {
     open::directory(to)?;
     let Files {
@@ -68,7 +70,7 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
         let name = path.file_name().unwrap_or_default();
         let meta = path
             .symlink_metadata()
-            .map_err(Fault::io("read the properties of", &path))?;
+            .map_err(Fault::io("read the metadata of", &path))?;
         if meta.is_dir() && path != layout::elsewhere(from) {
             copy(&path, &to.join(name))?;
         } else if meta.is_file() && !stays.contains(&path) {
@@ -89,8 +91,8 @@ fn remove(path: &Path) -> Result<()> {
     }
 }
 
-/// Puts a database without tables in the place that older programs use for a namespace, unless there is one. They
-/// refuse it, and ask for an update.
+/// Puts an empty database where older releases look for the namespace, unless there's already one there. They refuse to
+/// open it, and ask the user to upgrade.
 ///
 /// # Errors
 /// `Unavailable` on I/O errors.
@@ -109,8 +111,8 @@ pub fn refuse_older(beside: &Path, namespace: &Namespace) -> Result<()> {
     }
 }
 
-/// Replaces the database of a namespace by one without tables. It is made on a disk of this machine, where SQLite
-/// works.
+/// Replaces a namespace's database with one that has no tables. The new one is created on a local disk, where SQLite
+/// works reliably.
 fn close(old: &Files, new: &Files) -> Result<()> {
     let closed = layout::draft(&new.database);
     schema::create_closed(&closed)?;
@@ -119,7 +121,7 @@ fn close(old: &Files, new: &Files) -> Result<()> {
     old.database_log.iter().try_for_each(|path| remove(path))
 }
 
-// Windows keeps a database in its place that a process has open.
+// Windows can't replace a database while a process has it open.
 #[cfg(all(test, unix))]
 mod tests {
     #![allow(clippy::unwrap_used)]

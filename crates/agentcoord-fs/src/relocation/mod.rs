@@ -1,15 +1,16 @@
-//! Where the state of a repository lies that is on a foreign file system, such as NFS, 9p or FUSE.
+//! Decides where to keep the state of a repository that's on a foreign file system, such as NFS, 9p or FUSE.
 //!
-//! Two mounts or machines that use such a file system do not see each other's file locks and shared memory, so two
-//! agents could get one lock. The state then lies on a disk of this machine, below the user's directory for state.
-//! Other machines that use the repository do not see it.
+//! On these file systems, different mounts or machines can't see each other's file locks or shared memory, so two
+//! agents could acquire the same lock. The state is therefore kept on a local disk, under the user's state home, where
+//! other machines that use the repository can't see it.
 //!
-//! All ways to the repository on this machine must lead to the same state. Its path does not identify a repository,
-//! because it can be mounted twice; nor does its first commit, which a new repository lacks and clones share. So the
-//! repository names its state directory, in an empty file: to create one needs no lock, and machines do not overwrite
-//! each other's names. The state directory has a link back, which shows that a copy of the repository is another one.
+//! Every path to the repository on this machine must lead to the same state. A repository can't be identified by its
+//! path, because it can be mounted twice, or by its first commit, which clones share and a new repository lacks. So the
+//! repository records its state directory's name as an empty file. Creating one needs no lock, and machines don't
+//! overwrite each other's entries. The state directory links back to the repository, which distinguishes the original
+//! from a copy.
 //!
-//! `beside` is the place that a state directory has on a disk of this machine: in the git directory.
+//! Throughout this module, `beside` is where the state directory would normally be: inside the git directory.
 
 mod adoption;
 
@@ -26,22 +27,22 @@ use crate::ipc::file_lock;
 use crate::state_dir::{StateDir, host_id};
 use crate::{layout, open};
 
-/// Length of the name of a state directory.
+/// The length of a state directory's name.
 const NAME: usize = 16;
 
-/// Returns whether a path lies on a foreign file system, such as NFS, 9p or FUSE.
+/// Returns whether a path is on a foreign file system, such as NFS, 9p or FUSE.
 #[must_use]
 pub fn is_foreign(path: &Path) -> bool {
     open::is_foreign(path)
 }
 
-/// Returns the place beside its repository to which a state directory would belong; none unless it was relocated.
+/// Returns where a relocated state directory would normally be in its repository, or `None` if it wasn't relocated.
 #[must_use]
 pub fn beside(state_dir: &Path) -> Option<PathBuf> {
     read_pointer(&layout::repository(state_dir)).ok()
 }
 
-/// Returns the state directory of a repository: `beside` it, or below `home`. Changes nothing.
+/// Returns a repository's state directory, which is either `beside` or under `home`. Nothing is changed on disk.
 #[must_use]
 pub fn place(beside: &Path, home: &Path) -> PathBuf {
     if let Some(known) = names(beside)
@@ -54,35 +55,36 @@ pub fn place(beside: &Path, home: &Path) -> PathBuf {
     if !beside.parent().is_some_and(is_foreign) {
         return beside.to_owned();
     }
-    // The repository may lie on a disk of this machine, and be mounted a second time.
+    // The repository may be a second mount of a directory that's on a local disk.
     let direct = host_id::last_path(beside)
         .ok()
         .flatten()
         .filter(|path| path.exists() && !is_foreign(path));
-    // A repository that was here before may have left its state.
+    // An earlier repository at the same path may have left its state behind.
     let is_free = |dir: &PathBuf| self::beside(dir).is_none();
     direct
         .or_else(|| (0..).map(|n| home.join(new_name(beside, n))).find(is_free))
         .unwrap_or_else(|| beside.to_owned())
 }
 
-/// Creates the state directory that [`place`] returns, and moves the state there that the repository has. Returns it.
+/// Creates and returns the state directory that [`place`] picks, and moves the repository's existing state into it.
 ///
 /// # Errors
-/// `Unavailable` on I/O errors, and when another process is busy with the state: it stays whole, and the next call goes on.
+/// `Unavailable` on I/O errors, or if another process is busy with the state. The state stays intact, and the next call
+/// picks up where this one stopped.
 pub fn settle(beside: &Path, home: &Path) -> Result<PathBuf> {
     let is_settled = |dir: &Path| {
         let link = self::beside(dir);
         dir.parent() != Some(home) || link.is_some_and(|known| known == beside || known.exists())
     };
     let dir = place(beside, home);
-    // Opening a directory that can hold no state says why.
+    // If the directory can't hold any state, the caller will find out why when it opens it.
     if is_settled(&dir) || !StateDir::can_be_at(home) {
         return Ok(dir);
     }
     open::directory(home)?;
     let _lock = file_lock::lock_directory(home)?;
-    // Another process may have settled it, perhaps under another path of the repository.
+    // Another process may have just done this, possibly through a different path to the repository.
     let dir = place(beside, home);
     if is_settled(&dir) {
         return Ok(dir);
@@ -104,13 +106,13 @@ fn new_name(beside: &Path, number: u32) -> String {
     sha256(&[path, &number.to_le_bytes()].concat())[..NAME].to_owned()
 }
 
-/// Returns whether a state directory is that of a repository. It also is when the repository has moved.
+/// Returns whether a state directory belongs to a repository, even if the repository has moved.
 fn belongs(dir: &Path, beside: &Path) -> bool {
     let is_same = |known: &Path| known == beside || !known.exists() || open::is_one_directory(known, beside);
     self::beside(dir).is_some_and(|known| is_same(&known))
 }
 
-/// Returns the names of state directories that a repository has, on any machine.
+/// Returns the names of a repository's state directories on all machines.
 fn names(beside: &Path) -> Vec<String> {
     let is_name = |name: &String| name.len() == NAME && name.bytes().all(|byte| byte.is_ascii_hexdigit());
     let Ok(entries) = fs::read_dir(layout::elsewhere(beside)) else {
@@ -122,8 +124,7 @@ fn names(beside: &Path) -> Vec<String> {
     names
 }
 
-/// Writes the name of the state directory into the repository, and removes those that a copy of a repository has
-/// brought along.
+/// Records the state directory's name in the repository, and removes any names that it inherited by being copied.
 fn name(beside: &Path, dir: &Path) -> Result<(), Fault> {
     let own = layout::elsewhere(beside).join(dir.file_name().unwrap_or_default());
     fs::create_dir_all(layout::elsewhere(beside)).map_err(Fault::io("create", &own))?;

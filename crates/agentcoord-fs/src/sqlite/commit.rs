@@ -1,4 +1,4 @@
-//! Runs requests in write transactions. Waiting requests share one commit; one that fails leaves nothing in it.
+//! Runs requests in write transactions. Queued requests share one commit, and one that fails leaves no changes in it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,31 +19,31 @@ use super::rows::SqliteRows;
 use crate::error::Fault;
 use crate::ipc::fair_file_lock::Guard;
 
-/// Most requests in one commit.
+/// The maximum number of requests in one commit.
 const BATCH: usize = 256;
 
-/// The callers of a commit, each with its answer.
+/// A commit's callers, each with its response.
 pub(crate) type Answered<T> = Vec<(T, Result<Vec<u8>>)>;
 
 /// The result of a commit.
 #[derive(Debug)]
 pub(crate) struct Committed<T> {
     pub(crate) answered: Answered<T>,
-    /// Topics that waiters must look at again.
+    /// The topics that waiters need to check again.
     pub(crate) wakes: Vec<String>,
 }
 
-/// Commits the requests of one engine.
+/// Commits one backend's requests.
 #[derive(Debug)]
 pub(crate) struct Committer {
     database: Arc<Database>,
     clock: Arc<dyn Clock>,
     durability: Durability,
-    /// For commits that may wait: reads of this process must not wait with them.
+    /// A separate connection for commits that may block, so that they don't hold up this process's reads.
     patient: Option<Connection>,
 }
 
-/// A transaction that may write. Dropped, it is rolled back, unless it was committed.
+/// A write transaction. It's rolled back on drop, unless it has been committed.
 pub(crate) struct Begun<'a> {
     conn: &'a Connection,
     _turn: Guard<'a>,
@@ -51,7 +51,7 @@ pub(crate) struct Begun<'a> {
 
 impl Drop for Begun<'_> {
     fn drop(&mut self) {
-        // A panic in a rule leaves the transaction open, and others read on this connection.
+        // A panic in a rule would leave the transaction open on a connection that others read from.
         give_up(self.conn);
     }
 }
@@ -70,9 +70,9 @@ impl Committer {
         &self.database
     }
 
-    /// Begins a commit on the connection for reads, if this needs no wait, neither for another program nor for the disk.
+    /// Starts a transaction on the read connection, if that's possible without waiting for another process or the disk.
     pub(crate) fn try_begin<'a>(&'a self, reader: &'a Reader) -> Option<Begun<'a>> {
-        // A connection that was opened on a full disk begins to write, and fails later without the cause.
+        // A connection that was opened on a full disk would start the transaction, and then fail without saying why.
         let is_quick = self.durability == Durability::Process && reader.can_write().unwrap_or(false);
         begin(
             self.database.try_turn().filter(|_| is_quick)?,
@@ -90,14 +90,14 @@ impl Committer {
         Ok(())
     }
 
-    /// Begins a commit. Waits while other programs write.
+    /// Starts a transaction, waiting for other writers if necessary.
     pub(crate) fn begin(&self) -> Result<Begun<'_>, Fault> {
         let conn = self.patient.as_ref().ok_or(Fault::NoMode)?;
         begin(self.database.turn()?, conn, BUSY)
     }
 
-    /// Runs the requests that `next` returns within the time `hold` in one transaction. Each comes with its caller. On
-    /// return the transaction is committed or rolled back.
+    /// Runs requests from `next` in one transaction, for up to `hold`. Each request comes with its caller. By the time
+    /// this returns, the transaction has been committed or rolled back.
     pub(crate) fn commit<T>(
         &self,
         begun: Begun<'_>,
@@ -119,7 +119,7 @@ impl Committer {
             }
         }
         let ended = end(conn, &mut rows);
-        // Other processes can write while the answers are passed on.
+        // Let other processes write while the responses are delivered.
         drop(begun);
         let mut wakes = Vec::new();
         let mut answer = |(request, caller, stepped): (RequestNo, T, Result<Stepped>)| {
@@ -136,7 +136,7 @@ impl Committer {
         Committed { answered, wakes }
     }
 
-    /// Writes the log back into the database.
+    /// Checkpoints the write-ahead log.
     pub(crate) fn write_back(&self) {
         if let Some(conn) = &self.patient {
             self.database.write_back(conn);
@@ -146,13 +146,13 @@ impl Committer {
 
 fn begin<'a>(turn: Guard<'a>, conn: &'a Connection, patience: Duration) -> Result<Begun<'a>, Fault> {
     let begun = conn.busy_timeout(patience).and_then(|()| run(conn, "BEGIN IMMEDIATE"));
-    // Reads on this connection wait, whatever a commit does.
+    // Restore the timeout, because reads on this connection should always wait.
     let begun = begun.and(conn.busy_timeout(BUSY));
-    begun.map_err(Fault::sqlite("begin to write"))?;
+    begun.map_err(Fault::sqlite("start a write transaction"))?;
     Ok(Begun { conn, _turn: turn })
 }
 
-/// Checks that this engine serves in the epoch of the call.
+/// Checks that SQLite is the active backend in the call's epoch.
 fn admit(mode: &Result<Option<ModeRow>, String>, call: &Call) -> Result<()> {
     match mode {
         Err(reason) => Err(Error::unavailable(reason)),
@@ -168,18 +168,17 @@ fn admit(mode: &Result<Option<ModeRow>, String>, call: &Call) -> Result<()> {
     }
 }
 
-/// Runs the first request of a commit, which is usually the only one. The transaction itself can undo it. A savepoint would
-/// copy each page that it changes.
+/// Runs a commit's first request, which is usually the only one. Rolling back the transaction is enough to undo it, so
+/// this skips the savepoint, which would copy every modified page.
 fn run_first(conn: &Connection, rows: &mut SqliteRows<'_>, call: &Call, clock: &dyn Clock) -> Result<Stepped> {
     machine::run(rows, call, &clock.read()).inspect_err(|_| give_up(conn))
 }
 
 fn run_further(conn: &Connection, rows: &mut SqliteRows<'_>, call: &Call, clock: &dyn Clock) -> Result<Stepped> {
     let saved = rows.save();
-    run(conn, "SAVEPOINT step").map_err(Fault::sqlite("begin to write"))?;
+    run(conn, "SAVEPOINT step").map_err(Fault::sqlite("start a write transaction"))?;
     let stepped = machine::run(rows, call, &clock.read());
-    // After some failures (a full disk, for example) SQLite ends the whole transaction; then there is no savepoint
-    // left.
+    // After some failures, such as a full disk, SQLite aborts the whole transaction, so there's no savepoint left.
     if stepped.is_err() && !conn.is_autocommit() {
         rows.restore(saved);
         if run(conn, "ROLLBACK TO step").is_err() {
@@ -190,7 +189,7 @@ fn run_further(conn: &Connection, rows: &mut SqliteRows<'_>, call: &Call, clock:
         && let Err(e) = run(conn, "RELEASE step")
     {
         give_up(conn);
-        return Err(Fault::sqlite("write")(e).into());
+        return Err(Fault::sqlite("write to the database")(e).into());
     }
     stepped
 }
@@ -204,7 +203,7 @@ fn end(conn: &Connection, rows: &mut SqliteRows<'_>) -> Result<(), Fault> {
     flushed.and_then(|()| run(conn, "COMMIT").map_err(Fault::sqlite("commit")))
 }
 
-/// Rolls back what is not committed.
+/// Rolls back any uncommitted changes.
 fn give_up(conn: &Connection) {
     if !conn.is_autocommit() {
         // If the rollback fails too, the next BEGIN reports it.

@@ -1,4 +1,4 @@
-//! Connections to the database, all with the same settings.
+//! Opens database connections with consistent settings.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,35 +15,35 @@ use crate::error::Fault;
 
 /// Older versions can corrupt a write-ahead log that many processes use at once.
 const OLDEST_SQLITE: i32 = 3_051_003;
-/// Compiled statements that a connection keeps: three for each table, and some more.
+/// How many prepared statements a connection caches: three per table, plus a few more.
 const STATEMENTS: usize = 80;
-/// Longest wait for programs that do not take the turnstile: a checkpoint, or the sqlite3 shell.
+/// How long to wait for anything that bypasses the turnstile, such as a checkpoint or the sqlite3 shell.
 pub(super) const BUSY: Duration = Duration::from_secs(10);
-/// Most bytes of the write-ahead log that one-shot commands leave to the next one, which reads all of it.
+/// The largest write-ahead log, in bytes, that a one-shot command leaves for the next one, which has to read it all.
 const LEFT: u64 = 512 << 10;
 
-/// What fails when a connection cannot be opened.
+/// The action to name in the error if a connection can't be opened.
 pub(super) const OPEN: &str = "open the database";
-/// A connection is used by one thread at a time, so SQLite needs no mutex. SQLite never follows a link to its other
-/// files; NOFOLLOW extends this to the database.
+/// Only one thread uses a connection at a time, so SQLite doesn't need a mutex. SQLite never follows symlinks to its
+/// auxiliary files, and NOFOLLOW extends that to the database itself.
 const SAFE: OpenFlags = OpenFlags::SQLITE_OPEN_NO_MUTEX.union(OpenFlags::SQLITE_OPEN_NOFOLLOW);
 
-/// Durability of an acknowledged write.
+/// How durable an acknowledged write is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Durability {
-    /// The write survives the end of any process, also by `kill -9`.
+    /// The write survives any process exiting, even from `kill -9`.
     #[default]
     Process,
-    /// The write also survives a power cut: every commit waits for the disk.
+    /// The write also survives a power failure, because every commit waits for the disk.
     Power,
 }
 
-/// Opens a connection that may write. Only [`create`] creates a database.
+/// Opens a writable connection to an existing database. Only [`create`] creates one.
 pub(super) fn connect(path: &Path, durability: Durability) -> Result<Connection> {
     set_durability(open(path, OpenFlags::empty())?, durability)
 }
 
-/// Opens a database to create its tables, and creates its file when it does not exist.
+/// Opens a database in order to create its tables, creating the file if necessary.
 pub(super) fn create(path: &Path) -> Result<Connection> {
     set_durability(open(path, OpenFlags::SQLITE_OPEN_CREATE)?, Durability::Power)
 }
@@ -51,12 +51,12 @@ pub(super) fn create(path: &Path) -> Result<Connection> {
 fn set_durability(conn: Connection, durability: Durability) -> Result<Connection> {
     match durability {
         Durability::Process => set(conn, "synchronous", "NORMAL"),
-        // macOS leaves data in the cache of the disk unless `fullfsync` is set. Other systems ignore it.
+        // macOS leaves data in the drive's cache unless `fullfsync` is set. Other systems ignore this pragma.
         Durability::Power => set(set(conn, "fullfsync", true)?, "synchronous", "FULL"),
     }
 }
 
-/// Opens a connection for reads. Quick commits of the same process use it too, because each connection parses the whole
+/// Opens a read connection. The process's quick commits use it too, because every new connection has to parse the whole
 /// schema.
 pub(super) fn connect_reader(path: &Path) -> Result<Reader> {
     Ok(Reader {
@@ -64,8 +64,8 @@ pub(super) fn connect_reader(path: &Path) -> Result<Reader> {
     })
 }
 
-/// Opens a connection that reads without space on the disk: SQLite makes the index of the write-ahead log in memory,
-/// unless another process has it open.
+/// Opens a connection that can read from a full disk. SQLite builds the write-ahead log's index in memory, unless
+/// another process has it open.
 pub(super) fn connect_reader_without_space(path: &Path) -> Result<Reader> {
     let name: String = path
         .as_os_str()
@@ -82,8 +82,8 @@ pub(super) fn connect_reader_without_space(path: &Path) -> Result<Reader> {
     Ok(Reader { conn })
 }
 
-/// Lets a connection note the pages in the write-ahead log after each commit. Without this hook, SQLite would write the log
-/// back during a commit, which waits for the disk.
+/// Makes a connection record the write-ahead log's page count after each commit. Without this hook, SQLite would
+/// checkpoint during a commit, which waits for the disk.
 pub(super) fn count_log(conn: &mut Connection, log: &Arc<AtomicI32>) -> Result<()> {
     let pages = Arc::clone(log);
     let hook = move |_: &mut Wal, now| {
@@ -109,7 +109,7 @@ fn open(path: &Path, more: OpenFlags) -> Result<Connection> {
     let version = rusqlite::version_number();
     if version < OLDEST_SQLITE {
         let reason = format!(
-            "this program is linked with SQLite {}, 3.51.3 or newer is needed",
+            "this program is linked against SQLite {}, but needs 3.51.3 or newer",
             rusqlite::version()
         );
         return Err(Error::Backend { reason, source: None });
@@ -117,12 +117,12 @@ fn open(path: &Path, more: OpenFlags) -> Result<Connection> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | SAFE | more;
     let set_up = || {
         let conn = Connection::open_with_flags(path, flags)?;
-        // The last process that closes the database writes the log back and deletes it. One-shot commands are often
-        // alone, so they do this only when the log was long at their start.
+        // The last process to close the database checkpoints the log and deletes it. A one-shot command is often the
+        // only process, so it only does this if the log was already long when it started.
         let log = std::fs::metadata(path.with_extension("db-wal")).map_or(0, |meta| meta.len());
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, log < LEFT)?;
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
-        // Without this, SQLite compiles a statement again for each new value of its LIMIT.
+        // Without this, SQLite recompiles a statement whenever its LIMIT changes.
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         conn.busy_timeout(BUSY)?;
         conn.set_prepared_statement_cache_capacity(STATEMENTS);

@@ -1,4 +1,4 @@
-//! Copies of a database that stay beside it when its content is replaced. A person can restore one like a backup.
+//! Copies that are kept next to a database when its contents are replaced. They can be restored like any backup.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -12,11 +12,11 @@ use super::statements;
 use crate::error::Fault;
 use crate::{layout, open};
 
-/// Writes a copy of the database, in place of an earlier copy of that name. `doing` says why in an error.
+/// Copies the database, replacing any earlier copy with that name. `doing` describes the action in error messages.
 pub(crate) fn write(conn: &Connection, to: &Path, doing: &'static str) -> Result<(), Fault> {
     let draft = layout::draft(to);
     let create = || {
-        // SQLite writes into an empty file, which only the user can read.
+        // Create an empty file for SQLite to write to, so that only the user can read the copy.
         open::file(&draft)?.set_len(0).map_err(Fault::io("write", &draft))?;
         let path = ToSqlOutput::Borrowed(ValueRef::Text(draft.as_os_str().as_encoded_bytes()));
         conn.execute(statements::COPY, params![path])
@@ -25,7 +25,7 @@ pub(crate) fn write(conn: &Connection, to: &Path, doing: &'static str) -> Result
     };
     let created = create();
     if created.is_err() {
-        // SQLite leaves its journal when the disk is full.
+        // SQLite leaves its journal behind if the disk is full.
         let mut journal = draft.clone().into_os_string();
         journal.push("-journal");
         drop((fs::remove_file(journal), fs::remove_file(&draft)));
@@ -33,7 +33,7 @@ pub(crate) fn write(conn: &Connection, to: &Path, doing: &'static str) -> Result
     created
 }
 
-/// Deletes a copy, or another file beside the database. Returns whether there was one.
+/// Deletes a copy, or any other file next to the database. Returns whether it existed.
 pub(crate) fn delete(path: &Path) -> Result<bool, Fault> {
     match fs::remove_file(path) {
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(false),

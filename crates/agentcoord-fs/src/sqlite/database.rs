@@ -1,4 +1,4 @@
-//! The database of one namespace: its connections, and the turns of its writers.
+//! A namespace's database, with its connections and the queue in which writers take turns.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -17,16 +17,16 @@ use crate::ipc::fair_file_lock::{FairFileLock, Guard};
 use crate::layout::Files;
 use crate::open::is_replaced;
 
-/// The write-ahead log is written back into the database when it has this many pages.
+/// The write-ahead log is checkpointed once it has this many pages.
 const LONG_LOG: i32 = 1000;
 
-/// The database, which does not exist before an engine was chosen.
+/// The database. It doesn't exist on disk until a backend has been chosen.
 #[derive(Debug)]
 pub(crate) struct Database {
     files: Files,
     turnstile: FairFileLock,
     opened: OnceLock<Opened>,
-    /// Pages in the write-ahead log after the last commit.
+    /// The number of pages in the write-ahead log after the last commit.
     log: Arc<AtomicI32>,
 }
 
@@ -38,13 +38,16 @@ struct Opened {
 }
 
 impl Database {
-    /// Opens the database if it exists. Creates nothing.
+    /// Opens the database if it exists, without creating anything.
     pub(crate) fn open(files: &Files) -> Result<Self> {
-        // SQLite's busy handler sleeps and tries again, which starves writers for seconds when another process commits
-        // with fsync. One lock in front of it is not enough: the process that releases it takes it again before the
-        // woken waiter runs. With two locks, only one waiter at a time competes for the second, and a process that
-        // comes back queues at the first.
-        let turnstile = FairFileLock::new("the store", vec![files.queue_lock.clone(), files.writer_lock.clone()]);
+        // SQLite's busy handler sleeps and retries, which starves writers for seconds if another process commits with
+        // fsync. One lock in front of it isn't enough, because the process that releases the lock takes it again before
+        // the woken waiter runs. With two locks, only one waiter at a time competes for the second, and a returning
+        // process has to queue at the first.
+        let turnstile = FairFileLock::new(
+            "the database",
+            vec![files.queue_lock.clone(), files.writer_lock.clone()],
+        );
         let database = Self {
             files: files.clone(),
             turnstile,
@@ -55,12 +58,12 @@ impl Database {
         Ok(database)
     }
 
-    /// Returns whether the database exists. Another process may have created it since the last look.
+    /// Returns whether the database exists. Another process may have created it since the last check.
     pub(crate) fn exists(&self) -> Result<bool> {
         if self.opened.get().is_some() {
             return Ok(true);
         }
-        // Before the file is opened: if it is replaced in between, `still_there` notices that.
+        // Get the ID before opening the file, so that `still_there` notices if it's replaced in between.
         let Ok(file) = id(&self.files.database) else {
             return Ok(false);
         };
@@ -75,7 +78,7 @@ impl Database {
         Ok(true)
     }
 
-    /// Creates the database if it does not exist. The caller holds the mode lock.
+    /// Creates the database if it doesn't exist. The caller must hold the mode lock.
     pub(crate) fn create(&self) -> Result<()> {
         if self.exists()? {
             return Ok(());
@@ -89,8 +92,8 @@ impl Database {
         }
     }
 
-    /// Deletes the write-ahead log that a lost database has left. SQLite would apply it to the next file of that name,
-    /// such as a restored backup. The caller holds the mode lock and has found no database.
+    /// Deletes the write-ahead log left behind by a lost database. Otherwise SQLite would apply it to the next file
+    /// with that name, such as a restored backup. The caller must hold the mode lock, and have found no database.
     pub(crate) fn delete_log(&self) -> Result<(), Fault> {
         self.files
             .database_log
@@ -98,22 +101,22 @@ impl Database {
             .try_for_each(|path| copies::delete(path).map(drop))
     }
 
-    /// Opens a connection that may write.
+    /// Opens a writable connection.
     pub(crate) fn connect(&self, durability: Durability) -> Result<Connection> {
         self.still_there()?;
         self.find_space().map_err(on_disk_of(&self.files.directory))?;
         connection::connect(&self.files.database, durability)
     }
 
-    /// Opens the reader again if the disk was full when it was opened. SQLite keeps one index of the log for all
-    /// connections of a process, which could not write either.
+    /// Reopens the reader if it was opened while the disk was full. All of a process's connections share one index of
+    /// the log, so until then none of them can write.
     fn find_space(&self) -> Result<()> {
         let Some(opened) = self.opened.get() else { return Ok(()) };
         let mut reader = opened.reader.lock();
         if reader.can_write()? {
             return Ok(());
         }
-        // The index is released with the last connection.
+        // SQLite only releases the index when the last connection closes.
         *reader = Reader {
             conn: Connection::open_in_memory().map_err(Fault::sqlite(OPEN))?,
         };
@@ -126,7 +129,8 @@ impl Database {
         }
     }
 
-    /// As [`Database::connect`], for commits that may wait. The log grows until [`Database::write_back`].
+    /// Like [`Database::connect`], but for commits that may block. The log grows until [`Database::write_back`] is
+    /// called.
     pub(crate) fn connect_committer(&self, durability: Durability) -> Result<Connection> {
         let mut conn = self.connect(durability)?;
         connection::count_log(&mut conn, &self.log)?;
@@ -137,10 +141,10 @@ impl Database {
         self.log.load(Ordering::Relaxed) >= LONG_LOG
     }
 
-    /// Writes the log back into the database, as far as no reader needs it. Other processes can write meanwhile.
+    /// Checkpoints as much of the log as readers allow, without blocking other processes' writes.
     pub(crate) fn write_back(&self, conn: &Connection) {
         if let Err(error) = conn.query_row("PRAGMA wal_checkpoint(PASSIVE)", [], |_| Ok(())) {
-            tracing::debug!(%error, "the log could not be written back; the next commit tries again");
+            tracing::debug!(%error, "could not checkpoint the write-ahead log; the next commit will retry");
         }
         self.log.store(0, Ordering::Relaxed);
     }
@@ -150,24 +154,25 @@ impl Database {
         connection::connect_reader(&self.files.database)
     }
 
-    /// Returns the connection for reads that all threads share.
+    /// Returns the read connection that all threads share.
     ///
     /// # Errors
-    /// [`Fault::NoMode`] when the database does not exist.
+    /// [`Fault::NoMode`] if the database doesn't exist.
     pub(crate) fn reader(&self) -> Result<MutexGuard<'_, Reader>, Fault> {
         let opened = self.opened.get().ok_or(Fault::NoMode)?;
         Ok(opened.reader.lock())
     }
 
-    /// Returns device and inode, which are the same for all that have opened this database; zeros before it exists.
+    /// Returns the device and inode, which are the same for everyone who has this database open, or zeros if it doesn't
+    /// exist yet.
     pub(crate) fn file(&self) -> (u64, u64) {
         self.opened.get().map(|opened| opened.file).unwrap_or_default()
     }
 
-    /// Fails when the database was removed or replaced while this process uses it: other processes would work on
-    /// another database.
+    /// Fails if the database has been removed or replaced since this process opened it, because other processes would
+    /// then be using a different one.
     ///
-    /// Compares the path's inode instead of opening the file, because closing it would release SQLite's locks on it.
+    /// This compares inodes instead of opening the file, because closing it again would release SQLite's locks on it.
     pub(crate) fn still_there(&self) -> Result<(), Fault> {
         match self.opened.get() {
             Some(opened) if is_replaced(&self.files.database, opened.file) => Err(self.removed()),
@@ -181,19 +186,19 @@ impl Database {
         }
     }
 
-    /// Waits for the turn to write. No other process writes while the guard lives.
+    /// Waits for the write lock. No other process can write until the guard is dropped.
     pub(crate) fn turn(&self) -> Result<Guard<'_>, Fault> {
         let guard = self.turnstile.lock()?;
         self.still_there()?;
         Ok(guard)
     }
 
-    /// Returns the turn to write if no other process has it or waits for it.
+    /// Takes the write lock, unless another process is holding it or waiting for it.
     pub(crate) fn try_turn(&self) -> Option<Guard<'_>> {
         self.turnstile.try_lock().filter(|_| self.still_there().is_ok())
     }
 
-    /// Makes a change in one transaction. An error writes nothing.
+    /// Applies a change in one transaction. Nothing is written on error.
     pub(crate) fn write<T>(
         &self,
         conn: &mut Connection,
@@ -212,7 +217,7 @@ impl Database {
         write().map_err(on_disk_of(&self.files.directory))
     }
 
-    /// As [`Database::write`], on a connection of its own. The change survives a power cut.
+    /// Like [`Database::write`], but uses its own connection, and the change survives a power failure.
     pub(crate) fn write_durably<T>(
         &self,
         doing: &'static str,

@@ -1,8 +1,9 @@
-//! Storage in an SQLite file that many processes share.
+//! Storage in a SQLite file that many processes share.
 //!
-//! [`database`] is the file with its connections, and the turns of its writers. [`commit`] runs requests, on the thread
-//! of [`writer`] or on that of the caller: it opens a transaction and calls the rules of core over [`rows`]. [`reads`]
-//! and [`snapshot`] copy data out, and [`copies`] keeps what is replaced. [`mode_row`] stores which engine is active. [`statements`] has all SQL.
+//! [`database`] manages the file, its connections and the write lock. [`commit`] runs requests, on either the
+//! [`writer`] thread or the caller's, by opening a transaction and running core's rules on [`rows`]. [`reads`] and
+//! [`snapshot`] copy data out, and [`copies`] backs up data before it's replaced. [`mode_row`] stores which backend is
+//! active, and [`statements`] contains all the SQL.
 
 pub(crate) mod commit;
 pub(crate) mod connection;

@@ -1,4 +1,4 @@
-//! Stores the mode row, which says what engine is active on this host. [`agentcoord_core::mode`] defines its meaning.
+//! Stores the mode row, which says which backend is active on this host. [`agentcoord_core::mode`] defines its meaning.
 
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::mode::{ModeEngine, ModeRow, Phase};
@@ -11,7 +11,7 @@ use super::rows::signed;
 use super::statements;
 use crate::error::Fault;
 
-/// Reads the row, in the caller's transaction or snapshot; none before an engine was chosen.
+/// Reads the row in the caller's transaction or snapshot. Returns `None` if no backend has been chosen yet.
 pub(crate) fn read(conn: &Connection) -> Result<Option<ModeRow>> {
     let found = conn
         .prepare_cached(statements::MODE_GET)

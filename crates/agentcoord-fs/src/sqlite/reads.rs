@@ -1,4 +1,4 @@
-//! Reads from the database. Each is one short transaction, and so one snapshot.
+//! Database reads. Each is one short transaction, so it sees a consistent snapshot.
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::Csn;
@@ -14,13 +14,13 @@ use super::rows::{TOPIC_END, read_entries, read_one, read_state, signed};
 use super::{mode_row, statements};
 use crate::error::Fault;
 
-/// A connection that only reads.
+/// A connection for reading.
 #[derive(Debug)]
 pub struct Reader {
     pub(super) conn: Connection,
 }
 
-/// The topics to wake since an event, and the last event; the topics are none when some of the events are deleted.
+/// The topics to wake since a given event, and the latest event. `topics` is `None` if some of the events are gone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Notifications {
     pub(crate) csn: Csn,
@@ -28,37 +28,40 @@ pub(crate) struct Notifications {
 }
 
 impl Reader {
-    /// Returns whether connections of this process can write; false if the disk was full when this one was opened.
+    /// Returns whether this process's connections can write. They can't if the disk was full when this one was opened.
     pub(super) fn can_write(&self) -> Result<bool> {
-        Ok(!self.conn.is_readonly("main").map_err(Fault::sqlite("read the store"))?)
+        Ok(!self
+            .conn
+            .is_readonly("main")
+            .map_err(Fault::sqlite("read the database"))?)
     }
 
-    /// Returns the shared state; the default before the first step.
+    /// Returns the shared state, or its default value before the first step.
     pub fn state(&self) -> Result<State> {
         read_state(&self.conn)
     }
 
-    /// Returns a record as it is encoded; none when it does not exist.
+    /// Returns an encoded record, or `None` if it doesn't exist.
     pub fn record(&self, table: Table, key: &str) -> Result<Option<Vec<u8>>> {
         read_one(&self.conn, &statements::table(table).get, params![key])
     }
 
-    /// Returns a blob; none when it was deleted with its record.
+    /// Returns a blob, or `None` if it was deleted along with its record.
     pub fn blob(&self, name: &str) -> Result<Option<Vec<u8>>> {
         read_blob(&self.conn, name)
     }
 
-    /// Returns at most `limit` records of a table, after a key. No key is empty.
+    /// Returns up to `limit` of a table's records, starting after `key`. Keys are never empty.
     pub fn records_after(&self, table: Table, key: &str, limit: usize) -> Result<Vec<(String, Vec<u8>)>> {
         self.pairs(&statements::table(table).page, key, limit)
     }
 
-    /// Returns at most `limit` blobs, after a name.
+    /// Returns up to `limit` blobs, starting after `name`.
     pub fn blobs_after(&self, name: &str, limit: usize) -> Result<Vec<(String, Vec<u8>)>> {
         self.pairs(statements::BLOB_PAGE, name, limit)
     }
 
-    /// Returns at most `limit` events, after a number.
+    /// Returns up to `limit` events, starting after the one numbered `after`.
     pub fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
         let range = params![signed(after.0), signed(limit as u64)];
         let encoded: Vec<Vec<u8>> = self.column(statements::EVENTS_AFTER, range)?;
@@ -97,7 +100,7 @@ impl Reader {
         Ok(sum)
     }
 
-    /// Returns the first and the last stored event; zeros when there is none.
+    /// Returns the numbers of the first and last stored events, or zeros if there aren't any.
     pub(crate) fn bounds(&self) -> Result<(u64, u64)> {
         let number = |n: Option<i64>| n.and_then(|n| u64::try_from(n).ok()).unwrap_or(0);
         let found = self.query(statements::EVENT_BOUNDS, [], |row| {
@@ -150,7 +153,7 @@ impl Reader {
         let _txn = self
             .conn
             .unchecked_transaction()
-            .map_err(Fault::sqlite("begin to read"))?;
+            .map_err(Fault::sqlite("start a read transaction"))?;
         read()
     }
 
@@ -174,7 +177,7 @@ impl Reader {
             .conn
             .prepare_cached(sql)
             .and_then(|mut s| s.query_map(params, of)?.collect());
-        Ok(found.map_err(Fault::sqlite("read the store"))?)
+        Ok(found.map_err(Fault::sqlite("read the database"))?)
     }
 }
 

@@ -10,15 +10,15 @@ use rusqlite::{Connection, OptionalExtension, Params, params};
 use super::statements;
 use crate::error::Fault;
 
-/// Old events are deleted each time this many new ones were appended.
+/// Old events are trimmed each time this many new ones have been appended.
 const TRIM_EVERY: u64 = 256;
-/// Separates the topics of an event; no topic contains it.
+/// Separates an event's topics. It never appears in a topic.
 pub(crate) const TOPIC_END: char = '\n';
 
 /// Rows within a transaction that the caller begins and commits.
 ///
-/// The shared state is read once, and written once by [`SqliteRows::flush`]: no other process can change it during a
-/// write transaction.
+/// The shared state is read once, and written once by [`SqliteRows::flush`]. That's safe because no other process can
+/// change it during a write transaction.
 #[derive(Debug)]
 pub(crate) struct SqliteRows<'c> {
     conn: &'c Connection,
@@ -66,7 +66,7 @@ impl<'c> SqliteRows<'c> {
     }
 }
 
-/// Returns a number as SQLite takes it; the largest one if it does not fit.
+/// Converts a number to SQLite's signed type, saturating if it doesn't fit.
 pub(super) fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
@@ -133,11 +133,11 @@ impl Rows for SqliteRows<'_> {
     }
 
     fn put_blob(&mut self, blob: &Blob) -> Result<()> {
-        self.execute(statements::BLOB_PUT, params![blob.name, blob.bytes], "write a text")
+        self.execute(statements::BLOB_PUT, params![blob.name, blob.bytes], "write a blob")
     }
 
     fn delete_blob(&mut self, name: &str) -> Result<()> {
-        self.execute(statements::BLOB_DELETE, params![name], "delete a text")
+        self.execute(statements::BLOB_DELETE, params![name], "delete a blob")
     }
 
     fn append(&mut self, event: &Event) -> Result<()> {

@@ -1,4 +1,4 @@
-//! Creates the tables, and refuses databases of a newer version.
+//! Creates the tables, and refuses databases that a newer version wrote.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -14,14 +14,14 @@ use super::reads::Reader;
 use super::statements;
 use crate::error::{Fault, is_disk_full};
 
-/// Marks the file as one of AgentCoord (`AgCo`), for other tools.
+/// Identifies the file to other tools as an AgentCoord database (`AgCo`).
 const APPLICATION_ID: i32 = 0x4167_436F;
 
-/// The version of a database without tables: its data have moved to another state directory. Programs that do not know
-/// this version refuse the database.
+/// The schema version of a placeholder database, whose data has moved to another state directory. Releases that don't
+/// know this version refuse to open it.
 const MOVED: u32 = 1_000;
 
-/// Opens the database for reads; none when it has no tables.
+/// Opens the database for reading, or returns `None` if it has no tables.
 pub(super) fn open(path: &Path) -> Result<Option<Reader>> {
     let connected = |reader: Reader| Ok((version(&reader.conn)?, reader));
     let opened = match connect_reader(path).and_then(connected) {
@@ -35,7 +35,8 @@ pub(super) fn open(path: &Path) -> Result<Option<Reader>> {
         newer if newer > SCHEMA_AFTER_FIRST => Err(Error::Refused {
             policy: "newer_schema",
             reason: format!(
-                "a newer version wrote this store (schema {newer}, this version supports {SCHEMA_AFTER_FIRST}); upgrade agentcoord"
+                "a newer version wrote this database (schema {newer}, but this version only supports up to \
+                 {SCHEMA_AFTER_FIRST}); upgrade agentcoord"
             ),
         }),
         other => Err(Error::Corrupt {
@@ -52,11 +53,11 @@ fn version(conn: &Connection) -> Result<u32> {
     Ok(u32::try_from(version).unwrap_or(u32::MAX))
 }
 
-/// Creates the database, if it has no tables. The caller holds the mode lock: a change of the journal mode does not
-/// wait for other processes as a transaction does.
+/// Creates the database if it has no tables. The caller must hold the mode lock because, unlike a transaction, changing
+/// the journal mode doesn't wait for other processes.
 pub(super) fn create(path: &Path) -> Result<()> {
     let give_up = Instant::now() + BUSY;
-    // It does not wait for processes either that clean up after one that was killed here.
+    // It also doesn't wait for a process that's recovering from a crash at this point, so retry.
     let made = loop {
         match make(&mut connection::create(path)?) {
             Err(e) if e.sqlite_error_code() == Some(ErrorCode::DatabaseBusy) && Instant::now() < give_up => {
@@ -95,18 +96,18 @@ fn make(conn: &mut Connection) -> rusqlite::Result<Option<String>> {
     Ok(None)
 }
 
-/// Writes the whole log back, so that the database file alone has everything. The caller keeps all writers out. Returns
-/// false for a database without tables.
+/// Checkpoints the entire log, so that the database file is complete on its own. The caller must keep all writers out.
+/// Returns `false` if the database has no tables.
 pub(crate) fn empty_log(path: &Path) -> Result<bool> {
     let Some(reader) = open(path)? else { return Ok(false) };
     let run = |row: &rusqlite::Row<'_>| row.get::<_, bool>(0);
     let is_busy = reader.conn.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], run);
     let busy = || rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_BUSY), None);
     let emptied = is_busy.and_then(|is_busy| if is_busy { Err(busy()) } else { Ok(true) });
-    Ok(emptied.map_err(Fault::sqlite("write the log into the database"))?)
+    Ok(emptied.map_err(Fault::sqlite("checkpoint the write-ahead log"))?)
 }
 
-/// Writes a database without tables, which says that its data have moved.
+/// Writes a placeholder database with no tables, which signals that the data has moved.
 pub(crate) fn create_closed(path: &Path) -> Result<()> {
     let write = || {
         let conn = Connection::open_in_memory()?;

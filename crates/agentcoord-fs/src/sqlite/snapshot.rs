@@ -1,4 +1,4 @@
-//! Copies the whole state out of the database and into it, for a switch of the engine.
+//! Exports and imports the whole state, for switching backends.
 
 use agentcoord_core::Result;
 use agentcoord_core::machine::rows::Rows;
@@ -13,7 +13,7 @@ use super::rows::SqliteRows;
 use super::statements;
 use crate::error::Fault;
 
-/// Returns everything that is stored, without the event log.
+/// Returns everything in the database except the event log.
 pub(crate) fn read(reader: &Reader) -> Result<Snapshot> {
     let rows = reader.dump()?;
     let records = rows
@@ -33,9 +33,9 @@ pub(crate) fn read(reader: &Reader) -> Result<Snapshot> {
     })
 }
 
-/// Replaces everything that is stored, in the caller's transaction.
+/// Replaces everything in the database, in the caller's transaction.
 pub(crate) fn write(txn: &Transaction<'_>, mut snapshot: Snapshot) -> Result<()> {
-    // Index and counters follow from the records, so they are not copied, and cannot differ.
+    // The index and counters are derived from the records instead of being copied, so they can't disagree.
     let derived = snapshot.derive()?;
     let clear = Table::ALL
         .into_iter()

@@ -1,10 +1,10 @@
-//! The SQL statements. No other file of this crate names a table.
+//! The SQL statements. Table names appear nowhere else in this crate.
 
 use std::sync::LazyLock;
 
 use agentcoord_core::table::Table;
 
-/// The statements over the table of one kind of record.
+/// The statements for one record table.
 #[derive(Debug)]
 pub(crate) struct TableSql {
     pub(crate) create: String,
@@ -16,17 +16,17 @@ pub(crate) struct TableSql {
     pub(crate) clear: String,
 }
 
-/// Returns the statements of a record table. The SQL table has the name that core gives the table.
+/// Returns the statements for a record table. The SQL table has the same name as in core.
 pub(crate) fn table(table: Table) -> &'static TableSql {
     static ALL: LazyLock<Vec<TableSql>> = LazyLock::new(|| Table::ALL.into_iter().map(table_sql).collect());
-    // `Table::ALL` is in the order of the declaration; a test checks that.
+    // `Table::ALL` is in declaration order, which a test checks.
     &ALL[table as usize]
 }
 
 fn table_sql(table: Table) -> TableSql {
     let name = table.name();
-    // These tables hold many records with random keys. With row ids, records that were created together share pages. In
-    // small tables, the separate index of the keys would only be one more page to write.
+    // These tables hold many records with random keys. With row IDs, records that were created together share pages. In
+    // a small table, the separate key index would just be one more page to write.
     let has_row_ids = matches!(
         table,
         Table::Task
@@ -51,7 +51,7 @@ fn table_sql(table: Table) -> TableSql {
     }
 }
 
-/// The tables beside the record tables.
+/// Creates the tables that don't hold records.
 pub(crate) const CREATE: [&str; 5] = [
     "CREATE TABLE entry (entry BLOB NOT NULL PRIMARY KEY) WITHOUT ROWID",
     "CREATE TABLE state (one INTEGER PRIMARY KEY CHECK (one = 1), state BLOB NOT NULL)",
@@ -62,7 +62,7 @@ pub(crate) const CREATE: [&str; 5] = [
      generation INTEGER NOT NULL, replica_complete INTEGER NOT NULL, right_to_take_over INTEGER NOT NULL, owner TEXT)",
 ];
 
-/// Statements that empty the tables beside the record tables, except the mode.
+/// Empties the tables that don't hold records, except for the mode.
 pub(crate) const CLEAR: [&str; 4] = [
     "DELETE FROM entry",
     "DELETE FROM state",
@@ -80,7 +80,7 @@ pub(crate) const STATE_PUT: &str =
     "INSERT INTO state (one, state) VALUES (1, ?1) ON CONFLICT (one) DO UPDATE SET state = ?1";
 
 pub(crate) const BLOB_GET: &str = "SELECT bytes FROM blob WHERE name = ?1";
-/// Blobs never change, so an existing one stays.
+/// Blobs never change, so an existing one is left as it is.
 pub(crate) const BLOB_PUT: &str = "INSERT OR IGNORE INTO blob (name, bytes) VALUES (?1, ?2)";
 pub(crate) const BLOB_DELETE: &str = "DELETE FROM blob WHERE name = ?1";
 pub(crate) const BLOB_PAGE: &str = "SELECT name, bytes FROM blob WHERE name > ?1 ORDER BY name LIMIT ?2";
@@ -97,31 +97,31 @@ pub(crate) const MODE_PUT: &str = "INSERT OR REPLACE INTO mode (one, epoch, engi
      reason, run_id, instance, generation, replica_complete, right_to_take_over, owner) \
      VALUES (1, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)";
 
-/// Tells whether the first release has written the database.
+/// Checks whether the database was written by the first release.
 pub(crate) const IS_EARLIER: &str = "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'setback')";
-/// Makes the mode of the first release readable.
+/// Makes the first release's mode row readable.
 pub(crate) const EARLIER_MODE: &str = "ALTER TABLE mode RENAME COLUMN complainant TO reported_by";
-/// Names the tables of the first release that are replaced.
+/// Lists the first release's tables that need replacing.
 pub(crate) const EARLIER_TABLES: &str =
     "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT IN ('audit', 'blob')";
-/// Tables that are the same in the first release, and can be large. They are moved aside, and take the place of new
-/// ones.
+/// Tables that haven't changed since the first release, and can be large. They're moved aside during the conversion,
+/// and then moved back to replace the new ones.
 pub(crate) const KEPT_TABLES: [&str; 2] = ["audit", "blob"];
-/// Makes the mode unreadable for programs of the first release that still run. Only they read this column, and the
-/// function that computes it is unknown to them, so their error has its name.
+/// Makes the mode unreadable to first-release processes that are still running. Only they read this column, and they
+/// don't have the function that computes it, so its name appears in their error message.
 pub(crate) const ADVISE: &str = "ALTER TABLE mode ADD COLUMN complainant AS \
      (\"a newer version of agentcoord has written this store; update agentcoord\"())";
-/// The name of that function. A connection that writes the mode needs it.
+/// The name of that function. Any connection that writes the mode has to define it.
 pub(crate) const ADVICE: &str = "a newer version of agentcoord has written this store; update agentcoord";
-/// Writes a copy of the database to a file that does not exist.
+/// Copies the database to a new file.
 pub(crate) const COPY: &str = "VACUUM INTO ?1";
 
-/// Returns whether a table of the first release is one of those beside the record tables.
+/// Returns whether a first-release table holds something other than records.
 pub(crate) fn is_beside_records(name: &str) -> bool {
     ["entry", "state", "event", "mode"].contains(&name)
 }
 
-/// Returns the statements that read the records of a table of the first release, and that delete it.
+/// Returns the statements that read a first-release table's records, and that drop the table.
 pub(crate) fn earlier_table(name: &str) -> (String, String) {
     (
         format!("SELECT key, record FROM \"{name}\""),
@@ -129,7 +129,7 @@ pub(crate) fn earlier_table(name: &str) -> (String, String) {
     )
 }
 
-/// Returns the statements that move a table aside, and back to the place of a new one.
+/// Returns the statements that move a table aside, and that move it back to replace the new one.
 pub(crate) fn kept_table(name: &str) -> (String, String) {
     let aside = format!("ALTER TABLE \"{name}\" RENAME TO \"kept_{name}\"");
     (

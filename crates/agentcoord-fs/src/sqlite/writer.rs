@@ -1,7 +1,7 @@
-//! The requests of one engine on their way into the store.
+//! Queues a backend's requests and commits them.
 //!
-//! A caller commits its request itself, together with all others that wait, when that is quick. A thread does what can
-//! take long: it waits for other processes and for the disk, and writes the log back into the database.
+//! If it can be done quickly, a caller commits its own request along with any others in the queue. Anything slow is
+//! left to a background thread: waiting for other processes, waiting for the disk, and checkpointing the log.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -17,20 +17,20 @@ use tokio::sync::oneshot;
 use super::commit::{Answered, Committed, Committer};
 use crate::ipc::signals::Signals;
 
-/// A commit accepts no further requests after this time: of a caller, so that it does not block other tasks, and of the
-/// thread, so that other processes get their turn.
+/// How long a commit keeps accepting requests. The caller's limit keeps it from blocking other tasks, and the thread's
+/// limit gives other processes a chance to write.
 const HOLD_OF_CALLER: Duration = Duration::from_millis(1);
 const HOLD_OF_THREAD: Duration = Duration::from_millis(5);
 
-/// Where the answer to a request goes. The caller may have stopped waiting; the answer stays stored under the request
-/// number.
+/// Where to send a request's response. If the caller has stopped waiting, the response is still stored under the
+/// request number.
 type Caller = oneshot::Sender<Result<Vec<u8>>>;
 
-/// Takes requests and returns their answers.
+/// Accepts requests and returns their responses.
 #[derive(Debug)]
 pub(crate) struct Writer {
     shared: Arc<Shared>,
-    /// Started when it is needed. It ends after the writer is dropped and all requests are answered.
+    /// Started on demand. It exits once the writer has been dropped and every request has a response.
     thread: Mutex<Option<Thread>>,
 }
 
@@ -45,7 +45,8 @@ struct Shared {
 #[derive(Debug, Default)]
 struct Queue {
     requests: VecDeque<(Call, Caller)>,
-    /// Committed, to be answered after the log is written back: a process that ends at once leaves no long log behind.
+    /// Committed requests whose responses are held until after the checkpoint, so that a process that exits right away
+    /// doesn't leave a long log behind.
     committed: Answered<Caller>,
     is_closed: bool,
 }
@@ -63,14 +64,14 @@ impl Writer {
         }
     }
 
-    /// Runs a request. Dropped, it may still run, with a later request.
+    /// Runs a request. If the future is dropped, the request may still run along with a later one.
     pub(crate) async fn submit(&self, call: Call) -> Result<Vec<u8>> {
         let request = call.request;
         let (caller, answer) = oneshot::channel();
         self.shared.queue.lock().requests.push_back((call, caller));
-        // The other tasks that are ready add their requests to the same commit.
+        // Let other ready tasks add their requests to the same commit.
         tokio::task::yield_now().await;
-        // After a panic in a rule, the callers of that commit get an unknown outcome.
+        // If a rule panics, every caller in that commit gets an unknown outcome.
         if !catch_unwind(AssertUnwindSafe(|| self.shared.commit_quickly())).unwrap_or(false) {
             self.wake_thread();
         }
@@ -90,7 +91,7 @@ impl Writer {
             .spawn(move || shared.serve())
         {
             Ok(started) => *thread = Some(started.thread().clone()),
-            // The system allows no further thread.
+            // The OS won't start another thread, so commit on this one.
             Err(_) => self.shared.commit_all(),
         }
     }
@@ -110,7 +111,7 @@ impl Shared {
         self.queue.lock().requests.pop_front()
     }
 
-    /// Commits the requests that wait. Returns false when something is left to the thread.
+    /// Commits the queued requests. Returns `false` if there's work left for the background thread.
     fn commit_quickly(&self) -> bool {
         if self.queue.lock().requests.is_empty() {
             return true;
@@ -126,7 +127,7 @@ impl Shared {
         };
         let Committed { answered, wakes } = committer.commit(begun, HOLD_OF_CALLER, || self.next());
         let has_long_log = committer.database().has_long_log();
-        // The waiters that are woken now can commit.
+        // Unlock first, so that the waiters we're about to wake can commit.
         drop(reader);
         drop(committer);
         self.signals.send(&wakes);
@@ -138,12 +139,12 @@ impl Shared {
         self.queue.lock().requests.is_empty()
     }
 
-    /// Commits all requests, and waits as long as necessary.
+    /// Commits all requests, blocking for as long as necessary.
     fn commit_all(&self) {
         let mut committer = self.committer.lock();
         loop {
             let mut answered = std::mem::take(&mut self.queue.lock().committed);
-            // What is committed is answered before the wait for other processes.
+            // Respond to the committed requests before waiting for other processes.
             let waits = answered.is_empty();
             if waits && self.queue.lock().requests.is_empty() {
                 return;
@@ -156,7 +157,8 @@ impl Shared {
                     self.signals.send(&committed.wakes);
                     answered.extend(committed.answered);
                 }
-                // Requests that arrived meanwhile have waited as well, and would wait as long again.
+                // Fail the requests that arrived in the meantime too. They've been waiting as well, and would only wait
+                // just as long again.
                 Ok(Some(Err(fault))) => {
                     let waiting = std::mem::take(&mut self.queue.lock().requests);
                     answered.extend(
@@ -173,10 +175,10 @@ impl Shared {
         }
     }
 
-    /// The thread.
+    /// The background thread's main loop.
     fn serve(&self) {
         loop {
-            // After a panic in a rule, the others still get their answers.
+            // If a rule panics, the remaining requests still get their responses.
             while catch_unwind(AssertUnwindSafe(|| self.commit_all())).is_err() {}
             if self.queue.lock().is_closed {
                 return;

@@ -1,5 +1,5 @@
-//! Identity of a state directory: a random id, stored together with the directory's place, so that a copy is never
-//! taken for the original.
+//! A state directory's identity. It's a random ID that's stored along with the directory's location, so that a copy is
+//! never mistaken for the original.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,11 +17,11 @@ use crate::{layout, open};
 #[derive(Clone, Debug)]
 pub(super) struct HostId {
     pub(super) id: Id,
-    /// The directory that this one was copied from, when this call of [`settle`] has detected the copy.
+    /// The directory that this one was copied from, if [`settle`] detected the copy just now.
     pub(super) copied_from: Option<PathBuf>,
 }
 
-/// The place of a directory.
+/// A directory's location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Place {
     machine: String,
@@ -31,10 +31,11 @@ struct Place {
     path: PathBuf,
 }
 
-/// Returns the id of a state directory, and writes one when the directory is new.
+/// Returns a state directory's ID, generating one if the directory is new.
 ///
-/// A moved directory keeps its id, except on another machine. A copy gets a new id and starts empty while the original
-/// is still in its place, because a lock, a claim or an approval must not exist twice. The copied data are set aside.
+/// A directory keeps its ID when it's moved, unless it moves to another machine. If it's a copy and the original still
+/// exists, it gets a new ID and starts out empty, because a lock, claim or approval must not exist twice. The copied
+/// data is set aside.
 pub(super) fn settle(dir: &Path) -> Result<HostId, Fault> {
     let file = layout::host(dir);
     let here = Place::of(dir)?;
@@ -42,7 +43,7 @@ pub(super) fn settle(dir: &Path) -> Result<HostId, Fault> {
     if let Some((id, _)) = read(&file)?.filter(|(_, place)| *place == here) {
         return Ok(known(id));
     }
-    // Without the lock, two processes that find no id could write two.
+    // Without the lock, two processes that both find no ID could write different ones.
     let _lock = file_lock::lock_directory(dir)?;
     let stored = read(&file)?;
     let old = stored.as_ref().map(|(id, _)| id.clone());
@@ -63,22 +64,22 @@ pub(super) fn settle(dir: &Path) -> Result<HostId, Fault> {
         None => known(Id::random()),
     };
     match open::replace(&file, &here.spell(&host.id)) {
-        // The next process that finds space on the disk writes the place.
+        // The location will be written by a later process, once there's disk space.
         Err(fault) if fault.is_disk_full() && old.as_ref() == Some(&host.id) => {}
         written => written?,
     }
     Ok(host)
 }
 
-/// Returns the path under which this machine has opened a state directory last; none for a copy, and when another
-/// machine has opened it last.
+/// Returns the path that this machine last used to open a state directory. Returns `None` if the directory is a copy,
+/// or another machine opened it last.
 pub(crate) fn last_path(dir: &Path) -> Result<Option<PathBuf>, Fault> {
     let of_this_machine = |(_, place): (Id, Place)| Some(place.path).filter(|_| place.machine == word(machine_id()));
     let path = read(&layout::host(dir))?.and_then(of_this_machine);
     Ok(path.filter(|path| !path.exists() || open::is_one_directory(path, dir)))
 }
 
-/// Sets the copied data aside. The new id is written after this. If the process is killed before that, the next one
+/// Sets the copied data aside. The new ID is only written afterwards, so if the process is killed first, the next one
 /// detects the copy again.
 fn set_aside(dir: &Path) -> Result<(), Fault> {
     let (namespaces, own) = (layout::namespaces(dir), layout::own_namespace(dir));
@@ -94,7 +95,7 @@ fn set_aside(dir: &Path) -> Result<(), Fault> {
 
 impl Place {
     fn of(dir: &Path) -> Result<Self, Fault> {
-        let (device, inode) = files::id(dir).map_err(Fault::io("read the properties of", dir))?;
+        let (device, inode) = files::id(dir).map_err(Fault::io("read the metadata of", dir))?;
         let (machine, boot) = (word(machine_id()), word(boot_id()));
         Ok(Self {
             machine,
@@ -107,14 +108,14 @@ impl Place {
 
     /// Returns whether both are the same directory, perhaps under another path or after a reboot.
     ///
-    /// Device numbers of some file systems change with each mount, so they count within one boot only.
+    /// Some file systems get a new device number on every mount, so device numbers are only compared within one boot.
     fn is_same(&self, now: &Self) -> bool {
         let is_seen = self.boot == now.boot && self.device == now.device;
         let is_back = self.boot != now.boot && self.machine == now.machine && self.path == now.path;
         self.inode == now.inode && (is_seen || is_back)
     }
 
-    /// Returns the directory that is still in this place, when it is not `here`.
+    /// Returns the original directory, if it's still at this location and isn't `here`.
     fn original(&self, here: &Self) -> Option<PathBuf> {
         let (device, inode) = files::id(&self.path).ok()?;
         let is_here = (device, inode) == (here.device, here.inode);
@@ -130,7 +131,7 @@ impl Place {
             boot,
             path,
         } = self;
-        // A path may hold any byte but NUL.
+        // A path can contain any byte except NUL.
         let path = hex(path.as_os_str().as_encoded_bytes());
         format!("{id} {machine} {inode} {device} {boot} {path}\n")
     }
@@ -142,7 +143,7 @@ impl Place {
         let inode = words.next()?.parse().ok()?;
         let device = words.next()?.parse().ok()?;
         let boot = words.next()?.to_owned();
-        // The first release did not store the path.
+        // The first release didn't store the path.
         let path = words.next().unwrap_or_default();
         let path = path
             .as_bytes()
@@ -162,7 +163,7 @@ impl Place {
     }
 }
 
-/// Returns an id in the form in which it is stored.
+/// Converts an ID to its stored form.
 fn word(id: String) -> String {
     if id.is_empty() {
         "-".to_owned()

@@ -47,7 +47,7 @@ fn file_is_refused_as_state_directory() {
 fn directory_that_cannot_be_written_is_refused() {
     // No user can create files there, not even root.
     let text = refused(Path::new("/sys/kernel/state"));
-    assert!(text.contains("may write") || text.contains("read-only"), "{text}");
+    assert!(text.contains("can write to") || text.contains("read-only"), "{text}");
 }
 
 #[test]

@@ -183,7 +183,7 @@ fn conversion_without_space_changes_nothing_and_happens_later() {
             .unwrap();
         let text = String::from_utf8(said.stderr).unwrap();
         assert!(
-            said.status.code() == Some(7) && text.contains("cannot copy the database before its conversion"),
+            said.status.code() == Some(7) && text.contains("could not copy the database before converting it"),
             "{text}"
         );
         assert_eq!(*known.get_or_insert(files()), files(), "nothing is left behind");

@@ -1,4 +1,4 @@
-//! Format of a journal's records: length, checksum, and a MessagePack array.
+//! The format of a journal record: a length, a checksum and a MessagePack array.
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::{Csn, Epoch, Id, RequestNo};
@@ -6,9 +6,9 @@ use agentcoord_core::op::{Blob, encode_compact};
 use agentcoord_core::replica::Logged;
 use serde::{Deserialize, Serialize};
 
-/// Bytes before a record: its length and its checksum.
+/// The size of a record's header, which holds its length and checksum.
 const HEAD: usize = 8;
-/// Longest valid record; a greater length means damage.
+/// The maximum length of a record. Anything longer is corrupt.
 const LONGEST: usize = 1 << 30;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,7 +20,7 @@ pub(super) enum Record {
         request: RequestNo,
         blobs: Vec<Blob>,
     },
-    /// Redis has returned an answer or events.
+    /// Redis has returned a reply or events.
     #[serde(alias = "Told")]
     Reply {
         epoch: Epoch,
@@ -29,21 +29,21 @@ pub(super) enum Record {
     },
 }
 
-/// A request without an answer that no caller waits for: its process has ended, or its caller has given up.
+/// An unanswered request that nobody is waiting for, because its process has exited or its caller has given up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InDoubtRequest {
-    /// The client.
+    /// The client that sent the request.
     pub client: Id,
-    /// The request.
+    /// The request's number.
     pub request: RequestNo,
 }
 
-/// A request that has its answer.
+/// A request that has received its reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Answered {
     pub(super) client: Id,
     pub(super) request: RequestNo,
-    /// Last event of the log at that time. The events that the request has made are not after it.
+    /// The log's last event at the time of the reply. None of the request's own events come after it.
     pub(super) last: Csn,
 }
 
@@ -59,8 +59,8 @@ impl Record {
     }
 }
 
-/// Decodes the records at the start of some bytes, and returns their length in bytes. The rest is unfinished or
-/// damaged.
+/// Decodes the leading records in `bytes`, and returns them with their total length. Whatever follows is incomplete or
+/// corrupt.
 pub(super) fn decode_all(bytes: &[u8]) -> (Vec<Record>, u64) {
     let (mut records, mut at) = (Vec::new(), 0);
     while let Some(head) = bytes.get(at..at + HEAD) {

@@ -1,4 +1,4 @@
-//! A slot: two files that take turns. Its process holds a lock on the first file for as long as it lives.
+//! A journal slot, which alternates between two files. Its process keeps the first file locked until it exits.
 
 use std::collections::HashSet;
 use std::fs::File;
@@ -15,20 +15,20 @@ use crate::ipc::file_lock;
 use crate::layout::Files;
 use crate::open;
 
-/// A file larger than this is followed by the other one.
+/// Once a file grows beyond this size, the slot switches to the other one.
 const TURN: u64 = 256 * 1_024;
-/// Number of slots, and so of processes at one time.
+/// The number of slots, which limits how many processes can run at once.
 const SLOTS: usize = 65_536;
 
-/// A slot, locked.
+/// A locked slot.
 #[derive(Debug)]
 pub(super) struct Slot {
     number: usize,
     halves: [Half; 2],
     active: usize,
-    /// Number of records appended since the slot was taken.
+    /// The number of records appended since the slot was locked.
     appended: u64,
-    /// Requests that have no answer and no waiting caller: the process has ended, or the caller has given up.
+    /// Requests that have neither a reply nor a waiting caller, because the process exited or the caller gave up.
     in_doubt: HashSet<(Id, RequestNo)>,
 }
 
@@ -39,22 +39,22 @@ struct Half {
     end: u64,
     /// The latest epoch of its records.
     epoch: Epoch,
-    /// The last event that is in the file, or that one of its requests may have made.
+    /// The last event that's in the file, or that one of its requests may have caused.
     covers: Csn,
-    /// Requests of that epoch that were sent, or are about to be sent, and have no answer.
+    /// That epoch's unanswered requests, including those about to be sent.
     open: HashSet<(Id, RequestNo)>,
 }
 
 impl Slot {
-    /// Locks the first slot that no living process holds.
+    /// Locks the first slot that no running process holds.
     pub(super) fn free(files: &Files) -> Result<Self> {
         // The directory may have been removed since the namespace was opened.
         open::directory(&files.journals)?;
         let free = (0..SLOTS).find_map(|number| Self::take(files, number).transpose());
-        free.unwrap_or_else(|| Err(Error::unavailable("too many processes use this workspace")))
+        free.unwrap_or_else(|| Err(Error::unavailable("too many processes are using this workspace")))
     }
 
-    /// Locks the slots of processes that have ended, and returns them.
+    /// Locks and returns the slots of processes that have exited.
     pub(super) fn ended(files: &Files, own: usize) -> Vec<Self> {
         let taken = numbers(files).into_iter().filter(|number| *number != own);
         taken
@@ -78,7 +78,7 @@ impl Slot {
             appended: 0,
             in_doubt: HashSet::new(),
         };
-        // An answer can be in the other file than its request.
+        // A reply and its request can be in different files.
         for answered in some.iter().chain(&others) {
             slot.answered(answered);
         }
@@ -98,7 +98,7 @@ impl Slot {
         self.halves.iter().map(|half| half.end).sum()
     }
 
-    /// Returns the two files, which stay open without the slot, and their paths.
+    /// Returns both files with their paths. The handles stay open independently of the slot.
     pub(super) fn files(&self) -> Result<[(File, PathBuf); 2]> {
         let clone = |half: &Half| half.file.try_clone().map_err(Fault::io("open", &half.path));
         let [one, two] = &self.halves;
@@ -129,7 +129,7 @@ impl Slot {
         }
     }
 
-    /// Records that requests in doubt are settled, and that the log went as far as `csn` then.
+    /// Records that these requests are no longer in doubt, and that the log had reached `csn` by then.
     pub(super) fn settle(&mut self, epoch: Epoch, in_doubt: &[InDoubtRequest], csn: Csn) -> Result<()> {
         in_doubt.iter().try_for_each(|request| {
             let answered = Answered {
@@ -148,7 +148,7 @@ impl Slot {
         })
     }
 
-    /// Empties the files that have only records of earlier epochs.
+    /// Empties any file that only has records from earlier epochs.
     pub(super) fn forget_before(&mut self, epoch: Epoch) {
         for half in self.halves.iter_mut().filter(|half| half.epoch < epoch) {
             half.empty();
@@ -158,14 +158,14 @@ impl Slot {
             .retain(|request| halves.iter().any(|half| half.open.contains(request)));
     }
 
-    /// Empties a file when the replica has all its events.
+    /// Empties any file whose events are all in the replica.
     pub(super) fn forget_replicated(&mut self, replica: Csn) {
         for half in self.halves.iter_mut().filter(|half| half.may_go(Some(replica))) {
             half.empty();
         }
     }
 
-    /// Appends a record. `replica` returns how far the replica of its epoch goes, if that is known.
+    /// Appends a record. `replica` returns the replica's last event in the record's epoch, if that's known.
     pub(super) fn append(&mut self, record: &Record, replica: impl FnOnce() -> Option<Csn>) -> Result<()> {
         let other = 1 - self.active;
         if self.halves[self.active].end > TURN && self.halves[other].may_go(replica()) {
@@ -185,8 +185,8 @@ impl Slot {
         Ok(())
     }
 
-    /// Records that a request has an answer. Its file can be emptied once the replica has the events that the request
-    /// may have made.
+    /// Records that a request got its reply. Its file can be emptied once the replica has any events that the request
+    /// may have caused.
     pub(super) fn answered(&mut self, Answered { client, request, last }: &Answered) {
         let request = (client.clone(), *request);
         for half in &mut self.halves {
@@ -199,7 +199,7 @@ impl Slot {
 }
 
 impl Half {
-    /// Loads a file, and returns the answers in it.
+    /// Loads a file, and returns the replies in it.
     fn load(file: File, path: PathBuf) -> Result<(Self, Vec<Answered>)> {
         let (records, end) = read(&file).map_err(Fault::io("read", &path))?;
         let mut half = Self {
@@ -241,7 +241,8 @@ impl Half {
 
     fn append(&mut self, record: &Record) -> std::io::Result<()> {
         let bytes = record.encode().map_err(std::io::Error::other)?;
-        // What is left of a failed write is overwritten by the next record. Until then, its checksum ends the file.
+        // The next record overwrites whatever a failed write leaves behind. Until then, readers stop at the bad
+        // checksum.
         self.file.write_all_at(&bytes, self.end)?;
         self.end += bytes.len() as u64;
         self.count(record);
@@ -254,8 +255,8 @@ impl Half {
     }
 
     fn empty(&mut self) {
-        // If this fails, the old records stay. They are harmless, because their epoch or their events are known to be
-        // done.
+        // If this fails, the old records remain. That's harmless, because either their epoch is over or their events
+        // have already been applied.
         if self.file.set_len(0).is_ok() {
             (self.end, self.epoch, self.covers) = (0, Epoch(0), Csn(0));
             self.open.clear();
@@ -263,7 +264,7 @@ impl Half {
     }
 }
 
-/// Reads all records of all slots, including those of living processes.
+/// Reads the records in every slot, including the slots of running processes.
 pub(super) fn read_all(files: &Files) -> Result<Vec<Record>> {
     let mut records = Vec::new();
     for number in numbers(files) {
@@ -276,7 +277,7 @@ pub(super) fn read_all(files: &Files) -> Result<Vec<Record>> {
     Ok(records)
 }
 
-/// Returns the bytes in all slots, and the number of slots that living processes hold.
+/// Returns the total size of the slots in bytes, and how many are held by running processes.
 pub(super) fn size(files: &Files) -> (u64, usize) {
     let (mut bytes, mut living) = (0, 0);
     for number in numbers(files) {
@@ -299,7 +300,7 @@ fn numbers(files: &Files) -> Vec<usize> {
     numbers
 }
 
-/// Reads the records of a file that was just opened, and returns their length in bytes.
+/// Reads the records of a newly opened file, and returns them with their total length in bytes.
 fn read(mut file: &File) -> std::io::Result<(Vec<Record>, u64)> {
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;

@@ -8,7 +8,7 @@ use crate::state_dir::StateDir;
 
 const EPOCH: Epoch = Epoch(7);
 
-/// Returns a namespace that Redis serves, and its directory.
+/// Returns a namespace whose active backend is Redis, and its directory.
 fn stage() -> (TempDir, Namespace) {
     let dir = tempfile::tempdir().expect("a directory");
     let state_dir = StateDir::open(dir.path()).expect("a state directory");
