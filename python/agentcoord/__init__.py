@@ -6,7 +6,7 @@
         with coord.lock_file("backend/main.py", intent="Add /health endpoint"):
             ...  # Edit the file here.
 
-`agentcoord.aio` has the same client for asyncio, and `agentcoord.errors` the exceptions.
+`agentcoord.aio` has the same client for asyncio, and the exceptions are in `agentcoord.errors`.
 """
 
 from .blocking import (

@@ -1,4 +1,4 @@
-"""`python -m agentcoord` runs the command `agentcoord` that belongs to this package."""
+"""`python -m agentcoord` runs the `agentcoord` command that ships with this package."""
 
 import os
 import sys
@@ -6,5 +6,5 @@ import sysconfig
 
 command = os.path.join(sysconfig.get_path("scripts"), "agentcoord")
 if not os.path.exists(command):
-    sys.exit("the command agentcoord is missing: this package was built without it")
+    sys.exit("the agentcoord command is missing, because this package was built without it")
 os.execv(command, ["agentcoord", *sys.argv[1:]])

@@ -64,7 +64,7 @@ def lane() -> str:
 def check(tool: Callable[P, object]) -> None:
     """Refuses a function that is no coroutine function, because it cannot wait for a lock."""
     if not inspect.iscoroutinefunction(tool):
-        raise TypeError(f"{tool.__name__} is not asynchronous: use the client of agentcoord for it")
+        raise TypeError(f"{tool.__name__} isn't an `async def` function; use agentcoord.CoordinationClient for it")
 
 
 class Pending(Generic[M]):

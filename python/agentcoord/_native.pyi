@@ -19,20 +19,20 @@ class Message:
 
     @property
     def thread(self) -> str:
-        """The id of its thread."""
+        """The thread's ID."""
     @property
     def title(self) -> str:
-        """The title of its thread."""
+        """The thread's title."""
     @property
     def author(self) -> str:
-        """The agent or person that wrote it."""
+        """The agent or person who wrote it."""
     @property
     def text(self) -> str: ...
     @property
     def posted_at(self) -> datetime: ...
     @property
     def number(self) -> int:
-        """Its place among all messages."""
+        """Its sequence number among all messages."""
 
 class Lock:
     @property

@@ -14,12 +14,12 @@ class NewTask:
     """A task for `create_tasks`. The fields are also the arguments of `create_task`, and times are in seconds."""
 
     title: str
-    """One line."""
+    """A one-line summary."""
     _: KW_ONLY
     description: str | None = None
-    """A longer text."""
+    """A longer description of the work."""
     tags: str | Iterable[str] = ()
-    """What workers select tasks by."""
+    """Labels that workers use to select tasks."""
     priority: int = 3
     """From 1 to 5, where 5 is claimed first."""
     payload: object = None
@@ -31,7 +31,7 @@ class NewTask:
     touches: str | Iterable[str] = ()
     """The paths that the work will change. Claims prefer tasks whose paths are free."""
     requires: str | Iterable[str] = ()
-    """Capabilities that the claiming session must all have."""
+    """The capabilities that a session needs to claim the task. It must have all of them."""
     max_attempts: int = 3
     """How many times the task may be attempted."""
     backoff: float | None = None

@@ -44,7 +44,7 @@ def check_arguments(handler: Handler[T], until: StopEvent | None) -> None:
 
 
 def _asynchronous_handler(handler: object) -> TypeError:
-    return TypeError(f"the handler {handler!r} is asynchronous: use agentcoord.aio.CoordinationClient for it")
+    return TypeError(f"the handler {handler!r} is asynchronous; use agentcoord.aio.CoordinationClient for it")
 
 
 class Pool(Generic[T]):

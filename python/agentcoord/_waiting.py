@@ -28,4 +28,4 @@ def lane() -> str:
 def check(tool: Callable[P, T]) -> None:
     """Refuses a coroutine function, which would run after the lock was released."""
     if inspect.iscoroutinefunction(tool):
-        raise TypeError(f"{tool.__name__} is asynchronous: use the client of agentcoord.aio for it")
+        raise TypeError(f"{tool.__name__} is asynchronous; use agentcoord.aio.CoordinationClient for it")

@@ -1,4 +1,4 @@
-"""Exceptions. Their text says what failed and what to do; their fields are for programs."""
+"""AgentCoord's exceptions. Each message says what failed and what to do, and the attributes give your code details."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from datetime import datetime
 
 
 class AgentCoordError(Exception):
-    """The base class of all exceptions of AgentCoord."""
+    """The base class for all AgentCoord errors."""
 
     def __init__(self, message: str, **fields: object) -> None:
         super().__init__(message)
@@ -15,31 +15,31 @@ class AgentCoordError(Exception):
 
 
 class LockHeld(AgentCoordError):
-    """Another lock is in the way."""
+    """The lock you asked for conflicts with one that's already held."""
 
     path: str
     """The locked path."""
     holder: str | None
-    """The name of the agent that holds it; none when it was released meanwhile."""
+    """The name of the agent that holds it, or `None` if it has been released since."""
     intent: str | None
     """The reason that the holder gave."""
     until: datetime | None
-    """The latest end, unless the lock is renewed; none when it lasts as long as the holder's session."""
+    """When the lock expires unless it's renewed, or `None` if it lasts as long as the holder's session."""
 
 
 class Deadlock(AgentCoordError):
-    """Waiting for this lock would never end: its holder waits for a lock of yours."""
+    """Waiting for this lock would block forever, because its holder is waiting for one of your locks."""
 
 
 class LeaseLost(AgentCoordError):
-    """A lock or task was no longer yours. Another agent may have changed the files, or done the task."""
+    """You no longer hold the lock or task. Another agent may have changed the files or done the task."""
 
     noun: str
     """`lock` or `task`."""
     id: str
-    """Which one."""
+    """Identifies the lock or task."""
     owner: str | None
-    """The agent that has it now."""
+    """The agent that holds it now, if any."""
 
 
 class SessionEnded(AgentCoordError):
@@ -47,53 +47,55 @@ class SessionEnded(AgentCoordError):
 
 
 class Denied(AgentCoordError):
-    """People have not approved the action."""
+    """The action wasn't approved."""
 
     status: str
-    """`rejected`, `expired`, `cancelled`, `pending` (not decided in time) or `used` (an earlier call used it up)."""
+    """`rejected`, `expired`, `cancelled`, `pending` (not decided in time) or `used` (consumed by an earlier call)."""
     by: str | None
-    """The person whose vote decided."""
+    """The person who cast the deciding vote."""
     note: str | None
-    """That person's reason."""
+    """The reason they gave."""
 
 
 class InvalidInput(AgentCoordError, ValueError):
-    """A value is not acceptable. Nothing was written."""
+    """An argument is invalid. Nothing was written."""
 
     field: str
-    """Which value."""
+    """The name of the invalid argument or field."""
     given: str
-    """What was given, shortened."""
+    """The value you passed, truncated if it's long."""
     allowed: str
-    """What is allowed."""
+    """A description of the allowed values."""
 
 
 class NotFound(AgentCoordError, LookupError):
-    """There is no such record."""
+    """The record doesn't exist."""
 
     noun: str
-    """What was looked for, such as `task`."""
+    """The kind of record, such as `task`."""
     id: str
-    """What was given."""
+    """The ID or name that you asked for."""
 
 
 class Refused(AgentCoordError):
-    """A rule forbids it."""
+    """The operation was refused because it would break a rule."""
 
     rule: str
-    """The rule, as a word such as `key_reused`."""
+    """The rule's name, such as `key_reused`."""
 
 
 class Unavailable(AgentCoordError):
-    """The store cannot be reached or used: the text says why, and whether the operation may have happened. Also raised in a
-    process that was forked from one that uses agentcoord."""
+    """The backend is unreachable or unusable. The message says why, and whether the operation may have taken effect.
+
+    It's also raised in a process that was forked from one that uses AgentCoord.
+    """
 
 
 class TaskFailed(AgentCoordError):
     """You asked for the result of a task that didn't complete."""
 
     id: str
-    """Which task."""
+    """The task's ID."""
     status: str
     """`failed`, `cancelled`, `unreachable` or `pruned`, as in `TaskOutcome`."""
     reason: str
@@ -115,7 +117,7 @@ class Snooze(Exception):
 
     def __init__(self, delay: float, reason: str = "snoozed") -> None:
         if not isinstance(delay, int | float) or not 0 <= delay < math.inf:
-            allowed = "a number of seconds, not negative"
+            allowed = "a non-negative number of seconds"
             raise InvalidInput(f"invalid delay {delay!r}: use {allowed}", field="delay", given=str(delay), allowed=allowed)
         super().__init__(delay, reason)
         self.delay = delay

@@ -41,7 +41,7 @@ class TaskOutcome:
         return self.status != "unfinished"
 
     def result(self) -> Any:
-        """Returns the task's result. Raises `TimeoutError` if it's unfinished, and otherwise `TaskFailed`."""
+        """Returns the task's result. Raises `TimeoutError` if it's unfinished, or `TaskFailed` if unsuccessful."""
         if self.is_completed:
             return None if self._json is None else json.loads(self._json)
         if not self.is_finished:
@@ -57,7 +57,7 @@ class Worked:
 
     completed: int
     retried: int
-    """Failed attempts of tasks that will be tried again."""
+    """Failed attempts whose tasks will be retried."""
     failed: int
     """Tasks that failed and won't be retried."""
     released: int
@@ -87,7 +87,7 @@ class TaskInfo:
     scheduled_for: datetime | None
     """When a scheduled task becomes claimable."""
     claimed_by: str | None
-    """The agent that has the task, or that finished it."""
+    """The agent that holds the task, or that finished it."""
     lease_until: datetime | None
     finished_at: datetime | None
     note: str | None
@@ -99,7 +99,7 @@ class TaskInfo:
 
 @dataclass(frozen=True)
 class FailedAttempt:
-    """An attempt at a task that didn't complete it."""
+    """An unsuccessful attempt at a task."""
 
     attempt: int
     at: datetime
@@ -147,7 +147,7 @@ class AgentInfo:
     working_on: str | None
     waiting_for: str | None
     busy_for: float | None
-    """The seconds that remain of a long job that it announced."""
+    """How many seconds are left of a long job that it announced."""
     capabilities: list[str]
     host: str
     locks: list[str]
@@ -186,7 +186,7 @@ class ThreadMessage:
     """A message in a thread."""
 
     position: int
-    """Its place in the thread, starting at 1."""
+    """Its position in the thread, starting at 1."""
     author: str
     text: str
     posted_at: datetime
@@ -255,7 +255,7 @@ class Change:
     table: str
     """The kind of record, such as `task`, `lock`, `thread` or `approval`."""
     key: str
-    """Which one. For a task, thread or approval, this is its ID."""
+    """The record's key. For a task, thread or approval, this is its ID."""
     deleted: bool
 
 
@@ -264,7 +264,7 @@ class Event:
     """One change to the workspace."""
 
     number: int
-    """Its place in the event log. Pass it as `since` to resume after it."""
+    """Its position in the event log. Pass it as `since` to resume after it."""
     at: datetime
     verb: str
     """The request, such as `task/create`."""
@@ -275,9 +275,9 @@ class Event:
 
 @dataclass(frozen=True)
 class EventGap:
-    """A range of events that the log doesn't have. Read the current state again if you depend on it."""
+    """A range of events that are missing from the log. If you're tracking state from events, reload it."""
 
     reason: Literal["pruned", "lost", "ahead"]
-    """They're too old, the backend lost them after you saw them, or `since` is beyond the end of the log."""
+    """The events are too old, the backend lost them after you saw them, or `since` is beyond the end of the log."""
     first: int
     last: int

@@ -76,7 +76,7 @@ def test_decorated_tool_is_still_a_coroutine_function(workspace: Path) -> None:
 
             def at_once(path: str) -> None: ...
 
-            with pytest.raises(TypeError, match="not asynchronous"):
+            with pytest.raises(TypeError, match="isn't an `async def` function"):
                 coord.locks("{path}")(at_once)  # type: ignore[arg-type]
 
     asyncio.run(work())

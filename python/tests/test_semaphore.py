@@ -34,7 +34,7 @@ def test_a_permit_is_shared_between_processes_and_survives_a_crash(coord):
     holder = start(code)
     semaphore = coord.semaphore("gpu", 1)
 
-    with pytest.raises(LockHeld, match="every permit of gpu is in use"):
+    with pytest.raises(LockHeld, match="all permits for gpu are in use"):
         semaphore.acquire(wait=0.01)
 
     holder.kill()
@@ -67,7 +67,7 @@ def test_a_discarded_lock_or_permit_warns_at_the_line_that_dropped_it(coord):
         coord.lock_file("a.py")
     assert caught[0].filename == __file__
 
-    with pytest.warns(RuntimeWarning, match="the permit of model was dropped"):
+    with pytest.warns(RuntimeWarning, match="the permit for model was dropped"):
         coord.semaphore("model", 1).acquire()
 
 

@@ -53,7 +53,7 @@ impl Approval {
 
 #[pymethods]
 impl Approval {
-    /// Waits for the decision. Returns it as a word, with the person of the deciding vote and that person's note.
+    /// Waits for the decision, and returns its status, the person who cast the deciding vote, and their note.
     fn decision(&self, py: Python<'_>, wait: f64) -> PyResult<Call> {
         let approval = Arc::clone(self.approval.get(py)?);
         Ok(Call::new(async move {

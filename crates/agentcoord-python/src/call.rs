@@ -1,4 +1,4 @@
-//! An operation that Python waits for or awaits.
+//! An operation that Python can block on or await.
 
 use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -13,15 +13,15 @@ use crate::error::Failure;
 use crate::log;
 use crate::runtime::{Owned, Process};
 
-/// Period in which a waiting call lets Python handle signals, such as Ctrl-C.
+/// How often a blocking call lets Python handle signals, such as Ctrl-C.
 const SIGNALS: Duration = Duration::from_millis(50);
 
-/// Converts the outcome of an operation, with Python's lock held.
+/// Converts an operation's outcome while holding the GIL.
 type Outcome = Box<dyn FnOnce(Python<'_>) -> PyResult<Py<PyAny>> + Send>;
 
 type Work = Pin<Box<dyn Future<Output = Outcome> + Send>>;
 
-/// An operation. It begins when it is waited for or started, and can run once.
+/// An operation. It doesn't run until `wait` or `start` is called, and it can only run once.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Call {
     work: Mutex<Option<Owned<Work>>>,
@@ -37,7 +37,7 @@ impl Call {
         Self::with_conversion(work, |py, value| value.into_py_any(py))
     }
 
-    /// Creates a call whose result `to_python` converts, with Python's lock held.
+    /// Creates a call whose result is converted by `to_python`, while holding the GIL.
     pub(crate) fn with_conversion<T: Send + 'static>(
         work: impl Future<Output = Result<T, Failure>> + Send + 'static,
         to_python: fn(Python<'_>, T) -> PyResult<Py<PyAny>>,
@@ -62,8 +62,8 @@ impl Call {
 
     /// Lets the operation finish in the background if its caller is interrupted.
     ///
-    /// This is for operations that give something back. They run at the end of a `with` block, so nothing would
-    /// repeat them.
+    /// This is for operations that release something. They run at the end of a `with` block, so nothing would retry
+    /// them.
     pub(crate) fn shielded(mut self) -> Self {
         self.is_shielded = true;
         self
@@ -71,14 +71,14 @@ impl Call {
 
     fn take(&self) -> PyResult<Work> {
         let work = lock(&self.work).take().and_then(Owned::into_inner);
-        work.ok_or_else(|| PyRuntimeError::new_err("this call has run already, or belongs to another process"))
+        work.ok_or_else(|| PyRuntimeError::new_err("this call has already run, or belongs to another process"))
     }
 }
 
 #[pymethods]
 impl Call {
-    /// Runs the operation and returns its result. Other threads of Python run meanwhile. A signal that raises an
-    /// exception, such as Ctrl-C, ends the operation.
+    /// Runs the operation and returns its result, letting other Python threads run in the meantime. A signal that
+    /// raises an exception, such as Ctrl-C, cancels the operation.
     fn wait(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
         let runtime = &Process::current(py)?.runtime;
         let mut work = self.take()?;
@@ -89,7 +89,7 @@ impl Call {
             }
 
             if let Err(interruption) = py.check_signals() {
-                // Any other operation is dropped, which gives back what it has acquired.
+                // An unshielded operation is dropped, which releases whatever it has acquired.
                 if self.is_shielded {
                     runtime.spawn(work);
                 }
@@ -98,13 +98,15 @@ impl Call {
         }
     }
 
-    /// Starts the operation in the background, and calls `done(result, exception)` from another thread at its end.
+    /// Starts the operation in the background. When it finishes, `done(result, exception)` is called from another
+    /// thread.
     fn start(&self, py: Python<'_>, done: Py<PyAny>) -> PyResult<()> {
         let process = Process::current(py)?;
         let work = self.take()?;
         let task = process.runtime.spawn(async move {
             let outcome = work.await;
-            // Held until Python has returned: an interpreter that ends meanwhile would crash the process.
+            // Hold this until Python returns, because the process would crash if the interpreter shut down in the
+            // meantime.
             let ends = process.ends.read().unwrap_or_else(PoisonError::into_inner);
             if *ends {
                 return;
@@ -126,7 +128,7 @@ impl Call {
         Ok(())
     }
 
-    /// Ends an operation that was started, unless it's shielded. What it had already acquired is released.
+    /// Cancels a started operation, unless it's shielded. Anything it has already acquired is released.
     fn cancel(&self) {
         if let Some(task) = lock(&self.running).take() {
             task.abort();

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use agentcoord::core::time::WallMs;
 use agentcoord::{Error, Result};
 
-/// Returns how long to wait; infinity is without limit.
+/// Converts a `wait` argument, where infinity means no limit.
 pub(crate) fn patience(wait: f64) -> Result<Duration> {
     time_limit("wait", wait)
 }
@@ -23,10 +23,10 @@ pub(crate) fn time_limit(field: &'static str, value: f64) -> Result<Duration> {
 
 pub(crate) fn seconds(field: &'static str, value: f64) -> Result<Duration> {
     Duration::try_from_secs_f64(value)
-        .map_err(|_| Error::invalid(field, value.to_string(), "a number of seconds, not negative"))
+        .map_err(|_| Error::invalid(field, value.to_string(), "a non-negative number of seconds"))
 }
 
-/// Checks a whole number here, so that one out of range is `InvalidInput` instead of an `OverflowError`.
+/// Range-checks an integer here, so that a bad value raises `InvalidInput` instead of `OverflowError`.
 pub(crate) fn in_range<T>(field: &'static str, value: i64, range: RangeInclusive<T>) -> Result<T>
 where
     T: TryFrom<i64> + PartialOrd + Display,
@@ -35,17 +35,17 @@ where
         .ok()
         .filter(|value| range.contains(value))
         .ok_or_else(|| {
-            let allowed = format!("a whole number from {} to {}", range.start(), range.end());
+            let allowed = format!("an integer from {} to {}", range.start(), range.end());
             Error::invalid(field, value.to_string(), allowed)
         })
 }
 
 /// Converts a count or a position, which has no upper bound.
 pub(crate) fn not_negative<T: TryFrom<i64>>(field: &'static str, value: i64) -> Result<T> {
-    T::try_from(value).map_err(|_| Error::invalid(field, value.to_string(), "a whole number, not negative"))
+    T::try_from(value).map_err(|_| Error::invalid(field, value.to_string(), "a non-negative integer"))
 }
 
-/// Returns a wall time in the form that becomes a `datetime`.
+/// Converts a wall-clock time to the type that Python receives as a `datetime`.
 pub(crate) fn moment(at: WallMs) -> SystemTime {
     // The start of the last day that a `datetime` can represent. A task can be scheduled for later than that.
     const LATEST: WallMs = 253_402_214_400_000;

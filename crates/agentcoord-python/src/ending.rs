@@ -1,4 +1,4 @@
-//! The ways in which a program can end its attempt at a task.
+//! The ways in which a program can finish an attempt at a task.
 
 use agentcoord::Failure;
 use pyo3::prelude::*;
@@ -7,9 +7,10 @@ use pyo3::types::PyString;
 use crate::convert::seconds;
 use crate::error::raise;
 
-/// A result as JSON text, if there is one, or a failure.
+/// Either an optional JSON-encoded result, or a failure.
 ///
-/// Reasons are converted lossily, because the text of an exception can contain lone surrogates, as file names do.
+/// Reasons are converted lossily, because an exception's message can contain lone surrogates, from a file name for
+/// example.
 #[pyclass(frozen, from_py_object, module = "agentcoord._native")]
 #[derive(Clone)]
 pub(crate) struct Ending(pub(crate) Result<Option<String>, Failure>);

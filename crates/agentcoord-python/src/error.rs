@@ -1,4 +1,4 @@
-//! Errors as exceptions. Their classes are in `python/agentcoord/errors.py`.
+//! Converts errors to exceptions. The exception classes are in `python/agentcoord/errors.py`.
 
 use std::error::Error as _;
 
@@ -10,7 +10,7 @@ use pyo3::types::{IntoPyDict, PyDict};
 
 use crate::convert::moment;
 
-/// An error, and the lock that is in the way, if there is one.
+/// An error, along with the conflicting lock if there is one.
 #[derive(Debug)]
 pub(crate) struct Failure {
     error: Error,
@@ -24,7 +24,7 @@ impl From<Error> for Failure {
 }
 
 impl Failure {
-    /// Adds the holder to a refused lock, for the fields of the exception.
+    /// Looks up who holds a lock that was refused, to fill in the exception's fields.
     pub(crate) async fn of_lock(error: Error, client: &CoordinationClient) -> Self {
         let holder = match &error {
             Error::Held {
@@ -55,7 +55,7 @@ impl Failure {
                 exception(py, "LeaseLost", &text, fields)
             }
             Error::Invalid { field, given, allowed } => {
-                // The quotes belong to the message.
+                // The backticks are only there for the message.
                 let given = given.trim_matches('`');
                 let fields = fields(&[
                     ("field", Some(field)),
@@ -84,22 +84,22 @@ pub(crate) fn raise(py: Python<'_>, error: Error) -> PyErr {
     Failure::from(error).raise(py)
 }
 
-/// Returns the exception for the use of a session that has ended.
+/// Returns the exception for using a session that has ended.
 pub(crate) fn ended(py: Python<'_>, why: &str) -> PyErr {
-    let text = format!("{why}; open a new one with CoordinationClient.session(..)");
+    let text = format!("{why}; open a new one with CoordinationClient.session(...)");
     exception(py, "SessionEnded", &text, Ok(PyDict::new(py)))
 }
 
-/// Returns the exception for the use of AgentCoord in a process that was forked from one that uses it.
+/// Returns the exception for using AgentCoord in a fork of a process that was already using it.
 pub(crate) fn forked(py: Python<'_>, parent: u32) -> PyErr {
     let text = format!(
-        "this process was forked from process {parent}, which uses agentcoord; start it with the method \"spawn\" or \
-         \"forkserver\" of multiprocessing, or open the first session after the fork"
+        "this process was forked from process {parent}, which uses agentcoord; use multiprocessing's \"spawn\" or \
+         \"forkserver\" start method, or don't open a session until after the fork"
     );
     exception(py, "Unavailable", &text, Ok(PyDict::new(py)))
 }
 
-/// Returns the exception for a lock that another owner has.
+/// Returns the exception for a lock that someone else holds.
 fn held(py: Python<'_>, path: &str, holder: Option<&Lock>) -> PyErr {
     let (name, intent) = (
         holder.map(|lock| lock.name.as_str()),
@@ -107,7 +107,7 @@ fn held(py: Python<'_>, path: &str, holder: Option<&Lock>) -> PyErr {
     );
     let why = intent.map(|why| format!(" (\"{why}\")")).unwrap_or_default();
     let text = format!(
-        "{path} is locked by {}{why}; go on with other work and try again, or pass wait=SECONDS to wait for it",
+        "{path} is locked by {}{why}; work on something else and try again later, or pass wait=SECONDS to wait for it",
         name.unwrap_or("another agent")
     );
     let fields = || {
@@ -118,7 +118,7 @@ fn held(py: Python<'_>, path: &str, holder: Option<&Lock>) -> PyErr {
     exception(py, "LockHeld", &text, fields())
 }
 
-/// Returns an exception of a class in `agentcoord.errors`.
+/// Creates an exception from one of the classes in `agentcoord.errors`.
 fn exception(py: Python<'_>, class: &str, text: &str, fields: PyResult<Bound<'_, PyDict>>) -> PyErr {
     let build = || {
         let class = py.import("agentcoord.errors")?.getattr(class)?;
@@ -127,7 +127,7 @@ fn exception(py: Python<'_>, class: &str, text: &str, fields: PyResult<Bound<'_,
     build().unwrap_or_else(|error| error)
 }
 
-/// Returns an error with its causes, as far as they say more.
+/// Formats an error with its causes, leaving out any that add nothing.
 fn sentence(error: &Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
@@ -141,7 +141,7 @@ fn sentence(error: &Error) -> String {
     text
 }
 
-/// Returns the lock that covers a path now.
+/// Returns the lock that currently covers a path.
 async fn holder(client: &CoordinationClient, path: &str) -> agentcoord::Result<Option<Lock>> {
     let root = &client.connection().config().root;
     let path = lock_path(root, root, path)?;

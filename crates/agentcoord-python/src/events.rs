@@ -18,7 +18,7 @@ use crate::record::{Object, fields, list_of, record};
 use crate::runtime::Owned;
 use crate::session::Session;
 
-/// The cache of agents' names is cleared at this size, since a stream can run for weeks.
+/// The cache of agent names is cleared at this size, since a stream can run for weeks.
 const MAX_NAMES: usize = 10_000;
 
 /// Starts following the events after number `since`, or from now on.
@@ -117,7 +117,7 @@ pub(crate) struct Events {
 
 #[pymethods]
 impl Events {
-    /// Waits until there's an item to take, and returns `False` if there is none in time.
+    /// Waits until there's an item to take. Returns `False` if the timeout expires first.
     fn wait(&self, py: Python<'_>, timeout: f64) -> PyResult<Call> {
         let (client, reader) = self.stream.get(py)?.clone();
         if client.is_lost() {
@@ -137,7 +137,7 @@ impl Events {
             tokio::select! {
                 biased;
                 reader = ready => reader?.resolve_actor().await?,
-                // Python finds nothing to take, and its next wait raises.
+                // Python will find nothing to take, and its next wait will raise an exception.
                 () = client.lost() => {}
                 () = tokio::time::sleep(timeout) => return Ok(false),
             }

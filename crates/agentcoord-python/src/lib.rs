@@ -1,7 +1,7 @@
-//! The native module `agentcoord._native` of the Python package in `python/agentcoord/`.
+//! `agentcoord._native`, the native module behind the Python package in `python/agentcoord/`.
 //!
-//! It offers each operation of the client crate once, as a [`call::Call`]: ordinary code waits for it, and an event
-//! loop awaits it. Names, defaults and documentation for users are in the Python files.
+//! It exposes each of the client crate's operations once, as a [`call::Call`] that blocking code can wait for and an
+//! event loop can await. The user-facing names, defaults and documentation are in the Python files.
 
 mod approval;
 mod call;

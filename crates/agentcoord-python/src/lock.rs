@@ -15,25 +15,25 @@ use crate::error::Failure;
 use crate::runtime::Owned;
 use crate::task::Task;
 
-/// How files are locked.
+/// The options for locking files.
 pub(crate) struct Terms {
     pub(crate) paths: Vec<String>,
     pub(crate) intent: Option<String>,
     pub(crate) wait: f64,
     pub(crate) ttl: Option<f64>,
     pub(crate) shared: bool,
-    /// The thread or task that asks. Deadlocks are found between these.
+    /// The thread or task that's asking for the lock. Deadlocks are detected between lanes.
     pub(crate) lane: String,
 }
 
-/// What a lock is acquired below, so that both do not conflict.
+/// The lock or task that a new lock is nested in, so that the two don't conflict.
 #[derive(FromPyObject)]
 pub(crate) enum Within {
     Lock(Py<Lock>),
     Task(Py<Task>),
 }
 
-/// As [`Within`], for use without Python.
+/// Like [`Within`], but usable without the GIL.
 pub(crate) enum Above {
     Lock(Guard),
     Task(Arc<agentcoord::Task>),
@@ -48,7 +48,7 @@ impl Within {
     }
 }
 
-/// The lock; none once it was released.
+/// The lock, or `None` once it has been released.
 type Guard = Arc<Mutex<Option<FileLock>>>;
 
 struct Held {
@@ -57,7 +57,7 @@ struct Held {
     paths: Vec<LockPath>,
 }
 
-/// A held lock. It is released in the background when Python drops it.
+/// A held lock. It's released in the background when Python drops it.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Lock {
     held: Owned<Held>,
@@ -79,7 +79,7 @@ impl Lock {
             Some(Above::Task(task)) => task.lock_files(terms.paths),
             Some(Above::Lock(guard)) => match guard.lock().await.as_ref() {
                 Some(lock) => lock.lock_files(terms.paths),
-                // The lock above was released in the meantime, so the new one stands alone.
+                // The outer lock has been released in the meantime, so the new one stands alone.
                 None => client.lock_files(terms.paths).lane(terms.lane),
             },
         };
@@ -115,7 +115,7 @@ impl Lock {
 
 #[pymethods]
 impl Lock {
-    /// Releases the lock. Does nothing when it was released before.
+    /// Releases the lock. A second call does nothing.
     fn release(&self, py: Python<'_>) -> PyResult<Call> {
         let guard = Arc::clone(&self.held.get(py)?.guard);
         let release = async move {

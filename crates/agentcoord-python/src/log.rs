@@ -1,6 +1,6 @@
-//! Warnings of the library, such as a switch from Redis to files, for the logger `agentcoord` of Python.
+//! Forwards the library's warnings, such as a failover from Redis to SQLite, to Python's `agentcoord` logger.
 //!
-//! They are written on threads that must not call Python, so the next call of the program delivers them.
+//! They're emitted on threads that must not call into Python, so they're queued until the program's next call.
 
 use std::io::{self, Write};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -14,12 +14,12 @@ static LINES: LazyLock<(Sender<String>, Mutex<Receiver<String>>)> = LazyLock::ne
     (sender, Mutex::new(receiver))
 });
 
-/// Takes one line for each event.
+/// Queues one line for each event.
 struct Line;
 
 impl Write for Line {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        // It cannot fail, because the receiver is never dropped.
+        // This can't fail, because the receiver is never dropped.
         drop(LINES.0.send(String::from_utf8_lossy(bytes).trim_end().to_owned()));
         Ok(bytes.len())
     }
@@ -29,7 +29,7 @@ impl Write for Line {
     }
 }
 
-/// Begins to collect warnings.
+/// Starts collecting warnings.
 pub(crate) fn collect() {
     let lines = tracing_subscriber::fmt()
         .with_max_level(LevelFilter::WARN)
@@ -39,12 +39,12 @@ pub(crate) fn collect() {
         .with_level(false)
         .with_target(false)
         .without_time();
-    // It fails when the module is loaded again; the first one stays.
+    // This fails if the module is loaded a second time, in which case the first subscriber stays in place.
     drop(lines.try_init());
 }
 
-/// Gives the warnings since the last call to Python. Only threads that hold Python's lock use the mutex, so a forked
-/// process never inherits it locked.
+/// Passes the queued warnings to Python. The mutex is only used while holding the GIL, so a forked process never
+/// inherits it locked.
 pub(crate) fn deliver(py: Python<'_>) -> PyResult<()> {
     let receiver = LINES.1.lock().unwrap_or_else(PoisonError::into_inner);
     let lines: Vec<String> = receiver.try_iter().collect();

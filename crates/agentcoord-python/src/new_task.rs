@@ -1,4 +1,4 @@
-//! The options of a task to be created.
+//! The options for a new task.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -59,7 +59,7 @@ impl TaskOptions {
                 let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
                 now.saturating_add(seconds("delay", delay)?)
             }
-            // A time before 1970 has passed like any other.
+            // A time before 1970 is treated like any other time in the past.
             (None, Some(timestamp)) => seconds("not_before", timestamp.max(0.0))?,
             (Some(delay), Some(_)) => {
                 let allowed = "either `delay` or `not_before`, not both";

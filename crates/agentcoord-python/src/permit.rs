@@ -1,4 +1,4 @@
-//! A held permit of a semaphore.
+//! A held semaphore permit.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
-//! The Tokio runtime of this process, and values that a forked process must not use.
+//! This process's Tokio runtime, and values that a forked process must not use.
 //!
-//! A forked process cannot use AgentCoord at all once its parent has. It inherits the memory of SQLite, but neither the
-//! threads that would release SQLite's mutexes nor the file locks that SQLite believes it holds.
+//! Once a process has used AgentCoord, its forks can't use it at all. They inherit SQLite's memory, but not the threads
+//! that would release its mutexes, or the file locks that it believes it holds.
 
 use std::sync::{PoisonError, RwLock};
 
@@ -15,13 +15,13 @@ use crate::error::forked;
 /// The state of the process that first used AgentCoord; its forked children inherit it.
 static FIRST: PyOnceLock<Process> = PyOnceLock::new();
 
-/// What this process has for all its calls.
+/// The state that all of this process's calls share.
 #[derive(Debug)]
 pub(crate) struct Process {
     id: u32,
     pub(crate) runtime: Runtime,
-    /// Whether the interpreter ends. Threads of the runtime read-lock it while they call Python, because Python ends a
-    /// thread that is inside it after that, which crashes the process.
+    /// Whether the interpreter is shutting down. Runtime threads hold a read lock on this while they call into Python,
+    /// because Python kills any thread that's still inside it after shutdown, which crashes the process.
     pub(crate) ends: RwLock<bool>,
 }
 
@@ -29,7 +29,7 @@ impl Process {
     /// Returns the state of this process.
     ///
     /// # Errors
-    /// This process was forked from one that uses AgentCoord.
+    /// Fails if this process was forked from one that uses AgentCoord.
     pub(crate) fn current(py: Python<'_>) -> PyResult<&'static Self> {
         let process = FIRST.get_or_try_init(py, Self::start)?;
         if process.id == std::process::id() {
@@ -45,7 +45,7 @@ impl Process {
             .thread_name("agentcoord-io")
             .enable_all()
             .build()
-            .map_err(|e| PyRuntimeError::new_err(format!("agentcoord cannot start its threads: {e}")))?;
+            .map_err(|e| PyRuntimeError::new_err(format!("could not start agentcoord's threads: {e}")))?;
         Ok(Self {
             id: std::process::id(),
             runtime,
@@ -54,7 +54,7 @@ impl Process {
     }
 }
 
-/// Waits until no thread of the runtime is inside Python, and lets none in any more. Python calls it when it ends.
+/// Waits for all runtime threads to leave Python, and keeps them out from then on. Python calls this at exit.
 #[pyfunction]
 pub(crate) fn end(py: Python<'_>) {
     if let Some(process) = FIRST.get(py).filter(|process| process.id == std::process::id()) {
@@ -64,7 +64,7 @@ pub(crate) fn end(py: Python<'_>) {
 
 /// A value that belongs to the process that created it.
 ///
-/// A forked process neither uses nor drops its copy, because both could wait for threads that it does not have.
+/// A forked process neither uses nor drops its copy, because either could wait for threads that don't exist there.
 #[derive(Debug)]
 pub(crate) struct Owned<T> {
     process: u32,
@@ -82,7 +82,7 @@ impl<T> Owned<T> {
     /// Returns the value.
     ///
     /// # Errors
-    /// This process was forked from the owner.
+    /// Fails if this process was forked from the owner.
     pub(crate) fn get(&self, py: Python<'_>) -> PyResult<&T> {
         self.value
             .as_ref()
@@ -90,7 +90,7 @@ impl<T> Owned<T> {
             .ok_or_else(|| forked(py, self.process))
     }
 
-    /// Takes the value out; none in another process.
+    /// Takes the value out, or returns `None` in any other process.
     pub(crate) fn into_inner(mut self) -> Option<T> {
         if self.process == std::process::id() {
             self.value.take()

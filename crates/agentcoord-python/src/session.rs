@@ -93,7 +93,7 @@ pub(crate) fn open(
     })
 }
 
-/// An open session. It may be used from all threads and event loops of its process.
+/// An open session. It can be used from any thread or event loop in its process.
 #[pyclass(frozen, weakref, module = "agentcoord._native")]
 pub(crate) struct Session {
     client: Owned<CoordinationClient>,
@@ -104,7 +104,7 @@ impl Session {
     pub(crate) fn client(&self, py: Python<'_>) -> PyResult<CoordinationClient> {
         let client = self.client.get(py)?;
         if client.is_lost() {
-            return Err(ended(py, &format!("the session of {} has ended", client.name())));
+            return Err(ended(py, &format!("{}'s session has ended", client.name())));
         }
         Ok(client.clone())
     }
@@ -112,7 +112,7 @@ impl Session {
 
 #[pymethods]
 impl Session {
-    /// The agent's name: the requested one, with a number when it was taken.
+    /// The agent's name. If the requested name was taken, it has a number appended.
     #[getter]
     fn name(&self, py: Python<'_>) -> PyResult<String> {
         Ok(self.client.get(py)?.name().to_owned())
@@ -124,7 +124,7 @@ impl Session {
         self.client.get(py).is_ok_and(|client| !client.is_lost())
     }
 
-    /// Ends the session; none in a forked process, which has no part in it.
+    /// Closes the session. Returns `None` in a forked process, which doesn't own it.
     fn close(&self, py: Python<'_>) -> Option<Call> {
         let client = self.client.get(py).ok()?.clone();
         Some(Call::new(async move { Ok(client.close().await?) }))
@@ -352,14 +352,14 @@ impl Session {
 /// A message in the agent's inbox.
 #[pyclass(frozen, get_all, module = "agentcoord")]
 pub(crate) struct Message {
-    /// The id of its thread.
+    /// The thread's ID.
     thread: String,
-    /// The title of its thread.
+    /// The thread's title.
     title: String,
     author: String,
     text: String,
     posted_at: SystemTime,
-    /// Its place among all messages.
+    /// Its sequence number among all messages.
     number: u64,
 }
 

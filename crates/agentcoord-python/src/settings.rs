@@ -1,4 +1,4 @@
-//! Warns a program that ignores settings which the CLI and the hooks follow.
+//! Warns a program if it's ignoring settings that the CLI and the hooks follow.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -17,15 +17,15 @@ use crate::ending::Ending;
 use crate::outcome;
 use crate::runtime::Owned;
 
-/// Watching a claim costs a read, which a task that ends this quickly doesn't need.
+/// How long to wait before watching a claim. Watching costs a read, which a task that finishes sooner can skip.
 const WATCH_DELAY: Duration = Duration::from_millis(20);
 
-/// A claim, and what this process knows about its end.
+/// A claim, and what this process knows about how it ended.
 pub(crate) struct Claim {
     client: CoordinationClient,
     task: Arc<agentcoord::Task>,
-    /// How the program ended the task. It's locked while that request is in flight, because the notification that the
-    /// claim is over can arrive before the reply.
+    /// How the program finished the task. It's locked while that request is in flight, because the notification that
+    /// the claim is over can arrive before the reply.
     ending: Mutex<Option<Ending>>,
     is_lost: AtomicBool,
 }
@@ -45,7 +45,7 @@ impl Claim {
         self.task.token().0
     }
 
-    /// Returns how the program ended the task, if it has.
+    /// Returns how the program finished the task, if it has.
     pub(crate) async fn ending(&self) -> Option<Ending> {
         self.ending.lock().await.clone()
     }
@@ -63,7 +63,7 @@ impl Claim {
 
         match &ending.0 {
             Ok(result) => {
-                // `Task::complete` would encode the text as JSON once more.
+                // `Task::complete` would JSON-encode the text a second time.
                 let (key, id) = (self.task.id().to_owned(), self.task.detail().task.id.clone());
                 let request = CompleteTask::new(key, id, self.task.token(), result.clone());
                 self.client.run(request).await?;
@@ -90,8 +90,8 @@ impl Claim {
     }
 }
 
-/// A claim on its way to the program. It's released if it never arrives, because the call was interrupted just as it
-/// succeeded.
+/// A claim on its way to the program. It's released if it never arrives, which happens if the call is interrupted just
+/// as it succeeds.
 struct Delivery {
     task: Arc<agentcoord::Task>,
     runtime: Handle,
@@ -108,7 +108,7 @@ impl Drop for Delivery {
         self.runtime.spawn(async move {
             match task.release().await {
                 Ok(()) | Err(Error::Stale { .. }) => {}
-                Err(error) => tracing::warn!(task = task.id(), %error, "couldn't release an interrupted claim"),
+                Err(error) => tracing::warn!(task = task.id(), %error, "could not release an interrupted claim"),
             }
         });
     }
@@ -179,7 +179,7 @@ impl Task {
         }
     }
 
-    /// Returns the task for the library.
+    /// Returns the underlying library task.
     pub(crate) fn claimed(&self, py: Python<'_>) -> PyResult<Arc<agentcoord::Task>> {
         Ok(Arc::clone(&self.claim.get(py)?.task))
     }
@@ -200,7 +200,7 @@ impl Task {
         Ok(self.claim.get(py)?.is_lost.load(Ordering::Relaxed))
     }
 
-    /// Whether the program has ended the task.
+    /// Whether the program has finished the task.
     #[getter]
     fn has_ended(&self, py: Python<'_>) -> PyResult<bool> {
         Ok(self.claim.get(py)?.has_ended())

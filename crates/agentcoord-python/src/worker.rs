@@ -1,7 +1,7 @@
 //! The library's worker, with handlers that run in Python.
 //!
 //! The worker runs on the runtime and never calls Python. It queues [`Order`]s, which an event loop takes in batches
-//! and threads take one at a time. Python answers through [`Job::finish`], which doesn't wait for anything.
+//! and threads take one at a time. Python responds through [`Job::finish`], which never blocks.
 
 use std::sync::{Arc, PoisonError};
 
@@ -21,7 +21,7 @@ use crate::runtime::{Owned, Process};
 use crate::session::Session;
 use crate::task::{Claim, Task};
 
-/// The same bound as `agentcoord tasks work` has.
+/// The same limit as in `agentcoord tasks work`.
 const MAX_CONCURRENCY: usize = 1_000;
 
 /// What Python should do next.
@@ -62,7 +62,7 @@ impl Job {
     }
 }
 
-/// Tells Python that a running handler no longer has its task, when it's dropped without being disarmed.
+/// Unless it's disarmed first, dropping this tells Python that a running handler has lost its task.
 struct CancelOnDrop<'a> {
     claim: Option<&'a Claim>,
     orders: &'a UnboundedSender<Order>,
@@ -101,7 +101,7 @@ async fn handle(claim: Arc<Claim>, claim_over: ClaimOver, orders: UnboundedSende
         }
         _ = claim_over => {
             if claim.ending().await.is_some() {
-                // The handler ended the task itself, and may carry on for as long as the worker runs.
+                // The handler finished the task itself, and may carry on for as long as the worker runs.
                 let ending = returned.await;
                 cancel.claim = None;
                 ending

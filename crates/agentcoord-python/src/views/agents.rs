@@ -1,4 +1,4 @@
-//! Reads of the agent registry.
+//! A read-only view of the agent registry.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Reads of approvals.
+//! A read-only view of approvals.
 
 use agentcoord::Error;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};

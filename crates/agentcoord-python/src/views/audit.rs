@@ -1,4 +1,4 @@
-//! Reads of the audit log.
+//! A view of the audit log.
 
 use agentcoord::audit::{self, Entry, Report};
 use agentcoord::core::audit::AuditEntry;

@@ -1,4 +1,4 @@
-//! Reads of the message board.
+//! A read-only view of the message board.
 
 use agentcoord::core::board::{Message, Search, Thread, ThreadFilter, ThreadStatus};
 use agentcoord::core::ids::IdPrefix;

@@ -1,4 +1,4 @@
-//! Reads of the workspace's components, which return the dataclasses of `python/agentcoord/records.py`.
+//! Views of the workspace's components. They return the dataclasses in `python/agentcoord/records.py`.
 
 pub(crate) mod agents;
 pub(crate) mod approvals;

@@ -1,4 +1,4 @@
-//! Reads of the task queue.
+//! A read-only view of the task queue.
 
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::record::FailedAttemptRecord;
