@@ -30,15 +30,15 @@ for archive in *.tar.gz; do echo damaged >"$place/$archive"; done
 mkdir "$place/bin"
 printf '#!/bin/sh\necho Plan9 mips\n' >"$place/bin/uname"
 chmod +x "$place/bin/uname"
-refuses "a damaged archive" "another checksum" "AGENTCOORD_DOWNLOADS=file://$place"
-refuses "no network" "cannot download" "AGENTCOORD_DOWNLOADS=file://$place/missing"
-refuses "an unknown processor" "no program for Plan9 mips" "PATH='$place/bin:$PATH'"
-refuses "a directory that cannot be written" "you cannot write to" "AGENTCOORD_BIN=/dev/null/bin"
+refuses "a damaged archive" "checksum mismatch" "AGENTCOORD_DOWNLOADS=file://$place"
+refuses "no network" "could not download" "AGENTCOORD_DOWNLOADS=file://$place/missing"
+refuses "an unknown processor" "no prebuilt binary for Plan9 mips" "PATH='$place/bin:$PATH'"
+refuses "a directory that cannot be written" "could not write to" "AGENTCOORD_BIN=/dev/null/bin"
 refuses "no home directory" "HOME is not set" "HOME="
 
 echo "shell installer, beside another version"
 at_home 'mkdir old && cp "$TMPDIR/bin/uname" old/agentcoord && PATH=$HOME/old:$PATH
-    AGENTCOORD_DOWNLOADS=file://$DIST sh "$DIST/install.sh" | grep "your PATH finds .*/old/agentcoord"'
+    AGENTCOORD_DOWNLOADS=file://$DIST sh "$DIST/install.sh" | grep "shadowed by .*/old/agentcoord"'
 
 echo "npm"
 at_home 'platform=$(node -p "process.platform + \"-\" + process.arch")

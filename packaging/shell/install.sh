@@ -1,10 +1,10 @@
 #!/bin/sh
-# Installs the command `agentcoord` @version@ for this user:
+# Installs `agentcoord` @version@ for the current user:
 #
 #     curl -fsSL @repository@/releases/latest/download/install.sh | sh
 #
-# AGENTCOORD_BIN names the directory of the command. Default: ~/.local/bin.
-# AGENTCOORD_DOWNLOADS names another place of the archives, such as a mirror.
+# AGENTCOORD_BIN sets the install directory. The default is ~/.local/bin.
+# AGENTCOORD_DOWNLOADS sets another URL to download the archives from, such as a mirror.
 set -eu
 
 fail() {
@@ -18,14 +18,14 @@ download() {
     elif command -v wget >/dev/null; then
         wget -q "$1" -O "$2"
     else
-        fail "this needs curl or wget: install one of them"
+        fail "this installer needs curl or wget"
     fi
 }
 
-# A function, so that a script that arrives incomplete does nothing.
+# Everything is in a function, so that a partially downloaded script does nothing.
 install_agentcoord() {
     bin=${AGENTCOORD_BIN:-${HOME:+$HOME/.local/bin}}
-    [ -n "$bin" ] || fail "HOME is not set: name the directory of the command in AGENTCOORD_BIN"
+    [ -n "$bin" ] || fail "HOME is not set (set AGENTCOORD_BIN to choose an install directory)"
     downloads=${AGENTCOORD_DOWNLOADS:-@downloads@}
 
     platform=$(uname -sm)
@@ -38,30 +38,30 @@ install_agentcoord() {
     esac
     case $target in
         @target@) archive=@archive@ sha256=@sha256@ ;;
-        *) fail "there is no program for $platform: build it from the source, @repository@" ;;
+        *) fail "no prebuilt binary for $platform (to build from source, see @repository@)" ;;
     esac
 
-    # Beside the command, because a rename on one file system replaces it at once, and /tmp may forbid programs.
+    # Unpack in the install directory, because a rename within one file system is atomic, and /tmp may be noexec.
     mkdir -p "$bin" 2>/dev/null && place=$(mktemp -d "$bin/.agentcoord.XXXXXX" 2>/dev/null) ||
-        fail "you cannot write to $bin: name another directory in AGENTCOORD_BIN"
+        fail "could not write to $bin (set AGENTCOORD_BIN to choose another directory)"
     trap 'rm -rf "$place"' EXIT
     trap 'exit 1' HUP INT TERM
-    download "$downloads/$archive" "$place/$archive" || fail "cannot download $downloads/$archive"
+    download "$downloads/$archive" "$place/$archive" || fail "could not download $downloads/$archive"
     if command -v sha256sum >/dev/null; then sum=sha256sum; else sum="shasum -a 256"; fi
     case $($sum <"$place/$archive") in
         "$sha256 "*) ;;
-        *) fail "$downloads/$archive has another checksum than the release" ;;
+        *) fail "checksum mismatch for $downloads/$archive" ;;
     esac
-    tar -xzf "$place/$archive" -C "$place" || fail "$downloads/$archive cannot be unpacked"
-    version=$("$place/agentcoord" --version) || fail "the program does not run on this system"
+    tar -xzf "$place/$archive" -C "$place" || fail "could not unpack $downloads/$archive"
+    version=$("$place/agentcoord" --version) || fail "the downloaded binary doesn't run on this system"
 
     mv -f "$place/agentcoord" "$bin/agentcoord"
-    echo "installed $version as $bin/agentcoord"
+    echo "installed $version to $bin/agentcoord"
     first=$(command -v agentcoord || true)
     case $first in
         "$bin/agentcoord") ;;
         "") echo "add $bin to your PATH" ;;
-        *) echo "your PATH finds $first ($("$first" --version 2>&1 | head -n 1)) first: remove it, or put $bin before it" ;;
+        *) echo "it's shadowed by $first ($("$first" --version 2>&1 | head -n 1)); remove that or put $bin first in PATH" ;;
     esac
 }
 

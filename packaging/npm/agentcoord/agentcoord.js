@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Starts the real program. npm has installed it with the package of this platform.
+// Runs the native binary, which npm installs as part of this platform's package.
 
 const { spawn } = require("node:child_process");
 const { constants } = require("node:os");
@@ -7,7 +7,7 @@ const { constants } = require("node:os");
 const platform = `@agentcoord/${process.platform}-${process.arch}`;
 
 function fail(reason) {
-  console.error(`error: cannot start agentcoord: ${reason}`);
+  console.error(`error: could not start agentcoord: ${reason}`);
   process.exit(1);
 }
 
@@ -15,7 +15,7 @@ let program;
 try {
   program = require.resolve(`${platform}/agentcoord${process.platform === "win32" ? ".exe" : ""}`);
 } catch {
-  fail(`the package ${platform} is not installed. It is an optional dependency, if it exists for this platform.`);
+  fail(`${platform} isn't installed; either optional dependencies were skipped, or this platform isn't supported`);
 }
 
 const child = spawn(program, process.argv.slice(2), { stdio: "inherit" });
