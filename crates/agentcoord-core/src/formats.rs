@@ -1,7 +1,7 @@
-//! The formats of earlier releases, and the step from each to the present one.
+//! The formats of earlier releases, and the migration from each to the current one.
 //!
-//! An engine reads everything as it is stored, calls [`Earlier::upgrade`], and stores the result in a new epoch. A
-//! release that changes the format adds its step here: a module that knows the old records, and only what differs.
+//! A backend reads everything as stored, calls [`Earlier::upgrade`], and stores the result in a new epoch. A release
+//! that changes the format adds its migration here, as a module that defines only the old records that differ.
 
 mod first;
 
@@ -16,32 +16,32 @@ use crate::op::{Blob, decode};
 use crate::replica::Logged;
 use crate::snapshot::Snapshot;
 
-/// Checks whether an encoded shared state is that of an earlier release.
+/// Returns whether an encoded shared state was written by an earlier release.
 #[must_use]
 pub fn is_earlier(state: &[u8]) -> bool {
-    // The present state has one field less, so it cannot be read as an earlier one.
+    // The current state has one field fewer, so it can't be decoded as an earlier one.
     first::State::decode(state).is_ok()
 }
 
-/// Everything that an earlier release has stored, as it has stored it.
+/// Everything that an earlier release stored, in its original format.
 #[derive(Clone, Debug)]
 pub struct Earlier {
-    /// The shared state; none before the first step.
+    /// The shared state, or `None` before the first step.
     pub state: Option<Vec<u8>>,
-    /// Records by the name of their table and their key.
+    /// Records, by table name and key.
     pub records: BTreeMap<(String, String), Vec<u8>>,
 }
 
-/// Texts that events have stored, and the names of those that they have deleted.
+/// The blobs that a series of events stored or deleted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Texts {
-    /// Those that were stored.
+    /// The blobs that were stored.
     pub stored: Vec<Blob>,
-    /// Those that were deleted.
+    /// The names of the blobs that were deleted.
     pub gone: Vec<String>,
 }
 
-/// The part of an event that a replica applies. Its other fields are read to find the next one.
+/// The part of an event that a replica applies. The other fields are only read in order to skip them.
 #[derive(Deserialize)]
 struct Event {
     _csn: IgnoredAny,
@@ -57,20 +57,21 @@ struct Event {
 }
 
 impl Earlier {
-    /// Reads the number of the last event that the records contain; 0 before the first step.
+    /// Returns the number of the last event reflected in the records, or 0 before the first step.
     ///
     /// # Errors
-    /// `Corrupt`.
+    /// `Corrupt` if the shared state can't be decoded.
     pub fn csn(&self) -> Result<Csn> {
         self.state
             .as_ref()
             .map_or(Ok(Csn(0)), |state| Ok(first::State::decode(state)?.csn()))
     }
 
-    /// Applies events that follow the last one, and returns their texts. `blobs` has those that are known, by name.
+    /// Applies the next events, and returns the blobs that they stored or deleted. `blobs` holds the known blobs, by
+    /// name.
     ///
     /// # Errors
-    /// `Corrupt`.
+    /// `Corrupt` if an event can't be decoded.
     pub fn apply(&mut self, events: &[Logged], blobs: &HashMap<String, Vec<u8>>) -> Result<Texts> {
         let mut texts = Texts::default();
         for logged in events {
@@ -95,10 +96,10 @@ impl Earlier {
         Ok(texts)
     }
 
-    /// Converts everything to the present format. The texts keep their names, so they are not part of it.
+    /// Converts everything to the current format. Blobs keep their names, so they aren't included.
     ///
     /// # Errors
-    /// `Corrupt` when a record is unreadable, with its key.
+    /// `Corrupt`, with the record's key, if a record is unreadable.
     pub fn upgrade(self) -> Result<Snapshot> {
         let Some(state) = &self.state else {
             return Ok(Snapshot::default());

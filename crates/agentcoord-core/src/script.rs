@@ -1,10 +1,10 @@
-//! The Lua dialect of the rules: one script a verb, as text. The crate `agentcoord-redis` runs them.
+//! The Lua implementation of the rules, with one script per verb. The `agentcoord-redis` crate runs them.
 //!
-//! All scripts together are one library of Redis functions: the shared texts once, then each `<noun>/<verb>.lua` as the
-//! body of a function. A library is compiled, and its shared functions are made, when it is loaded. With EVALSHA they
-//! were made anew in every call, which took a third of a call's time or more. Its name carries a digest of its text, so
-//! that several versions can run side by side. A function gets the keys meta, hot, index, events, root, and the
-//! arguments in the order of the first lines of the prelude.
+//! Together, the scripts form one library of Redis functions: the shared code once, then each `<noun>/<verb>.lua` as a
+//! function body. A library is compiled, and its shared functions created, when it's loaded. With EVALSHA they were
+//! recreated on every call, which took a third of the call's time or more. The library's name includes a digest of its
+//! source, so several versions can run side by side. Each function receives the keys meta, hot, index, events and root,
+//! and its arguments in the order given at the top of the prelude.
 
 mod shapes;
 
@@ -16,8 +16,8 @@ macro_rules! texts {
     ($($file:literal),+ $(,)?) => { [$(include_str!(concat!("../lua/", $file, ".lua"))),+] };
 }
 
-/// The shared texts of the library, in its order: a text uses those before it. The shapes of records follow the
-/// prelude. Each text names the file of the machine with the same rules.
+/// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
+/// same rules. The record shapes are inserted after the prelude.
 const SHARED: [&str; 19] = texts![
     "order",
     "prelude",
@@ -39,25 +39,25 @@ const SHARED: [&str; 19] = texts![
     "rules",
     "ends",
 ];
-/// How many of them make the frame of a step. Only these use keys, arguments and commands of Redis.
+/// How many of those files make up a step's frame. Only they use Redis keys, arguments and commands.
 #[cfg(test)]
 const OF_FRAME: usize = 4;
 
-/// The script that writes a namespace's meta record when there is none.
+/// The script that writes a namespace's meta record if it doesn't have one.
 pub const FOUND: &str = include_str!("../lua/namespace/found.lua");
 /// The script that raises a namespace's epoch by compare-and-set.
 pub const RAISE: &str = include_str!("../lua/namespace/raise.lua");
-/// The script that stops all steps, before a state is carried in.
+/// The script that stops all steps before state is copied in.
 pub const CLOSE: &str = include_str!("../lua/namespace/close.lua");
-/// The script that allows steps on the state that was carried in.
+/// The script that allows steps again once the state has been copied in.
 pub const OPEN: &str = include_str!("../lua/namespace/open.lua");
-/// The script that closes a namespace that is to be deleted.
+/// The script that closes a namespace before it's deleted.
 pub const RETIRE: &str = include_str!("../lua/namespace/retire.lua");
 /// The script that deletes the meta record of a closed namespace.
 pub const REMOVE: &str = include_str!("../lua/namespace/remove.lua");
-/// The script that names the commands that this user lacks.
+/// The script that lists the commands that this user isn't allowed to run.
 pub const PROBE: &str = include_str!("../lua/namespace/probe.lua");
-/// Names the run of a server that hides it.
+/// The script that assigns a run ID to a server that hides its own.
 pub const MARK: &str = include_str!("../lua/namespace/mark.lua");
 
 /// The script of one verb.
@@ -65,13 +65,13 @@ pub const MARK: &str = include_str!("../lua/namespace/mark.lua");
 pub struct Script {
     /// `noun/verb`, as in [`Verb::NAME`](crate::op::Verb::NAME).
     pub name: &'static str,
-    /// Whether it may run when the server is out of memory: releasing something must not fail then.
+    /// Whether it may run when the server is out of memory. Releasing something must not fail for that reason.
     pub allow_oom: bool,
     body: &'static str,
 }
 
 impl Script {
-    /// Names the script's function in the [`library`]. Another library has functions of other names.
+    /// Returns the name of the script's function in the [`library`]. Each version of the library uses different names.
     #[must_use]
     pub fn function(&self) -> String {
         self.function_in(&library().name)
@@ -81,31 +81,31 @@ impl Script {
         format!("{library}_{}", self.name.replace('/', "_"))
     }
 
-    /// Finds the script of a verb; none for a verb that this version does not know.
+    /// Returns a verb's script, or `None` if this version doesn't know the verb.
     #[must_use]
     pub fn of(verb: &str) -> Option<&'static Self> {
         ALL.iter().find(|script| script.name == verb)
     }
 }
 
-/// The place of the library's name in its text before the name is known.
+/// The placeholder for the library's name in its source, until the name is known.
 const UNNAMED: &str = "@library@";
 
 /// The library of all verbs.
 #[derive(Clone, Debug)]
 pub struct Library {
-    /// Its name. Another text has another name.
+    /// Its name, which changes whenever the source does.
     pub name: String,
-    /// Its whole text, for FUNCTION LOAD.
+    /// Its full source, for FUNCTION LOAD.
     pub source: String,
 }
 
-/// Puts the library together at the first use.
+/// Returns the library, assembling it on first use.
 #[must_use]
 pub fn library() -> &'static Library {
     static LIBRARY: OnceLock<Library> = OnceLock::new();
     LIBRARY.get_or_init(|| {
-        // The shapes fill a table of the prelude, and the rules read records with them.
+        // The shapes fill in a table from the prelude, and the rules use them to read records.
         let [order, prelude, rules @ ..] = SHARED;
         let mut source = format!(
             "#!lua name={UNNAMED}\n{order}{prelude}{}{}",
@@ -115,7 +115,7 @@ pub fn library() -> &'static Library {
         for script in ALL {
             let function = script.function_in(UNNAMED);
             let flags = if script.allow_oom { "'allow-oom'" } else { "" };
-            // The library outlives a call, so each function begins with `enter`: nothing of the call before may be
+            // The library outlives a call, so each function starts with `enter` to clear whatever the previous call
             // left.
             source.push_str(&format!(
                 "\nredis.register_function{{function_name = '{function}', flags = {{{flags}}}, \
@@ -123,7 +123,7 @@ pub fn library() -> &'static Library {
                 script.body
             ));
         }
-        // The digest covers the flags as well. A server that has the same texts with other flags loads them anew.
+        // The digest also covers the flags, so a server that has the same code with different flags reloads it.
         let name = format!("agentcoord_{}", &crate::op::sha256(source.as_bytes())[..12]);
         Library {
             source: source.replace(UNNAMED, &name),

@@ -1,9 +1,9 @@
-//! The tables of the store and the index entries derived from their records.
+//! The tables, and the index entries derived from their records.
 //!
-//! Storage is the same everywhere: *records* by table and key, one ordered set of *index entries*, one small
-//! [`State`](crate::record::State), and a log of events. An entry is a byte string of parts joined by NUL; its order is
-//! the order of the index. Which entries a record has is a pure function of the record ([`Record::entries`]), so
-//! indexes cannot drift: a step writes records, the entries follow. (The layout idea is that of FoundationDB's layers.)
+//! Every backend stores the same things: *records* by table and key, one ordered set of *index entries*, one small
+//! [`State`](crate::record::State), and an event log. An entry is a byte string of NUL-separated parts, and the index
+//! is sorted by those bytes. A record's entries are a pure function of the record ([`Record::entries`]), so indexes
+//! can't drift: a step writes records, and the entries follow. (The layout is modeled on FoundationDB's layers.)
 
 use std::fmt;
 use std::ops::Deref;
@@ -23,19 +23,19 @@ words! {
     #[derive(Hash, PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
     Table::name, ALL {
-        /// Agents, by short id.
+        /// Agents, by short ID.
         Agent = "agent",
-        /// Sessions, by id.
+        /// Sessions, by ID.
         Session = "session",
-        /// Signs of life, by session. Not part of events.
+        /// Heartbeats, by session. Events don't include them.
         Pulse = "pulse",
         /// Locks, by number.
         Lock = "lock",
-        /// Requests queueing for locks, by ticket.
+        /// Requests waiting for locks, by ticket.
         LockTicket = "lock_ticket",
-        /// Freed paths with waiters that are still to be looked at, by number.
+        /// Freed paths whose waiters still have to be checked, by number.
         Handover = "handover",
-        /// Tasks, by short id.
+        /// Tasks, by short ID.
         Task = "task",
         /// Requests waiting for tasks, by ticket.
         TaskTicket = "task_ticket",
@@ -43,11 +43,11 @@ words! {
         FailedAttempt = "failed_attempt",
         /// What tasks depend on, by dependency and dependent.
         Dependency = "dependency",
-        /// Threads, by short id.
+        /// Threads, by short ID.
         Thread = "thread",
         /// Messages, by thread and number.
         Message = "message",
-        /// Approvals, by short id.
+        /// Approvals, by short ID.
         Approval = "approval",
         /// Audit entries, by sequence number.
         Audit = "audit",
@@ -59,19 +59,19 @@ words! {
         Client = "client",
         /// Replay slots, by client and slot.
         Ring = "ring",
-        /// Read marks of inboxes, by `agent:<name>` or `human:<name>`.
+        /// Inbox read marks, by `agent:<name>` or `human:<name>`.
         Inbox = "inbox",
     }
 }
 
 impl Table {
-    /// Finds the table of a name; none for a table that this version does not know.
+    /// Looks up a table by name. Returns `None` if this version doesn't know it.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|t| t.name() == name)
     }
 
-    /// Checks whether almost every step reads records of this table. An engine may keep such tables together.
+    /// Returns whether almost every step reads from this table. A backend may store such tables together.
     #[must_use]
     pub fn is_hot(self) -> bool {
         matches!(self, Self::Pulse | Self::Client | Self::Ring)
@@ -83,10 +83,10 @@ pub trait Record: Shape + DeserializeOwned + Clone + PartialEq + fmt::Debug {
     /// The table.
     const TABLE: Table;
 
-    /// Adds the index entries of this record to `out`.
+    /// Adds this record's index entries to `out`.
     fn entries(&self, key: &str, out: &mut Vec<Entry>);
 
-    /// Adds this record to the counters, times `sign`.
+    /// Adds this record's contribution to the counters, multiplied by `sign`.
     fn count(&self, _counts: &mut Counts, _sign: i64) {}
 }
 
@@ -106,23 +106,24 @@ pub struct Counts {
     pub sessions: i64,
     pub locks: i64,
     pub lock_waiters: i64,
-    /// Subtrees that are held or waited for. Without any, a file needs no search for subtrees above it.
+    /// Subtrees that are held or waited for. While there are none, locking a file skips the search for subtrees above
+    /// it.
     #[serde(default)]
     pub subtrees: i64,
-    /// Claims to which a task may be handed.
+    /// Waiting claims that a task could be handed to.
     pub task_waiters: i64,
-    /// Dependencies that are not done. Without any, the end of a task needs no search for dependents.
+    /// Dependencies that aren't done. While there are none, finishing a task skips the search for dependents.
     #[serde(default)]
     pub dependencies: i64,
     pub threads: i64,
     pub approvals: i64,
-    /// Pending tasks that require something; while there are none, a claim looks at one queue a tag.
+    /// Pending tasks that require capabilities. While there are none, a claim only checks one queue per tag.
     #[serde(default)]
     pub demanding: i64,
-    /// Threads that are resolved.
+    /// Resolved threads.
     #[serde(default)]
     pub resolved: i64,
-    /// Approvals that are decided.
+    /// Decided approvals.
     #[serde(default)]
     pub decided: i64,
     /// Sessions that have ended.
@@ -131,7 +132,7 @@ pub struct Counts {
 }
 
 impl Counts {
-    /// Counts the final records of a table; 0 for a table without any.
+    /// Counts a table's finished records. Returns 0 for a table whose records never finish.
     #[must_use]
     pub fn finals(&self, table: Table) -> u64 {
         let count = match table {
@@ -148,7 +149,7 @@ impl Counts {
 /// A record with its key, as reads return it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Keyed<R> {
-    /// The key of the record.
+    /// The record's key.
     pub key: String,
     /// The record.
     pub record: R,
@@ -162,18 +163,18 @@ impl<R> Deref for Keyed<R> {
     }
 }
 
-/// An index entry, or a bound of a range of them.
+/// An index entry, or one bound of a range of entries.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Entry(pub Vec<u8>);
 
 impl Entry {
-    /// Joins parts to an entry. None of them may contain a NUL.
+    /// Joins parts into an entry. The parts must not contain NUL.
     #[must_use]
     pub fn of(parts: &[&str]) -> Self {
         Self(parts.join("\0").into_bytes())
     }
 
-    /// Splits an entry into its parts; none when it is no UTF-8.
+    /// Splits an entry into its parts. The result is empty if the entry isn't valid UTF-8.
     #[must_use]
     pub fn parts(&self) -> Vec<&str> {
         std::str::from_utf8(&self.0)
@@ -181,7 +182,7 @@ impl Entry {
             .unwrap_or_default()
     }
 
-    /// Finds the last part: by convention the key of the record.
+    /// Returns the last part, which by convention is the record's key.
     #[must_use]
     pub fn key(&self) -> &str {
         self.parts().last().copied().unwrap_or_default()
@@ -194,29 +195,29 @@ impl fmt::Debug for Entry {
     }
 }
 
-/// A half-open range of entries: `from` included, `to` excluded.
+/// A half-open range of entries, which includes `from` and excludes `to`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Range {
-    /// First entry.
+    /// The inclusive lower bound.
     pub from: Vec<u8>,
-    /// First entry beyond.
+    /// The exclusive upper bound.
     pub to: Vec<u8>,
 }
 
 impl Range {
-    /// Makes the range of all entries that begin with these parts and have at least one part more.
+    /// Returns the range of all entries that start with these parts and have at least one more.
     #[must_use]
     pub fn under(parts: &[&str]) -> Self {
         let from = format!("{}\0", parts.join("\0")).into_bytes();
         let mut to = from.clone();
-        // The range begins with the NUL after the last part, so the next byte is beyond all of it.
+        // The range starts at the NUL after the last part, so the next byte value is past all of it.
         if let Some(last) = to.last_mut() {
             *last = 1;
         }
         Self { from, to }
     }
 
-    /// Cuts a range to what follows an entry. A listing goes on with it, whatever was added or removed meanwhile.
+    /// Narrows a range to what follows `entry`. This lets a listing resume no matter what was added or removed since.
     #[must_use]
     pub fn after(mut self, entry: &Entry) -> Self {
         self.from = entry.0.clone();
@@ -225,20 +226,20 @@ impl Range {
     }
 }
 
-/// Writes a number as a part: decimal, padded so that byte order is number order.
+/// Formats a number as an index part, zero-padded so that byte order matches numeric order.
 #[must_use]
 pub fn pad(number: u64) -> String {
     format!("{number:016}")
 }
 
-/// Joins sorted words into one index part. Words have no control characters, so the separator is safe, and a list sorts
-/// before the lists that it begins.
+/// Joins sorted words into one index part. The separator is safe because words have no control characters, and a list
+/// sorts before any list that it's a prefix of.
 #[must_use]
 pub fn words(list: &[String]) -> String {
     list.join("\x1f")
 }
 
-/// Splits what [`words`] has joined.
+/// The inverse of [`words`].
 #[must_use]
 pub fn unwords(part: &str) -> Vec<&str> {
     if part.is_empty() {

@@ -1,7 +1,7 @@
-//! The first released format. Its tasks, threads, messages, agents and audit entries are those of the present one.
+//! The first released format. Its tasks, threads, messages, agents and audit entries are the same as today's.
 //!
-//! What differs: owners were sessions with lanes, not paths; approvals and idempotency keys expired by the wall clock;
-//! and a step left long work over dependencies in tables of its own.
+//! There are three differences: owners were sessions with lanes rather than paths, approvals and idempotency keys
+//! expired by the wall clock, and long-running work on dependencies was deferred to dedicated tables.
 #![allow(
     unreachable_pub,
     reason = "the records of this module are declared as the present ones are"
@@ -26,16 +26,16 @@ use crate::table::{Shape, Table, record};
 use crate::task::DependencyState;
 use crate::time::{LeaseClock, LeaseMs, WallMs};
 
-/// Fencing tokens of one epoch. Epochs were the hours since 2025, or one more than the last.
+/// The number of fencing tokens per epoch. An epoch was the hours since 2025, or the previous epoch plus one.
 const TOKENS_OF_EPOCH: u64 = 1 << 36;
-/// More epochs than began ahead of their hour.
+/// An upper bound on how far epochs ran ahead of their hour.
 const AHEAD: u64 = 1 << 10;
 
 /// The shared state.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct State {
     csn: Csn,
-    /// The last number of a fencing token within its epoch.
+    /// The last fencing token's number within its epoch.
     token: u64,
     seq: u64,
     audit: u64,
@@ -91,7 +91,7 @@ record! {
 record! { Key { key: String, digest: String, expires_at: WallMs; } }
 
 record! {
-    /// Ids of tasks that `task` depends on, without records of their own yet. The task counts them as not done.
+    /// The IDs of tasks that `task` depends on, which have no dependency records yet. The task counts them as not done.
     Link { task: String, ids: Vec<String>, since: LeaseMs; }
 }
 
@@ -108,9 +108,9 @@ impl State {
         self.clock.now + at.saturating_sub(self.clock.wall)
     }
 
-    /// Computes a number that is not below the last fencing token.
+    /// Computes an upper bound for the last fencing token.
     fn last_token(&self) -> Token {
-        // The state does not name its epoch. The hour of the last step and a margin take its place.
+        // The state doesn't record its epoch, so use the hour of the last step plus a margin.
         let hours = (self.clock.wall / 1000).saturating_sub(FIRST_EPOCH) / 3600;
         Token((hours + AHEAD) * TOKENS_OF_EPOCH + self.token)
     }
@@ -129,7 +129,7 @@ impl State {
             seq: self.seq,
             audit: self.audit,
             sealed: self.sealed,
-            // Whatever epoch comes next is another one, in which clients reconnect first.
+            // The next epoch will differ from this one, so clients get time to reconnect first.
             clock: LeaseClock {
                 now,
                 wall,
@@ -149,7 +149,7 @@ impl State {
 type Records = Vec<(Table, String, ByteBuf)>;
 
 pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>) -> Result<(record::State, Records)> {
-    // First, because the paths of locks and sessions name all sessions above them.
+    // Do this first, because the owner paths of locks and sessions name every session above them.
     let owners = Owners::of(&records)?;
     let (mut upgraded, mut links, mut announced) = (Vec::new(), Vec::new(), Vec::new());
     for ((table, key), bytes) in records {
@@ -175,7 +175,7 @@ pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>
                 Table::Key,
                 idempotency_key(decode(&bytes, "key").map_err(read)?, &state).stored()?,
             ),
-            // No session could send a heartbeat since.
+            // No session has been able to send a heartbeat since.
             "pulse" => {
                 let pulse: PulseRecord = decode(&bytes, "pulse").map_err(read)?;
                 (
@@ -196,7 +196,7 @@ pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>
                 announced.push(key);
                 continue;
             }
-            // The answers to requests of programs that cannot repeat them any more.
+            // These are replies to processes that can no longer retry their requests.
             "client" | "ring" => continue,
             same => match Table::parse(same) {
                 Some(table) => (table, bytes),
@@ -226,7 +226,7 @@ impl Owners {
 
     fn path(&self, session: &str) -> String {
         let (mut path, mut at) = (format!("{session}/"), session);
-        // A session begins after the one above it, so there is no circle; the limit is for damaged records.
+        // A session starts after its parent, so there are no cycles. The limit guards against corrupt records.
         for _ in 0..crate::limits::OWNER_DEPTH {
             let Some(parent) = self.0.get(at).and_then(Option::as_deref) else {
                 break;
@@ -238,7 +238,7 @@ impl Owners {
     }
 
     fn lane(&self, session: &Id, lane: &str) -> String {
-        // A lane could have any name. A slash would end the name.
+        // Lanes used to allow any name, but a slash would now end it.
         let lane = if lane.is_empty() {
             None
         } else {
@@ -248,7 +248,7 @@ impl Owners {
     }
 }
 
-/// Makes a record of the present format: some fields have new values, the others those of the old record.
+/// Builds a record in the current format, with new values for some fields and the rest copied from the old record.
 macro_rules! carried {
     ($old:ident as $record:ident { $($field:ident: $value:expr),+; $($same:ident),+ $(,)? }) => {
         $record { $($field: $value,)+ $($same: $old.$same,)+ }
@@ -294,8 +294,8 @@ fn idempotency_key(old: Key, state: &State) -> KeyRecord {
     }
 }
 
-/// Makes the missing records of dependencies. The tasks that they wait for are due at once, so the rules bring the new
-/// records, and those that a step has left over, into the state of these tasks.
+/// Creates the missing dependency records. The tasks that they wait for become due immediately, so the rules will bring
+/// both the new records and any that a step left unfinished in line with those tasks' states.
 fn settle_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<String>, now: LeaseMs) -> Result<()> {
     if links.is_empty() && announced.is_empty() {
         return Ok(());
@@ -329,7 +329,7 @@ fn settle_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<S
             let is_known = made.contains_key(&key) || known.contains(&key);
             let Some(task) = tasks.get_mut(&dependent) else { break };
             if is_known {
-                // The list has named it twice, and the task has counted it twice.
+                // The list named it twice, so the task counted it twice.
                 task.waits_for = task
                     .waits_for
                     .and_then(|count| count.checked_sub(1))

@@ -1,4 +1,4 @@
-//! Rules of agents and sessions.
+//! The rules for agents and sessions.
 
 use crate::agent::{
     Beat, Deregister, Deregistered, EvictAgent, Evicted, Heartbeat, LeaveAgent, Register, RegisterAgent, Registered,
@@ -32,7 +32,7 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> Ruled<Reg
         .map(|parent| parent_agent(step, parent))
         .transpose()?;
     let (parent, above) = above.map(|(key, agent, owner)| ((key, agent), owner)).unzip();
-    // A command that runs under the name of its agent acts for that agent, and is no second agent of this name.
+    // A command that runs under its agent's name acts for that agent, instead of becoming a second one with that name.
     let (key, agent) = match parent.filter(|(_, agent)| agent.name == body.name) {
         Some(parent) => parent,
         None => match known_agent(step, &body, is_generated)? {
@@ -41,7 +41,7 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> Ruled<Reg
                 step.pulse(&session, true)?;
                 if let Some(mut record) = step.get::<SessionRecord>(session.as_str())? {
                     record.working_on = body.working_on.or(record.working_on);
-                    // The conversation may have moved to another terminal, and so have another process.
+                    // The conversation may have moved to another terminal, and therefore to another process.
                     if body.process.is_some() {
                         record.process = body.process;
                         step.wake(LEADER);
@@ -82,7 +82,7 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> Ruled<Reg
         kind: body.kind,
         host: body.host,
         ttl: body.ttl,
-        // A process that this check finds silent still has the other half of its time for a heartbeat.
+        // If this check finds a process silent, it still has the other half of its TTL to send a heartbeat.
         due: step.now + body.ttl / 2,
         started_at: step.wall,
         parent: above,
@@ -157,7 +157,7 @@ fn is_same_conversation(agent: &AgentRecord, body: &Register) -> bool {
     !body.key.is_empty() && agent.key == body.key
 }
 
-/// Finds the agent that an owner acts for, and the path of the owner.
+/// Finds the agent that an owner acts for, and the owner's path.
 fn parent_agent(step: &mut Step<'_>, parent: &Owner) -> Ruled<(String, AgentRecord, String)> {
     let id = &parent.session;
     let session = step.live_session(id)?.ok_or_else(|| stale_session(id))?;
@@ -196,7 +196,8 @@ fn new_agent(step: &mut Step<'_>, body: &Register, is_generated: bool) -> Ruled<
     Ok((key, agent))
 }
 
-/// Finds the first free name of `name`, `name-2`, `name-3` ...; after many, takes the short id instead of a number.
+/// Finds the first free name among `name`, `name-2`, `name-3` and so on. After too many tries, appends the short ID
+/// instead.
 fn free_name(step: &mut Step<'_>, base: &str, key: &str, is_generated: bool) -> Ruled<String> {
     for number in 1..=limits::WORK_PER_STEP {
         let name = if number == 1 {
@@ -221,7 +222,7 @@ fn has_mail(step: &mut Step<'_>, name: &str) -> Ruled<bool> {
 
 pub(super) fn heartbeat(step: &mut Step<'_>, body: Heartbeat) -> Ruled<Beat> {
     let acting = step.live_actor()?;
-    // A heartbeat alone is no progress: the thread that sends it also runs while the agent hangs.
+    // A heartbeat alone isn't progress, because the thread that sends it keeps running while the agent is hung.
     step.pulse_actor(&acting, body.progress)?;
     Ok(Beat {
         ttl: acting.session.ttl,
@@ -232,7 +233,7 @@ pub(super) fn update(step: &mut Step<'_>, body: UpdateAgent) -> Ruled<Beat> {
     let acting = step.acting()?;
     let mut session = acting.session;
     let heard = usize::try_from(body.heard.unwrap_or(0)).unwrap_or(usize::MAX);
-    // More news may have come since the caller has read them, so only those that were delivered are dropped.
+    // More notices may have arrived since the caller read them, so only drop the ones that were delivered.
     let news: Vec<String> = session
         .news
         .take()
@@ -301,7 +302,7 @@ pub(super) fn evict(step: &mut Step<'_>, body: EvictAgent) -> Ruled<Evicted> {
             continue;
         };
         let session = finish(step, key, SessionRecord { evicted, ..session }, &reason)?;
-        // The first sessions are settled at once, up to a step's worth of holdings. The others are due at once.
+        // Clean up the first sessions now, up to a step's worth of holdings. The rest become due immediately.
         if settled < limits::WORK_PER_STEP as u64 {
             settled += settle(step, key, session)?;
         }
@@ -314,7 +315,7 @@ pub(super) fn evict(step: &mut Step<'_>, body: EvictAgent) -> Ruled<Evicted> {
     })
 }
 
-/// Finds the live sessions of an agent, and the sessions below them.
+/// Finds an agent's live sessions and the sessions below them.
 fn sessions_below(step: &mut Step<'_>, agent: &str) -> Ruled<Vec<String>> {
     let mut sessions = Vec::new();
     for entry in step.scan(&Range::under(&["live", agent]), limits::WORK_PER_STEP)? {
@@ -324,7 +325,7 @@ fn sessions_below(step: &mut Step<'_>, agent: &str) -> Ruled<Vec<String>> {
         };
         let left = limits::WORK_PER_STEP - sessions.len();
         for below in step.scan(&index::below("tree", &record.owner(&id)), left)? {
-            // A session below may act for the same agent. It is then found twice.
+            // A session below may act for the same agent, in which case it's found twice.
             if !sessions.iter().any(|known| known == below.key()) {
                 sessions.push(below.key().to_owned());
             }
@@ -349,10 +350,10 @@ pub(super) fn leave(step: &mut Step<'_>, body: LeaveAgent) -> Ruled<Beat> {
         .into());
     };
 
-    // The leave has a record of its own, because the agent resets `busy_until` and may start another session.
+    // The snooze gets its own record, because the agent resets `busy_until` and may start another session.
     step.remember_key(Some(KeyRecord::of_leave(&key)), key, String::new(), body.time)?;
 
-    // Earlier releases only read this.
+    // This is the only field that earlier releases read.
     session.busy_until = Some(step.now + body.time);
     step.put(agent.session.as_str(), &session)?;
     Ok(Beat { ttl: session.ttl })
@@ -360,9 +361,9 @@ pub(super) fn leave(step: &mut Step<'_>, body: LeaveAgent) -> Ruled<Beat> {
 
 pub(super) fn tick(step: &mut Step<'_>, body: Tick) -> Ruled<Ticked> {
     let most = usize::try_from(body.most).unwrap_or(limits::WORK_PER_STEP);
-    // The frame has settled the first items before this rule.
+    // The step's frame already processed the first few items before this rule ran.
     reap(step, most.saturating_sub(limits::REAP_PER_STEP))?;
-    // The hints of the state may be too early, and the caller would tick in vain.
+    // The hints in the state may be too early, which would make the caller tick for nothing.
     let next = step.first_time("due")?.min(step.first_time("idle")?);
     let next_in = (next != NEVER).then(|| next.saturating_sub(step.now));
     Ok(Ticked {

@@ -1,4 +1,4 @@
-//! Rules of approvals: people vote, agents wait.
+//! The rules for approvals, which people vote on and agents wait for.
 
 use crate::approval::{
     ApprovalRef, ApprovalStatus, CancelApproval, CastVote, ConsumeApproval, Consumed, RequestApproval, Verdict, Vote,
@@ -53,7 +53,7 @@ pub(super) fn request(step: &mut Step<'_>, body: RequestApproval) -> Ruled<Appro
         consumed_at: None,
     };
     step.put(&key, &approval)?;
-    // As long as people may still decide, a repeat must not ask them again.
+    // While people can still decide, a repeated request must not ask them again.
     step.remember_key(
         idempotency,
         key.clone(),
@@ -80,7 +80,7 @@ pub(super) fn vote(step: &mut Step<'_>, body: CastVote) -> Ruled<ApprovalRef> {
     if same_name(&approval.requested_by, &by) {
         return Err(Policy::OwnRequest.into());
     }
-    // After the decision, a voter is told of the decision instead.
+    // Once the approval is decided, report the decision instead.
     if approval.votes.iter().any(|v| same_name(&v.by, &by)) && approval.status == ApprovalStatus::Pending {
         return Err(Policy::AlreadyVoted.into());
     }
@@ -118,7 +118,7 @@ pub(super) fn vote(step: &mut Step<'_>, body: CastVote) -> Ruled<ApprovalRef> {
     Ok(answer(key, &approval))
 }
 
-/// Refuses changes after the decision, and after the time to decide. One step settles only a few due items, so an
+/// Refuses changes once an approval is decided or past its deadline. A step only processes a few due items, so an
 /// expired approval may still be stored as pending.
 fn pending(step: &Step<'_>, key: &str, approval: &ApprovalRecord) -> Ruled<()> {
     let status = if is_overdue(step, approval) {
@@ -171,11 +171,11 @@ pub(super) fn cancel(step: &mut Step<'_>, body: CancelApproval) -> Ruled<Approva
 pub(super) fn consume(step: &mut Step<'_>, body: ConsumeApproval) -> Ruled<Consumed> {
     let by = step.principal()?;
     let (key, mut approval) = step.resolve::<ApprovalRecord>(Noun::Approval, &body.approval, |a| &a.id)?;
-    // A requester that has restarted may have another name. It proves itself by the key.
+    // A requester that restarted may have a different name, so the key also counts as proof.
     if approval.requested_by != by && (body.key.is_none() || body.key != approval.key) {
         return Err(Policy::NotRequester.into());
     }
-    // A step settles only a few due items, so this one may be over and still pending.
+    // A step only processes a few due items, so this one may have expired but still be pending.
     if is_overdue(step, &approval) {
         decide(step, &key, &mut approval, ApprovalStatus::Expired);
         step.put(&key, &approval)?;
@@ -208,7 +208,7 @@ pub(super) fn expire(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     let Some(mut approval) = step.get::<ApprovalRecord>(key)? else {
         return Ok(());
     };
-    // Only pending approvals are due, so this replaces no decision.
+    // Only pending approvals become due, so this never overwrites a decision.
     decide(step, key, &mut approval, ApprovalStatus::Expired);
     step.put(key, &approval)
 }

@@ -1,4 +1,4 @@
-//! Rules of the audit log, which only grows.
+//! The rules for the append-only audit log.
 
 use crate::audit::{AppendAudit, Appended, SealAudit, Sealed};
 use crate::error::Policy;
@@ -15,7 +15,7 @@ pub(super) fn append(step: &mut Step<'_>, body: AppendAudit) -> Ruled<Appended> 
     Ok(Appended { seq })
 }
 
-/// Appends an entry in the step of another verb, so that neither happens without the other.
+/// Appends an entry as part of another verb's step, so that neither happens without the other.
 pub(super) fn record(step: &mut Step<'_>, entry: String) -> Ruled<u64> {
     step.state.audit += 1;
     let (seq, at) = (step.state.audit, step.wall);
@@ -23,15 +23,15 @@ pub(super) fn record(step: &mut Step<'_>, entry: String) -> Ruled<u64> {
     Ok(seq)
 }
 
-/// Takes seals that continue the last ones and belong to existing entries.
+/// Stores seals, provided that they follow on from the last ones and cover existing entries.
 pub(super) fn seal(step: &mut Step<'_>, body: SealAudit) -> Ruled<Sealed> {
     if matches!(step.call.actor, Actor::Session(_)) {
         return Err(Policy::SealedByNoAgent.into());
     }
     let upto = body.after + body.count();
-    // Two processes may seal at the same time. The later one changes nothing, and learns where the seals end.
+    // If two processes seal at the same time, the later one changes nothing and learns where the seals end.
     if body.after == step.state.sealed && upto <= step.state.audit {
-        // One record has the seals of a run. The request was checked not to go beyond one.
+        // One record holds a run's seals. The request has already been checked to stay within one run.
         let key = (body.after / SEAL_RUN + 1).to_string();
         let before = step.get::<SealRecord>(&key)?;
         let (hashes, labels) =

@@ -1,7 +1,7 @@
-//! Rules of the board.
+//! The rules for the board.
 //!
-//! A message goes to the participants of its thread and to its addressees. The inbox of an address is a range of the
-//! index. The read mark of an inbox is one number.
+//! A message goes to its thread's participants and to its addressees. An address's inbox is a range of the index, and
+//! its read mark is a single number.
 
 use crate::board::{InboxRead, OpenThread, PostMessage, Posted, ReadInbox, ThreadStatus, UpdateThread, address};
 use crate::error::{Noun, Policy, Refusal};
@@ -37,7 +37,7 @@ pub(super) fn open(step: &mut Step<'_>, body: OpenThread) -> Ruled<Posted> {
         Some(message) => append(step, &key, &mut thread, message, author, named)?,
         None => Vec::new(),
     };
-    // With the number of the message, a repeat gets the first answer although the thread has grown.
+    // Remember the message number, so that a retry gets the original reply even if the thread has grown.
     step.remember_key(
         idempotency,
         MessageRecord::key(&key, thread.count),
@@ -81,7 +81,7 @@ pub(super) fn read(step: &mut Step<'_>, body: ReadInbox) -> Ruled<InboxRead> {
         return Err(Policy::NoSession.into());
     }
     let before = step.get::<InboxRecord>(&reader)?.map_or(0, |inbox| inbox.read);
-    // A message that is not posted yet cannot have been delivered.
+    // A message that hasn't been posted yet can't have been delivered.
     let read = body.up_to.min(step.state.seq).max(before);
     if read > before {
         step.put(&reader, &InboxRecord { read })?;
@@ -89,7 +89,7 @@ pub(super) fn read(step: &mut Step<'_>, body: ReadInbox) -> Ruled<InboxRead> {
     Ok(InboxRead { up_to: read })
 }
 
-/// Checks whether a principal has an inbox. Agents and people have one, AgentCoord itself has none.
+/// Returns whether a principal has an inbox. Agents and people do, but AgentCoord itself doesn't.
 fn takes_part(principal: &str) -> bool {
     principal != "system"
 }
@@ -125,7 +125,7 @@ fn posted_before(step: &mut Step<'_>, idempotency: Option<&str>, digest: &str) -
     }))
 }
 
-/// Resolves the addresses that a message names: all of `to`, and the mentions that are known.
+/// Resolves a message's addressees: everyone in `to`, plus any mentions that match a known address.
 fn addressed(step: &mut Step<'_>, to: Vec<String>, mentions: &[String]) -> Ruled<Vec<String>> {
     let mut named = Vec::new();
     for typed in to {
@@ -140,7 +140,7 @@ fn addressed(step: &mut Step<'_>, to: Vec<String>, mentions: &[String]) -> Ruled
             }
         }
     }
-    // A word after an `@` need not be an address, so an unknown one is no mistake.
+    // A word after an `@` isn't necessarily an address, so an unknown one isn't an error.
     for word in mentions {
         if let Some(address) = find(step, word)? {
             add(&mut named, address, usize::MAX);
@@ -155,7 +155,7 @@ fn add(list: &mut Vec<String>, address: String, most: usize) {
     }
 }
 
-/// Resolves a typed name: a known agent, a role that a live session has, or a person.
+/// Resolves a name that a user typed to a known agent, a live session's role, or a person.
 fn find(step: &mut Step<'_>, typed: &str) -> Ruled<Option<String>> {
     let (kind, name) = address::split(typed);
     if kind == Some("human") {
@@ -169,7 +169,7 @@ fn find(step: &mut Step<'_>, typed: &str) -> Ruled<Option<String>> {
     Ok(has_it.then_some(role))
 }
 
-/// Checks whether an address reaches a live session. People always count as reached.
+/// Returns whether an address reaches a live session. People always count as reachable.
 fn is_here(step: &mut Step<'_>, address: &str) -> Ruled<bool> {
     Ok(address.starts_with("human:") || !step.scan(&Range::under(&["here", address]), 1)?.is_empty())
 }
@@ -194,7 +194,7 @@ fn find_replaced_author(step: &mut Step<'_>, key: &str, thread: &ThreadRecord) -
     Ok(is_replaced.then_some(address))
 }
 
-/// Appends a message to a thread that is put later. Returns the addressees that are away.
+/// Appends a message to a thread, which the caller then stores. Returns the addressees that are away.
 fn append(
     step: &mut Step<'_>,
     key: &str,
@@ -209,9 +209,9 @@ fn append(
     }
 
     let mut to = audience.clone();
-    // Only the number of participants is limited. This message goes to all that it names.
+    // Only the number of participants is limited. The message itself goes to everyone it names.
     named.into_iter().for_each(|address| add(&mut to, address, usize::MAX));
-    // The author may still be reached by a role. Its inbox leaves the message out.
+    // The message may still reach the author through a role, but the author's inbox filters it out.
     to.retain(|address| *address != author);
     let mut away = Vec::new();
     for address in &to {

@@ -1,4 +1,4 @@
-//! Ends sessions, and passes on what they held in bounded steps.
+//! Ends sessions, and hands over what they held, a bounded amount per step.
 
 use crate::agent::SessionKind;
 use crate::engine::end_of;
@@ -8,8 +8,8 @@ use crate::machine::{lock, task};
 use crate::record::{PulseRecord, SessionRecord};
 use crate::table::{Table, index};
 
-/// Handles a session that is due: moves its deadline after a sign of life, ends it when it has expired, or goes on
-/// settling it.
+/// Handles a session that's due: extends its deadline if there was a heartbeat, ends it if it has expired, or continues
+/// cleaning it up.
 pub(super) fn recheck(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     let Some(session) = step.get::<SessionRecord>(key)? else {
         return Ok(());
@@ -29,7 +29,8 @@ pub(super) fn recheck(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     close(step, key, session, reason).map(drop)
 }
 
-/// Ends a session. From here on everything that names it is void. Its holdings are passed on in bounded steps.
+/// Ends a session, which invalidates everything that refers to it. Its holdings are handed over a bounded amount per
+/// step.
 pub(super) fn close(step: &mut Step<'_>, key: &str, session: SessionRecord, reason: &str) -> Ruled<u64> {
     let session = finish(step, key, session, reason)?;
     settle(step, key, session)
@@ -38,17 +39,18 @@ pub(super) fn close(step: &mut Step<'_>, key: &str, session: SessionRecord, reas
 pub(super) fn finish(step: &mut Step<'_>, key: &str, mut session: SessionRecord, reason: &str) -> Ruled<SessionRecord> {
     session.ended_at = Some(step.wall);
     session.reason = Some(reason.to_owned());
-    // Makes the session due at once, so that any later step goes on with its holdings.
+    // This makes the session due immediately, so that any later step continues with its holdings.
     session.settling = Some(true);
     step.put(key, &session)?;
     if let Some(client) = &session.client {
-        // Others can end a session. Its process must not go on as if it still had its locks and tasks.
+        // Someone else may have ended the session. Its process must not carry on as if it still had its locks and
+        // tasks.
         step.wake(end_of(key, client));
     }
     Ok(session)
 }
 
-/// Passes on at most a step's worth of an ended session's holdings.
+/// Hands over up to a step's worth of an ended session's holdings.
 pub(super) fn settle(step: &mut Step<'_>, key: &str, mut session: SessionRecord) -> Ruled<u64> {
     let holdings = step.scan(&index::owned_by(key), limits::WORK_PER_STEP)?;
     let all = holdings.len() < limits::WORK_PER_STEP;
@@ -66,7 +68,8 @@ pub(super) fn settle(step: &mut Step<'_>, key: &str, mut session: SessionRecord)
         }
     }
     if all {
-        // The record is still as it was read: an ended session gets no news, and nothing else changes it.
+        // The record hasn't changed since it was read, because an ended session gets no notices and nothing else writes
+        // to it.
         session.settling = None;
         step.put(key, &session)?;
         step.delete::<PulseRecord>(key)?;

@@ -1,7 +1,7 @@
-//! The pure rules: synchronous functions over a small row port, without I/O and without clocks.
+//! The rules, as pure synchronous functions over a small storage interface, with no I/O and no clocks.
 //!
-//! The same rules stand in `lua/` for Redis. This dialect runs in the memory engine and in the file engine and is the
-//! oracle of the differential test.
+//! The same rules are implemented in `lua/` for Redis. This version runs in the in-memory and SQLite backends, and is
+//! the oracle for the differential test.
 
 pub mod rows;
 
@@ -30,9 +30,10 @@ use rows::Rows;
 pub use step::Stepped;
 use step::{EncodeAnswer, Ruled, Step, Stop};
 
-/// Runs one call as one step. The caller owns the transaction: commit it when this returns `Ok`, else roll back.
+/// Runs a call as a single step. The caller owns the transaction, and should commit it if this returns `Ok` and roll it
+/// back otherwise.
 ///
-/// A refusal is an answer too, and then nothing that the verb did is written.
+/// A refusal is also an `Ok` reply, but none of the verb's changes are written.
 pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<Stepped> {
     macro_rules! dispatch {
         ($($noun:ident/$verb:ident: $request:ident $(($flag:ident))?,)+) => {
@@ -60,31 +61,32 @@ fn run_step(
 ) -> Result<Stepped> {
     let mut framed = || -> Ruled<Stepped> {
         let mut step = Step::begin(rows, call, reading)?;
-        // A repeat gets the first answer even when its session or its lock has ended since, so nothing else is checked
-        // before.
+        // A retry gets the original reply even if its session or lock has since expired, so this check comes first.
         if let Some(answer) = step.replay()? {
             return Ok(Stepped {
                 answer,
                 wakes: Vec::new(),
             });
         }
-        // No timer runs in a store: only steps end what is over. The rule then finds the paths of an expired lock free.
+        // Backends have no timers, so things only expire during a step. Reap first, so that the rule finds an expired
+        // lock's paths free.
         reap(&mut step, limits::REAP_PER_STEP)?;
         lock::check_fence(&mut step)?;
         let answer = apply_rule(&mut step)?;
-        // Rules only note the paths that they free. The waiters get them in the same step, so no later request comes
-        // first.
+        // Rules only record the paths that they free. Waiters get them in the same step, so a later request can't jump
+        // the queue.
         lock::hand_over(&mut step)?;
         step.commit(answer)
     };
     match framed() {
         Ok(stepped) => Ok(stepped),
         Err(Stop::Refused(refusal)) => {
-            // These refusals are about the replay slot. Storing one of them would replace the answer that the slot has.
+            // These refusals are about the replay slot itself. Storing one would overwrite the reply that's in the
+            // slot.
             let of_replay = matches!(refusal, Refusal::TooOld { .. } | Refusal::Reused { .. });
             let answer = encode(&Answer::<()>::Refused(refusal))?;
-            // A first refusal is not kept, because the same request may succeed later. Of a repeat, an earlier copy can
-            // still arrive. It must not succeed, because its caller has been told that it was refused.
+            // A first attempt's refusal isn't stored, because the same request may succeed later. But if this is a
+            // retry, an earlier copy may still arrive, and it must not succeed after the caller has seen a refusal.
             if call.again && !of_replay {
                 settled(rows, call, reading, answer)
             } else {
@@ -98,13 +100,13 @@ fn run_step(
     }
 }
 
-/// Makes a refusal final: an earlier copy of the request that arrives later gets it too.
+/// Makes a refusal permanent, so that an earlier copy of the request that arrives late is refused too.
 fn settled(rows: &mut dyn Rows, call: &Call, reading: &Reading, answer: Vec<u8>) -> Result<Stepped> {
     let refused = || -> Ruled<Stepped> {
-        // The refused step has changed records in memory, so it cannot be committed.
+        // The refused step changed records in memory, so it can't be committed.
         let mut step = Step::begin(rows, call, reading)?;
-        // The texts are named after records that the request did not change. The result of a lost claim would otherwise
-        // stay when another worker completes the task, because files never replace a stored text.
+        // The blobs are named after records that the request didn't change. If they were stored, a lost claim's result
+        // would survive when another worker completed the task, because SQLite never overwrites a blob.
         step.refused_blobs.extend(0..call.blobs.len());
         step.commit(Box::new(|_| Ok(answer)))
     };

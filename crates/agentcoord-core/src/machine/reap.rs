@@ -1,4 +1,4 @@
-//! Settles what is due: expired sessions, deadlines, offers and waits.
+//! Processes whatever is due: expired sessions, deadlines, offers and waits.
 
 use crate::limits;
 use crate::machine::step::{Ruled, Step};
@@ -6,10 +6,10 @@ use crate::machine::{approval, ends, lock, task};
 use crate::record::{ClientRecord, RingRecord};
 use crate::table::Table;
 
-/// Settles at most `limit` due items, and passes on the locks that this has freed.
+/// Processes up to `limit` due items, and hands over the locks that this frees.
 pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> Ruled<()> {
     for entry in step.due(limit)? {
-        // Changed records make the scans of a step longer, so the rest is left to later steps.
+        // Changed records slow down a step's scans, so leave the rest to later steps.
         if step.is_full() {
             break;
         }
@@ -30,9 +30,9 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> Ruled<()> {
             Table::Approval => approval::expire(step, key)?,
             Table::Client => forget(step, key)?,
             Table::Key => step.delete::<crate::record::KeyRecord>(key)?,
-            // The key is that of a task that has changed its state, and has dependents that do not know it yet.
+            // The key belongs to a task whose state has changed, and whose dependents haven't all been updated yet.
             Table::Dependency => task::update_dependents(step, key)?,
-            // Tables without deadlines. They are listed so that a new table does not compile without a decision.
+            // These tables have no deadlines. They're listed so that adding a table forces a decision here.
             Table::Agent
             | Table::Pulse
             | Table::FailedAttempt
@@ -47,11 +47,11 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> Ruled<()> {
     lock::hand_over(step)
 }
 
-/// Deletes the replay slots of a client that has been inactive.
+/// Deletes an inactive client's replay slots.
 fn forget(step: &mut Step<'_>, client: &str) -> Ruled<()> {
     for slot in 0..limits::REPLAY_WINDOW {
         let key = format!("{client}/{slot}");
-        // Deleting a slot that does not exist would count as a change, and fill the step.
+        // Deleting a slot that doesn't exist would count as a change and use up the step's budget.
         if step.get::<RingRecord>(&key)?.is_some() {
             step.delete::<RingRecord>(&key)?;
         }

@@ -1,4 +1,4 @@
-//! The rule that settles a request that will not be repeated.
+//! The rule that voids a request that won't be retried.
 
 use crate::error::Policy;
 use crate::limits;
@@ -12,7 +12,7 @@ pub(super) fn void(step: &mut Step<'_>, body: VoidRequest) -> Ruled<Voided> {
         return Err(Policy::SystemOnly.into());
     }
     let key = RingRecord::key(&body.client, body.request);
-    // The slot has its answer, or that of a newer request. A late copy is then answered or refused, and does nothing.
+    // The slot holds this request's reply or a newer one's, so a late copy will be replayed or refused and do nothing.
     if step
         .get::<RingRecord>(&key)?
         .is_some_and(|slot| slot.request >= body.request)
@@ -27,7 +27,7 @@ pub(super) fn void(step: &mut Step<'_>, body: VoidRequest) -> Ruled<Voided> {
             answer: Vec::new(),
         },
     )?;
-    // With this record the slot is deleted, like all others, after its client has been inactive for long enough.
+    // This record ensures that the slot is deleted like any other once its client has been inactive for long enough.
     if step.get::<ClientRecord>(body.client.as_str())?.is_none() {
         let expires = step.now + 2 * limits::REPLAY_TTL;
         step.put(body.client.as_str(), &ClientRecord { expires })?;

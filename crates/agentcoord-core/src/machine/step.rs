@@ -1,8 +1,8 @@
-//! One step: the frame in which every verb runs, the same in `lua/prelude.lua`, `lua/frame.lua` and `lua/sessions.lua`.
+//! A step: the frame that every verb runs in. It mirrors `lua/prelude.lua`, `lua/frame.lua` and `lua/sessions.lua`.
 //!
-//! Begin: replay slot, clock, reaping of due items. Body: the verb reads and changes records in memory. Commit: all
-//! writes at once, at the end. A refusal anywhere before commit writes nothing. Index entries and counters are
-//! differences of what the touched records derive before and after.
+//! A step first advances the clock, checks the replay slot and reaps due items. The verb then reads and changes records
+//! in memory, and the commit writes everything at once. A refusal at any point before the commit writes nothing. Index
+//! entries and counters are updated by comparing what the touched records derive before and after.
 
 mod commit;
 mod deadlines;
@@ -25,7 +25,7 @@ use crate::record::State;
 use crate::table::{Entry, Range, Record, Table};
 use crate::time::{LeaseMs, Reading, WallMs};
 
-/// Why a step stops: a rule refuses, or the storage fails.
+/// Why a step stopped: a rule refused the request, or storage failed.
 #[derive(Debug)]
 pub(crate) enum Stop {
     Refused(Refusal),
@@ -56,9 +56,9 @@ pub(crate) type Ruled<T> = std::result::Result<T, Stop>;
 struct Touched {
     /// Whether it was stored before the step.
     existed: bool,
-    /// Its encoded form, as it stands.
+    /// Its current encoded form.
     bytes: Option<Vec<u8>>,
-    /// Put or deleted.
+    /// Whether it was written or deleted.
     dirty: bool,
 }
 
@@ -85,16 +85,16 @@ pub(crate) struct Step<'a> {
     /// Index entries added (+1) and removed (-1).
     delta: BTreeMap<Entry, i8>,
     wakes: Vec<String>,
-    /// Blobs of records that this step deletes.
+    /// The blobs of the records that this step deletes.
     gone: Vec<String>,
-    /// Due items that this step has settled.
+    /// How many due items this step has processed.
     pub(crate) settled: u64,
-    /// Records that were put or deleted.
+    /// How many records were written or deleted.
     changed: usize,
     pub(crate) work: Work,
-    /// The tasks that this step has assigned to its caller. They come along with the answer.
+    /// The tasks that this step assigned to its caller. They're returned with the reply.
     pub(crate) claimed_tasks: Vec<String>,
-    /// Places of blobs in the call that are not stored: they belong to parts of it that were refused.
+    /// The positions of the call's blobs that won't be stored, because they belong to parts of it that were refused.
     pub(crate) refused_blobs: BTreeSet<usize>,
 }
 
@@ -121,7 +121,8 @@ impl<'a> Step<'a> {
         })
     }
 
-    /// Gives an offer that is over a new end while clients may be reconnecting; none: the offer moves on.
+    /// Returns a new deadline for an expired offer while clients may still be reconnecting. `None` means that the offer
+    /// should move on.
     pub(crate) fn prolonged(&self, offer: Option<LeaseMs>) -> Option<LeaseMs> {
         let until = self.state.clock.reconnect_until;
         offer.filter(|_| until > self.now).map(|_| until)
@@ -147,7 +148,7 @@ impl<'a> Step<'a> {
             let mut entries = Vec::new();
             record.entries(key, &mut entries);
             for entry in entries {
-                // An entry that the record had and still has comes to 0, and is not written.
+                // An entry that the record has both before and after nets out to 0, and isn't written.
                 *self.delta.entry(entry).or_default() += sign;
             }
             record.count(&mut self.state.counts, sign.into());
@@ -158,7 +159,7 @@ impl<'a> Step<'a> {
         Ok(())
     }
 
-    /// Scans the index as it stands with the changes of this step.
+    /// Scans the index, including this step's uncommitted changes.
     pub(crate) fn scan(&mut self, range: &Range, limit: usize) -> Ruled<Vec<Entry>> {
         let changed: Vec<(Entry, i8)> = self
             .delta
@@ -167,7 +168,7 @@ impl<'a> Step<'a> {
             .map(|(entry, sign)| (entry.clone(), *sign))
             .collect();
         let removed = changed.iter().filter(|(_, sign)| *sign < 0).count();
-        // The rows still have the entries that this step removes. They must not use up the limit.
+        // Storage still has the entries that this step removes, and they must not count toward the limit.
         let mut entries = self.rows.scan(range, limit + removed)?;
         entries.retain(|e| !changed.iter().any(|(c, sign)| *sign < 0 && c == e));
         entries.extend(
@@ -196,7 +197,7 @@ impl<'a> Step<'a> {
         self.gone.push(Blob::name(noun, id, field));
     }
 
-    /// Notes a topic, such as a ticket or an approval, that waiters must look at again.
+    /// Records a topic, such as a ticket or an approval, that waiters should check again.
     pub(crate) fn wake(&mut self, topic: impl Into<String>) {
         let topic = topic.into();
         if self.wakes.last() != Some(&topic) {
@@ -204,14 +205,15 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Checks whether this step has changed as many records as it may. Longer work is then left to later steps.
+    /// Returns whether this step has changed as many records as it's allowed to. Any remaining work is left to later
+    /// steps.
     pub(crate) fn is_full(&self) -> bool {
         self.changed >= limits::WORK_PER_STEP
     }
 }
 
-/// Reads a record at its first use. Borrows two fields instead of the step, so that the caller can change the other
-/// fields while it has the record.
+/// Loads a record on first use. This borrows two fields instead of the whole step, so that the caller can change the
+/// others while it holds the record.
 fn touch<'t>(
     touched: &'t mut BTreeMap<(Table, String), Touched>,
     rows: &mut dyn Rows,

@@ -1,27 +1,28 @@
-//! What a step still has to pass on before its end, and how much work it may still do. The rest is left to later steps.
+//! What a step still has to hand over before it commits, and how much more work it may do. The rest is left to later
+//! steps.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use crate::limits;
 use crate::lock::LockPath;
 
-/// A freed lock path, and the index position from which its waiters are still to be checked.
+/// A freed lock path, and the index position from which its waiters still have to be checked.
 #[derive(Clone, Debug)]
 pub(crate) struct Freed {
     pub(crate) path: LockPath,
     pub(crate) from: Vec<u8>,
 }
 
-/// The work of one step. Locks and tasks share its bounds.
+/// One step's work budget, which locks and tasks share.
 #[derive(Debug)]
 pub(crate) struct Work {
-    /// Freed lock paths with waiters that are still to be checked.
+    /// The freed lock paths whose waiters still have to be checked.
     pub(crate) freed: VecDeque<Freed>,
-    /// Waiters that this step may still check, for these paths and for tasks.
+    /// How many more waiters this step may check, for these paths and for tasks.
     pub(crate) checks_left: usize,
-    /// Seeks that this step may still make for tasks that have become ready.
+    /// How many more seeks this step may make for tasks that have become ready.
     pub(crate) seeks_left: usize,
-    /// Tags without waiting claims. No claim joins their lines before the step is about to end.
+    /// The tags that have no waiting claims. No claim joins their lines until the very end of the step.
     pub(crate) empty_lines: BTreeSet<String>,
 }
 

@@ -1,138 +1,140 @@
-//! The decision which engine serves a workspace.
+//! Decides which backend is active for a workspace.
 //!
-//! [`decide`] is all of it. From what a host knows, it returns the row to write or the question to ask next. The host does
-//! that, adds what it has learned, and calls again, until the row serves. A host that is killed in between leaves a row
-//! from which the next one goes on. The client runs it in `mode/`, and the failover model of the testkit runs it too.
+//! All of the logic is in [`decide`]. Given what a host knows, it returns the row to write or the question to ask next.
+//! The host does that, adds what it learned and calls again, until the row names an active backend. If a process is
+//! killed along the way, the next one continues from the row that it left. Both the client (in `mode/`) and the
+//! testkit's failover model run this function.
 
 use super::{Finding, Found, FoundMeta, Loss, ModeEngine, ModeRow, ModeWord, Phase, epoch_at, next_epoch};
 use crate::ids::{Epoch, Id};
 
-/// The reason in the row when a person has moved the workspace to files.
+/// The reason stored in the row when a person moves the workspace to SQLite.
 const BY_HAND: &str = "moved manually";
 
-/// What a host wants.
+/// What a host is trying to achieve.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Goal {
-    /// An engine that serves.
+    /// Get an active backend.
     Serve,
-    /// To know whether the Redis of this epoch is lost, because it does not answer as the row says.
+    /// Find out whether this epoch's Redis is lost, because it isn't responding as the row says it should.
     CheckRedis(Epoch),
-    /// An engine that serves, although the database was lost.
+    /// Get an active backend even though the database was lost.
     Recover,
-    /// Files, because this person wants them.
+    /// Switch to SQLite at this person's request.
     UseFiles(String),
-    /// Redis, with a copy of the files that was begun in this epoch, in this generation.
+    /// Switch to Redis, using the copy of the SQLite state that was started in this epoch and generation.
     UseRedis(Epoch, u64),
-    /// Redis for several hosts, because a person wants that.
+    /// Share the Redis namespace with other hosts, at a person's request.
     Share,
-    /// Files that can take over. They were filled while Redis served in this epoch.
+    /// Allow failover to SQLite, which was filled while Redis was active in this epoch.
     Protect(Epoch),
-    /// Files that are filled anew before they take over, if they lack changes that neither Redis nor the journals have.
+    /// Require SQLite to be refilled before a failover, if it's missing changes that neither Redis nor the journals
+    /// have.
     Refill,
-    /// A failback that does not wait for this process, which has reported the outage.
+    /// Stop failback from waiting for this process, which reported the outage.
     Withdraw(String),
-    /// That the files do not take over, because the workspace is being deleted.
+    /// Prevent failover to SQLite, because the workspace is being deleted.
     Retire,
 }
 
-/// The engines that may serve a workspace.
+/// The backends that a workspace may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Engines {
-    /// Files only.
+    /// SQLite only.
     Files,
-    /// Redis only: other hosts may share it.
+    /// Redis only. Other hosts may share it.
     Redis,
-    /// Redis, and files while it is lost. One host owns the workspace.
+    /// Redis, falling back to SQLite while Redis is down. A single host owns the workspace.
     Both,
 }
 
 /// What a host knows when it decides.
 #[derive(Clone, Debug)]
 pub struct Known {
-    /// The row in force. There is none before an engine was chosen, and when the database is lost or was set back.
+    /// The current row. It's `None` before a backend has been chosen, and if the database was lost or rolled back.
     pub row: Option<ModeRow>,
-    /// What has served last according to the word.
+    /// The last active backend, according to the mode word.
     pub last: Option<ModeWord>,
-    /// Whether there is a database, which may be an earlier backup.
+    /// Whether the database exists. It may have been restored from a backup.
     pub has_database: bool,
-    /// The engines that may serve.
+    /// The backends that may be used.
     pub engines: Engines,
     /// This host.
     pub host: Id,
-    /// This process, in a form for [`ModeRow::reported_by`].
+    /// This process, in the form used by [`ModeRow::reported_by`].
     pub reporter: String,
-    /// A new random id, for a state that has never been in Redis.
+    /// A new random ID, for state that has never been in Redis.
     pub new_instance: String,
     /// Seconds since 2025.
     pub now: u64,
-    /// What Redis has last said; none before it was probed.
+    /// The latest probe result, or `None` if Redis hasn't been probed yet.
     pub redis: Option<Probed>,
-    /// Whether Redis has lost changes in the epoch of the row that this host has seen.
+    /// Whether Redis has lost changes that this host saw in the row's epoch.
     pub has_lost: bool,
-    /// Whether the files lack changes that Redis has dropped from its log.
+    /// Whether SQLite is missing changes that Redis has trimmed from its log.
     pub is_behind: bool,
     /// Whether the row was in the middle of a switch when this decision began.
     pub was_interrupted: bool,
-    /// Whether [`Question::Install`] has found that the journals do not continue the files.
+    /// Whether [`Question::Install`] found a gap between SQLite and the journals.
     pub has_gap: bool,
     /// Whether Redis had the whole state when [`Question::Fetch`] asked for it.
     pub was_fetched: bool,
-    /// Whether this decision has founded the namespace in Redis.
+    /// Whether this decision created the namespace in Redis.
     pub has_founded: bool,
-    /// Whether [`Question::Clear`] has found that the namespace in Redis has no change.
+    /// Whether [`Question::Clear`] found that the namespace in Redis has never been changed.
     pub is_unused: bool,
-    /// Whether a question of a failback has failed.
+    /// Whether one of the failback's questions failed.
     pub has_failed: bool,
-    /// The questions that were answered.
+    /// The questions answered so far.
     pub answered: Vec<Question>,
 }
 
 /// The answer to [`Question::Probe`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Probed {
-    /// Redis takes writes.
+    /// Redis accepts writes.
     There(Found),
-    /// Redis is gone, for this reason. Waiting does not help.
+    /// Redis is gone, for this reason. Waiting won't help.
     Gone(String),
 }
 
 /// The next step of a decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// The row is in force, and nothing is left to do.
+    /// The row is in effect, and there's nothing left to do.
     Serve,
     /// Write this row.
     Write(ModeRow),
-    /// Ask this, and do what it says.
+    /// Ask this question and carry out the action that goes with it.
     Ask(Question),
-    /// It cannot be done. The row stays.
+    /// The goal can't be reached. The row is left unchanged.
     Refuse(Refusal),
 }
 
-/// What a host asks or does between two rows.
+/// What a host finds out or does between writing one row and the next.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Question {
-    /// What does Redis say about itself and the namespace?
+    /// What does Redis report about itself and the namespace?
     Probe,
     /// May this clone of the repository use the namespace?
     Join,
-    /// Which host has founded the namespace? If it does not exist, found it in this epoch.
+    /// Which host created the namespace? If it doesn't exist, create it in this epoch.
     Found(Epoch),
-    /// Is the state in Redis that of an earlier release? If so, convert it.
+    /// Was the state in Redis written by an earlier release? If so, convert it.
     Convert,
-    /// Which epoch is in force in Redis? Begin this one, for this owner, if it is still as it was seen.
+    /// Which epoch is Redis in? If nothing has changed since the probe, start this epoch for this owner.
     Raise(Epoch, Option<Id>),
-    /// Is the namespace in Redis without any change? If so, empty the files, which then have all of it.
+    /// Is the namespace in Redis still unused? If so, empty SQLite, which makes it a complete replica.
     Clear,
-    /// Do the journals continue the files? If so, let the files serve with them.
+    /// Do the journals pick up where SQLite left off? If so, apply them and make SQLite active.
     Install,
-    /// Does Redis have the whole state? If so, copy it into the files.
+    /// Does Redis have the whole state? If so, copy it into SQLite.
     Fetch,
-    /// Let the files serve without the changes that are lost.
+    /// Make SQLite active without the changes that were lost.
     InstallPart,
-    /// Is Redis closed for the failback? No step runs there any more.
+    /// Is Redis closed for the failback, so that no more steps run there?
     Close,
-    /// Are the last changes copied to the other engine?
+    /// Have the last changes been copied to the other backend?
     CopyRest,
     /// Has Redis opened the copy?
     Open,
@@ -141,46 +143,46 @@ pub enum Question {
 /// Why a decision cannot be carried out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The database is lost, although this word is on record.
+    /// The database is lost, although this mode word shows that there was one.
     DatabaseLost(ModeWord),
-    /// Redis does not answer, and files may not serve instead.
+    /// Redis isn't responding, and falling back to SQLite isn't allowed.
     Away(String),
     /// The namespace in Redis belongs to another host.
     OwnedElsewhere,
-    /// Redis has another namespace of this name.
+    /// Redis has a different namespace with the same name.
     Foreign,
-    /// Redis has a later state than this host: its directory is an old copy.
+    /// Redis has newer state than this host, whose state directory must be an old copy.
     Newer,
-    /// The namespace is closed, because it is being deleted.
+    /// The namespace is closed because it's being deleted.
     Closed,
-    /// Another host has moved the workspace to its files.
+    /// Another host has moved the workspace to its own SQLite database.
     MovedAway,
-    /// Redis does not have the workspace.
+    /// Redis doesn't have the workspace.
     NotThere,
-    /// Redis has a state that this host may not write over.
+    /// Redis has state that this host may not overwrite.
     NotOurs,
-    /// The workspace uses files.
+    /// The workspace uses SQLite.
     OnFiles,
-    /// Redis or the row has changed meanwhile.
+    /// Redis or the row changed in the meantime.
     Changed,
-    /// A move by hand was interrupted, and only a person can finish it.
+    /// A manual move was interrupted, and only a person can finish it.
     Interrupted,
-    /// A question has failed; the host knows the error.
+    /// A question failed. The host has the error.
     Failed,
 }
 
-/// Chooses the next step towards a goal. Each answer and each written row leads to another call.
+/// Chooses the next step toward a goal. Call it again after each answer and each written row.
 #[must_use]
 pub fn decide(goal: &Goal, known: &Known) -> Next {
     match next(goal, known) {
-        // What is in force is not written again.
+        // Don't rewrite a row that's already in effect.
         Next::Write(row) if known.row.as_ref() == Some(&row) => Next::Serve,
         next => next,
     }
 }
 
 fn next(goal: &Goal, known: &Known) -> Next {
-    // The owner may be a host that is gone, so sharing must also work without a row here.
+    // The owner may be a host that no longer exists, so sharing has to work without a local row.
     if *goal == Goal::Share {
         return share(known);
     }
@@ -195,9 +197,9 @@ fn next(goal: &Goal, known: &Known) -> Next {
     }
 }
 
-/// Chooses the first engine, or the next one after the database was lost or set back to a backup.
+/// Chooses the first backend, or the next one after the database was lost or restored from a backup.
 fn begin(is_new: bool, known: &Known) -> Next {
-    // A backup goes on where it was. A new beginning uses what Redis has.
+    // A backup resumes where it left off. A fresh start uses whatever Redis has.
     let last = known.last.map(|word| word.engine);
     let is_backup = known.last.is_some() && !is_new;
     let files = |reason| {
@@ -205,16 +207,17 @@ fn begin(is_new: bool, known: &Known) -> Next {
         Next::Write(ModeRow { reason, ..row })
     };
     match (known.last, &known.redis) {
-        // An empty database would give locks to new holders while the old ones still work. Only a person may begin one.
+        // An empty database would grant locks to new holders while the old ones are still working, so only a person may
+        // start one.
         (Some(word), _) if is_backup && !known.has_database => Next::Refuse(Refusal::DatabaseLost(word)),
         _ if known.engines == Engines::Files || is_backup && last == Some(ModeEngine::Files) => files(None),
         (_, None) => Next::Ask(Question::Probe),
-        // If Redis has served last, its data must not be left behind.
+        // If Redis was the last active backend, its data must not be abandoned.
         (_, Some(Probed::Gone(reason))) if known.engines == Engines::Redis || last == Some(ModeEngine::Redis) => {
             Next::Refuse(Refusal::Away(reason.clone()))
         }
         (_, Some(Probed::Gone(reason))) => files(Some(reason.clone())),
-        // Redis has served last and has lost the workspace: the backup is what is left.
+        // Redis was last active but has lost the workspace, so the backup is all that's left.
         (_, Some(Probed::There(found))) if is_backup && found.meta.is_none() && known.engines == Engines::Both => {
             files(None)
         }
@@ -224,9 +227,9 @@ fn begin(is_new: bool, known: &Known) -> Next {
 
 fn on_redis(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
     match goal {
-        // In a later epoch, another process has dealt with the outage already.
+        // If the epoch has moved on, another process has already dealt with the outage.
         Goal::CheckRedis(epoch) if *epoch == row.epoch => check_redis(known, row),
-        // Files that lack changes cannot take over. They get the state of Redis first.
+        // SQLite can't take over while it's missing changes, so it gets Redis's state first.
         Goal::UseFiles(by) => Next::Write(row.begin_failover(by, BY_HAND).unwrap_or_else(|| row.leave_redis(by))),
         Goal::Protect(since) => protect(known, row, *since),
         // Another process has returned to Redis with its own copy.
@@ -242,7 +245,7 @@ fn on_redis(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
 
 fn on_files(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
     match goal {
-        // The row names the person, so that no process begins a failback by itself.
+        // Name the person in the row, so that no process starts a failback on its own.
         Goal::UseFiles(by) if row.reported_by.as_ref() != Some(by) || row.reason.as_deref() != Some(BY_HAND) => {
             let (reported_by, reason) = (Some(by.clone()), Some(BY_HAND.to_owned()));
             Next::Write(ModeRow {
@@ -255,9 +258,9 @@ fn on_files(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
             reported_by: None,
             ..row.clone()
         }),
-        // This decision has begun the failback and given it up, so it must not begin it again.
+        // This decision already started the failback and aborted it, so it must not start it again.
         Goal::UseRedis(..) if known.has_failed => Next::Refuse(Refusal::Failed),
-        // The copy in Redis was begun in an epoch that is over, so it may lack changes.
+        // The copy in Redis was started in an earlier epoch, so it may be missing changes.
         Goal::UseRedis(since, _) if row.epoch != *since => Next::Refuse(Refusal::Changed),
         Goal::UseRedis(..) => match &known.redis {
             None => Next::Ask(Question::Probe),
@@ -275,8 +278,8 @@ fn on_files(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
     }
 }
 
-/// Finds out whether the Redis that serves is lost. Files take over then if they have everything that it has
-/// acknowledged. Otherwise this host waits for Redis, and begins a new epoch when the server may have lost changes.
+/// Finds out whether the active Redis is lost. If so, SQLite takes over, provided that it has everything Redis
+/// acknowledged. Otherwise this host waits for Redis, and starts a new epoch if the server may have lost changes.
 fn check_redis(known: &Known, row: &ModeRow) -> Next {
     let lost = |reason: &str| {
         row.begin_failover(&known.reporter, reason)
@@ -289,17 +292,17 @@ fn check_redis(known: &Known, row: &ModeRow) -> Next {
         Some(Probed::There(found)) => found,
     };
     match row.compare(found) {
-        // This host cannot take over, so it goes on with what Redis has.
+        // This host can't take over, so it continues with whatever Redis has.
         _ if !row.is_journaled() => bind(known, found),
         Finding::Same if !known.has_lost && !known.is_behind => Next::Serve,
-        // A proxy can hide a restart. The server then seems to be the same, but has less than this host has seen.
+        // A proxy can hide a restart. The server then looks the same, but has less than this host has seen.
         Finding::Same if known.has_lost => lost("Redis has lost changes that it had acknowledged"),
-        // Redis has dropped changes from its log before the files had them.
+        // Redis trimmed changes from its log before SQLite had them.
         Finding::Same => Next::Write(row.incomplete()),
         Finding::Lost(Loss::Restarted) => lost("Redis was restarted"),
         Finding::Lost(Loss::Empty) => lost("Redis no longer has this workspace"),
         Finding::Lost(Loss::Older) => lost("Redis came back with older data"),
-        // A person has opened the namespace for other hosts.
+        // A person has shared the namespace with other hosts.
         Finding::Shared => Next::Write(ModeRow {
             replica_complete: false,
             right_to_take_over: false,
@@ -314,9 +317,9 @@ fn check_redis(known: &Known, row: &ModeRow) -> Next {
 
 /// Binds this host to the state in Redis.
 ///
-/// A restart of Redis ends the epoch even when the data are back: the last acknowledged writes may be missing, and tokens
-/// must not repeat. The same holds when the data are gone. The first host that notices it begins an epoch, and all others
-/// enter it.
+/// A Redis restart ends the epoch even if the data comes back, because the last acknowledged writes may be missing and
+/// tokens must never repeat. The same goes if the data is gone. The first host to notice starts a new epoch, and the
+/// others join it.
 fn bind(known: &Known, found: &Found) -> Next {
     let row = known.row.as_ref();
     // Clones on several hosts would otherwise write to different namespaces, and lock the same file twice.
@@ -330,18 +333,18 @@ fn bind(known: &Known, found: &Found) -> Next {
     if !is_shared && meta.owner.as_ref() != Some(&known.host) {
         return Next::Refuse(Refusal::OwnedElsewhere);
     }
-    // After a loss of all data, a process founds the namespace anew, and can end before it has written the row. Only in a
-    // shared namespace may the process belong to another host.
+    // After losing all data, a process recreates the namespace and may exit before writing the row. That process can
+    // only have been on another host if the namespace is shared.
     let is_founded_anew = |row: &ModeRow| row.owner.is_none() || !is_shared && meta.epoch > row.epoch;
     let is_ours = row.is_none_or(|row| row.instance.as_ref() == Some(&meta.instance) || is_founded_anew(row));
     if !is_ours && !known.has_founded {
         return Next::Refuse(Refusal::Foreign);
     }
-    // An earlier process of this host can have founded the namespace, and ended before it has written the row. The files
-    // are complete then, unlike those of a host that has lost its database.
+    // An earlier process on this host may have created the namespace and exited before writing the row. In that case
+    // SQLite is complete, unlike on a host that has lost its database.
     let may_be_unused = !is_shared && !known.has_founded;
-    // A first bind to a shared namespace takes no further round trips: the first request finds an earlier format, and
-    // comes back here. A conversion that was interrupted has closed the namespace.
+    // The first bind to a shared namespace skips this round trip. If the format is old, the first request will notice
+    // and come back here. An interrupted conversion leaves the namespace closed.
     if (row.is_some() || meta.closed || may_be_unused) && !known.has_asked(&Question::Convert) {
         return Next::Ask(Question::Convert);
     }
@@ -352,10 +355,10 @@ fn bind(known: &Known, found: &Found) -> Next {
         return Next::Serve;
     }
     let entered = row.map(|row| (row.epoch, row.run_id.as_deref().unwrap_or_default()));
-    // A host that has lost its database begins an epoch in a namespace that is its own.
+    // A host that has lost its database starts a new epoch if it owns the namespace.
     let may_enter = (is_shared || row.is_some()) && known.last_epoch().is_none_or(|last| meta.epoch >= last);
     let is_current = known.has_founded || may_enter && found.is_current(entered, known.has_lost);
-    // Another host may be faster. Its epoch is then in force, and this host enters it.
+    // Another host may get there first, in which case this host joins its epoch.
     if !is_current && !known.has_raised() {
         return Next::Ask(Question::Raise(known.later_than(Some(meta.epoch)), meta.owner.clone()));
     }
@@ -363,11 +366,12 @@ fn bind(known: &Known, found: &Found) -> Next {
     if known.last_epoch().is_some_and(|last| meta.epoch < last) {
         return Next::Refuse(Refusal::Changed);
     }
-    // No process writes in this epoch before the row names it. So what is found to be unused stays so until then.
+    // No process writes in this epoch until the row names it, so a namespace that's found unused stays unused until
+    // then.
     if may_be_unused && !known.has_asked(&Question::Clear) {
         return Next::Ask(Question::Clear);
     }
-    // The leader copies what is there. Of a namespace without any change, the files have everything.
+    // The leader will copy any existing data. If the namespace has never been changed, SQLite is already complete.
     let is_empty = known.has_founded || known.is_unused;
     Next::Write(ModeRow {
         replica_complete: is_empty && !is_shared,
@@ -375,11 +379,11 @@ fn bind(known: &Known, found: &Found) -> Next {
     })
 }
 
-/// Opens the namespace in Redis for other hosts: no files take over any more.
+/// Shares the Redis namespace with other hosts, which disables failover to SQLite.
 fn share(known: &Known) -> Next {
     let row = known.row.as_ref();
     match (row, &known.redis) {
-        // A switch that was interrupted comes to its end first.
+        // Finish an interrupted switch first.
         (Some(row), _) if row.phase != Phase::Serving => next(&Goal::Serve, known),
         (Some(row), _) if row.engine == ModeEngine::Files => Next::Refuse(Refusal::OnFiles),
         (Some(row), _) if row.owner.is_none() => Next::Serve,
@@ -399,8 +403,8 @@ fn share(known: &Known) -> Next {
     }
 }
 
-/// Lets files take over that were filled while Redis served. No process writes while the last changes are copied,
-/// because the epoch of all others is over.
+/// Enables failover once SQLite has been filled while Redis was active. No process can write while the last changes are
+/// copied, because all the others are in an epoch that has ended.
 fn protect(known: &Known, row: &ModeRow, since: Epoch) -> Next {
     let next = next_epoch(since);
     let found = match &known.redis {
@@ -411,14 +415,14 @@ fn protect(known: &Known, row: &ModeRow, since: Epoch) -> Next {
         Some(Probed::There(found)) => found,
     };
     match &found.meta {
-        // All other processes are in the old epoch. Once it is over, Redis refuses their writes.
+        // Every other process is in the old epoch. Once that ends, Redis refuses their writes.
         _ if !known.has_raised() && row.compare(found) == Finding::Same => {
             Next::Ask(Question::Raise(next, row.owner.clone()))
         }
         Some(meta) if known.has_raised() && meta.epoch == next => match known.has_asked(&Question::CopyRest) {
             false => Next::Ask(Question::CopyRest),
-            // The new epoch serves only from this row on: a process that opened Redis in it earlier would work without a
-            // journal.
+            // The new epoch only becomes active with this row. A process that opened Redis in it any earlier would run
+            // without a journal.
             true => Next::Write(ModeRow {
                 epoch: next,
                 replica_complete: true,
@@ -429,34 +433,36 @@ fn protect(known: &Known, row: &ModeRow, since: Epoch) -> Next {
     }
 }
 
-/// Goes on with a switch to files.
+/// Continues a switch to SQLite.
 fn continue_failover(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
     let is_failover = row.epoch_taken_over().is_some();
     match goal {
-        // The journals come first: they need no Redis, and have every acknowledged change unless the disk has lost
+        // Try the journals first. They don't need Redis, and they have every acknowledged change unless the disk lost
         // some.
         _ if is_failover && !known.has_gap => Next::Ask(Question::Install),
-        // A person hears of the gap first, and may then ask again.
+        // Report the gap first. A person may then ask again.
         _ if is_failover && !known.was_interrupted => Next::Refuse(Refusal::Failed),
-        // Redis may still have what the journals lack.
+        // Redis may still have what the journals are missing.
         Goal::UseFiles(_) if !known.has_asked(&Question::Fetch) => Next::Ask(Question::Fetch),
         Goal::UseFiles(_) if known.was_fetched => Next::Write(ModeRow {
             phase: Phase::Serving,
             ..row.clone()
         }),
-        // The changes behind the gap are lost. The person has heard of that, and wants to go on.
+        // The changes after the gap are lost. The person has been warned and wants to continue.
         Goal::UseFiles(_) if is_failover => Next::Ask(Question::InstallPart),
         Goal::UseFiles(_) => Next::Refuse(Refusal::NotThere),
         _ if is_failover => Next::Refuse(Refusal::Failed),
-        // Only Redis has the state: the files may be empty or old, and must not serve.
+        // Only Redis has the state. SQLite may be empty or stale, and must not become active.
         _ => Next::Refuse(Refusal::Interrupted),
     }
 }
 
-/// Goes on with a failback, or gives it up: its epoch was never used, and the files still have everything.
+/// Continues a failback or aborts it. Aborting is safe, because its epoch was never used and SQLite still has
+/// everything.
 fn continue_failback(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
     let next = match goal {
-        // Only the process that began a failback can finish it: the row does not tell which questions were answered.
+        // Only the process that started a failback can finish it, because the row doesn't record which questions were
+        // answered.
         Goal::UseRedis(_, generation) if !known.has_failed && !known.was_interrupted => {
             let parts = [Question::Close, Question::CopyRest, Question::Open];
             if let Some(part) = parts.into_iter().find(|part| !known.has_asked(part)) {
@@ -490,14 +496,14 @@ impl Known {
             .or_else(|| self.last.map(|word| word.epoch))
     }
 
-    /// Makes an epoch that begins now, above all that are known.
+    /// Returns an epoch that starts now and is higher than every known one.
     fn later_than(&self, found: Option<Epoch>) -> Epoch {
         epoch_at(self.now, self.last_epoch().max(found))
     }
 }
 
 impl FoundMeta {
-    /// Makes the row with which Redis serves this namespace. Without more facts, the files are incomplete.
+    /// Builds the row that makes Redis active for this namespace. SQLite is assumed to be incomplete.
     #[must_use]
     pub fn served(&self) -> ModeRow {
         ModeRow {
@@ -512,7 +518,7 @@ impl FoundMeta {
 }
 
 impl ModeRow {
-    /// Marks the files as incomplete: they are filled anew before they can take over.
+    /// Marks SQLite as incomplete, so that it has to be refilled before it can take over.
     fn incomplete(&self) -> Self {
         Self {
             replica_complete: false,
@@ -520,7 +526,7 @@ impl ModeRow {
         }
     }
 
-    /// Begins a move to files that have nothing of what Redis has.
+    /// Starts a move to a SQLite database that has none of Redis's state.
     fn leave_redis(&self, by: &str) -> Self {
         Self {
             epoch: next_epoch(self.epoch),
@@ -533,8 +539,8 @@ impl ModeRow {
         }
     }
 
-    /// Sets the owner of what this host will write to Redis. A workspace that was there before keeps its owner, so a
-    /// shared one stays shared.
+    /// Sets the owner of the state that this host will write to Redis. A workspace that has been in Redis before keeps
+    /// its owner, so a shared one stays shared.
     fn owned(&self, engines: Engines, host: &Id) -> Self {
         let owner = match &self.instance {
             Some(_) => self.owner.clone(),
@@ -543,8 +549,8 @@ impl ModeRow {
         Self { owner, ..self.clone() }
     }
 
-    /// Checks whether the state of the files may replace what Redis has: nothing, or an earlier state of this
-    /// workspace.
+    /// Returns whether SQLite's state may replace what's in Redis, which must be either nothing or an earlier state of
+    /// this workspace.
     #[must_use]
     pub fn may_replace(&self, found: &Found, engines: Engines, host: &Id) -> bool {
         self.owned(engines, host).compare(found).may_be_written_over()

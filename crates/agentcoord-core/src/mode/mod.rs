@@ -1,7 +1,9 @@
-//! The row that says which engine serves a workspace, and [`decide`], which chooses the next one: values and pure functions.
+//! The row that records a workspace's active backend, and [`decide`], which chooses the next row. Everything here is
+//! plain values and pure functions.
 //!
-//! The file engine keeps the row and its published word, and the crate `agentcoord` carries the decision out. The model in
-//! the testkit runs the same function through every order of events. The protocol and its proof are in `docs/internals/failover.md`.
+//! The SQLite backend stores the row and its published word, and the `agentcoord` crate carries out the decision. The
+//! testkit's model runs the same function through every ordering of events. The protocol and its proof are in
+//! `docs/internals/failover.md`.
 
 mod decide;
 
@@ -21,19 +23,19 @@ macro_rules! numbered {
         }
 
         impl $name {
-            /// Numbers the value in the published word.
+            /// Returns the number that represents this value in the published word.
             #[must_use]
             pub fn number(self) -> u8 {
                 match self { $(Self::$variant => $number,)+ }
             }
 
-            /// Reads what `word` has written; none for any other text.
+            /// The inverse of `word`. Returns `None` for any other text.
             #[must_use]
             pub fn of_word(word: &str) -> Option<Self> {
                 match word { $($word => Some(Self::$variant),)+ _ => None }
             }
 
-            /// Reads what `number` has written; none for any other number, as in a damaged word.
+            /// The inverse of `number`. Returns `None` for any other number, such as one from a corrupt word.
             #[must_use]
             pub fn of_number(number: u8) -> Option<Self> {
                 match number { $($number => Some(Self::$variant),)+ _ => None }
@@ -43,51 +45,51 @@ macro_rules! numbered {
 }
 
 numbered! {
-    /// The engine that a host uses.
+    /// The backend that a host uses.
     ModeEngine {
         /// Redis or Valkey.
         Redis = 1 "redis",
-        /// The embedded file.
+        /// The embedded SQLite database.
         Files = 2 "files",
     }
 }
 
 numbered! {
-    /// The phase of a switch between engines. Requests are served in [`Phase::Serving`] only.
+    /// The phase of a switch between backends. Requests are only handled in [`Phase::Serving`].
     Phase {
-        /// The engine serves.
+        /// The backend is active.
         Serving = 1 "serving",
-        /// The file engine is being brought up to date before it takes over.
+        /// SQLite is being brought up to date before it takes over.
         Preparing = 2 "preparing",
         /// The state is being written back to Redis.
         Returning = 3 "returning",
     }
 }
 
-/// The decision about the active engine, and all that its switches need. One row in the host's database is
-/// authoritative.
+/// Records which backend is active, along with everything needed to switch. A single row in the host's database is the
+/// source of truth.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ModeRow {
-    /// The number of the decision. It never goes back.
+    /// The decision's number, which never decreases.
     pub epoch: Epoch,
-    /// The engine.
+    /// The backend.
     pub engine: ModeEngine,
-    /// The phase of its switch.
+    /// The phase of the switch.
     pub phase: Phase,
-    /// How many failbacks were begun.
+    /// How many failbacks have been started.
     pub attempt: u64,
-    /// What reported Redis gone: a process, or a person that moved the workspace by hand. A failback waits longer for a
-    /// living process that has not confirmed the recovery, and without limit for a person.
+    /// Who reported Redis as gone: a process, or a person who moved the workspace manually. Failback waits longer for a
+    /// live process that hasn't confirmed the recovery, and indefinitely for a person.
     pub reported_by: Option<String>,
-    /// Why this engine serves, for display.
+    /// Why this backend is active, for display.
     pub reason: Option<String>,
-    /// The run of the Redis server that this epoch is bound to.
+    /// The Redis server's run ID that this epoch is bound to.
     pub run_id: Option<String>,
     /// The instance of the state in Redis.
     pub instance: Option<String>,
     /// The generation of the state in Redis.
     pub generation: u64,
-    /// Whether everything that Redis has acknowledged is in the files or in the journals. A failover requires it.
+    /// Whether everything that Redis has acknowledged is in SQLite or the journals. Failover requires this.
     pub replica_complete: bool,
     /// Whether this host may take over when Redis is gone.
     pub right_to_take_over: bool,
@@ -96,7 +98,7 @@ pub struct ModeRow {
 }
 
 impl ModeRow {
-    /// Makes a row for an engine that serves. Without more facts, no failover is allowed from it.
+    /// Builds a row for an active backend. By default, it doesn't allow failover.
     #[must_use]
     pub fn serving(epoch: Epoch, engine: ModeEngine) -> Self {
         Self {
@@ -115,7 +117,7 @@ impl ModeRow {
         }
     }
 
-    /// Gives the part that is published to all processes of the host.
+    /// Returns the part that's published to every process on the host.
     #[must_use]
     pub fn word(&self) -> ModeWord {
         ModeWord {
@@ -125,15 +127,16 @@ impl ModeRow {
         }
     }
 
-    /// Checks whether Redis serves and may be taken over: everything it acknowledges is first kept on this host.
+    /// Returns whether Redis is active and failover is possible, because everything that Redis acknowledges is first
+    /// saved on this host.
     #[must_use]
     pub fn is_journaled(&self) -> bool {
         self.engine == ModeEngine::Redis && self.right_to_take_over && self.replica_complete
     }
 
-    /// Begins a failover. From here on no answer of Redis counts, and the journals are read.
+    /// Starts a failover. From this point on, replies from Redis are ignored and the journals are read.
     ///
-    /// Returns none when this host has no right to take over, its replica is not complete, or Redis does not serve.
+    /// Returns `None` if this host isn't allowed to take over, its replica is incomplete, or Redis isn't active.
     #[must_use]
     pub fn begin_failover(&self, reporter: &str, reason: &str) -> Option<Self> {
         let may = self.is_journaled() && self.phase == Phase::Serving;
@@ -147,22 +150,22 @@ impl ModeRow {
         })
     }
 
-    /// An older name of [`ModeRow::begin_failover`].
+    /// The former name of [`ModeRow::begin_failover`].
     #[deprecated(note = "use `begin_failover`")]
     #[must_use]
     pub fn take_over(&self, reporter: &str, reason: &str) -> Option<Self> {
         self.begin_failover(reporter, reason)
     }
 
-    /// Names the epoch of the journals that a failover under way must read; none when no failover is under way.
+    /// Returns the epoch whose journals the current failover must read, or `None` if no failover is in progress.
     #[must_use]
     pub fn epoch_taken_over(&self) -> Option<Epoch> {
         let is_failover = self.engine == ModeEngine::Files && self.phase == Phase::Preparing && self.replica_complete;
-        // `begin_failover` has raised the epoch by one. Events of any other epoch belong to a dead branch.
+        // `begin_failover` raised the epoch by one. Events from any other epoch belong to a dead branch.
         is_failover.then(|| Epoch(self.epoch.0 - 1))
     }
 
-    /// Ends a failover. The same transaction has made sure that the files hold everything.
+    /// Finishes a failover. Call this in the transaction that ensures that SQLite has everything.
     #[must_use]
     pub fn finish_failover(&self) -> Option<Self> {
         let is_preparing = self.engine == ModeEngine::Files && self.phase == Phase::Preparing;
@@ -172,17 +175,17 @@ impl ModeRow {
         })
     }
 
-    /// An older name of [`ModeRow::finish_failover`].
+    /// The former name of [`ModeRow::finish_failover`].
     #[deprecated(note = "use `finish_failover`")]
     #[must_use]
     pub fn finish_take_over(&self) -> Option<Self> {
         self.finish_failover()
     }
 
-    /// Begins a failback. From here on no process writes to the files, so there is nothing else to drain.
+    /// Starts a failback. From this point on, no process writes to SQLite, so there's nothing left to drain.
     ///
-    /// `known` is the epoch stored in Redis, if any. A state that has never been in Redis gets `instance`. It keeps it
-    /// even when this failback fails, because Redis may have it from then on.
+    /// `known` is the epoch stored in Redis, if any. State that has never been in Redis is assigned `instance`, and
+    /// keeps it even if this failback fails, because Redis may have stored it by then.
     #[must_use]
     pub fn begin_failback(&self, known: Option<Epoch>, instance: &str) -> Option<Self> {
         let is_serving = self.engine == ModeEngine::Files && self.phase == Phase::Serving;
@@ -190,14 +193,15 @@ impl ModeRow {
             epoch: next_epoch(known.map_or(self.epoch, |known| known.max(self.epoch))),
             phase: Phase::Returning,
             attempt: self.attempt + 1,
-            // In the row before Redis has it: after a failback that fails, this host must know its own state there.
+            // Store this in the row before Redis has it, so that after a failed failback this host recognizes its own
+            // state there.
             instance: Some(self.instance.clone().unwrap_or_else(|| instance.to_owned())),
             ..self.clone()
         })
     }
 
-    /// Ends a failback: Redis holds everything and has been opened. No host may take over a namespace that several hosts
-    /// share.
+    /// Finishes a failback, once Redis has everything and has been opened. If the namespace is shared, no host may take
+    /// it over.
     #[must_use]
     pub fn finish_failback(&self, run_id: &str, generation: u64) -> Option<Self> {
         let is_returning = self.engine == ModeEngine::Files && self.phase == Phase::Returning;
@@ -206,7 +210,7 @@ impl ModeRow {
             run_id: Some(run_id.to_owned()),
             instance: self.instance.clone(),
             generation,
-            // The files were the source of the copy, so they have all of it.
+            // SQLite was the source of the copy, so it has everything.
             replica_complete: true,
             right_to_take_over: self.owner.is_some(),
             owner: self.owner.clone(),
@@ -214,7 +218,7 @@ impl ModeRow {
         })
     }
 
-    /// Gives up a failback: the files serve on, in a new epoch. The epoch of the attempt is never used.
+    /// Aborts a failback. SQLite stays active in a new epoch, and the attempt's epoch is never used.
     #[must_use]
     pub fn abort_failback(&self) -> Option<Self> {
         let is_returning = self.engine == ModeEngine::Files && self.phase == Phase::Returning;
@@ -225,13 +229,13 @@ impl ModeRow {
         })
     }
 
-    /// Compares a Redis that answers with this row.
+    /// Compares what a responding Redis reports with this row.
     #[must_use]
     pub fn compare(&self, found: &Found) -> Finding {
         let Some(meta) = &found.meta else {
             return Finding::Lost(Loss::Empty);
         };
-        // Before the epochs: those of another workspace say nothing about this one.
+        // Check this first, because another workspace's epochs say nothing about this one.
         if self.instance.as_ref() != Some(&meta.instance) {
             return Finding::Foreign;
         }
@@ -245,8 +249,8 @@ impl ModeRow {
         match meta.epoch.cmp(&self.epoch) {
             std::cmp::Ordering::Greater => Finding::Newer,
             std::cmp::Ordering::Less => Finding::Lost(Loss::Older),
-            // Files serve in this epoch, so Redis has an older state. It was only fenced in the epoch, or closed for a
-            // copy.
+            // SQLite is active in this epoch, so Redis has older state. It was only fenced in this epoch, or closed for
+            // a copy.
             std::cmp::Ordering::Equal if self.engine == ModeEngine::Files => Finding::Lost(Loss::Older),
             std::cmp::Ordering::Equal if meta.closed => Finding::Closed,
             std::cmp::Ordering::Equal if self.run_id.as_ref() != Some(&found.run_id) => Finding::Lost(Loss::Restarted),
@@ -267,7 +271,7 @@ pub struct ModeWord {
 }
 
 impl ModeWord {
-    /// Checks whether this engine serves in this epoch. During a switch, none does.
+    /// Returns whether this backend is active in this epoch. During a switch, neither one is.
     #[must_use]
     pub fn serves(&self, epoch: Epoch, engine: ModeEngine) -> bool {
         *self
@@ -279,12 +283,12 @@ impl ModeWord {
     }
 }
 
-/// What a probe of Redis has found.
+/// What a probe found in Redis.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Found {
-    /// The run of the server.
+    /// The server's run ID.
     pub run_id: String,
-    /// What Redis stores about the namespace; none: nothing.
+    /// What Redis stores about the namespace, if anything.
     pub meta: Option<FoundMeta>,
 }
 
@@ -295,19 +299,19 @@ pub struct FoundMeta {
     pub epoch: Epoch,
     /// The instance of its state.
     pub instance: String,
-    /// The host that owns it; none: several hosts share it.
+    /// The host that owns it, or `None` if it's shared by several hosts.
     pub owner: Option<Id>,
-    /// Whether no step may run there.
+    /// Whether it's closed, so that no step can run in it.
     pub closed: bool,
-    /// The run of the server in which the epoch began.
+    /// The server's run ID when the epoch began.
     pub run: String,
     /// The generation of its keys.
     pub generation: u64,
 }
 
 impl Found {
-    /// Checks whether a host can enter the epoch that is there. Otherwise it must begin a new one, because the server
-    /// may have lost changes. `known` is the epoch and the run of the host's row, `has_lost` whether the host has
+    /// Returns whether a host can join the epoch found in Redis. If not, it has to start a new one, because the server
+    /// may have lost changes. `known` is the epoch and run ID from the host's row, and `has_lost` is whether the host
     /// noticed a loss in that epoch.
     #[must_use]
     pub fn is_current(&self, known: Option<(Epoch, &str)>, has_lost: bool) -> bool {
@@ -317,55 +321,56 @@ impl Found {
     }
 }
 
-/// How a Redis that answers relates to this host.
+/// How the state in a responding Redis relates to this host's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Finding {
-    /// It is as the row says.
+    /// It matches the row.
     Same,
-    /// It may have lost acknowledged writes, and waiting would not help.
+    /// It may have lost acknowledged writes, and waiting won't help.
     Lost(Loss),
-    /// The namespace of this host, in this epoch, closed on purpose: it is being deleted.
+    /// It has this host's namespace in this epoch, but the namespace was closed because it's being deleted.
     Closed,
-    /// The namespace of this host, in a later epoch than the host knows: this state directory is an old copy.
+    /// It has this host's namespace in a later epoch than the host knows of, so this state directory is an old copy.
     Newer,
-    /// The namespace of this host, which a person has opened for other hosts since.
+    /// It has this host's namespace, which a person has since shared with other hosts.
     Shared,
-    /// Another namespace of the same name.
+    /// It has a different namespace with the same name.
     Foreign,
 }
 
-/// How Redis has lost acknowledged writes.
+/// How Redis lost acknowledged writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// The namespace of this host, in this epoch, but the server has restarted: the last acknowledged writes may be
+    /// It has this host's namespace in this epoch, but the server restarted, so the last acknowledged writes may be
     /// missing.
     Restarted,
-    /// It does not know the namespace: its data are gone, or it is another server.
+    /// It doesn't have the namespace, because its data is gone or it's a different server.
     Empty,
-    /// The namespace of this host, in an earlier epoch: an old dump, or the state that the files have taken over.
+    /// It has this host's namespace in an earlier epoch: either an old dump, or the state that SQLite took over from.
     Older,
 }
 
 impl Finding {
-    /// Checks whether the state of the files may be written over what is there.
+    /// Returns whether SQLite's state may overwrite what's in Redis.
     #[must_use]
     pub fn may_be_written_over(self) -> bool {
         matches!(self, Self::Lost(Loss::Empty | Loss::Older))
     }
 }
 
-/// 2025-01-01T00:00:00Z in seconds since 1970, from which epochs count.
+/// The moment that epochs count from, 2025-01-01T00:00:00Z, as a Unix timestamp.
 pub const FIRST_EPOCH: u64 = 1_735_689_600;
 
-/// Makes an epoch that begins now, above every known one: the seconds since 2025, or one more than the highest known.
+/// Returns an epoch that starts now and is higher than every known one: the seconds since 2025, or the highest known
+/// epoch plus one if that's greater.
 ///
-/// So no epoch is given twice, and tokens do not go back, even when Redis and the state directory are lost together.
+/// This way no epoch is reused and tokens never go backward, even if Redis and the state directory are both lost.
 #[must_use]
 pub fn epoch_at(seconds: u64, known: Option<Epoch>) -> Epoch {
     Epoch(seconds.max(known.map_or(1, |known| known.0 + 1)))
 }
 
-/// Makes the epoch after this one, for a switch that this host alone decides.
+/// Returns the next epoch, for a switch that this host decides on its own.
 #[must_use]
 pub fn next_epoch(epoch: Epoch) -> Epoch {
     Epoch(epoch.0 + 1)

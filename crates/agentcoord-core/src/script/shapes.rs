@@ -1,12 +1,12 @@
-//! The code with which scripts read and write records. It is made from the records' own fields and spelled out, because
-//! a loop over names would cost several times as much.
+//! Generates the code that scripts use to read and write records. It's derived from the records' fields and fully
+//! unrolled, because looping over field names would be several times slower.
 
 use crate::record::with_all_records;
 use crate::table::{Record, head};
 
-/// Writes the text that fills the table `shapes` of the prelude. For each kind of record it has `read`, by the number
-/// of stored fields or for any number, which gets the position where reading ended and then the fields; `copy`; and
-/// `pack`.
+/// Generates the code that fills in the prelude's `shapes` table. Each kind of record gets `read`, `copy` and `pack`.
+/// `read` has a variant for the usual number of stored fields and one for any number, and each takes the position where
+/// reading stopped, followed by the fields.
 pub(super) fn text() -> String {
     macro_rules! shapes {
         ($($record:ty),+ $(,)?) => { [$(shape::<$record>()),+].concat() };
@@ -44,7 +44,7 @@ fn shape<R: Record>() -> String {
     text
 }
 
-/// Writes a table constructor: Lua then makes the table as large as it has to be.
+/// Generates a table constructor, which lets Lua allocate the table at the right size.
 fn table(fields: &[&str], from: &str) -> String {
     let fields: Vec<String> = fields.iter().map(|field| format!("{field} = {from}{field}")).collect();
     format!("{{{}}}", fields.join(", "))

@@ -1,4 +1,4 @@
-//! The agent registry on any engine.
+//! The agent registry, for any backend.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,13 +18,13 @@ use crate::task::TaskStatus;
 use crate::time::{LeaseClock, LeaseMs, WallMs};
 use crate::{boxed, limits};
 
-/// What the sessions of an agent hold and wait for.
+/// What an agent's sessions hold and are waiting for.
 #[derive(Clone, Debug, Default)]
 struct Holdings {
     locks: Vec<LockRecord>,
     tasks: Vec<TaskRecord>,
     waits: Vec<String>,
-    /// Requested approvals without a decision, with the times of the requests.
+    /// Pending approvals, and when each was requested.
     asks: Vec<(String, WallMs)>,
 }
 
@@ -40,8 +40,8 @@ impl Holdings {
         self.locks.is_empty() && self.tasks.is_empty()
     }
 
-    /// Lists what the agent waits for. An agent that has taken a lock or a task after it requested an approval does not
-    /// wait for the approval.
+    /// Lists what the agent is waiting for. An approval doesn't count if the agent has taken a lock or a task since
+    /// requesting it.
     fn waits(&self) -> Vec<String> {
         let locked = self.locks.iter().map(|lock| lock.since);
         let last = locked.chain(self.tasks.iter().filter_map(|task| task.claimed_at)).max();
@@ -56,7 +56,8 @@ impl Holdings {
             .collect()
     }
 
-    /// Takes the title of the newest task, else what the agent says, else the reason of the newest lock.
+    /// Describes what the agent is doing: its newest task's title, or else its own description, or else the reason for
+    /// its newest lock.
     fn doing(&self, working_on: Option<&String>) -> Option<String> {
         let task = self
             .tasks
@@ -126,7 +127,7 @@ fn lives(session: &SessionRecord, pulse: Option<&PulseRecord>, state: &State) ->
 }
 
 impl Store {
-    /// Selects those of some sessions that live, and reads the time.
+    /// Returns which of these sessions are live, along with the current time.
     #[boxed]
     pub(super) async fn living(&self, ids: BTreeSet<Id>) -> Result<(BTreeSet<Id>, LeaseClock)> {
         let keys: Vec<String> = ids.iter().map(ToString::to_string).collect();
@@ -140,7 +141,7 @@ impl Store {
         Ok((live.map(|(id, _)| id).collect(), state.clock))
     }
 
-    /// Reads the entries of an index by session: of these sessions, or of all.
+    /// Reads an index that's keyed by session, either for the given sessions or for all of them.
     #[boxed]
     async fn of_sessions(&self, index: &str, sessions: Option<&[String]>) -> Result<Vec<Entry>> {
         let Some(sessions) = sessions else {
@@ -215,12 +216,12 @@ impl Store {
         Ok(by_session)
     }
 
-    /// Reads sessions with their signs of life, in the order of their ids.
+    /// Reads sessions and their pulses, in the same order as `ids`.
     async fn sessions(&self, ids: &[String]) -> Result<(Vec<Option<SessionRecord>>, Vec<Option<PulseRecord>>)> {
         try_join(self.get_all(ids), self.get_all(ids)).await
     }
 
-    /// Reads the agents of some keys, as far as they exist.
+    /// Reads the agents with these keys, skipping any that don't exist.
     #[boxed]
     async fn known(&self, keys: Vec<String>) -> Result<Vec<Known>> {
         let agents = self.keyed::<AgentRecord>(keys).await?;
@@ -241,10 +242,10 @@ impl Store {
         Ok(known.collect())
     }
 
-    /// Finds the agent of a name within a host session (see [`Register::key`](crate::agent::Register::key)), by
-    /// configured or by shown name: a live one, else one with an ended session.
+    /// Finds an agent by its configured or displayed name within a coding agent's session (see
+    /// [`Register::key`](crate::agent::Register::key)). A live agent is preferred to one whose session has ended.
     ///
-    /// The cost does not depend on what agents hold.
+    /// The cost doesn't depend on how much the agents hold.
     pub async fn agent_known_as(&self, name: &str, host_key: &str) -> Result<Option<Identity>> {
         let (configured, shown) = (
             Range::under(&["configured", name, host_key]),
@@ -253,18 +254,19 @@ impl Store {
         let configured = self.engine.scan(&configured, limits::WORK_PER_STEP);
         let (configured, shown, state) = try_join3(configured, self.engine.scan(&shown, 1), self.state()).await?;
         let keys = keys_of(configured.iter().chain(&shown));
-        // The shown name may be that of an agent in another host session.
+        // The displayed name may belong to an agent in a different coding agent session.
         let here = self
             .known(keys)
             .await?
             .into_iter()
             .filter(|known| known.agent.key == host_key);
         let identities = here.map(|known| Identity::of(known, &state));
-        // Of several live ones, the first by name.
+        // If several are live, pick the first by name.
         Ok(identities.min_by(|a, b| (!a.is_live, &a.name).cmp(&(!b.is_live, &b.name))))
     }
 
-    /// Finds the agent of a key if this is its newest session and lives. On another host, this takes one round trip.
+    /// Returns the agent with this key, provided that `session` is its newest session and still live. With a remote
+    /// backend, this takes one round trip.
     pub async fn agent_in(&self, key: &str, session: &Id) -> Result<Option<Identity>> {
         let (agent, record, pulse, state) = try_join4(
             self.get(key),
@@ -285,10 +287,10 @@ impl Store {
             .filter(|agent| agent.is_live))
     }
 
-    /// Finds the agent of a name or an id, in any host session. The cost does not depend on what agents hold.
+    /// Finds an agent by name or ID, in any coding agent session. The cost doesn't depend on how much the agents hold.
     ///
     /// # Errors
-    /// `NotFound`; `Ambiguous` for an id that is too short.
+    /// `NotFound` if no agent matches, and `Ambiguous` if the ID is too short to be unique.
     pub async fn agent(&self, who: &str) -> Result<Identity> {
         let key = self.agent_key(who).await?;
         let (mut known, state) = try_join(self.known(vec![key]), self.state()).await?;
@@ -301,7 +303,7 @@ impl Store {
     #[boxed]
     async fn agent_key(&self, who: &str) -> Result<String> {
         let named = self.engine.scan(&Range::under(&["name", who]), CANDIDATES).await?;
-        // Names come before ids: a name can look like a short id.
+        // Names take precedence, because a name can look like a short ID.
         if let [only] = &named[..] {
             return Ok(only.key().to_owned());
         }
@@ -309,25 +311,25 @@ impl Store {
         Ok(self.resolve::<AgentRecord>(Noun::Agent, &typed, |a| &a.id).await?.key)
     }
 
-    /// Reads a session, live or ended; none after it was deleted from the history.
+    /// Reads a session, whether live or ended. Returns `None` once it has been pruned from the history.
     pub async fn session(&self, id: &Id) -> Result<Option<SessionRecord>> {
         self.get(id.as_str()).await
     }
 
-    /// Reads the sessions that are bound to a process and that no step has ended.
+    /// Reads the process-bound sessions that no step has ended yet.
     pub async fn bound_sessions(&self) -> Result<Vec<(Id, SessionRecord)>> {
         let live = self.scan_all(Range::under(&["live"])).await?;
         self.bound(keys_of(&live)).await
     }
 
-    /// Reads those of the sessions bound to a process that hold a lock in conflict with any of some paths.
+    /// Reads the process-bound sessions that hold a lock conflicting with any of `paths`.
     pub async fn bound_holders(&self, paths: &[LockPath]) -> Result<Vec<(Id, SessionRecord)>> {
         let holders = self.holders_around(paths).await?;
         let sessions: BTreeSet<String> = holders.iter().map(|lock| lock.session.to_string()).collect();
         self.bound(sessions.into_iter().collect()).await
     }
 
-    /// Reads those of the sessions bound to a process that hold a task, or some of the claimed tasks.
+    /// Reads the process-bound session that holds `task`. Without a task, checks a limited number of claimed tasks.
     pub async fn bound_workers(&self, task: Option<&IdPrefix>) -> Result<Vec<(Id, SessionRecord)>> {
         let tasks = match task {
             Some(typed) => vec![self.resolve::<TaskRecord>(Noun::Task, typed, |t| &t.id).await?.record],
@@ -356,7 +358,7 @@ impl Store {
             .collect())
     }
 
-    /// Collects the capabilities of the live sessions, each combination once.
+    /// Collects the distinct capability sets of the live sessions.
     #[boxed]
     pub(super) async fn live_capabilities(&self) -> Result<BTreeSet<Vec<String>>> {
         let ids: Vec<String> = self.live_sessions().await?.into_values().flatten().collect();
@@ -368,7 +370,7 @@ impl Store {
         Ok(live.map(|session| session.capabilities.unwrap_or_default()).collect())
     }
 
-    /// Reads until when people have left these agents alone, by agent. A leave may have expired.
+    /// Reads when each agent's snooze ends. That time may already have passed.
     async fn leaves(&self, agents: &[String]) -> Result<BTreeMap<String, LeaseMs>> {
         let keys: Vec<String> = agents.iter().map(|agent| KeyRecord::of_leave(agent)).collect();
         let leaves = self.get_all::<KeyRecord>(&keys).await?.into_iter().flatten();
@@ -391,7 +393,7 @@ impl Store {
     }
 }
 
-/// Builds agents from their records; `live` names the live sessions of each.
+/// Builds agents from their records. `live` lists each agent's live sessions.
 fn assemble(
     known: Vec<Known>,
     live: &BTreeMap<String, Vec<String>>,
@@ -433,7 +435,7 @@ fn describe(known: Known, mut held: Holdings, left_until: Option<LeaseMs>, state
     let busy_for = busy_until.filter(|until| *until > now).map(|until| until - now);
     let heartbeat_age = now.saturating_sub(beat);
     let progress_age = now.saturating_sub(progress);
-    // A process sends a heartbeat in each third of its time to live, so one has not come.
+    // A process sends a heartbeat every third of its TTL, so this means that it has missed one.
     let silent = session.kind == SessionKind::Process && heartbeat_age > session.ttl / 3 * 2;
     let waits = held.waits();
     let state = if !is_live {
@@ -445,7 +447,7 @@ fn describe(known: Known, mut held: Holdings, left_until: Option<LeaseMs>, state
     } else if busy_for.is_some() {
         AgentState::Busy
     } else if held.is_empty() {
-        // Without locks and tasks, an agent has nothing to hang on, and no other waits for it.
+        // An agent with no locks or tasks has nothing to be stuck on, and isn't holding anyone up.
         AgentState::Idle
     } else if progress_age >= limits::HUNG_THRESHOLD {
         AgentState::Stuck
@@ -493,7 +495,7 @@ impl AgentRegistry for Store {
             let (known, leaves) = try_join(self.known(keys.clone()), self.leaves(&keys)).await?;
             Ok((known, live, leaves))
         };
-        // The holdings of all sessions need no list of agents, so they are read at the same time.
+        // Reading every session's holdings doesn't depend on the list of agents, so do both at once.
         let ((known, live, leaves), holdings, state) = try_join3(known, self.holdings(None), self.state()).await?;
         Ok(assemble(known, &live, &holdings, &leaves, &state))
     }

@@ -1,4 +1,4 @@
-//! Approval workflows on any engine.
+//! Approval workflows, for any backend.
 
 use async_trait::async_trait;
 

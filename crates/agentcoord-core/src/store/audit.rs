@@ -1,4 +1,4 @@
-//! The audit log on any engine.
+//! The audit log, for any backend.
 
 use async_trait::async_trait;
 use futures_util::future::try_join3;
@@ -80,14 +80,14 @@ impl AuditLog for Store {
 }
 
 impl Store {
-    /// Reads the entries from place `first` to `last`, which must exist, oldest first. Leaves out those whose label shows that
-    /// they are not among the sought ones; others may still be different.
+    /// Reads entries `first` through `last`, oldest first. They must all exist. Entries whose label rules out a match
+    /// are skipped, but the rest may still include some that don't match.
     ///
     /// # Behavior
     /// - `a_search_reads_what_its_labels_leave`.
     ///
     /// # Errors
-    /// `Corrupt` when an entry is missing or unreadable.
+    /// `Corrupt` if an entry is missing or unreadable.
     pub async fn search_audit(&self, first: u64, last: u64, sought: &Sought) -> Result<Vec<AuditEntry>> {
         let mut places: Vec<u64> = (first..=last).collect();
         if *sought != Sought::default() {
@@ -97,7 +97,8 @@ impl Store {
         self.audit_entries(places).await
     }
 
-    /// Finds the last place up to `last` that may have a sought entry, by the summaries of the runs; 0 when there is none.
+    /// Uses the run summaries to find the last position up to `last` that could hold a match. Returns 0 if there's
+    /// none.
     ///
     /// # Behavior
     /// - `a_search_passes_over_the_runs_that_their_summaries_exclude`.
@@ -105,7 +106,7 @@ impl Store {
         while last > 0 && *sought != Sought::default() {
             let entries = self.engine.scan(&index::summaries(1, run_of(last)), SCAN_PAGE).await?;
             for entry in &entries {
-                // A run without a summary ends the way back too.
+                // A run without a summary also stops the backward search.
                 match index::summary_in(entry) {
                     Some((run, summary)) if last > 0 && run == run_of(last) && !sought.may_be_in(summary) => {
                         last = (run - 1) * SEAL_RUN;
@@ -139,7 +140,7 @@ impl Store {
         let first_run = run_of(first);
         let keys: Vec<String> = (first_run..=run_of(last)).map(|run| run.to_string()).collect();
         let records = self.engine.fetch(Table::Seal, &keys).await?;
-        // A seal that cannot be read counts as missing: it is a finding of the verification, not its end.
+        // Treat an unreadable seal as missing, so that verification reports it instead of aborting.
         let runs = records
             .into_iter()
             .map(|record| decode(&record?, "seal").ok())
@@ -178,7 +179,7 @@ fn run_of(seq: u64) -> u64 {
     (seq - 1) / SEAL_RUN + 1
 }
 
-/// Finds the digits of one entry among those of its run.
+/// Extracts one entry's digits from its run's concatenated digits.
 fn digits(of_run: &str, length: usize, seq: u64) -> Option<&str> {
     let at = usize::try_from((seq - 1) % SEAL_RUN).ok()? * length;
     of_run.get(at..at + length)

@@ -20,7 +20,7 @@ impl Store {
         let (failed, dead) = try_join(self.keys_in(TaskStatus::Failed), self.keys_in(TaskStatus::Dead)).await?;
         let mut keys = [failed, dead].concat();
 
-        // These are in queue order. If they're too many to read, the index of final tasks says which are the newest.
+        // These are in queue order. If there are too many to read, get the newest from the index of finished tasks.
         let mut unread = 0;
         if keys.len() > FETCH_PAGE {
             let failures: HashSet<String> = keys.into_iter().collect();
@@ -90,7 +90,7 @@ type BlockedTask = Keyed<TaskRecord>;
 struct WaitGraph<'a> {
     /// The blocked dependents of each task that isn't completed, oldest first.
     dependents: HashMap<&'a str, BTreeMap<u64, &'a BlockedTask>>,
-    /// The tasks among those that have ended.
+    /// The dependencies that finished without completing.
     lost: BTreeSet<&'a str>,
 }
 

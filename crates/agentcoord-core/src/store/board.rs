@@ -1,4 +1,4 @@
-//! The board on any engine.
+//! The board, for any backend.
 
 use async_trait::async_trait;
 
@@ -13,7 +13,7 @@ use crate::table::Range;
 use crate::{boxed, limits};
 
 impl ThreadFilter {
-    /// Gives the range of all threads of one state that may fit, in their order.
+    /// Returns the ordered range of threads in one state that could match the filter.
     fn range(&self, status: ThreadStatus) -> Range {
         match &self.tag {
             Some(tag) => Range::under(&["tagged", tag, status.word()]),
@@ -21,7 +21,7 @@ impl ThreadFilter {
         }
     }
 
-    /// Checks whether threads of that range must be looked at one by one.
+    /// Returns whether each thread in that range has to be checked individually.
     fn is_picky(&self) -> bool {
         self.link.is_some() || self.posted_by.is_some()
     }
@@ -33,7 +33,7 @@ impl ThreadFilter {
 }
 
 impl Store {
-    /// Reads messages by key, in the order asked; missing ones are left out.
+    /// Reads messages by key, in the order given, skipping any that are missing.
     #[boxed]
     pub(super) async fn messages_by_key(&self, keys: &[(String, u64)]) -> Result<Vec<(String, Message)>> {
         let names: Vec<String> = keys
@@ -81,7 +81,8 @@ impl Board for Store {
         if let Some(entry) = &resume {
             let at = statuses.iter().position(|s| inside(&filter.range(*s), entry));
             let given = filter.cursor.as_deref().unwrap_or_default();
-            let at = at.ok_or_else(|| Error::invalid("cursor", given, "one of a listing with the same filter"))?;
+            let at =
+                at.ok_or_else(|| Error::invalid("cursor", given, "a cursor from a listing with the same filter"))?;
             statuses = &statuses[at..];
         }
         let (mut items, mut looked) = (Vec::new(), 0);
@@ -91,7 +92,7 @@ impl Board for Store {
                 range = range.after(entry);
             }
             loop {
-                // When all threads fit, no more are read than the page has room for.
+                // If every thread matches, only read as many as fit on the page.
                 let want = if filter.is_picky() {
                     FETCH_PAGE
                 } else {
@@ -103,7 +104,7 @@ impl Board for Store {
                 for ((entry, key), record) in entries.iter().zip(keys).zip(records) {
                     items.extend(record.map(|record| Thread { key, record }).filter(|t| filter.fits(t)));
                     looked += 1;
-                    // With a filter that seldom fits, one call would otherwise read the whole board.
+                    // Otherwise, a filter that rarely matches would make one call read the whole board.
                     if items.len() >= filter.limit || looked >= limits::THREADS_PER_LOOK {
                         return Ok(Page {
                             items,

@@ -1,4 +1,4 @@
-//! Inboxes on any engine: ranges of the index, one for each address that reaches the reader.
+//! Inboxes, for any backend. An inbox is a set of index ranges, one for each of the reader's addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use crate::error::{Error, Result};
 use crate::record::{AgentRecord, InboxRecord, MessageRecord, ThreadRecord};
 use crate::table::{Range, index};
 
-/// What an index entry says about a message: its place, and its thread and number.
+/// Maps each message's sequence number to its thread and its number in that thread, as given by the index.
 type Waiting = BTreeMap<u64, (String, u64)>;
 
 impl Store {
@@ -31,7 +31,7 @@ impl Store {
         Ok(threads.into_iter().map(|thread| (thread.key.clone(), thread)).collect())
     }
 
-    /// Reads messages of these threads, in the order asked.
+    /// Reads messages from these threads, in the order given.
     async fn mails(&self, threads: &BTreeMap<String, Thread>, keys: &[(String, u64)]) -> Result<Vec<Mail>> {
         let mail = |(key, message)| {
             Some(Mail {
@@ -46,14 +46,14 @@ impl Store {
         Ok(self.waiting(reader, None, most).await?.messages.len())
     }
 
-    /// Finds messages to people in open threads that no person has answered, one for each thread, the oldest first.
-    /// A person's inbox shows [the newest ones](crate::limits::QUESTIONS).
+    /// Finds messages addressed to people that no person has replied to, one per open thread, oldest first. A person's
+    /// inbox shows [the newest ones](crate::limits::QUESTIONS).
     ///
     /// # Errors
-    /// `Unavailable`; `Corrupt` when a record cannot be decoded.
+    /// `Unavailable` if the backend is unreachable, and `Corrupt` if a record can't be decoded.
     pub async fn questions(&self) -> Result<Vec<Mail>> {
         let is_person = |author: &str| author.starts_with("human:");
-        // The place and the number of the last message in each thread that is for people, and not from one.
+        // The sequence number and message number of each thread's last message to people that isn't from a person.
         let mut last: BTreeMap<String, (u64, u64)> = BTreeMap::new();
         for entry in self.scan_all(index::inbox_of_people()).await? {
             let [_, _, seq, author, key] = entry.parts()[..] else {
@@ -75,7 +75,8 @@ impl Store {
         threads.retain(|_, thread| thread.status != ThreadStatus::Resolved);
         let asked = newest.into_iter().rev().map(|(thread, (_, number))| (thread, number));
         let mut asked: Vec<(String, u64)> = asked.filter(|(thread, _)| threads.contains_key(thread)).collect();
-        // A later message is from a person, or not for people: a thread counts only its first participants.
+        // Any later message is from a person or isn't addressed to people. Read them to find out, because a thread only
+        // records its first few participants.
         let later = |(key, number): &(String, u64)| {
             let last = threads.get(key).map_or(0, |thread| thread.count);
             (number + 1..=last)
@@ -94,11 +95,10 @@ impl Store {
         self.mails(&threads, &asked).await
     }
 
-    /// Reads the first `limit` messages for a reader after a place, or else after its read mark.
+    /// Reads the reader's first `limit` messages following `after`, which defaults to its read mark.
     #[boxed]
     async fn waiting(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<Page> {
-        // A message that is posted from here on may be seen at one address and not at another. It is left for the next
-        // page.
+        // A message posted from now on might show up under one address but not another, so leave it for the next page.
         let (state, _) = self.engine.state().await?;
         let addresses = self.addresses_of(reader).await?;
         let mut after = match after {
@@ -107,7 +107,7 @@ impl Store {
         };
         loop {
             let page = self.merged(reader, &addresses, after, state.seq, limit).await?;
-            // The page has only messages of the reader itself.
+            // This page only had the reader's own messages.
             if page.messages.is_empty() && page.more {
                 after = page.up_to;
                 continue;
@@ -119,7 +119,7 @@ impl Store {
     #[boxed]
     async fn merged(&self, reader: &str, addresses: &[String], after: u64, last: u64, limit: usize) -> Result<Page> {
         let (mut others, mut all) = (Waiting::new(), BTreeSet::new());
-        // A caller may mean "all" by the largest number, which no engine takes.
+        // A caller may pass `usize::MAX` to mean "all", which the backends don't accept.
         let limit = limit.min(1 << 30);
         for address in addresses {
             let entries = self
@@ -136,7 +136,7 @@ impl Store {
                 };
                 let seq: u64 = seq.parse().map_err(|_| damaged())?;
                 let (thread, number) = key.split_once('/').ok_or_else(damaged)?;
-                // The reader's own messages are left out, but move the page on. Otherwise they would be read again each
+                // The reader's own messages are skipped, but still advance the page. Otherwise they'd be reread every
                 // time.
                 all.insert(seq);
                 if author != reader {
@@ -144,7 +144,7 @@ impl Store {
                 }
             }
         }
-        // Behind the first `limit` places a range may have been cut off.
+        // Past the first `limit` messages, a range may have been truncated.
         let more = all.len() > limit;
         let up_to = if more {
             all.iter().nth(limit.saturating_sub(1))
@@ -161,10 +161,10 @@ impl Store {
         })
     }
 
-    /// Lists the addresses that reach a reader (`agent:ada`, `human:eve`): its own and, for an agent, that of its role.
+    /// Lists the addresses of a reader such as `agent:ada` or `human:eve`: its own and, for an agent, its role's.
     ///
     /// # Errors
-    /// `Unavailable`; `Corrupt` when a record cannot be decoded.
+    /// `Unavailable` if the backend is unreachable, and `Corrupt` if a record can't be decoded.
     pub async fn addresses_of(&self, reader: &str) -> Result<Vec<String>> {
         let mut addresses = vec![reader.to_owned()];
         if let Some(name) = reader.strip_prefix("agent:") {

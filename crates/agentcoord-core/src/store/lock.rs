@@ -1,4 +1,4 @@
-//! File locks on any engine.
+//! File locks, for any backend.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,14 +14,14 @@ use crate::record::{LockRecord, LockTicketRecord};
 use crate::table::{Entry, Range, Table, index};
 use crate::time::{LeaseClock, LeaseMs};
 
-/// What a read needs to tell which locks and waits have ended: the time, and the live sessions.
+/// The current time and the live sessions, which a read needs to tell which locks and waits have expired.
 struct Present {
     clock: LeaseClock,
     living: BTreeSet<Id>,
 }
 
 impl Present {
-    /// Checks whether a lock or a wait counts. One that has ended stays in the store until a later step settles it.
+    /// Returns whether a lock or wait is still in effect. An expired one stays stored until a later step cleans it up.
     fn counts(&self, session: &Id, deadline: Option<LeaseMs>) -> bool {
         self.living.contains(session) && deadline.is_none_or(|at| at > self.clock.now)
     }
@@ -38,7 +38,7 @@ fn holds(entry: &Entry) -> bool {
 }
 
 impl Store {
-    /// Reads the locks that overlap with some paths. Each waiter asks this at intervals, so it must not read the queue.
+    /// Reads the locks that overlap `paths`. Every waiter polls this, so it must not read the queue.
     #[boxed]
     pub(super) async fn holders_around(&self, paths: &[LockPath]) -> Result<Vec<Lock>> {
         let scans = paths
@@ -59,7 +59,7 @@ impl Store {
         Ok(Present { clock, living })
     }
 
-    /// Reads the holders and waiters of the paths that these entries name, in order of the path.
+    /// Reads the holders and waiters for the paths in these entries, sorted by path.
     #[boxed]
     async fn paths(&self, entries: &[Entry]) -> Result<Vec<(LockPath, PathState)>> {
         let (holders, waiting): (Vec<&Entry>, Vec<&Entry>) = entries.iter().partition(|entry| holds(entry));
@@ -156,7 +156,7 @@ impl FileLocks for Store {
             .await?
             .into_iter()
             .flat_map(|(_, state)| state.holders);
-        // An offered lock protects nothing yet: the waiter may act only after it has confirmed.
+        // An offered lock doesn't protect anything yet, because the waiter may only act once it has confirmed.
         let tokens: Vec<Token> = holders
             .filter(|lock| lock.offer.is_none())
             .map(|lock| lock.token)

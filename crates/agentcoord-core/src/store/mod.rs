@@ -1,7 +1,7 @@
-//! Requests and reads, implemented once for every engine: a request is a step, a read is fetches and scans.
+//! Requests and reads, implemented once for all backends. A request is a step, and a read is made of fetches and scans.
 //!
-//! Nothing here decides about domain state: the machine and the Lua scripts do. Reads that do not depend on each other
-//! are joined: an engine on another host answers them in one round trip.
+//! The rules live in the state machine and the Lua scripts, not here. Independent reads are issued together, so that a
+//! remote backend can handle them in one round trip.
 
 mod agent;
 mod approval;
@@ -32,14 +32,14 @@ use crate::table::{Entry, Keyed, Range, Record, Table, index};
 use crate::task::TaskQueue;
 use crate::time::LeaseClock;
 
-/// Entries read per scan when a whole range is wanted.
+/// The number of entries per scan when reading a whole range.
 const SCAN_PAGE: usize = 1_000;
-/// Records read per fetch.
+/// The number of records per fetch.
 const FETCH_PAGE: usize = 200;
-/// Candidates that an ambiguous id lists.
+/// The maximum number of candidates listed for an ambiguous ID.
 const CANDIDATES: usize = 6;
 
-/// Lists the keys of the records that some entries belong to.
+/// Lists the keys of the records that these entries belong to.
 fn keys_of<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Vec<String> {
     entries.into_iter().map(|entry| entry.key().to_owned()).collect()
 }
@@ -55,9 +55,9 @@ fn decode_records<T: Record>(keys: &[String], stored: Vec<Option<Vec<u8>>>) -> R
     Ok(records)
 }
 
-/// The six components on one engine.
+/// The six components that a backend provides.
 pub trait Backend: fmt::Debug + Send + Sync {
-    /// Returns the kind of the engine.
+    /// Returns which kind of backend this is.
     fn kind(&self) -> EngineKind;
     /// File locks.
     fn locks(&self) -> &dyn FileLocks;
@@ -73,7 +73,7 @@ pub trait Backend: fmt::Debug + Send + Sync {
     fn audit(&self) -> &dyn AuditLog;
 }
 
-/// The six components on any engine. Clones share the engine.
+/// Implements the six components on top of any [`Engine`]. Clones share the same one.
 #[derive(Clone, Debug)]
 pub struct Store {
     engine: Arc<dyn Engine>,
@@ -110,13 +110,13 @@ impl Backend for Store {
 }
 
 impl Store {
-    /// Puts the six components on this engine. Reads nothing yet.
+    /// Creates a store on top of `engine`, without reading anything yet.
     #[must_use]
     pub fn new(engine: Arc<dyn Engine>) -> Self {
         Self { engine }
     }
 
-    /// Gives access to the engine below, for what no component offers.
+    /// Returns the underlying `Engine`, for operations that no component offers.
     #[must_use]
     pub fn engine(&self) -> &Arc<dyn Engine> {
         &self.engine
@@ -128,20 +128,20 @@ impl Store {
         answer::<V>(&self.engine.step(call).await?)
     }
 
-    /// Reads the counters, and the lease clock as it is now.
+    /// Reads the counters and the current lease clock.
     pub async fn now(&self) -> Result<(crate::record::Counts, LeaseClock)> {
         self.state().await.map(|state| (state.counts, state.clock))
     }
 
-    /// Reads the counters and clocks as the last step left them, with the lease clock as it is now.
+    /// Reads the counters and clocks as of the last step, with the lease clock advanced to the present.
     pub async fn state(&self) -> Result<crate::record::State> {
         let (state, reading) = self.engine.state().await?;
-        // The stored clock stands at the last step. By it, leases would seem to have more time left.
+        // The stored clock stopped at the last step, so leases would seem to have more time left than they do.
         let clock = state.clock.at(&reading, self.engine.epoch());
         Ok(crate::record::State { clock, ..state })
     }
 
-    /// Reads events after `csn`, at most `limit`; none when there are no later ones.
+    /// Reads up to `limit` events following `after`. The result is empty if there are none.
     pub async fn events(&self, after: crate::ids::Csn, limit: usize) -> Result<Vec<Event>> {
         self.engine.events(after, limit).await
     }
@@ -150,7 +150,7 @@ impl Store {
         Ok(self.get_all::<T>(&[key.to_owned()]).await?.pop().flatten())
     }
 
-    /// Reads records in the order of their keys; missing ones are `None`.
+    /// Reads records in the same order as `keys`, with `None` for any that are missing.
     async fn get_all<T: Record>(&self, keys: &[String]) -> Result<Vec<Option<T>>> {
         decode_records(keys, self.fetch_all(T::TABLE, keys).await?)
     }
@@ -164,7 +164,7 @@ impl Store {
         Ok(records)
     }
 
-    /// Reads records with their keys, in the order of the keys; missing ones are left out.
+    /// Reads records along with their keys, in the same order as `keys`, skipping any that are missing.
     async fn keyed<T: Record>(&self, keys: Vec<String>) -> Result<Vec<Keyed<T>>> {
         let records = self.get_all::<T>(&keys).await?;
         Ok(keys
@@ -190,7 +190,7 @@ impl Store {
         }
     }
 
-    /// Reads blobs of a record as texts, in the order asked.
+    /// Reads a record's blobs as strings, in the order given.
     #[boxed]
     async fn texts<const N: usize>(&self, noun: &str, id: &Id, fields: [&str; N]) -> Result<[Option<String>; N]> {
         let names = fields.map(|field| Blob::name(noun, id, field));
@@ -205,10 +205,10 @@ impl Store {
         Ok(texts)
     }
 
-    /// Finds the record of a typed id: the short id, a longer form, or a unique prefix.
+    /// Finds a record by an ID that a user typed: the short ID, a longer form or a unique prefix.
     async fn resolve<T: Record>(&self, noun: Noun, typed: &IdPrefix, id_of: fn(&T) -> &Id) -> Result<Keyed<T>> {
         let digits = typed.as_str();
-        // The key may be any of these. One request for all of them takes one round trip.
+        // The key could be any of these, so fetch them all in one round trip.
         let keys: Vec<String> = (SHORT_ID..=digits.len().min(2 * SHORT_ID))
             .map(|n| digits[..n].to_owned())
             .collect();
@@ -217,7 +217,7 @@ impl Store {
                 return Ok(Keyed { key, record });
             }
         }
-        // No key fits, so the digits can only be a prefix that is shorter than a key.
+        // No key matched, so the digits can only be a prefix that's shorter than a key.
         let found = match T::TABLE {
             Table::Task => self.tasks_like(digits).await?,
             table => self.engine.scan(&index::ids(table, digits), CANDIDATES).await?,

@@ -1,5 +1,5 @@
-//! Reading pending tasks in claim order. They have no list of their own: their queues are divided by what the tasks
-//! require, and the parts are merged here.
+//! Reads pending tasks in claim order. There's no single list of them, because each queue is partitioned by what its
+//! tasks require. The partitions are merged here.
 
 use std::collections::VecDeque;
 
@@ -7,25 +7,25 @@ use super::{FETCH_PAGE, Store};
 use crate::error::Result;
 use crate::table::{Entry, Range, index};
 
-/// A task's place in claim order, and its key.
+/// A task's position in claim order, and its key.
 pub(super) type Place = (String, String);
 
-/// The rest of some queues.
+/// A cursor over what remains of several queues.
 pub(super) struct Pending {
     parts: Vec<Part>,
     last: Option<Place>,
 }
 
-/// A part of a queue: tasks that require the same.
+/// A queue partition, whose tasks all have the same requirements.
 struct Part {
-    /// Places that have been read.
+    /// The positions that have already been read.
     heads: VecDeque<Place>,
-    /// The range that has not been read.
+    /// The range that's still unread.
     rest: Option<Range>,
 }
 
 impl Pending {
-    /// Opens the queues of all tasks with any of the tags (none: all tasks), from beyond a place.
+    /// Opens the queues for `tags`, or for all tasks if `tags` is empty, starting just past `after`.
     pub(super) async fn open(store: &Store, tags: &[String], after: Option<&Place>) -> Result<Self> {
         let mut parts = Vec::new();
         let all = [String::new()];
@@ -34,7 +34,7 @@ impl Pending {
             while let Some(first) = store.engine.scan(&range, 1).await?.pop() {
                 let required = first.parts().get(2).copied().unwrap_or_default().to_owned();
                 let mut rest = Range::under(&["ready", tag, &required]);
-                // On to the next part: one scan for each combination of requirements, not for each task.
+                // Skip to the next partition, so that there's one scan per set of requirements instead of one per task.
                 range.from.clone_from(&rest.to);
                 if let Some((order, key)) = after {
                     rest = rest.after(&index::ready(tag, &required, order, key));
@@ -48,7 +48,7 @@ impl Pending {
         Ok(Self { parts, last: None })
     }
 
-    /// Reads the next places, in order and each once, at most a page of them.
+    /// Reads up to a page of positions, in order and without duplicates.
     pub(super) async fn page(&mut self, store: &Store) -> Result<Vec<Place>> {
         let mut places = Vec::new();
         while places.len() < FETCH_PAGE {
@@ -58,7 +58,7 @@ impl Pending {
                 break;
             };
             let place = first.heads.pop_front();
-            // With several tags, a task may stand in several queues.
+            // A task with several tags may be in several queues.
             if place != self.last {
                 places.extend(place.clone());
                 self.last = place;
@@ -67,9 +67,9 @@ impl Pending {
         Ok(places)
     }
 
-    /// Reads the next entries of each part that has no places left.
+    /// Refills each partition whose buffered positions have run out.
     async fn fill(&mut self, store: &Store) -> Result<()> {
-        // The parts share a page, because most of what each has beyond that would be read in vain.
+        // Split one page among the partitions, because most of anything beyond that would go unused.
         let page = (FETCH_PAGE / self.parts.len().max(1)).max(8);
         for part in self.parts.iter_mut().filter(|part| part.heads.is_empty()) {
             let Some(rest) = part.rest.take() else { continue };
@@ -83,7 +83,7 @@ impl Pending {
     }
 }
 
-/// Finds the place that an entry of a queue, or of a list of one state, names.
+/// Extracts the position from an entry in a queue or a status list.
 pub(super) fn place(entry: &Entry) -> Option<Place> {
     match entry.parts()[..] {
         ["ready", _, _, order, key] | ["status", _, order, key] => Some((order.to_owned(), key.to_owned())),

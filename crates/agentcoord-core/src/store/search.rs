@@ -1,4 +1,4 @@
-//! Search over the board on any engine: thread by thread in the order of listings, a bounded part at a time.
+//! Board search, for any backend. Threads are searched in listing order, with a limit on the work per call.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -11,10 +11,10 @@ use crate::page::{Page, cursor, entry_of};
 use crate::record::ThreadRecord;
 use crate::table::{self, Entry};
 
-/// Longest part of a message that a hit shows, in characters.
+/// The maximum length of the excerpt in a hit, in characters.
 const SHOWN: usize = 160;
 
-/// Where a search goes on: after a thread, or inside of it after a message.
+/// Where a search resumes: after a thread, or after a message within it.
 struct Position {
     entry: Entry,
     inside: Option<u64>,
@@ -48,7 +48,7 @@ impl Store {
     pub(super) async fn search_threads(&self, search: &Search) -> Result<Page<Hit>> {
         let wanted = search.text.trim().to_lowercase();
         if wanted.is_empty() {
-            return Err(Error::invalid("text", &search.text, "some text to look for"));
+            return Err(Error::invalid("text", &search.text, "some text to search for"));
         }
         let mut range = table::Range::under(&["thread"]);
         let from = search.cursor.as_deref().map(Position::parse).transpose()?;
@@ -62,7 +62,7 @@ impl Store {
             }
         }
         let (mut items, mut threads, mut messages) = (Vec::new(), 0, 0);
-        // A text that seldom occurs would otherwise keep one call reading through the whole board.
+        // Otherwise, searching for something rare would make one call read the whole board.
         let enough = |threads, messages| threads >= limits::THREADS_PER_LOOK || messages >= limits::MESSAGES_PER_LOOK;
         loop {
             let entries = self.engine.scan(&range, FETCH_PAGE).await?;
@@ -70,12 +70,12 @@ impl Store {
             let records = self.get_all::<ThreadRecord>(&keys).await?;
             let mut looked = Vec::new();
             for ((entry, key), record) in entries.iter().zip(keys).zip(records) {
-                // Only the first thread can be one that the page before has left in the middle.
+                // Only the first thread can have been partly searched by the previous page.
                 let after = inside.take();
                 let Some(thread) = record.map(|record| Thread { key, record }) else {
                     continue;
                 };
-                // That page has searched its title and tags.
+                // In that case, its title and tags have already been searched.
                 let heading = if after.is_none() {
                     in_heading(&thread, &wanted)
                 } else {
@@ -95,7 +95,7 @@ impl Store {
                     break;
                 }
             }
-            // The messages of all these threads together: on Redis, each read is a round trip.
+            // Read all of these threads' messages together, because each read is a round trip on Redis.
             let numbers = |(_, thread, _, numbers): &(_, Thread, _, Range<u64>)| {
                 numbers
                     .clone()
@@ -135,10 +135,10 @@ impl Store {
         }
     }
 
-    /// Finds the first of these messages in each thread that contains the words.
+    /// Finds, in each thread, the first of these messages that contains `wanted`.
     async fn in_messages(&self, keys: &[(String, u64)], wanted: &str) -> Result<BTreeMap<String, Place>> {
         let mut found = BTreeMap::new();
-        // In parts, because a message can be long.
+        // Read in chunks, because messages can be long.
         for part in keys.chunks(FETCH_PAGE) {
             for (thread, message) in self.messages_by_key(part).await? {
                 if !found.contains_key(&thread) && message.content.to_lowercase().contains(wanted) {
@@ -170,7 +170,7 @@ fn in_heading(thread: &Thread, wanted: &str) -> Option<Place> {
         .map(Place::Tag)
 }
 
-/// Finds the line of a text that contains the words, or takes the first line when they run over the end of a line.
+/// Returns the line that contains `wanted`, or the first line if the match spans a line break.
 fn line_with(text: &str, wanted: &str) -> String {
     let line = text
         .lines()
@@ -178,7 +178,7 @@ fn line_with(text: &str, wanted: &str) -> String {
         .or_else(|| text.lines().next());
     let line = line.unwrap_or_default().trim();
     let lower = line.to_lowercase();
-    // This is an approximation: in some scripts the two cases differ in length.
+    // This is approximate, because lowercasing changes the length of some characters.
     let at = lower.find(wanted).map_or(0, |at| lower[..at].chars().count());
     let skipped = if line.chars().count() > SHOWN {
         at.saturating_sub(SHOWN / 4)

@@ -1,4 +1,4 @@
-//! The task queue on any engine.
+//! The task queue, for any backend.
 
 use async_trait::async_trait;
 use futures_util::future::{try_join, try_join3};
@@ -31,13 +31,14 @@ fn task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
 }
 
 impl Store {
-    /// Finds entries of the tasks with short ids that begin with these digits, at most as many as an ambiguous id lists.
+    /// Finds the index entries of tasks whose short IDs start with these digits, up to the number listed for an
+    /// ambiguous ID.
     ///
-    /// Tasks have no index of ids, so that adding one stays cheap. All lists of tasks are read instead.
+    /// To keep adding a task cheap, tasks have no ID index. This scans all the task lists instead.
     #[boxed]
     pub(super) async fn tasks_like(&self, digits: &str) -> Result<Vec<Entry>> {
         let mut found = Vec::new();
-        // So many digits are a key or more, and the caller has looked for those.
+        // This many digits is at least a whole key, and the caller has already looked those up.
         if digits.len() >= SHORT_ID {
             return Ok(found);
         }
@@ -74,7 +75,7 @@ impl Source {
         })))
     }
 
-    /// Reads the next page; empty at the end.
+    /// Reads the next page, which is empty once there's nothing left.
     #[boxed]
     async fn page(&mut self, store: &Store) -> Result<Vec<Place>> {
         let rest = match self {
@@ -111,7 +112,7 @@ impl Store {
 }
 
 impl TaskFilter {
-    /// Checks whether any task of this state can fit.
+    /// Returns whether any task in this state could match.
     fn may_fit(&self, status: TaskStatus) -> bool {
         let wanted = self.statuses.is_empty() || self.statuses.contains(&status);
         let waits = matches!(
@@ -137,14 +138,14 @@ impl TaskFilter {
 }
 
 impl Store {
-    /// Reads why the attempts of a task failed, oldest first.
+    /// Reads why a task's attempts failed, oldest first.
     async fn failed_attempts(&self, key: &str, number: u32) -> Result<Vec<FailedAttemptRecord>> {
         let keys: Vec<String> = (1..=number).map(|n| FailedAttemptRecord::key(key, n)).collect();
         let records = self.get_all::<FailedAttemptRecord>(&keys).await?;
         Ok(records.into_iter().flatten().collect())
     }
 
-    /// Finds what was created under idempotency keys, in the order asked; none for a key that is free.
+    /// Looks up what was created under each idempotency key, in the order given. An unused key yields `None`.
     pub async fn task_keys(&self, keys: &[&str]) -> Result<Vec<Option<KeyRecord>>> {
         let (_, clock) = self.now().await?;
         let keys: Vec<String> = keys.iter().map(|key| KeyRecord::of_task(key)).collect();
@@ -156,13 +157,13 @@ impl Store {
             .collect())
     }
 
-    /// Finds the tasks of issues, in the order asked; none for an issue without a task.
+    /// Looks up the task for each issue, in the order given. An issue without a task yields `None`.
     pub async fn tasks_of_issues(&self, numbers: &[u32]) -> Result<Vec<Option<Keyed<TaskRecord>>>> {
         self.tasks_of(&numbers.iter().map(|number| Issue::task_id(*number)).collect::<Vec<_>>())
             .await
     }
 
-    /// Finds the tasks with these full ids, in the order asked; none for an id without a task.
+    /// Looks up tasks by their full IDs, in the order given. An unknown ID yields `None`.
     pub async fn tasks_of(&self, ids: &[Id]) -> Result<Vec<Option<Keyed<TaskRecord>>>> {
         let short: Vec<String> = ids.iter().map(|id| id.as_str()[..SHORT_ID].to_owned()).collect();
         let records = self.get_all::<TaskRecord>(&short).await?;
@@ -202,14 +203,14 @@ impl Store {
         Ok(results)
     }
 
-    /// Completes a claimed task with its long texts. What came along with the claim is not read again.
+    /// Returns a claimed task's details, including its long texts. Whatever came with the claim isn't read again.
     pub async fn claimed(&self, claim: &ClaimRef) -> Result<TaskDetail> {
         let Some(claimed_task) = &claim.claimed_task else {
             return self.show(&IdPrefix::parse("id", &claim.key)?).await;
         };
         let ClaimedTask { now, task } = (**claimed_task).clone();
-        // The clock only turns deadlines into wall times. The claim has both times of one moment, which is enough for
-        // that.
+        // The clock is only used to convert deadlines to wall-clock time. The claim gives the same moment in both lease
+        // time and wall-clock time, which is all that takes.
         let clock = LeaseClock {
             now,
             wall: task.claimed_at.unwrap_or(0),
@@ -220,7 +221,7 @@ impl Store {
 
     #[boxed]
     async fn detail(&self, key: String, record: TaskRecord, clock: &LeaseClock) -> Result<TaskDetail> {
-        // Most tasks have no texts, and a worker waits for this answer.
+        // Most tasks have no texts, so skip the read rather than keep a worker waiting.
         let has_texts = [record.has_description, record.has_payload, record.has_result].contains(&Some(true));
         let texts = async {
             match has_texts {
@@ -253,7 +254,7 @@ impl Store {
         })
     }
 
-    /// Reads what a task depends on. A dependency that was deleted from the history has no status.
+    /// Reads a task's dependencies. One that has been pruned from the history has no status.
     pub async fn dependencies(&self, key: &str) -> Result<Vec<Dependency>> {
         let entries = self.scan_all(index::needs(key)).await?;
         let edges: Vec<DependencyRecord> = self.get_all(&keys_of(&entries)).await?.into_iter().flatten().collect();
@@ -272,7 +273,7 @@ impl Store {
 impl TaskQueue for Store {
     async fn keys(&self, ids: &[IdPrefix]) -> Result<Vec<String>> {
         let mut keys = Vec::with_capacity(ids.len());
-        // Nearly every key is as short as can be, so most are found at the first look.
+        // Nearly every key has the minimum length, so the first lookup finds most of them.
         let short: Vec<String> = ids
             .iter()
             .map(|id| id.as_str().chars().take(SHORT_ID).collect())
@@ -331,7 +332,7 @@ impl TaskQueue for Store {
                 let keys: Vec<String> = places.iter().map(|(_, key)| key.clone()).collect();
                 let records = self.get_all::<TaskRecord>(&keys).await?;
                 left = left.saturating_sub(places.len());
-                // A page can end without a task that fits. It then goes on after the last one that was looked at.
+                // A page may end on a task that doesn't match. The next one then resumes after the last task examined.
                 let end = places
                     .last()
                     .map(|(order, key)| index::status(status.word(), order, key));

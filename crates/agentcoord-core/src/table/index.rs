@@ -2,18 +2,18 @@
 
 use super::{Entry, Range, Table, pad};
 
-/// Beyond the number of every run of seals.
+/// Higher than any seal run's number.
 const NO_RUN: u64 = 1 << 50;
 
 /// Deadlines in lease time.
 pub fn due(at: u64, table: Table, key: &str) -> Entry {
     Entry::of(&["due", &pad(at), table.name(), key])
 }
-/// Deadlines in wall time.
+/// Deadlines in wall-clock time.
 pub fn calendar(at: u64, table: Table, key: &str) -> Entry {
     Entry::of(&["cal", &pad(at), table.name(), key])
 }
-/// Records that may be deleted from this lease time on. They are settled after everything that is due.
+/// Records that may be deleted from this lease time onward. They're processed after everything else that's due.
 pub fn idle(at: u64, table: Table, key: &str) -> Entry {
     Entry::of(&["idle", &pad(at), table.name(), key])
 }
@@ -36,7 +36,7 @@ pub fn owned_by(session: &str) -> Range {
 pub fn owned_in(session: &str, table: Table) -> Range {
     Range::under(&["own", session, table.name()])
 }
-/// Holders (by number) and waiters (by queue number) of a path, in this order; the kinds are those of
+/// A path's holders (by number), followed by its waiters (by queue number). The kinds come from
 /// [`LockMode`](crate::lock::LockMode).
 pub fn path(path: &str, kind: &str, number: u64, key: &str) -> Entry {
     Entry::of(&["path", path, kind, &pad(number), key])
@@ -70,20 +70,20 @@ pub fn below(index: &str, owner: &str) -> Range {
 pub fn at_path(path: &str) -> Range {
     Range::under(&["path", path])
 }
-/// Pending tasks with a tag (all of them: with the empty tag), by what they require, in claim order.
+/// Pending tasks with a tag, by what they require, in claim order. The empty tag lists all of them.
 pub fn ready(tag: &str, required: &str, order: &str, key: &str) -> Entry {
     Entry::of(&["ready", tag, required, order, key])
 }
-/// Claims that wait for a task with a tag (the empty tag: for any), by the agent's capabilities, oldest first. Each
-/// also stands in the part without capabilities.
+/// Claims waiting for a task with a tag, by the agent's capabilities, oldest first. The empty tag means any task. Each
+/// claim is also listed in the partition without capabilities.
 pub fn wanted(tag: &str, capabilities: &str, seq: u64, key: &str) -> Entry {
     Entry::of(&["want", tag, capabilities, &pad(seq), key])
 }
-/// Tasks of one state other than pending, in claim order.
+/// Tasks in one state other than pending, in claim order.
 pub fn status(status: &str, order: &str, key: &str) -> Entry {
     Entry::of(&["status", status, order, key])
 }
-/// Dependencies on a task, by how they stand.
+/// Dependencies on a task, by state.
 pub fn dependent(dependency: &str, state: &str, key: &str) -> Entry {
     Entry::of(&["dep", dependency, state, key])
 }
@@ -107,7 +107,7 @@ pub fn live(agent: &str, session: &str) -> Entry {
 pub fn tree(owner: &str, session: &str) -> Entry {
     Entry::of(&["tree", owner, session])
 }
-/// Live sessions by an address that reaches them: `agent:<name>`, `role:<role>`.
+/// Live sessions, by the addresses that reach them: `agent:<name>` and `role:<role>`.
 pub fn here(address: &str, session: &str) -> Entry {
     Entry::of(&["here", address, session])
 }
@@ -115,15 +115,15 @@ pub fn here(address: &str, session: &str) -> Entry {
 pub fn name(name: &str, key: &str) -> Entry {
     Entry::of(&["name", name, key])
 }
-/// Agents by configured name and host-session key.
+/// Agents by configured name and the key of their coding agent's session.
 pub fn configured(name: &str, host_key: &str, key: &str) -> Entry {
     Entry::of(&["configured", name, host_key, key])
 }
-/// Threads of one state: urgent first, newest first.
+/// Threads in one state, most urgent first and then newest first.
 pub fn thread(status: &str, urgency: u64, newest: u64, key: &str) -> Entry {
     Entry::of(&["thread", status, &pad(urgency), &pad(newest), key])
 }
-/// Final records of one table, by when they became final.
+/// A table's finished records, by when they finished.
 pub fn last(table: Table, at: u64, key: &str) -> Entry {
     Entry::of(&["final", table.name(), &pad(at), key])
 }
@@ -139,7 +139,7 @@ pub fn tagged(tag: &str, status: &str, urgency: u64, newest: u64, key: &str) -> 
 pub fn inbox(address: &str, seq: u64, author: &str, key: &str) -> Entry {
     Entry::of(&["inbox", address, &pad(seq), author, key])
 }
-/// Range of [`inbox`]: after message `after`, up to message `last`.
+/// Range of [`inbox`]: the messages following `after`, up to and including `last`.
 pub fn inbox_between(address: &str, after: u64, last: u64) -> Range {
     let bound = |seq: u64| Entry::of(&["inbox", address, &pad(seq)]).0;
     Range {
@@ -155,7 +155,7 @@ pub fn inbox_of_people() -> Range {
         to: b"inbox\0human;".to_vec(),
     }
 }
-/// Approvals of one state, oldest first.
+/// Approvals in one state, oldest first.
 pub fn approval(status: &str, seq: u64, key: &str) -> Entry {
     Entry::of(&["approval", status, &pad(seq), key])
 }
@@ -163,11 +163,12 @@ pub fn approval(status: &str, seq: u64, key: &str) -> Entry {
 pub fn asks(session: &str, key: &str) -> Entry {
     Entry::of(&["asks", session, key])
 }
-/// Summaries of the [labels](crate::audit::label) of full runs of seals, newest first.
+/// Summaries of the [labels](crate::audit::label) in each complete seal run, newest first.
 pub(crate) fn summary(run: u64, [latest, authors, kinds]: &[String; 3]) -> Entry {
     Entry::of(&["summary", &pad(NO_RUN.saturating_sub(run)), latest, authors, kinds])
 }
-/// Reads the run and the summary from an entry of [`summary`]. A run in another form could stand outside of its range.
+/// Extracts the run and summary from a [`summary`] entry. Rejects a run number in any other format, because it could
+/// sort outside its range.
 pub(crate) fn summary_in(entry: &Entry) -> Option<(u64, [&str; 3])> {
     let [_, order, latest, authors, kinds] = entry.parts()[..] else {
         return None;
@@ -183,11 +184,11 @@ pub(crate) fn summaries(first: u64, last: u64) -> Range {
         to: bound(first - 1),
     }
 }
-/// Records that can be found by a short prefix of their id.
+/// Records that can be found by a short prefix of their ID.
 pub fn id(table: Table, key: &str) -> Entry {
     Entry::of(&["id", table.name(), key])
 }
-/// Range of [`id`] for a typed prefix (may be empty).
+/// Range of [`id`] for a prefix that a user typed, which may be empty.
 pub fn ids(table: Table, prefix: &str) -> Range {
     let from = Entry::of(&["id", table.name(), prefix]).0;
     let mut to = from.clone();

@@ -5,24 +5,24 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 
-/// The fields of a record in the order in which they are stored.
+/// A record's fields, in the order in which they're stored.
 pub trait Shape {
-    /// Their names.
+    /// The field names.
     const FIELDS: &'static [&'static str];
-    /// How many of the first fields are usually stored. The fields after them are left out when all of them are absent.
+    /// How many leading fields are usually stored. The rest are omitted if they're all absent.
     const USUAL: usize;
 
-    /// Returns this record as it is stored.
+    /// Encodes this record for storage.
     ///
     /// # Errors
-    /// `Backend` when it cannot be encoded.
+    /// `Backend` if it can't be encoded.
     fn stored(&self) -> crate::Result<Vec<u8>>;
 }
 
-/// Writes the beginning of a MessagePack array of so many values.
+/// Returns the header of a MessagePack array with this many values.
 pub(crate) fn head(length: usize) -> Vec<u8> {
     match u8::try_from(length) {
-        // The short form that MessagePack libraries choose. Both dialects must store the same bytes.
+        // Use the short form, as MessagePack libraries do. Rust and Lua must store the same bytes.
         Ok(length @ 0..16) => vec![0x90 | length],
         _ => {
             let length = u16::try_from(length).unwrap_or(u16::MAX).to_be_bytes();
@@ -42,11 +42,11 @@ impl Fields {
     // One copy for each field type, instead of one for each field of each record.
     #[inline(never)]
     pub(crate) fn push<T: Serialize>(&mut self, field: &T) -> crate::Result<()> {
-        rmp_serde::encode::write_named(&mut self.0, field).map_err(|e| Error::backend("a value cannot be encoded", e))
+        rmp_serde::encode::write_named(&mut self.0, field).map_err(|e| Error::backend("could not encode a value", e))
     }
 }
 
-/// Reads the next field of a record that is being decoded; it must be there.
+/// Reads a required field of a record that's being decoded.
 pub(crate) fn required<'de, A: SeqAccess<'de>, T: Deserialize<'de>>(
     fields: &mut A,
     name: &'static str,
@@ -54,7 +54,8 @@ pub(crate) fn required<'de, A: SeqAccess<'de>, T: Deserialize<'de>>(
     fields.next_element()?.ok_or_else(|| A::Error::missing_field(name))
 }
 
-/// Declares a record: fields, then after `;` the fields that may be absent, then after another `;` those that seldom are there.
+/// Declares a record. The required fields come first, then a `;` and the optional ones, then another `;` and the ones
+/// that are rarely present.
 macro_rules! record {
     ($(#[$doc:meta])* $name:ident {
         $($(#[$fdoc:meta])* $field:ident: $ty:ty),+ $(,)?;
@@ -90,7 +91,7 @@ macro_rules! record {
                             $($opt: fields.next_element()?.flatten(),)*
                             $($($rare: fields.next_element()?.flatten(),)+)?
                         };
-                        // Another version may have stored more.
+                        // Another version may have stored more fields.
                         while fields.next_element::<serde::de::IgnoredAny>()?.is_some() {}
                         Ok(record)
                     }

@@ -1,4 +1,4 @@
-//! The rule that deletes old final records, oldest first, with everything that belongs to them alone.
+//! The rule that deletes old finished records, oldest first, along with everything that belongs only to them.
 
 mod cutoff;
 mod tasks;
@@ -18,14 +18,15 @@ pub(super) fn prune(step: &mut Step<'_>, body: PruneHistory) -> Ruled<Pruned> {
     }
 
     let cutoff = Cutoff {
-        // This clock moves with the lease clock. By a wall clock, one caller with a wrong time could delete everything.
+        // This clock advances with the lease clock. With a wall clock, one caller with the wrong time could delete
+        // everything.
         old: step.state.clock.sure.saturating_sub(body.older_than),
         keep: body.keep,
     };
     let mut pruned = Pruned::default();
 
     for table in [Table::Thread, Table::Approval, Table::Session] {
-        // One more than a step can delete shows whether anything is left.
+        // Scan one more than a step can delete, to find out whether anything is left.
         for entry in step.scan(&index::finals(table), limits::WORK_PER_STEP + 1)? {
             let [_, _, at, key] = entry.parts()[..] else { continue };
             if cutoff.spares(at, step.state.counts.finals(table)) {
@@ -43,8 +44,8 @@ pub(super) fn prune(step: &mut Step<'_>, body: PruneHistory) -> Ruled<Pruned> {
     Ok(pruned)
 }
 
-/// Deletes a record. Returns false when the step is full before all that belongs to it is deleted; the record itself then
-/// stays.
+/// Deletes a record. Returns `false`, and keeps the record, if the step fills up before everything that belongs to it
+/// has been deleted.
 fn forget(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Pruned) -> Ruled<bool> {
     let (is_gone, counter) = match table {
         Table::Thread => (forget_thread(step, key)?, &mut pruned.threads),
@@ -55,7 +56,7 @@ fn forget(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Pruned) -> 
     Ok(is_gone)
 }
 
-/// Deletes a thread, after its messages, newest first. The thread counts the messages that are left.
+/// Deletes a thread's messages, newest first, and then the thread. The thread's count tracks how many are left.
 fn forget_thread(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
     let Some(mut thread) = step.get::<ThreadRecord>(key)? else {
         return Ok(true);
@@ -80,8 +81,8 @@ fn forget_thread(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
     Ok(true)
 }
 
-/// Deletes the read mark of a deleted agent, unless its inbox still has messages: an agent that comes back under this
-/// name would get them again.
+/// Deletes a deleted agent's read mark, unless its inbox still has messages, which an agent that came back under this
+/// name would receive again.
 fn forget_mark(step: &mut Step<'_>, address: &str) -> Ruled<()> {
     if let Some(name) = address.strip_prefix("agent:")
         && step.scan(&Range::under(&["name", name]), 1)?.is_empty()
@@ -105,8 +106,8 @@ fn forget_approval(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
     Ok(true)
 }
 
-/// Deletes the idempotency key of an approval if it still names it. The verdict cannot be consumed any more, so a
-/// repeated request asks for a new one.
+/// Deletes an approval's idempotency key if it still points to that approval. The verdict can no longer be consumed, so
+/// a repeated request asks for a new one.
 fn forget_key(step: &mut Step<'_>, idempotency: Option<&str>, key: &str) -> Ruled<()> {
     let Some(idempotency) = idempotency.map(|k| format!("approval/{k}")) else {
         return Ok(());
@@ -120,14 +121,14 @@ fn forget_key(step: &mut Step<'_>, idempotency: Option<&str>, key: &str) -> Rule
     Ok(())
 }
 
-/// Deletes a session, and its agent when that was its last.
+/// Deletes a session, along with its agent if this was the agent's last session.
 fn forget_session(step: &mut Step<'_>, key: &str, agents: &mut u64) -> Ruled<bool> {
     let Some(session) = step.get::<SessionRecord>(key)? else {
         return Ok(true);
     };
     step.delete::<SessionRecord>(key)?;
     let agent = session.agent;
-    // The agent may have begun another session since.
+    // The agent may have started another session since.
     let is_last = step
         .get::<AgentRecord>(&agent)?
         .is_some_and(|record| record.session.as_str() == key);

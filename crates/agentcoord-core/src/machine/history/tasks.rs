@@ -14,7 +14,7 @@ use crate::task::TaskStatus;
 /// The key that an unfinished pass is saved under.
 const PASS_KEY: &str = "history/prune";
 
-/// How far a pass over the final tasks has come.
+/// How far a pass over the finished tasks has come.
 #[derive(Default)]
 struct Pass {
     /// The last task that was kept, as `time/key`. Every earlier task has been kept or deleted.
@@ -63,7 +63,7 @@ pub(super) fn prune(step: &mut Step<'_>, cutoff: &Cutoff, pruned: &mut Pruned) -
     let mut pass = Pass::load(step)?;
     let mut reads = 0;
 
-    // One more than a step can read shows whether anything is left.
+    // Scan one more than a step can read, to find out whether anything is left.
     for entry in step.scan(&pass.remaining(), limits::PRUNE_READS + 1)? {
         let [_, _, at, key] = entry.parts()[..] else { continue };
         if cutoff.spares(at, step.state.counts.finals(Table::Task).saturating_sub(pass.kept)) {

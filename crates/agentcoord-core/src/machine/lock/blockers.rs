@@ -1,7 +1,7 @@
 //! What blocks a lock request: conflicting locks, and older conflicting waiters.
 //!
-//! Owners form a tree ([`crate::owner`]). The locks and waits of a request's owner and of the owners above it do not block it,
-//! and neither does a waiter that waits for one of these locks: that would be waiting for itself.
+//! Owners form a tree ([`crate::owner`]). A request isn't blocked by the locks and waits of its own owner or the owners
+//! above it. Nor is it blocked by a waiter for one of those locks, because it would then be waiting for itself.
 
 use crate::ids::Token;
 use crate::limits;
@@ -12,19 +12,19 @@ use crate::owner::lineage;
 use crate::record::{LockRecord, LockTicketRecord};
 use crate::table::Range;
 
-/// Most conflicts that an answer names, and blockers of a waiter that are looked at.
+/// The maximum number of conflicts listed in a reply, and of blockers examined per waiter.
 pub(super) const CONFLICTS: usize = 8;
 
-/// What blocks a request, and the path on which it does.
+/// What blocks a request, and on which path.
 pub(super) enum Blocker {
     Holder(LockPath, LockRecord),
     Waiter(LockPath, LockTicketRecord),
 }
 
 pub(super) struct Blockers {
-    /// Some of them, holders of a path before its waiters.
+    /// The first few, with each path's holders before its waiters.
     pub(super) first: Vec<Blocker>,
-    /// True when there are none.
+    /// Whether there are none at all.
     pub(super) none: bool,
 }
 
@@ -41,14 +41,14 @@ pub(super) fn blockers(
     {
         first.extend(blocker(step, asked, &met, &mut above)?);
     }
-    // A search that was cut short proves nothing: a lock that it has not reached may conflict.
+    // A truncated search proves nothing, because a lock that it didn't reach may conflict.
     Ok(Blockers {
         none: first.is_empty() && !walk.cut,
         first,
     })
 }
 
-/// Reads what an index entry stands for, if that blocks a request. `above` are the owners of the request.
+/// Returns the holder or waiter behind an index entry if it blocks the request. `above` holds the request's owners.
 pub(super) fn blocker(
     step: &mut Step<'_>,
     asked: &LockTicketRecord,
@@ -61,7 +61,7 @@ pub(super) fn blocker(
         let are_apart =
             |lock: &LockRecord| lock.checkout.is_some() && asked.checkout.is_some() && lock.checkout != asked.checkout;
         let lock = step.get::<LockRecord>(&met.key)?;
-        // An owner above waits for the end of this one. If its lock were in the way, both would wait for ever.
+        // An owner above is waiting for this one to finish. If its lock were in the way, both would wait forever.
         let lock = lock.filter(|lock| !asked.owner.starts_with(&lock.owner) && !are_apart(lock));
         return Ok(lock.map(|lock| Blocker::Holder(path, lock)));
     }
@@ -76,7 +76,8 @@ pub(super) fn blocker(
 /// An owner and the owners above it, with what they hold.
 pub(super) struct Above<'a> {
     owner: &'a str,
-    /// The owners that hold anything, from the root on, and whether any of it may be shared; read at the first use.
+    /// The owners that hold anything, starting at the root, and whether any of their locks may be shared. Loaded on
+    /// first use.
     holding: Option<Vec<(&'a str, bool)>>,
 }
 
@@ -90,7 +91,7 @@ impl<'a> Above<'a> {
             let mut holding = Vec::new();
             for owner in lineage(self.owner) {
                 let held = step.scan(&Range::under(&["held", owner]), PAGE)?;
-                // Behind a full page there may be a shared lock. `forbid` then searches for it.
+                // There may be a shared lock beyond a full page, so let `forbid` search for it.
                 let shares =
                     held.len() == PAGE || held.iter().any(|entry| entry.parts()[3] == LockMode::Shared.holding());
                 if !held.is_empty() {
@@ -104,7 +105,7 @@ impl<'a> Above<'a> {
 
     fn block(&mut self, step: &mut Step<'_>, waiter: &LockTicketRecord) -> Ruled<bool> {
         for (owner, _) in self.holding(step)?.to_vec() {
-            // A waiter below this owner passes its locks, so it does not wait for them.
+            // A waiter below this owner isn't blocked by its locks, so it isn't waiting for them.
             if !waiter.owner.starts_with(owner) && holds(step, owner, &waiter.paths, holders(waiter.mode))? {
                 return Ok(true);
             }
@@ -112,7 +113,7 @@ impl<'a> Above<'a> {
         Ok(false)
     }
 
-    /// Checks whether a request would turn a lock that these owners share into an exclusive one.
+    /// Returns whether a request would upgrade one of these owners' shared locks to an exclusive one.
     pub(super) fn forbid(&mut self, step: &mut Step<'_>, asked: &LockTicketRecord) -> Ruled<bool> {
         for (owner, shares) in self.holding(step)?.to_vec() {
             if shares && asked.mode == LockMode::Exclusive && holds(step, owner, &asked.paths, &["hs"])? {
@@ -122,8 +123,7 @@ impl<'a> Above<'a> {
         Ok(false)
     }
 
-    /// Finds the newest confirmed lock of the owner itself with exactly these paths in this mode and for the same
-    /// checkout.
+    /// Finds the owner's own newest confirmed lock with exactly the same paths, mode and checkout.
     pub(super) fn same_lock(&mut self, step: &mut Step<'_>, asked: &LockTicketRecord) -> Ruled<Option<LockRecord>> {
         let Some(first) = asked.paths.first() else {
             return Ok(None);
@@ -148,10 +148,10 @@ impl<'a> Above<'a> {
         Ok(None)
     }
 
-    /// Finds the token that a lock on some paths shares with a lock of these owners: the highest of those that cover
-    /// all paths.
+    /// Finds the token that a lock on `paths` inherits from these owners: the highest one among their locks that cover
+    /// all of the paths.
     ///
-    /// A resource that checks tokens so sees one holder, and accepts each of the owners in turn.
+    /// That way, a resource that checks tokens sees a single holder and accepts each owner in turn.
     pub(super) fn token(&mut self, step: &mut Step<'_>, paths: &[LockPath]) -> Ruled<Option<Token>> {
         let covers = |lock: &LockRecord| {
             paths
@@ -160,7 +160,7 @@ impl<'a> Above<'a> {
         };
         let mut token = None;
         for (owner, _) in self.holding(step)?.to_vec() {
-            // A lock that covers all paths also covers the first one, so the others need no search.
+            // A lock that covers every path also covers the first, so there's no need to search the others.
             let mut walk = Walk::new(step, &["held", owner], &paths[..1], &["h", "hs"], 0);
             while let Some(met) = walk.next(step)? {
                 let lock = step.get::<LockRecord>(&met.key)?.filter(covers);
@@ -171,15 +171,15 @@ impl<'a> Above<'a> {
     }
 }
 
-/// Checks whether an owner holds something of these kinds that overlaps with these paths. What the owners below it hold
-/// does not count.
+/// Returns whether an owner holds a lock of these kinds that overlaps these paths. Locks held by the owners below it
+/// don't count.
 fn holds(step: &mut Step<'_>, owner: &str, paths: &[LockPath], kinds: &'static [&'static str]) -> Ruled<bool> {
     let mut walk = Walk::new(step, &["held", owner], paths, kinds, 0);
     Ok(walk.next(step)?.is_some())
 }
 
-/// Checks whether a lock on any of these paths would wait for the lock of another owner. Of very many locks it looks at
-/// some, which is enough for a guess.
+/// Returns whether locking any of these paths would mean waiting for another owner. If there are very many locks, it
+/// only checks some of them, which is good enough for a heuristic.
 pub(in crate::machine) fn is_held_by_others(step: &mut Step<'_>, owner: &str, paths: &[LockPath]) -> Ruled<bool> {
     let mut walk = Walk::new(step, &["path"], paths, holders(LockMode::Exclusive), 0).at_most(limits::LOCKS_COMPARED);
     while let Some(met) = walk.next(step)? {

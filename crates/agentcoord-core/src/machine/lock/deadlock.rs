@@ -1,13 +1,14 @@
 //! Detects deadlocks: a request that waits, directly or through others, for itself.
 //!
-//! The search follows the edges "waits for" between lanes: to each holder of a lock that conflicts with a wait of the
-//! lane, and to each older conflicting waiter. A lane also waits for what the owners below it wait for: a command ends
-//! after the commands that it runs. An edge to the requester's lane, or to an owner above it, closes the cycle.
+//! The search follows "waits for" edges between lanes. A lane has an edge to every holder, and every older waiter, that
+//! conflicts with one of its waits. It also waits for whatever the owners below it wait for, because a command only
+//! finishes after the commands that it runs. An edge to the requester's lane, or to an owner above it, closes the
+//! cycle.
 //!
-//! Guards of one lane are tasks of one program that take turns, so they do not wait for their own lane.
+//! A lane's guards are async tasks in one process that take turns, so they don't wait for their own lane.
 //!
-//! Edges to holders are followed first: they are few and close most cycles. The search follows at most
-//! [`limits::LOCK_EDGES`] edges.
+//! Edges to holders are followed first, because there are few of them and they close most cycles. The search follows at
+//! most [`limits::LOCK_EDGES`] edges.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -23,10 +24,10 @@ use crate::record::LockTicketRecord;
 use crate::table::index;
 use crate::time::NEVER;
 
-/// Locks of one owner that are looked at before the search, to see whether anything waits for them.
+/// How many of an owner's locks are checked for waiters before the search.
 const HELD: usize = limits::WORK_PER_STEP;
-/// Other waits of one owner that are looked at likewise. With more of them under way, a cycle is found once one of them
-/// has got its lock.
+/// How many of an owner's other waits are checked in the same way. If it has more, a cycle is only found once one of
+/// them gets its lock.
 const WAITING: usize = 8;
 
 /// A lane that the search has reached.
@@ -34,7 +35,7 @@ struct Node {
     lane: String,
     agent: String,
     name: String,
-    /// The lane that waits for it, the path that it waits for and why.
+    /// The lane that waits for this one, the path that it's waiting for, and why.
     reached: Option<(usize, LockPath, Option<String>)>,
 }
 
@@ -42,7 +43,7 @@ struct Search<'a> {
     asked: &'a LockTicketRecord,
     nodes: Vec<Node>,
     known: BTreeSet<String>,
-    /// Paths on which all holders in conflict with a mode are known, or all such waiters before a number.
+    /// The paths for which all holders that conflict with a mode are known, or all conflicting waiters up to a number.
     done: BTreeMap<(LockPath, LockMode, Edges), u64>,
     left: usize,
 }
@@ -53,12 +54,12 @@ enum Edges {
     ToWaiters,
 }
 
-/// Searches for the cycle that a wait closes. It begins with the requester.
+/// Searches for a cycle that this wait would close. The result starts with the requester.
 ///
 /// # Errors
-/// `too_complex` when there is more to look at than one step may do.
+/// `too_complex` if there's more to examine than one step allows.
 pub(super) fn find_cycle(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord) -> Ruled<Option<Vec<Waits>>> {
-    // A cycle comes back to the requester. Most requesters hold nothing that others wait for, so they need no search.
+    // A cycle has to lead back to the requester. Most requesters hold nothing that others want, so skip the search.
     if !is_waited_for(step, ticket, asked)? {
         return Ok(None);
     }
@@ -76,7 +77,7 @@ pub(super) fn find_cycle(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicke
         done,
         left: limits::LOCK_EDGES,
     };
-    // The newest waiter comes first: the older ones that it finds need not be looked for again.
+    // Take the newest waiter first, so that the older ones it finds don't have to be looked up again.
     let (mut to_holders, mut to_waiters) = (VecDeque::from([0]), Vec::new());
     loop {
         let reached = search.nodes.len();
@@ -95,11 +96,11 @@ pub(super) fn find_cycle(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicke
     }
 }
 
-/// Checks whether anything waits for what the requester, or an owner above it, holds or waits for itself. True when
-/// they hold too much to tell.
+/// Returns whether anyone is waiting for something that the requester, or an owner above it, holds or is waiting for.
+/// Returns `true` if they hold too much to tell.
 fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord) -> Ruled<bool> {
     let mut paths = BTreeSet::new();
-    // The owners above end after the requester, so what waits for them waits for it, too.
+    // The owners above only finish after the requester, so anything that waits for them also waits for it.
     for owner in lineage(lane_of(&asked.owner)) {
         let held = step.scan(&index::within("held", owner), HELD)?;
         if held.len() == HELD {
@@ -108,7 +109,7 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord)
         for entry in &held {
             paths.insert(LockPath::parse(entry.parts()[2])?);
         }
-        // One more for the ticket itself, and one that shows that there are too many.
+        // Scan two extra: one for the ticket itself, and one to detect that there are too many.
         let mut waits = step.scan(&index::within("waits", owner), WAITING + 2)?;
         waits.retain(|entry| entry.key() != ticket.as_str());
         if waits.len() <= WAITING {
@@ -134,7 +135,7 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord)
 }
 
 impl Search<'_> {
-    /// Follows the edges of a lane to holders, or to older waiters. Returns the cycle when one is closed.
+    /// Follows a lane's edges to holders or to older waiters. Returns the cycle if an edge closes one.
     fn follow(&mut self, step: &mut Step<'_>, at: usize, edges: Edges) -> Ruled<Option<Vec<Waits>>> {
         for waiter in self.waits(step, at)? {
             let mut above = Above::new(&waiter.owner);
@@ -163,15 +164,16 @@ impl Search<'_> {
                     };
                     let lane = lane_of(&owner);
                     if self.asked.owner.starts_with(lane) {
-                        // Waiting for a guard of its own lane is no cycle: guards are tasks of one program that take
-                        // turns.
+                        // Waiting for a guard in the same lane isn't a cycle, because guards are async tasks in one
+                        // process that take turns.
                         if at == 0 {
                             passed_over = true;
                             continue;
                         }
                         return Ok(Some(self.cycle_to(at, path, &waiter)));
                     }
-                    // The search would otherwise go round in a cycle without the requester until it has to give up.
+                    // Otherwise, the search would loop through a cycle that doesn't include the requester until it hit
+                    // the limit.
                     if self.known.insert(lane.to_owned()) {
                         let reached = Some((at, path.clone(), waiter.intent.clone()));
                         self.nodes.push(Node {
@@ -182,7 +184,7 @@ impl Search<'_> {
                         });
                     }
                 }
-                // The lock that closes a cycle may be one that was not reached.
+                // A lock that the walk didn't reach might close a cycle.
                 if walk.cut {
                     return Err(Policy::TooComplex.into());
                 }
@@ -195,7 +197,7 @@ impl Search<'_> {
         Ok(None)
     }
 
-    /// Checks whether an earlier waiter on this path has led to all blockers already.
+    /// Returns whether an earlier waiter on this path has already led to all of its blockers.
     fn is_done(&self, waiter: &LockTicketRecord, path: &LockPath, edges: Edges) -> bool {
         // What blocks a shared request blocks an exclusive one too.
         [LockMode::Exclusive, waiter.mode].into_iter().any(|mode| {
@@ -204,7 +206,7 @@ impl Search<'_> {
         })
     }
 
-    /// Lists what a lane and the owners below it wait for. A session that has ended waits for nothing.
+    /// Lists what a lane and the owners below it are waiting for. An ended session isn't waiting for anything.
     fn waits(&mut self, step: &mut Step<'_>, at: usize) -> Ruled<Vec<LockTicketRecord>> {
         if at == 0 {
             return Ok(vec![self.asked.clone()]);

@@ -1,4 +1,4 @@
-//! Ends locks and waits, and notes the paths that they leave. The end of the step passes these on.
+//! Releases locks and cancels waits, recording the paths that this frees. They're handed over at the end of the step.
 
 use crate::agent::SessionKind;
 use crate::ids::{Id, Token};
@@ -10,7 +10,7 @@ use crate::owner::Lane;
 use crate::record::{HandoverRecord, LockRecord, LockTicketRecord, SessionRecord};
 use crate::table::{Range, index};
 
-/// Notes paths that a holder or a waiter has left.
+/// Records the paths that a holder or waiter has given up.
 pub(super) fn free(step: &mut Step<'_>, paths: &[LockPath]) {
     step.work.freed.extend(paths.iter().map(|path| Freed {
         path: path.clone(),
@@ -18,13 +18,13 @@ pub(super) fn free(step: &mut Step<'_>, paths: &[LockPath]) {
     }));
 }
 
-/// Ends a wait that has reached its deadline.
+/// Cancels a wait that has reached its deadline.
 pub(in crate::machine) fn give_up(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     step.wake(key);
     drop_ticket(step, key)
 }
 
-/// Ends a lock. The step passes its paths on before it commits.
+/// Releases a lock. The step hands its paths over before it commits.
 pub(in crate::machine) fn drop_lock(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     let Some(lock) = step.get::<LockRecord>(key)? else {
         return Ok(());
@@ -44,9 +44,9 @@ pub(in crate::machine) fn drop_ticket(step: &mut Step<'_>, key: &str) -> Ruled<(
     Ok(())
 }
 
-/// Ends what the owner of a claim holds and waits for. The sessions below it keep their locks.
+/// Releases a claim's locks and cancels its waits. The sessions below it keep their locks.
 pub(in crate::machine) fn end_claim(step: &mut Step<'_>, session: &Id, task: &str, token: Token) -> Ruled<()> {
-    // Each end of a task comes here. Where no files are locked, it costs no search.
+    // This runs whenever a claim ends, so skip the search if no files are locked.
     if step.state.counts.locks + step.state.counts.lock_waiters == 0 {
         return Ok(());
     }
@@ -59,7 +59,7 @@ pub(in crate::machine) fn end_claim(step: &mut Step<'_>, session: &Id, task: &st
     }
 }
 
-/// Ends at most a step's worth of what an owner holds and waits for; later steps go on with the rest.
+/// Releases up to a step's worth of an owner's locks and waits, leaving the rest to later steps.
 pub(super) fn end_owner(step: &mut Step<'_>, owner: String) -> Ruled<()> {
     let waits = step.scan(&index::within("waits", &owner), limits::WORK_PER_STEP)?;
     for entry in &waits {
@@ -82,7 +82,7 @@ pub(super) fn end_owner(step: &mut Step<'_>, owner: String) -> Ruled<()> {
     Ok(())
 }
 
-/// Removes some paths from a lock and returns them. The lock ends with its last path.
+/// Removes some paths from a lock and returns them. Removing the last path releases the lock.
 pub(super) fn take_away(
     step: &mut Step<'_>,
     mut lock: LockRecord,
@@ -100,8 +100,8 @@ pub(super) fn take_away(
     Ok(taken)
 }
 
-/// Takes a path from at most a step's worth of the locks on it, up to the number `last`; later steps go on with the
-/// rest. An offer ends as a whole: its waiter does not know of a part.
+/// Removes a path from up to a step's worth of the locks on it, numbered up to `last`, leaving the rest to later steps.
+/// An offer is withdrawn entirely, because its waiter can't handle a partial grant.
 pub(super) fn take_path(step: &mut Step<'_>, path: &LockPath, last: Token, news: &str) -> Ruled<Vec<RevokedGrant>> {
     let mut revoked = Vec::new();
     for mode in [LockMode::Exclusive, LockMode::Shared] {
@@ -116,7 +116,7 @@ pub(super) fn take_path(step: &mut Step<'_>, path: &LockPath, last: Token, news:
             } else {
                 notify(step, &lock.session, news.to_owned())?;
             }
-            // The holder is notified under the ticket of its lock.
+            // The holder is notified through its lock's ticket.
             step.wake(lock.ticket.as_str());
             let (token, agent, name) = (lock.token, lock.agent.clone(), lock.name.clone());
             let paths = take_away(step, lock, |held| is_offer || held == path)?;
@@ -144,10 +144,10 @@ pub(super) fn take_path(step: &mut Step<'_>, path: &LockPath, last: Token, news:
     Ok(revoked)
 }
 
-/// Most news that are kept for the next call of a shell agent.
+/// The maximum number of notices kept for a shell agent's next call.
 const NEWS: usize = 8;
 
-/// Keeps a notice for the next call of a shell agent. A process gets wake-ups instead.
+/// Saves a notice for a shell agent's next call. A process gets wake-ups instead.
 pub(in crate::machine) fn notify(step: &mut Step<'_>, session: &Id, news: String) -> Ruled<()> {
     let Some(mut record) = step.get::<SessionRecord>(session.as_str())? else {
         return Ok(());
@@ -161,10 +161,10 @@ pub(in crate::machine) fn notify(step: &mut Step<'_>, session: &Id, news: String
     step.put(session.as_str(), &record)
 }
 
-/// Frees the paths of a removed waiter for the waiters behind it.
+/// Frees a removed waiter's paths for the waiters behind it.
 pub(super) fn leave(step: &mut Step<'_>, waiter: &LockTicketRecord) {
-    // An offer has taken the waiter out of the queue, and the end of the offered lock frees the paths. A wait that
-    // takes nothing has delayed no request.
+    // A waiter with an offer has already left the queue, and releasing the offered lock frees the paths. A wait that
+    // doesn't take a lock never held up any request.
     if waiter.offered.is_none() && waiter.look.is_none() {
         free(step, &waiter.paths);
     }

@@ -6,7 +6,7 @@ use crate::machine::step::{Ruled, Step};
 use crate::record::{LockRecord, LockTicketRecord};
 use crate::time::LeaseMs;
 
-/// Stores the lock of a request. With `offer` the lock must be confirmed before that time.
+/// Stores the lock for a request. If `offer` is set, the lock must be confirmed by that time.
 pub(super) fn grant(
     step: &mut Step<'_>,
     ticket: &Ticket,
@@ -17,7 +17,7 @@ pub(super) fn grant(
     let id = step.next_token()?;
     let lock = LockRecord {
         number: id,
-        // An outside resource then sees one holder, and refuses neither of the two owners.
+        // Inherit the token, so that an external resource sees a single holder and accepts both owners.
         token: above.token(step, &asked.paths)?.unwrap_or(id),
         session: asked.session.clone(),
         owner: asked.owner.clone(),
@@ -28,7 +28,7 @@ pub(super) fn grant(
         since: step.wall,
         ticket: ticket.clone(),
         intent: asked.intent.clone(),
-        // An offer has an end of its own. The time to live begins when the waiter confirms.
+        // An offer has its own deadline. The TTL starts when the waiter confirms.
         deadline: if offer.is_some() {
             None
         } else {

@@ -1,8 +1,8 @@
-//! Grants freed paths to their waiters, in bounded steps.
+//! Grants freed paths to their waiters, a bounded amount per step.
 //!
-//! When a holder or a waiter goes, its paths are noted ([`Freed`]). At the end of reaping and of the step their
-//! waiters are checked, at most [`limits::WORK_PER_STEP`] of them. The rest is kept in a record that is due at once,
-//! so that any later step goes on with it.
+//! When a holder or waiter goes away, its paths are recorded ([`Freed`]). After reaping, and again at the end of the
+//! step, up to [`limits::WORK_PER_STEP`] of their waiters are checked. The rest are saved in a record that's due
+//! immediately, so that any later step picks them up.
 
 use crate::ids::Ticket;
 use crate::limits;
@@ -18,12 +18,12 @@ use crate::table::{Entry, Range, index, pad};
 
 const PATHS_PER_STEP: usize = 4 * limits::WORK_PER_STEP;
 
-/// Continues what an earlier step has left.
+/// Continues the work that an earlier step left unfinished.
 pub(in crate::machine) fn resume(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     let Some(record) = step.get::<HandoverRecord>(key)? else {
         return Ok(());
     };
-    // What is still left after this step gets a new record.
+    // Whatever is still left after this step gets a new record.
     step.delete::<HandoverRecord>(key)?;
     if let Some(owner) = record.owner {
         return end_owner(step, owner);
@@ -41,7 +41,7 @@ pub(in crate::machine) fn resume(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     Ok(())
 }
 
-/// Grants the freed paths to every waiter that nothing blocks any more.
+/// Grants the freed paths to every waiter that's no longer blocked.
 pub(in crate::machine) fn hand_over(step: &mut Step<'_>) -> Ruled<()> {
     if step.state.counts.lock_waiters == 0 {
         step.work.freed.clear();
@@ -59,7 +59,7 @@ pub(in crate::machine) fn hand_over(step: &mut Step<'_>) -> Ruled<()> {
             break;
         }
     }
-    // Without this record, the waiters that are left would get nothing until they ask again.
+    // Without this record, the remaining waiters would get nothing until they asked again.
     if let Some(first) = step.work.freed.front() {
         let from = String::from_utf8_lossy(&first.from).into_owned();
         let paths = step.work.freed.drain(..).map(|freed| freed.path).collect();
@@ -76,10 +76,10 @@ pub(in crate::machine) fn hand_over(step: &mut Step<'_>) -> Ruled<()> {
     Ok(())
 }
 
-/// The extra cost of an offer: it writes as much as three checks read.
+/// The extra cost of an offer, whose writes cost as much as three checks.
 const OFFER_COST: usize = 2;
 
-/// Checks the waiters that a freed path may let through. Returns where it stopped when the step has done enough.
+/// Checks the waiters that a freed path may unblock. If the step runs out of budget, returns where it stopped.
 fn pass_on(step: &mut Step<'_>, path: &LockPath, from: Vec<u8>) -> Ruled<Option<Vec<u8>>> {
     for spot in Spot::of(path, step.state.counts.subtrees > 0) {
         let mut range = spot.range(&["path"]);
@@ -111,8 +111,8 @@ fn pass_on(step: &mut Step<'_>, path: &LockPath, from: Vec<u8>) -> Ruled<Option<
     Ok(None)
 }
 
-/// Checks the waiters that may be first at one path: those that take nothing, the oldest exclusive waiter, and the
-/// shared ones before it.
+/// Checks the waiters that could be first in line for a path: those that don't take a lock, the oldest exclusive
+/// waiter, and the shared waiters ahead of it.
 fn pass_to_first(step: &mut Step<'_>, path: &str, from: &[u8]) -> Ruled<Option<Vec<u8>>> {
     let onlookers = Range::under(&["path", path, ONLOOKING]);
     let taking = onlookers.to.clone();
@@ -126,12 +126,12 @@ fn pass_to_first(step: &mut Step<'_>, path: &str, from: &[u8]) -> Ruled<Option<V
     if reached.is_some() {
         return Ok(reached);
     }
-    // The oldest exclusive waiter blocks those behind it, so they need no check, however many there are.
+    // The oldest exclusive waiter blocks everyone behind it, so they don't need checking, however many there are.
     let first = step.scan(&Range::under(&["path", path, "w"]), 1)?.pop();
     let mut before = pad(crate::time::NEVER);
     if let Some(first) = first {
         if step.work.checks_left == 0 {
-            // The requests that take nothing are done, so the next step begins after them.
+            // The requests that don't take a lock are done, so the next step starts after them.
             return Ok(Some(from.to_vec().max(taking)));
         }
         before = first.parts()[3].to_owned();
@@ -147,7 +147,7 @@ fn pass_to_first(step: &mut Step<'_>, path: &str, from: &[u8]) -> Ruled<Option<V
     )
 }
 
-/// Checks the waiters of a range in order. Returns where it stopped when the step has done enough.
+/// Checks the waiters in a range, in order. If the step runs out of budget, returns where it stopped.
 fn pass_to_all(step: &mut Step<'_>, mut range: Range) -> Ruled<Option<Vec<u8>>> {
     while range.from < range.to
         && let Some(entry) = step.scan(&range, 1)?.pop()
@@ -161,10 +161,10 @@ fn pass_to_all(step: &mut Step<'_>, mut range: Range) -> Ruled<Option<Vec<u8>>> 
     Ok(None)
 }
 
-/// Offers the lock to a waiter that nothing blocks. Removes the waiter when its session has ended.
+/// Offers the lock to a waiter if nothing blocks it, or removes the waiter if its session has ended.
 ///
-/// With `chase`, the waits of the holders that block it are checked as well: this waiter does not block them, since
-/// it waits for them. A waiter that is passed over here is found when it asks again.
+/// With `chase`, also checks the waits of the holders that block it. This waiter doesn't block those, because it's
+/// waiting for their owners. Any waiter that's skipped here is found when it asks again.
 fn pass_to(step: &mut Step<'_>, key: &str, chase: bool) -> Ruled<()> {
     step.work.checks_left = step.work.checks_left.saturating_sub(1);
     let Some(mut waiter) = step.get::<LockTicketRecord>(key)?.filter(LockTicketRecord::waits) else {
@@ -176,7 +176,7 @@ fn pass_to(step: &mut Step<'_>, key: &str, chase: bool) -> Ruled<()> {
         free(step, &waiter.paths);
         return Ok(());
     }
-    // Without the holders, one blocker is enough to know that the waiter stays.
+    // If we aren't chasing holders, one blocker is enough to know that the waiter has to keep waiting.
     let most = if chase { CONFLICTS } else { 1 };
     let found = blockers(step, &waiter, holders_and_waiters(waiter.mode), most)?;
     for blocker in found.first.iter().filter(|_| chase) {
@@ -191,7 +191,7 @@ fn pass_to(step: &mut Step<'_>, key: &str, chase: bool) -> Ruled<()> {
     }
     step.wake(key);
     let until = step.state.clock.offer_until();
-    // The answer is kept for the time of an offer. A caller that comes later looks again.
+    // Keep the result for as long as an offer lasts. A caller that comes later checks again.
     if waiter.look.is_some() {
         waiter.look = Some(Look::Free);
         waiter.deadline = Some(until);
@@ -199,7 +199,8 @@ fn pass_to(step: &mut Step<'_>, key: &str, chase: bool) -> Ruled<()> {
     }
     let mut above = Above::new(&waiter.owner);
     if above.same_lock(step, &waiter)?.is_some() || above.forbid(step, &waiter)? {
-        // The owners have got locks by other requests meanwhile. The waiter is answered when it asks again.
+        // The owners have acquired locks through other requests in the meantime. The waiter gets its reply when it asks
+        // again.
         return Ok(());
     }
     step.work.checks_left = step.work.checks_left.saturating_sub(OFFER_COST);

@@ -1,8 +1,9 @@
-//! Rules of file locks: exclusive and shared, files and subtrees, all or none, first in first out.
+//! The rules for file locks. Locks are exclusive or shared, cover files or subtrees, and are granted all or nothing, in
+//! FIFO order.
 //!
-//! Each request is checked when it is made, when something that blocked it has ended ([`handover`]), and when its caller asks
-//! again ([`confirm`]). It is granted when nothing blocks it ([`blockers`]), and refused when it waits for itself
-//! ([`deadlock`]). A waiter that asks again now and then therefore depends on no other check.
+//! A request is checked when it's made, when one of its blockers goes away ([`handover`]), and when its caller asks
+//! again ([`confirm`]). It's granted if nothing blocks it ([`blockers`]), and refused if it would wait for itself
+//! ([`deadlock`]). A waiter that polls occasionally therefore doesn't depend on any other check.
 
 mod blockers;
 mod deadlock;
@@ -42,11 +43,11 @@ pub(super) fn wait(step: &mut Step<'_>, body: WaitLock) -> Ruled<Acquire> {
     take_or_wait(step, body.into(), Some(Look::Waiting))
 }
 
-/// Grants a new request, queues it, or returns its blockers when it does not wait.
+/// Grants or queues a new request, or returns its blockers if it doesn't want to wait.
 fn take_or_wait(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>) -> Ruled<Acquire> {
     let acting = step.acting()?;
     let mut asked = LockTicketRecord {
-        // Behind all waiters, until the request gets a place of its own.
+        // Behind all waiters, until the request gets its own place in the queue.
         seq: NEVER,
         owner: owner(step, &acting.id, &acting.session, &body.lane)?,
         session: acting.id,
@@ -65,17 +66,17 @@ fn take_or_wait(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>) -> R
     let ticket = Ticket::of(&step.call.client, step.call.request);
     let in_the_way = match try_lock(step, &ticket, &asked)? {
         Ok(answer) => return Ok(answer),
-        // Nothing was found in the way, but not everything could be looked at.
+        // No blocker was found, but the search was incomplete.
         Err(in_the_way) if in_the_way.is_empty() => return Err(Policy::TooComplex.into()),
         Err(in_the_way) => in_the_way,
     };
-    // A request that does not wait closes no cycle, so it needs no search for one.
+    // A request that doesn't wait can't close a cycle, so skip the search.
     if body.wait == Some(0) {
         let conflicts = in_the_way.into_iter().map(|blocker| conflict(step, blocker)).collect();
         return Ok(Acquire::Contended { conflicts });
     }
     asked.seq = step.next_seq();
-    // Before the request is stored: this answer is no refusal, so the step commits what it has changed.
+    // Check before storing the request. This reply isn't a refusal, so the step will commit its changes.
     if let Some(cycle) = deadlock::find_cycle(step, &ticket, &asked)? {
         return Ok(Acquire::Deadlock { cycle });
     }
@@ -83,9 +84,9 @@ fn take_or_wait(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>) -> R
     queued(step, ticket, &asked, &in_the_way)
 }
 
-/// Builds the path of a session's lane. The lane of a claim is refused once the claim has ended.
+/// Builds the owner path for a session's lane. A claim's lane is refused once the claim has ended.
 pub(super) fn owner(step: &mut Step<'_>, session: &Id, record: &SessionRecord, lane: &Lane) -> Ruled<String> {
-    // The end of a claim has ended its locks. One that comes later would stay until the session ends.
+    // Ending the claim released its locks. One acquired afterwards would last until the session ends.
     if let Some((key, token)) = lane.claim() {
         let task = step
             .get::<TaskRecord>(key)?
@@ -108,8 +109,8 @@ pub(super) fn owner(step: &mut Step<'_>, session: &Id, record: &SessionRecord, l
     Ok(owner)
 }
 
-/// Grants a request when nothing blocks it. Otherwise returns some of its blockers, or none when there was too much to
-/// look at.
+/// Grants a request if nothing blocks it. Otherwise returns some of its blockers, or an empty list if there was too
+/// much to examine.
 fn try_lock(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord) -> Ruled<Result<Acquire, Vec<Blocker>>> {
     let mut above = Above::new(&asked.owner);
     let takes = asked.look.is_none();
@@ -117,7 +118,7 @@ fn try_lock(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord) -> R
     if takes && held.is_none() && above.forbid(step, asked)? {
         return Err(Policy::LockUpgrade.into());
     }
-    // Also for a lock that the owner already has: an owner below it may hold one of the paths by now.
+    // Check even if the owner already has this lock, because an owner below it may now hold one of the paths.
     let found = blockers(step, asked, holders_and_waiters(asked.mode), CONFLICTS)?;
     if !found.none {
         return Ok(Err(found.first));
@@ -136,9 +137,9 @@ fn try_lock(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord) -> R
     Ok(Ok(Acquire::Granted(granted(step, &lock, true))))
 }
 
-/// Answers a request that waits, with the earliest deadline of the request and its blockers.
+/// Builds the reply to a queued request, with the earliest deadline among the request and its blockers.
 fn queued(step: &mut Step<'_>, ticket: Ticket, asked: &LockTicketRecord, in_the_way: &[Blocker]) -> Ruled<Acquire> {
-    // No timer runs in a store. When one of these deadlines has passed, the waiter itself lets a step settle it.
+    // Backends have no timers. When one of these deadlines passes, the waiter itself triggers a step to process it.
     let mut tick_at = asked.deadline;
     for blocker in in_the_way {
         if let Blocker::Holder(_, lock) = blocker {
@@ -206,7 +207,7 @@ pub(super) fn confirm(step: &mut Step<'_>, body: ConfirmLock) -> Ruled<Acquire> 
         step.delete::<LockTicketRecord>(ticket.as_str())?;
         return Ok(Acquire::Free);
     }
-    // Without an offer, the waiter is checked anew: a wake-up may have been lost, or a cycle may have closed.
+    // Without an offer, check the waiter again, because a wake-up may have been lost or a cycle may have formed.
     let Some(id) = waiter.offered else {
         return recheck(step, ticket, &waiter);
     };
@@ -221,7 +222,7 @@ pub(super) fn confirm(step: &mut Step<'_>, body: ConfirmLock) -> Ruled<Acquire> 
     Ok(Acquire::Granted(granted(step, &lock, false)))
 }
 
-/// Checks a waiter without an offer again: its blockers may have gone, or may wait for it by now.
+/// Rechecks a waiter that has no offer. Its blockers may be gone, or may now be waiting for it.
 fn recheck(step: &mut Step<'_>, ticket: Ticket, waiter: &LockTicketRecord) -> Ruled<Acquire> {
     let in_the_way = match try_lock(step, &ticket, waiter)? {
         Ok(answer) => {
@@ -235,17 +236,17 @@ fn recheck(step: &mut Step<'_>, ticket: Ticket, waiter: &LockTicketRecord) -> Ru
             drop_ticket(step, ticket.as_str())?;
             Ok(Acquire::Deadlock { cycle })
         }
-        // A request that has become too complex to search goes on waiting: it was accepted once.
+        // A request that has become too complex to search keeps waiting, since it was already accepted.
         Ok(None) | Err(Stop::Refused(_)) => queued(step, ticket, waiter, &in_the_way),
         Err(failed) => Err(failed),
     }
 }
 
-/// Refuses a call under a lock that has ended.
+/// Refuses a call that's fenced by a lock that's no longer held.
 pub(super) fn check_fence(step: &mut Step<'_>) -> Ruled<()> {
     let Some(id) = step.call.fence else { return Ok(()) };
     let lock = step.get::<LockRecord>(&id.to_string())?;
-    // A step settles only a few due items, so a lock that is over may still be stored.
+    // A step only processes a few due items, so an expired lock may still be stored.
     if let Some(lock) = lock.filter(|l| l.offer.is_none() && l.deadline.is_none_or(|at| at > step.now))
         && step.live_session(&lock.session)?.is_some()
     {
@@ -260,7 +261,7 @@ pub(super) fn check_fence(step: &mut Step<'_>) -> Ruled<()> {
     .into())
 }
 
-/// Finds a lock by its id. One that another session holds is refused as stale.
+/// Finds a lock by its ID. If another session holds it, the request is refused as stale.
 fn owned(step: &mut Step<'_>, acting: &Acting, id: Token) -> Ruled<LockRecord> {
     let stale = |owner: Option<String>| Refusal::Stale {
         noun: Noun::Lock,
@@ -275,7 +276,7 @@ fn owned(step: &mut Step<'_>, acting: &Acting, id: Token) -> Ruled<LockRecord> {
     Ok(lock)
 }
 
-/// Finds an automatic lock by its id, whoever holds it. Only its own session may act on an explicit one.
+/// Finds an automatic lock by its ID, whoever holds it. Only the holding session may act on an explicit lock.
 fn automatic(step: &mut Step<'_>, id: Token) -> Ruled<LockRecord> {
     let lock = step.get::<LockRecord>(&id.to_string())?.ok_or_else(|| Refusal::Stale {
         noun: Noun::Lock,
@@ -313,8 +314,8 @@ pub(super) fn release(step: &mut Step<'_>, body: ReleaseLock) -> Ruled<Released>
 pub(super) fn withdraw(step: &mut Step<'_>, body: WithdrawLock) -> Ruled<Released> {
     let ticket = Ticket::of(&step.call.client, body.request);
     let mut paths = Vec::new();
-    // Either request may have been answered with a lock, or may still be on its way. It is void then, and takes nothing
-    // when it arrives.
+    // Either request may have been granted a lock, or may still be in flight. One that's in flight is voided, so it
+    // acquires nothing when it arrives.
     for request in body.confirm.into_iter().chain([body.request]) {
         if let Some(id) = lock_of(step, request)?
             && let Some(lock) = step
@@ -338,14 +339,14 @@ pub(super) fn withdraw(step: &mut Step<'_>, body: WithdrawLock) -> Ruled<Release
     Ok(Released { paths })
 }
 
-/// Finds the lock that an acquire or a confirm was answered with.
+/// Finds the lock that was granted in reply to an acquire or confirm request.
 fn lock_of(step: &mut Step<'_>, request: RequestNo) -> Ruled<Option<Token>> {
     let Some(answer) = step.answer_or_void(request)? else {
         return Ok(None);
     };
-    // The answer of another verb cannot be read as this one's, and names no lock.
+    // Another verb's reply won't decode as this type, and doesn't name a lock.
     Ok(match decode::<Answer<Acquire>>(&answer, "replay slot") {
-        // A lock that was only acquired again belongs to an earlier request, and stays.
+        // A lock that was merely reacquired belongs to an earlier request, so it's kept.
         Ok(Answer::Done {
             reply: Acquire::Granted(lock),
             ..
@@ -371,12 +372,12 @@ pub(super) fn revoke(step: &mut Step<'_>, body: RevokeLock) -> Ruled<Revoked> {
     Ok(Revoked { grants })
 }
 
-/// Ends a lock after its deadline, or an offer that was not confirmed in time.
+/// Expires a lock that's past its deadline, or an offer that wasn't confirmed in time.
 pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     let Some(mut lock) = step.get::<LockRecord>(key)? else {
         return Ok(());
     };
-    // After a switch of the engine, the waiter may still be reconnecting.
+    // After a backend switch, the waiter may still be reconnecting.
     if let Some(until) = step.prolonged(lock.offer) {
         lock.offer = Some(until);
         return step.put(key, &lock);
@@ -391,7 +392,7 @@ pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
         let first = lock.paths.first().map(LockPath::as_str).unwrap_or_default();
         notify(step, &lock.session, format!("the lock on {first}{more} has expired"))?;
     } else if let Some(mut waiter) = step.get::<LockTicketRecord>(lock.ticket.as_str())? {
-        // The waiter did not confirm in time. It goes to the end of the queue, so that others come first.
+        // The waiter didn't confirm in time, so it goes to the back of the queue.
         waiter.offered = None;
         waiter.seq = step.next_seq();
         step.put(lock.ticket.as_str(), &waiter)?;
@@ -407,7 +408,7 @@ pub(crate) fn overlapping(path: &LockPath) -> Vec<Range> {
         .collect()
 }
 
-/// Lists index ranges that have all holders of [`overlapping`], and leave out the queue of the path itself.
+/// Lists index ranges that cover all the holders in [`overlapping`], but not the path's own queue.
 pub(crate) fn overlapping_holders(path: &LockPath) -> Vec<Range> {
     let at = |path: &str| {
         let [alone, shared] = ["h", "hs"].map(|kind| Range::under(&["path", path, kind]));

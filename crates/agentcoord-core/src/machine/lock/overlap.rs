@@ -1,7 +1,7 @@
-//! Overlapping paths, found by range lookup over the index.
+//! Finds overlapping paths with range lookups on the index.
 //!
-//! A file overlaps with itself and with the subtrees above it (and with the subtree of its own name); a subtree also
-//! with everything below it. Nothing is stored for this but the entries that holders and waiters have anyway.
+//! A file overlaps itself, the subtrees above it and the subtree with the same name. A subtree also overlaps everything
+//! below it. This needs no storage beyond the entries that holders and waiters already have.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -10,20 +10,20 @@ use crate::lock::{LockMode, LockPath};
 use crate::machine::step::{Ruled, Step};
 use crate::table::{Entry, Range, pad};
 
-/// Entries read at once.
+/// The number of entries read at a time.
 pub(super) const PAGE: usize = 16;
 
 /// A place in the index that overlaps with a path.
 pub(super) enum Spot {
     /// One path.
     At(String),
-    /// All paths that begin so.
+    /// All paths with this prefix.
     Below(String),
 }
 
 impl Spot {
-    /// Lists the places that overlap with a path, in the order of the index. While no `subtrees` are held or waited
-    /// for, there are none above it.
+    /// Lists the places that overlap a path, in index order. If no `subtrees` are held or waited for, there's nothing
+    /// above it to check.
     pub(super) fn of(path: &LockPath, subtrees: bool) -> Vec<Self> {
         let text = path.as_str();
         if text.starts_with('@') {
@@ -47,7 +47,7 @@ impl Spot {
         spots
     }
 
-    /// Gives the range of the entries here, in an index with entries that begin with `prefix` and then name a path.
+    /// Returns this spot's range in an index whose entries consist of `prefix` followed by a path.
     pub(super) fn range(&self, prefix: &[&str]) -> Range {
         match self {
             Self::At(path) => Range::under(&[prefix, &[path.as_str()]].concat()),
@@ -64,7 +64,7 @@ impl Spot {
     }
 }
 
-/// Lists the kinds of index entries of holders that conflict with a mode: a shared request passes shared locks.
+/// Lists the kinds of holder entries that conflict with a mode. A shared request doesn't conflict with shared locks.
 pub(super) fn holders(mode: LockMode) -> &'static [&'static str] {
     match mode {
         LockMode::Exclusive => &["h", "hs"],
@@ -88,15 +88,15 @@ pub(super) fn holders_and_waiters(mode: LockMode) -> &'static [&'static str] {
 
 /// A walk over the entries that overlap with some paths.
 pub(super) struct Walk {
-    /// Parts before the path.
+    /// The number of parts before the path.
     before: usize,
     ranges: VecDeque<Range>,
     kinds: &'static [&'static str],
-    /// Waiters from this number on are passed over.
+    /// Waiters with this number or higher are skipped.
     seq: u64,
     page: VecDeque<Entry>,
     left: usize,
-    /// True when the walk ended before its end because it was too long.
+    /// Whether the walk stopped early because it was too long.
     pub(super) cut: bool,
 }
 
@@ -120,7 +120,7 @@ impl Walk {
             .iter()
             .flat_map(|path| Spot::of(path, subtrees))
             .map(|spot| spot.range(prefix));
-        // Paths of one request can lie in the same subtrees, which are searched once.
+        // A request's paths may share subtrees, which only need to be searched once.
         let ranges = spots.filter(|r| seen.insert((r.from.clone(), r.to.clone()))).collect();
         Self {
             before: prefix.len(),
@@ -137,7 +137,7 @@ impl Walk {
         Self { left, ..self }
     }
 
-    /// Finds the next entry of a kind that counts.
+    /// Returns the next entry of a relevant kind.
     pub(super) fn next(&mut self, step: &mut Step<'_>) -> Ruled<Option<Met>> {
         loop {
             let Some(entry) = self.page.pop_front() else {
@@ -168,10 +168,10 @@ impl Walk {
                     key: entry.key().to_owned(),
                 }));
             }
-            // Nothing of this kind counts any more at this path: on to the next.
+            // No more entries of this kind matter at this path, so move on.
             let beyond = Range::under(&parts[..self.before + 2]).to;
             self.page.retain(|e| e.0 >= beyond);
-            // Thousands of waiters may be left here. They are jumped over instead of read.
+            // There may be thousands of waiters left here, so seek past them instead of reading them.
             if self.page.is_empty()
                 && let Some(range) = self.ranges.front_mut()
                 && range.from < beyond

@@ -10,19 +10,19 @@ use crate::table::Table;
 /// The outcome of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stepped {
-    /// The encoded answer.
+    /// The encoded reply.
     pub answer: Vec<u8>,
-    /// Topics, such as tickets and approvals, that waiters must look at again now that the step is committed.
+    /// The topics, such as tickets and approvals, that waiters should check again now that the step has committed.
     pub wakes: Vec<String>,
 }
 
-/// Encodes the answer of a step once its commit sequence number is known.
+/// Encodes a step's reply once its commit sequence number is known.
 pub(crate) type EncodeAnswer = Box<dyn FnOnce(Csn) -> Result<Vec<u8>>>;
 
 impl Step<'_> {
-    /// Writes everything. Appends an event when a record other than a pulse was changed, or the request is a repeat.
+    /// Writes everything. Appends an event if any record other than a pulse changed, or if the request is a retry.
     pub(crate) fn commit(mut self, answer: EncodeAnswer) -> Ruled<Stepped> {
-        // A heartbeat changes pulses only. It may happen twice, so it needs neither an event nor a stored answer.
+        // A heartbeat only changes pulses and is safe to repeat, so it needs neither an event nor a stored reply.
         let changed = self.call.again
             || self
                 .touched
@@ -35,7 +35,7 @@ impl Step<'_> {
         if changed {
             self.remember(&answer)?;
         }
-        // Added after the answer was stored, so that replay slots stay small. A repeat reads its tasks from the store.
+        // Add the tasks after storing the reply, to keep replay slots small. A retry fetches them separately.
         if !self.claimed_tasks.is_empty() {
             let stored = |key| self.touched.get(&(Table::Task, key))?.bytes.as_deref();
             let tasks: Vec<&[u8]> = std::mem::take(&mut self.claimed_tasks)
@@ -44,7 +44,7 @@ impl Step<'_> {
                 .collect();
             answer = with_more(&answer, &encode(&self.now)?, &tasks);
         }
-        // After the last change of a record, because each can add a deadline.
+        // This has to follow the last record change, because any change can add a deadline.
         self.move_hints()?;
         let mut images = Vec::new();
         for ((table, key), touched) in self.touched.into_iter().filter(|(_, touched)| touched.is_changed()) {
@@ -52,7 +52,7 @@ impl Step<'_> {
                 Some(record) => self.rows.put(table, &key, record)?,
                 None => self.rows.delete(table, &key)?,
             }
-            // A replica needs no pulses: a failover gives every live session a new one.
+            // A replica doesn't need pulses, because a failover gives every live session a new one.
             if table != Table::Pulse {
                 images.push(Image {
                     table,

@@ -5,12 +5,12 @@ use crate::table::{Entry, Range, index};
 use crate::time::NEVER;
 
 impl Step<'_> {
-    /// Lists what is to be settled, at most `limit`: what is due by now, and then the records that may be deleted.
+    /// Lists up to `limit` items to process: those that are due, followed by records that may be deleted.
     pub(crate) fn due(&mut self, limit: usize) -> Ruled<Vec<Entry>> {
         let lease = (self.state.next_due <= self.now).then_some(self.now);
         let wall = (self.state.next_calendar <= self.wall).then_some(self.wall);
         let mut entries = Vec::new();
-        // Old idempotency keys and replay slots come last, so that they delay no lock, claim or session.
+        // Old idempotency keys and replay slots come last, so that they never delay a lock, claim or session.
         for (name, time) in [("due", lease), ("cal", wall), ("idle", lease)] {
             if let Some(time) = time {
                 entries.extend(self.scan(&index::until(name, time), limit - entries.len())?);
@@ -19,14 +19,14 @@ impl Step<'_> {
         Ok(entries)
     }
 
-    /// Checks whether an entry that was found in the index is still there. Settling one item may settle or move
-    /// another: the end of a session does so with the deadlines of its holdings. Settled twice, one lost worker would
-    /// count as two crashes.
+    /// Returns whether an entry found in the index is still there. Processing one item may resolve or move another, as
+    /// ending a session does with its holdings' deadlines. If both were processed, one lost worker would count as two
+    /// crashes.
     pub(crate) fn is_indexed(&self, entry: &Entry) -> bool {
         self.delta.get(entry).is_none_or(|sign| *sign >= 0)
     }
 
-    /// Reads the first time of an index such as `due`; [`NEVER`] when the index is empty.
+    /// Returns the earliest time in an index such as `due`, or [`NEVER`] if it's empty.
     pub(crate) fn first_time(&mut self, index: &str) -> Ruled<u64> {
         Ok(self.scan(&Range::under(&[index]), 1)?.first().map_or(NEVER, time_of))
     }
@@ -42,12 +42,12 @@ impl Step<'_> {
     }
 
     fn moved(&mut self, index: &str, hint: u64, now: u64) -> Ruled<u64> {
-        // The first entries may have been settled, so the index is read.
+        // The first entries may have been processed, so read the index.
         if hint <= now {
             return self.first_time(index);
         }
         let range = Range::under(&[index]);
-        // Before that, only a new entry matters. A hint that is too early costs one scan, and misses nothing.
+        // Until then, only a new entry matters. A hint that's too early costs one scan, but never misses anything.
         let added = self
             .delta
             .range(Entry(range.from)..Entry(range.to))

@@ -1,4 +1,4 @@
-//! The keys of records: prefixes of their ids, and the idempotency keys that callers choose.
+//! Record keys, which are prefixes of their IDs, and the idempotency keys that callers choose.
 
 use super::{Ruled, Step};
 use crate::error::{Noun, Policy, Refusal};
@@ -7,10 +7,10 @@ use crate::record::KeyRecord;
 use crate::table::Record;
 
 impl Step<'_> {
-    /// Finds a record by the first digits of its id, at least a short id long.
+    /// Finds a record by an ID prefix that's at least as long as a short ID.
     ///
-    /// A record's key is the shortest free prefix of its id, so the prefixes of the typed digits are tried from the
-    /// shortest on. Prefixes shorter than a key are for reads (see [`crate::store`]), not for steps.
+    /// A record's key is the shortest free prefix of its ID, so this tries each prefix of the typed digits, shortest
+    /// first. Prefixes shorter than a key only work in reads (see [`crate::store`]), not in steps.
     pub(crate) fn find<T: Record>(&mut self, typed: &str, id_of: impl Fn(&T) -> &Id) -> Ruled<Option<(String, T)>> {
         let typed = digits(typed);
         for length in key_lengths(typed.len()) {
@@ -23,7 +23,7 @@ impl Step<'_> {
         Ok(None)
     }
 
-    /// As [`Step::find`], but refuses when there is none.
+    /// Like [`Step::find`], but refuses the request if nothing matches.
     pub(crate) fn resolve<T: Record>(
         &mut self,
         noun: Noun,
@@ -42,7 +42,7 @@ impl Step<'_> {
             let key = &id.as_str()[..length];
             match self.get::<T>(key)? {
                 None => return Ok(key.to_owned()),
-                // Blobs are stored under the id, so two records with the same id would share them.
+                // Blobs are stored under the ID, so two records with the same ID would share them.
                 Some(record) if id_of(&record) == id => break,
                 Some(_) => {}
             }
@@ -50,7 +50,8 @@ impl Step<'_> {
         Err(Policy::IdTaken.into())
     }
 
-    /// Finds what a repeated idempotency key named the first time. With other content the key is refused.
+    /// Finds what an idempotency key referred to when it was first used. Reusing the key with different content is
+    /// refused.
     ///
     /// An expired key is free, even while its record is still stored.
     pub(crate) fn known_under(&mut self, idempotency: Option<&str>, digest: &str) -> Ruled<Option<KeyRecord>> {
@@ -93,7 +94,7 @@ fn digits(typed: &str) -> String {
         .collect()
 }
 
-/// Keys have at least a short id and at most twice as many digits.
+/// A key is at least as long as a short ID, and at most twice as long.
 fn key_lengths(digits: usize) -> std::ops::RangeInclusive<usize> {
     SHORT_ID..=digits.min(2 * SHORT_ID)
 }

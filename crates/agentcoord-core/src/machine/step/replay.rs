@@ -1,4 +1,4 @@
-//! Replay slots, which give a repeated request its original answer.
+//! Replay slots, which give a retried request its original reply.
 
 use super::{Ruled, Step};
 use crate::error::Refusal;
@@ -7,26 +7,26 @@ use crate::limits;
 use crate::record::{ClientRecord, RingRecord};
 
 impl Step<'_> {
-    /// Answers a repeated request from its replay slot; none when the request is new.
+    /// Returns a retried request's reply from its replay slot, or `None` if the request is new.
     pub(crate) fn replay(&mut self) -> Ruled<Option<Vec<u8>>> {
         let key = RingRecord::key(&self.call.client, self.call.request);
         let request = self.call.request;
         match self.get::<RingRecord>(&key)? {
-            // Void: the client has given the request up, so a late copy must not take effect.
+            // The client abandoned and voided this request, so a late copy must not take effect.
             Some(slot) if slot.request == request && slot.answer.is_empty() => Err(Refusal::TooOld { request }.into()),
-            // The stored answer belongs to another body, and the caller would take it for its own.
+            // The stored reply is for a different request body, and the caller would mistake it for its own.
             Some(slot) if slot.request == request && slot.digest != self.call.digest => {
                 Err(Refusal::Reused { request }.into())
             }
             Some(slot) if slot.request == request => Ok(Some(slot.answer)),
-            // A newer request has the slot, so nothing says whether this one has happened.
+            // A newer request has taken the slot, so there's no way to tell whether this one ran.
             Some(slot) if slot.request > request => Err(Refusal::TooOld { request }.into()),
             _ => Ok(None),
         }
     }
 
-    /// Finds the answer to another request of this client. A request that has not arrived yet is made void, so that it
-    /// does nothing when it does arrive.
+    /// Finds the reply to another of this client's requests. If that request hasn't arrived yet, voids it so that it
+    /// does nothing when it does.
     pub(crate) fn answer_or_void(&mut self, request: RequestNo) -> Ruled<Option<Vec<u8>>> {
         let key = RingRecord::key(&self.call.client, request);
         match self.get::<RingRecord>(&key)? {
@@ -46,7 +46,7 @@ impl Step<'_> {
         }
     }
 
-    /// Stores the answer in the request's replay slot, and keeps the slots of the client alive.
+    /// Stores the reply in the request's replay slot, and keeps the client's slots alive.
     pub(super) fn remember(&mut self, answer: &[u8]) -> Ruled<()> {
         let request = self.call.request;
         let slot = RingRecord {
@@ -57,7 +57,7 @@ impl Step<'_> {
         self.put(&RingRecord::key(&self.call.client, request), &slot)?;
         let client = self.call.client.as_str().to_owned();
         let expires = self.get::<ClientRecord>(&client)?.map_or(0, |c| c.expires);
-        // Prolonged by two hours at a time, so that a busy client writes this record once an hour and not with each
+        // Extend by two hours at a time, so that a busy client writes this record once an hour instead of on every
         // request.
         if expires < self.now + limits::REPLAY_TTL {
             self.put(

@@ -1,4 +1,4 @@
-//! Which sessions are live, and which one acts. The same as `lua/sessions.lua`.
+//! Which sessions are live, and which one is acting. This mirrors `lua/sessions.lua`.
 
 use super::{Ruled, Step};
 use crate::error::{Noun, Policy, Refusal};
@@ -8,7 +8,7 @@ use crate::owner::sessions;
 use crate::record::{PulseRecord, SessionRecord};
 use crate::time::LeaseMs;
 
-/// The acting session, checked to be live.
+/// The acting session, verified to be live.
 #[derive(Clone, Debug)]
 pub(crate) struct Acting {
     pub(crate) id: Id,
@@ -23,14 +23,14 @@ impl Acting {
 }
 
 impl Step<'_> {
-    /// Requires a live acting session. The call is its sign of life and its progress.
+    /// Requires a live acting session. The call counts as both a heartbeat and progress.
     pub(crate) fn acting(&mut self) -> Ruled<Acting> {
         let acting = self.live_actor()?;
         self.pulse_actor(&acting, true)?;
         Ok(acting)
     }
 
-    /// Requires a live acting session. Unlike [`Step::acting`] this is no sign of life.
+    /// Requires a live acting session. Unlike [`Step::acting`], this doesn't count as a heartbeat.
     pub(crate) fn live_actor(&mut self) -> Ruled<Acting> {
         let Actor::Session(id) = &self.call.actor else {
             return Err(Policy::NoSession.into());
@@ -42,11 +42,11 @@ impl Step<'_> {
         })
     }
 
-    /// Records a sign of life of the acting session and of the sessions above it: their agent is at work.
+    /// Records a heartbeat for the acting session and the sessions above it, since their agent is evidently working.
     pub(crate) fn pulse_actor(&mut self, acting: &Acting, progress: bool) -> Ruled<()> {
         self.pulse(&acting.id, progress)?;
         for id in acting.session.parent.iter().flat_map(|parent| sessions(parent)) {
-            // The pulse of an ended session is deleted, and must not come back.
+            // An ended session's pulse has been deleted, and must not be recreated.
             if let Some(mut pulse) = self.get::<PulseRecord>(id)? {
                 pulse.beat = self.now;
                 self.put(id, &pulse)?;
@@ -67,7 +67,7 @@ impl Step<'_> {
         self.put(session.as_str(), &pulse)
     }
 
-    /// Finds a live session. One that has outlived its time to live does not count, even when no step has ended it yet.
+    /// Finds a live session. One that has outlived its TTL doesn't count, even if no step has ended it yet.
     pub(crate) fn live_session(&mut self, id: &Id) -> Ruled<Option<SessionRecord>> {
         let Some(session) = self.get::<SessionRecord>(id.as_str())? else {
             return Ok(None);
@@ -80,7 +80,7 @@ impl Step<'_> {
         Ok(self.get::<PulseRecord>(session)?.map_or(0, |pulse| pulse.beat))
     }
 
-    /// Names the actor as records do: `agent:<name>`, `human:<name>` or `system`.
+    /// Returns the actor's name as records store it: `agent:<name>`, `human:<name>` or `system`.
     pub(crate) fn principal(&mut self) -> Ruled<String> {
         match self.call.actor.clone() {
             Actor::Session(_) => Ok(format!("agent:{}", self.acting()?.session.name)),

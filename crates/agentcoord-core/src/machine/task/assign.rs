@@ -1,4 +1,4 @@
-//! A person takes a task from its holder, and gives it to another agent or back to the queue.
+//! Lets a person take a task from its holder and give it to another agent or put it back in the queue.
 
 use super::claimed::{changed, free, holder, wrong_state};
 use super::dispatch::{ready, take, tell};
@@ -16,7 +16,7 @@ pub(in crate::machine) fn assign(step: &mut Step<'_>, body: AssignTask) -> Ruled
     };
     let person = format!("human:{person}");
     let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
-    // A pending task is in the queue already.
+    // A pending task is already in the queue.
     let may = matches!(task.status, TaskStatus::Claimed | TaskStatus::InProgress);
     if !may && (task.status != TaskStatus::Pending || body.to.is_none()) {
         let expected = if body.to.is_some() {
@@ -50,7 +50,7 @@ pub(in crate::machine) fn assign(step: &mut Step<'_>, body: AssignTask) -> Ruled
             )?;
         }
         free(step, &key, &mut task)?;
-        // The agent has not failed, so the attempt does not count.
+        // The agent didn't fail, so the attempt doesn't count.
         task.attempt = task.attempt.saturating_sub(1);
     }
     let Some((id, session)) = to else {

@@ -1,11 +1,11 @@
 //! Which ready tasks a claim takes.
 //!
-//! The best task is the oldest one of the highest priority. When others work on the files that it touches, its agent
-//! would soon wait for them, so the claim prefers one of the next tasks, whose files are free. Without such a task it
-//! takes the best one all the same.
+//! The best task is the oldest one with the highest priority. If others are working on the files that it touches, its
+//! agent would soon have to wait for them, so the claim prefers one of the next few tasks whose files are free. If
+//! there isn't one, it takes the best task anyway.
 //!
-//! A claim counts only the first task that it passes over, which costs one more record. No task starves: each is the
-//! first one day, and is taken after [`limits::PASSES`] passes.
+//! A claim only counts a skip against the first task that it skips, which costs one extra record. No task starves,
+//! because each one eventually comes first, and is taken after [`limits::PASSES`] skips.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ use crate::record::TaskRecord;
 use crate::table::{Entry, Range, unwords};
 use crate::task::TaskStatus;
 
-/// Chooses the ready tasks that a claim takes, at most `most`. They carry any of the tags and require nothing but the
+/// Chooses up to `most` ready tasks for a claim. Each has at least one of the tags and requires only these
 /// capabilities.
 pub(super) fn choose(
     step: &mut Step<'_>,
@@ -37,7 +37,7 @@ pub(super) fn choose(
         let Some(task) = step.get::<TaskRecord>(&keys[at])? else {
             break;
         };
-        // Free files are no reason to begin with less urgent work.
+        // Free files don't justify starting less urgent work.
         if *priority.get_or_insert(task.priority) != task.priority {
             break;
         }
@@ -45,8 +45,8 @@ pub(super) fn choose(
             free.push(at);
         } else {
             if passed.is_empty() {
-                // Most claims take the first task. Only one that passes it over reads more. The longer list begins with
-                // the same tasks, so the places in it stay right.
+                // Most claims take the first task, so only read more after skipping it. The longer list starts with the
+                // same tasks, so existing positions stay valid.
                 keys = match best(step, tags, capabilities, most.max(limits::TASKS_COMPARED)) {
                     Err(Stop::Refused(Refusal::Policy {
                         policy: Policy::TooComplex,
@@ -59,7 +59,7 @@ pub(super) fn choose(
         }
         at += 1;
     }
-    // Counted only when the task stays behind: with too few free ones, the claim takes it after all.
+    // Only count a skip if the task is really left behind. With too few free tasks, the claim takes it after all.
     if let Some(first) = passed.first().filter(|_| free.len() == most) {
         pass_over(step, &keys[*first])?;
     }
@@ -70,7 +70,7 @@ pub(super) fn choose(
     Ok(tasks)
 }
 
-/// Counts that a claim has preferred a younger task.
+/// Records that a claim skipped this task in favor of a newer one.
 fn pass_over(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     let Some(mut task) = step.get::<TaskRecord>(key)? else {
         return Ok(());
@@ -79,8 +79,8 @@ fn pass_over(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     step.put(key, &task)
 }
 
-/// Takes the files that a task touches for this claim, unless others work on them: they have locked them, or claimed
-/// tasks that touch them. Returns whether it did. `taken` are the paths of these tasks, read at the first use.
+/// Reserves a task's files for this claim, unless others have locked them or claimed tasks that touch them. Returns
+/// whether it did. `taken` caches those tasks' paths, and is loaded on first use.
 fn take_files(step: &mut Step<'_>, acting: &Acting, task: &TaskRecord, taken: &mut Option<Paths>) -> Ruled<bool> {
     let Some(paths) = &task.touches else { return Ok(true) };
     let taken = match taken {
@@ -97,8 +97,8 @@ fn take_files(step: &mut Step<'_>, acting: &Acting, task: &TaskRecord, taken: &m
     Ok(true)
 }
 
-/// Collects the paths of claimed tasks. A shell agent does one thing at a time, so its own tasks do not count; a
-/// process may work on all of its tasks at once.
+/// Collects the paths that claimed tasks touch. A shell agent does one thing at a time, so its own tasks don't count,
+/// whereas a process may work on all of its tasks at once.
 fn claimed_by_others(step: &mut Step<'_>, acting: &Acting) -> Ruled<Paths> {
     let mut others = Paths::default();
     let mut left = limits::CLAIMS_COMPARED;
@@ -118,7 +118,7 @@ fn claimed_by_others(step: &mut Step<'_>, acting: &Acting) -> Ruled<Paths> {
     Ok(others)
 }
 
-/// Paths that are compared with others without looking at each pair.
+/// A set of paths that can be checked for overlap without comparing every pair.
 #[derive(Default)]
 struct Paths {
     named: BTreeSet<LockPath>,
@@ -131,7 +131,7 @@ impl Paths {
         self.named.extend(paths.iter().cloned());
     }
 
-    /// Checks whether a path overlaps with any of these, as [`LockPath::overlaps`] says.
+    /// Returns whether a path overlaps any of these, as defined by [`LockPath::overlaps`].
     fn overlap(&self, path: &LockPath) -> bool {
         self.covering.contains(path) || path.covering().iter().any(|covering| self.named.contains(covering))
     }
@@ -141,15 +141,16 @@ pub(super) fn contains(sorted: &[String], word: &str) -> bool {
     sorted.binary_search_by(|other| other.as_str().cmp(word)).is_ok()
 }
 
-/// Finds the keys of the first `most` ready tasks that carry any of the tags and require nothing but the capabilities,
-/// in order.
+/// Returns, in order, the keys of the first `most` ready tasks that have at least one of the tags and require only
+/// these capabilities.
 ///
-/// Takes one seek a tag when no pending task requires anything. Otherwise takes one more for each combination of these
-/// capabilities that is required, or begins one that is. Other capabilities cost nothing. For more than one task, the
-/// rest of each combination is read with one scan, and each entry counts as a seek.
+/// This takes one seek per tag if no pending task requires anything. Otherwise it takes one more for each combination
+/// of these capabilities that some task requires, or that's a prefix of a required one. Other capabilities cost
+/// nothing. When more than one task is wanted, the rest of each combination is read in one scan, and each entry counts
+/// as a seek.
 fn best(step: &mut Step<'_>, tags: &[String], capabilities: &[String], most: usize) -> Ruled<Vec<String>> {
     let any = [String::new()];
-    // By order and key. A task with several of the tags comes once.
+    // Sorted by order and key, so a task with several of the tags only appears once.
     let mut found = BTreeSet::new();
     let mut seeks = limits::SEEKS_PER_STEP;
     for tag in if tags.is_empty() { &any } else { tags } {
@@ -169,7 +170,7 @@ fn best(step: &mut Step<'_>, tags: &[String], capabilities: &[String], most: usi
                     };
                     seeks = seeks.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
                     found.extend(rest.iter().chain([&entry]).filter_map(place));
-                    // No other combination can fit, so the search for one is spared.
+                    // No other combination can match, so don't search for one.
                     let all_fit = capabilities.is_empty() || step.state.counts.demanding == 0;
                     // U+0001 sorts after the tasks that require just this, and before those that require more.
                     (!all_fit).then(|| format!("{required}\u{1}"))
@@ -191,8 +192,8 @@ fn place(entry: &Entry) -> Option<(String, String)> {
     Some((order.to_owned(), key.to_owned()))
 }
 
-/// Skips the combinations that need the missing word at `at`. Returns where the next one that could fit begins, if any.
-/// For an agent that can do `a` and `c`, that is `a c` after `a b`.
+/// Skips the combinations that need the missing capability at `at`, and returns where the next possible match starts,
+/// if anywhere. For an agent that has `a` and `c`, `a b` leads to `a c`.
 fn leap<'a>(mut words: Vec<&'a str>, at: usize, capabilities: &'a [String]) -> Option<String> {
     words.truncate(at + 1);
     while let Some(word) = words.pop() {

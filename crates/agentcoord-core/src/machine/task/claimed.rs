@@ -1,4 +1,4 @@
-//! What the rules of claimed tasks share: which session holds a task, how its claim ends, and refusals.
+//! Helpers shared by the rules for claimed tasks: who holds a task, how its claim ends, and refusals.
 
 use crate::error::{Noun, Refusal};
 use crate::ids::Token;
@@ -7,7 +7,7 @@ use crate::machine::step::{Acting, Ruled, Step, Stop};
 use crate::record::TaskRecord;
 use crate::task::{TaskChanged, TaskStatus};
 
-/// Ends a claim, and the locks of its owner. The task keeps its place in the order.
+/// Ends a claim and releases its locks. The task keeps its place in the order.
 pub(super) fn free(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> Ruled<()> {
     if let (Some(session), Some(token)) = (task.session.take(), task.token.take()) {
         lock::end_claim(step, &session, key, token)?;
@@ -21,16 +21,16 @@ pub(super) fn free(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> Rul
     Ok(())
 }
 
-/// Finds the task, if this very claim of the acting session still holds it.
+/// Finds the task, provided that the acting session still holds it under this exact claim.
 pub(super) fn owned(step: &mut Step<'_>, typed: &str, token: Token) -> Ruled<(String, TaskRecord)> {
     let acting = step.acting()?;
     owned_by(step, &acting, typed, token)
 }
 
-/// As [`owned`], for an acting session that is known to be live. Changes nothing.
+/// Like [`owned`], but for an acting session that's known to be live. It doesn't change anything.
 pub(super) fn owned_by(step: &mut Step<'_>, acting: &Acting, typed: &str, token: Token) -> Ruled<(String, TaskRecord)> {
     let (key, task) = step.resolve::<TaskRecord>(Noun::Task, typed, |t| &t.id)?;
-    // The session alone proves nothing: it may have lost the task and claimed it again.
+    // The session alone proves nothing, because it may have lost the task and claimed it again.
     if task.token != Some(token) || task.session.as_ref() != Some(&acting.id) {
         return Err(Refusal::Stale {
             noun: Noun::Task,
@@ -43,7 +43,7 @@ pub(super) fn owned_by(step: &mut Step<'_>, acting: &Acting, typed: &str, token:
     Ok((key, task))
 }
 
-/// Names the holder of a task. A finished task keeps the name of its last holder, but has no holder.
+/// Returns the name of a task's holder. A finished task has no holder, although it keeps the last one's name.
 pub(super) fn holder(task: &TaskRecord) -> Option<String> {
     task.session.as_ref().and(task.name.clone())
 }

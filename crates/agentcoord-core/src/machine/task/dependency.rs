@@ -1,7 +1,7 @@
-//! Dependencies: a task waits until all that it depends on is completed.
+//! Dependencies: a task waits until everything that it depends on has completed.
 //!
-//! Each dependency is a record with a state that follows the state of the task that is waited for. The dependent counts
-//! those that are not done, and is released when none is left.
+//! Each dependency is a record whose state tracks the task being waited for. The dependent counts the ones that aren't
+//! done, and is unblocked when that reaches zero.
 
 use super::claimed::free;
 use super::dispatch::enqueue;
@@ -18,7 +18,7 @@ pub(super) fn link(step: &mut Step<'_>, key: &str, task: &mut TaskRecord, depend
     for id in depends_on {
         let (dependency, found) = step.resolve::<TaskRecord>(Noun::Task, id, |t| &t.id)?;
         let edge = DependencyRecord::key(&dependency, key);
-        // The list may name a task by ids of several lengths.
+        // The list may name the same task by IDs of different lengths.
         if step.get::<DependencyRecord>(&edge)?.is_none() {
             let state = DependencyState::of(found.status);
             step.put(
@@ -35,28 +35,30 @@ pub(super) fn link(step: &mut Step<'_>, key: &str, task: &mut TaskRecord, depend
     Ok(())
 }
 
-/// Updates the dependencies on a task to its present state, and releases the dependents that wait for nothing any more.
+/// Updates the dependencies on a task to match its current state, and unblocks dependents that have nothing left to
+/// wait for.
 ///
-/// A task can have any number of dependents. When one step cannot update all of them, the task is due again at once.
+/// A task can have any number of dependents. If one step can't update them all, the task becomes due again immediately.
 pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     let Some(mut task) = step.get::<TaskRecord>(key)? else {
         return Ok(());
     };
-    // Every end of a task comes here. Where no task waits for another one, it costs no search.
+    // This runs whenever a task finishes, so skip the search if no task is waiting for another.
     if step.state.counts.dependencies == 0 && task.dependents_due.is_none() {
         return Ok(());
     }
     let to = DependencyState::of(task.status);
     let mut due = None;
-    // A completed task is never redriven, so nothing leaves `Done`.
+    // A completed task is never retried, so nothing leaves `Done`.
     for from in [DependencyState::Open, DependencyState::Lost]
         .into_iter()
         .filter(|from| *from != to)
     {
-        // One more than a step can update shows whether anything is left.
+        // Scan one more than a step can update, to find out whether anything is left.
         for entry in step.scan(&index::dependents(key, from.word()), limits::WORK_PER_STEP + 1)? {
             if step.is_full() {
-                // Not earlier: the dependents of a large import must not come before locks and claims that are over.
+                // Due now and no earlier, so that a large import's dependents don't get ahead of expired locks and
+                // claims.
                 due = Some(step.now);
                 break;
             }
@@ -64,7 +66,7 @@ pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> R
         }
     }
     if due.is_some() {
-        // The leader sleeps until the next item that it knew to be due.
+        // The leader is asleep until the next deadline that it knew about.
         step.wake(LEADER);
     }
     if task.dependents_due != due {
@@ -74,7 +76,7 @@ pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> R
     Ok(())
 }
 
-/// Changes the state of a dependency, and updates its dependent.
+/// Changes a dependency's state and updates its dependent.
 fn change(step: &mut Step<'_>, edge: &str, to: DependencyState) -> Ruled<()> {
     let Some(mut dependency) = step.get::<DependencyRecord>(edge)? else {
         return Ok(());
@@ -87,7 +89,7 @@ fn change(step: &mut Step<'_>, edge: &str, to: DependencyState) -> Ruled<()> {
     };
     count(&mut task, from, -1);
     count(&mut task, to, 1);
-    // A dependent that was cancelled meanwhile stays cancelled.
+    // A dependent that was cancelled in the meantime stays cancelled.
     if task.status == TaskStatus::Blocked && task.waits_for.is_none() {
         return enqueue(step, &key, task).map(drop);
     }
@@ -110,9 +112,9 @@ pub(super) fn drop_deleted_dependencies(step: &mut Step<'_>, key: &str, task: &m
     Ok(dropped)
 }
 
-/// Adds a dependency to the counters of a task (1), or takes it out of them (-1).
+/// Adds a dependency to a task's counters (`by` is 1) or removes it (`by` is -1).
 fn count(task: &mut TaskRecord, state: DependencyState, by: i64) {
-    // A number that is zero is absent.
+    // Zero is stored as `None`.
     let adjust = |number: &mut Option<u32>| {
         *number = u32::try_from(i64::from(number.unwrap_or(0)) + by)
             .ok()
@@ -126,8 +128,7 @@ fn count(task: &mut TaskRecord, state: DependencyState, by: i64) {
     }
 }
 
-/// Brings a task to a final state. The name of its last holder stays readable, but the claim ends, and nothing more is
-/// due.
+/// Moves a task to a terminal state. Its last holder's name is kept, but the claim ends and nothing more is due.
 pub(super) fn finish(step: &mut Step<'_>, key: &str, mut task: TaskRecord, status: TaskStatus) -> Ruled<()> {
     let (name, agent) = (task.name.take(), task.agent.take());
     free(step, key, &mut task)?;
@@ -138,6 +139,6 @@ pub(super) fn finish(step: &mut Step<'_>, key: &str, mut task: TaskRecord, statu
     task.status = status;
     task.completed_at = Some(step.wall);
     step.put(key, &task)?;
-    // The dependents follow the task as it is stored.
+    // This reads the stored task, so it has to come after the write.
     update_dependents(step, key)
 }

@@ -1,13 +1,13 @@
-//! Matches tasks and claims, and lets claims confirm or return their tasks.
+//! Matches tasks with claims, and lets claims confirm or return their tasks.
 //!
-//! A pending task stands in the queue of all tasks and in that of each of its tags; a waiting claim stands in the line of
-//! each tag that it asks for, or of any task. Queues are divided by what the tasks require and lines by what the agents
-//! can do, and each part is in order, so the first of a part stands for all of it (indexes `ready` and `want`).
+//! A pending task is in the queue of all tasks and in the queue for each of its tags. A waiting claim is in the line
+//! for each tag that it asks for, or in the line for any task. Queues are partitioned by what the tasks require, and
+//! lines by the agents' capabilities. Each partition is ordered, so its first entry represents all of it (see the
+//! `ready` and `want` indexes).
 //!
-//! Ready tasks and waiting claims do not match each other. Whatever makes a task ready hands it in the same step to the
-//! longest-waiting claim that matches ([`ready`]), and a new claim takes the best ready task before it waits. When one
-//! step cannot look at all waiting claims, the task keeps the place that was reached and is due at once
-//! ([`hand_over`]).
+//! No ready task ever matches a waiting claim. Whatever makes a task ready hands it to the longest-waiting matching
+//! claim in the same step ([`ready`]), and a new claim takes the best ready task before it waits. If one step can't
+//! check all the waiting claims, the task records how far it got and becomes due immediately ([`hand_over`]).
 
 use super::choice::{choose, contains};
 use super::claimed::{expect, free, holder};
@@ -20,8 +20,8 @@ use crate::record::{TaskRecord, TaskTicketRecord};
 use crate::table::{Range, unwords};
 use crate::task::{Claim, ClaimRef, ClaimTask, ConfirmTask, NextTasks, TaskStatus, WithdrawTask, Withdrawn};
 
-/// Waiting claims look for due items in turn, so many milliseconds apart. The more claims wait, the more seldom each
-/// does.
+/// Waiting claims take turns checking for due items, this many milliseconds apart. The more claims are waiting, the
+/// less often each one checks.
 const CHECKS_APART: u64 = 10;
 
 pub(in crate::machine) fn claim(step: &mut Step<'_>, body: ClaimTask) -> Ruled<Claim> {
@@ -34,7 +34,7 @@ pub(in crate::machine) fn claim(step: &mut Step<'_>, body: ClaimTask) -> Ruled<C
 
 fn claim_named(step: &mut Step<'_>, acting: &Acting, typed: &str, wish: &ClaimTask) -> Ruled<Claim> {
     let (key, task) = step.resolve::<TaskRecord>(Noun::Task, typed, |t| &t.id)?;
-    // Before the state is checked, so that the caller learns which agent has the task.
+    // Check this before the state, so that the caller learns which agent has the task.
     if let Some(holder) = holder(&task) {
         return Err(Refusal::Held {
             noun: Noun::Task,
@@ -81,8 +81,8 @@ fn next(step: &mut Step<'_>, acting: Acting, wish: ClaimTask) -> Ruled<Claim> {
     Ok(queued(step, ticket, &waiter))
 }
 
-/// Claims the best matching tasks for a turn. A search that is too complex claims nothing, because a refusal would undo
-/// the ends of this turn.
+/// Claims the best matching tasks for a `turn` request. A search that's too complex claims nothing, because a refusal
+/// would undo the same request's completions and failures.
 pub(super) fn claim_best(step: &mut Step<'_>, acting: &Acting, wish: &NextTasks) -> Ruled<Vec<ClaimRef>> {
     let tasks = match choose(step, acting, &wish.tags, &acting.capabilities(), wish.most) {
         Err(Stop::Refused(Refusal::Policy {
@@ -97,7 +97,7 @@ pub(super) fn claim_best(step: &mut Step<'_>, acting: &Acting, wish: &NextTasks)
         .collect()
 }
 
-/// Answers a claim that waits. An overdue claim may free a task that matches.
+/// Builds the reply to a waiting claim, including when to check again, since an expired claim may free a matching task.
 fn queued(step: &Step<'_>, ticket: Ticket, waiter: &TaskTicketRecord) -> Claim {
     let pause = u64::try_from(step.state.counts.task_waiters).unwrap_or(0) * CHECKS_APART;
     let at = step
@@ -147,7 +147,7 @@ pub(super) fn take(
     task.name = Some(name.to_owned());
     task.ticket = Some(ticket);
     task.claimed_at = Some(step.wall);
-    // Note and progress are those of the last attempt.
+    // The note and progress belong to the previous attempt.
     task.note = None;
     task.percent = None;
     task.search = None;
@@ -155,7 +155,7 @@ pub(super) fn take(
     Ok(())
 }
 
-/// Stores a claimed task and returns its claim. The task comes along with the answer.
+/// Stores a claimed task and returns its claim. The task is sent along with the reply.
 fn claimed(
     step: &mut Step<'_>,
     key: String,
@@ -175,14 +175,14 @@ fn claimed(
     })
 }
 
-/// Makes a task ready. The longest-waiting claim that matches gets it at once, else it waits in its queues.
+/// Makes a task ready. It goes straight to the longest-waiting matching claim, or else waits in its queues.
 pub(super) fn ready(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> Ruled<()> {
     task.status = TaskStatus::Pending;
     task.search = None;
     hand_over(step, key, task)
 }
 
-/// A part of a line: claims of agents with the same capabilities. The first of them stands for it.
+/// A partition of a line, holding the claims of agents with the same capabilities. Its first claim represents it.
 struct Part {
     seq: String,
     ticket: String,
@@ -205,7 +205,7 @@ impl Part {
     }
 }
 
-/// Hands a pending task over, from where an earlier step has stopped.
+/// Hands over a pending task, resuming where an earlier step stopped.
 pub(super) fn hand_over(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> Ruled<()> {
     let from = task.search.take().unwrap_or_default();
     if step.state.counts.task_waiters > 0 {
@@ -225,7 +225,8 @@ pub(super) fn hand_over(step: &mut Step<'_>, key: &str, mut task: TaskRecord) ->
                 reached = None;
                 break;
             }
-            // A later step can begin at the same place again: the claims of ended sessions that were met are deleted.
+            // A later step can restart at the same position, because the ended sessions' claims seen so far have been
+            // deleted.
             if step.work.checks_left == 0 {
                 reached = Some(from);
                 break;
@@ -239,16 +240,16 @@ pub(super) fn hand_over(step: &mut Step<'_>, key: &str, mut task: TaskRecord) ->
     step.put(key, &task)
 }
 
-/// Finds the parts of the lines with claims that match a task, and where to go on when a step cannot look at all.
+/// Finds the line partitions whose claims match a task, and where to resume if the step can't check them all.
 fn parts_of_lines(step: &mut Step<'_>, task: &TaskRecord, from: &str) -> Ruled<(Vec<Part>, Option<String>)> {
     let mut parts = Vec::new();
     for tag in std::iter::once("").chain(task.tags.iter().map(String::as_str)) {
-        // One request can create a hundred tasks with the same tags. A look at each empty line for each task would use
-        // up the seeks of the step.
+        // One request can create a hundred tasks with the same tags. Checking every empty line for every task would use
+        // up the step's seeks.
         if step.work.empty_lines.contains(tag) {
             continue;
         }
-        // Every claim in a line stands in the part without capabilities, too.
+        // Every claim in a line is also in the partition without capabilities.
         let all_claims = Range::under(&["want", tag, ""]);
         let mut range = all_claims.clone();
         if !task.requires.is_empty() {
@@ -273,7 +274,7 @@ fn parts_of_lines(step: &mut Step<'_>, task: &TaskRecord, from: &str) -> Ruled<(
                 break;
             };
             let part = Range::under(&["want", tag, capabilities]);
-            // The first claim of a part has waited longest and can do the same as the others, so these need no look.
+            // A partition's first claim has waited longest and has the same capabilities as the rest, so skip those.
             range.from.clone_from(&part.to);
             let words = unwords(capabilities);
             if task.requires.iter().all(|r| words.contains(&r.as_str())) {
@@ -311,8 +312,8 @@ fn offer(
     Ok(())
 }
 
-/// Takes a claim that has not confirmed its task in time out of its lines. It joins them at the end when it asks again:
-/// a waiter that sleeps keeps no task from others.
+/// Removes a claim from its lines when it fails to confirm its task in time. It rejoins at the back when it asks again,
+/// so that a sleeping waiter can't keep tasks from others.
 pub(super) fn miss(step: &mut Step<'_>, ticket: &str) -> Ruled<()> {
     let Some(mut waiter) = step.get::<TaskTicketRecord>(ticket)? else {
         return Ok(());
@@ -342,7 +343,7 @@ pub(in crate::machine) fn confirm(step: &mut Step<'_>, body: ConfirmTask) -> Rul
     let offered = offered.filter(|(_, task)| task.ticket.as_ref() == Some(&ticket));
     let (key, mut task) = match offered {
         Some(offered) => offered,
-        // The offered task has gone elsewhere. Tasks that became ready meanwhile were not offered to this claim.
+        // The offered task went elsewhere, and tasks that became ready in the meantime weren't offered to this claim.
         None => match choose(step, &acting, &waiter.tags, &waiter.capabilities, 1)?.pop() {
             Some((key, mut task)) => {
                 take(
@@ -372,8 +373,8 @@ pub(in crate::machine) fn confirm(step: &mut Step<'_>, body: ConfirmTask) -> Rul
 pub(in crate::machine) fn withdraw(step: &mut Step<'_>, body: WithdrawTask) -> Ruled<Withdrawn> {
     let ticket = Ticket::of(&step.call.client, body.request);
     let mut back = None;
-    // Either request may have been answered with the task, or may still be on its way. It is void then, and claims
-    // nothing when it arrives.
+    // Either request may have been given the task, or may still be in flight. One that's in flight is voided, so it
+    // claims nothing when it arrives.
     for request in body.confirm.into_iter().chain([body.request]) {
         if let Some(key) = key_of(step, request)? {
             back = give_back(step, &key, &ticket)?.or(back);
@@ -388,7 +389,7 @@ pub(in crate::machine) fn withdraw(step: &mut Step<'_>, body: WithdrawTask) -> R
     Ok(Withdrawn { key: back })
 }
 
-/// Puts a task that was claimed under this ticket back into its queue, as if it had not been claimed.
+/// Puts a task that was claimed under this ticket back in its queue, as if it had never been claimed.
 fn give_back(step: &mut Step<'_>, key: &str, ticket: &Ticket) -> Ruled<Option<String>> {
     // The task may have gone to another claim since.
     let Some(mut task) = step
@@ -403,7 +404,7 @@ fn give_back(step: &mut Step<'_>, key: &str, ticket: &Ticket) -> Ruled<Option<St
     Ok(Some(key.to_owned()))
 }
 
-/// Finds the task that a request was answered with. Answers of other verbs cannot be read as those of claims.
+/// Finds the task that was claimed in reply to a request. Other verbs' replies won't decode as claims.
 fn key_of(step: &mut Step<'_>, request: RequestNo) -> Ruled<Option<String>> {
     let answer = step
         .answer_or_void(request)?
@@ -417,7 +418,7 @@ fn key_of(step: &mut Step<'_>, request: RequestNo) -> Ruled<Option<String>> {
     })
 }
 
-/// Ends the wait of a claim that has reached its deadline.
+/// Cancels a waiting claim that has reached its deadline.
 pub(in crate::machine) fn give_up(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     step.wake(key);
     drop_ticket(step, key)
@@ -427,8 +428,8 @@ pub(in crate::machine) fn drop_ticket(step: &mut Step<'_>, key: &str) -> Ruled<(
     step.delete::<TaskTicketRecord>(key)
 }
 
-/// Tells a claim that a person or another agent has taken its task. A claim that was only offered the task asks again, and
-/// keeps its place in the line.
+/// Notifies a claim that a person or another agent has taken its task. A claim that had only been offered the task asks
+/// again and keeps its place in line.
 pub(super) fn tell(step: &mut Step<'_>, ticket: Option<Ticket>, is_offer: bool) -> Ruled<()> {
     let Some(ticket) = ticket else { return Ok(()) };
     if is_offer && let Some(mut waiter) = step.get::<TaskTicketRecord>(ticket.as_str())? {
@@ -440,8 +441,8 @@ pub(super) fn tell(step: &mut Step<'_>, ticket: Option<Ticket>, is_offer: bool) 
     Ok(())
 }
 
-/// Puts a task into its place: blocked by its dependencies, scheduled for its start time or after its pause, else
-/// ready.
+/// Stores a task as blocked if it's waiting for dependencies, as scheduled if it's waiting for its start time or
+/// backoff, and otherwise as ready.
 pub(super) fn enqueue(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> Ruled<TaskStatus> {
     let too_early = task.not_before.filter(|at| *at > step.wall);
     task.retry_at = task.retry_at.filter(|at| *at > step.now && too_early.is_none());
@@ -452,7 +453,7 @@ pub(super) fn enqueue(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> R
             return Ok(TaskStatus::Pending);
         }
         (None, too_early, retry_at) => {
-            // The leader sleeps until the next item that it knew to be due.
+            // The leader is asleep until the next deadline that it knew about.
             let sooner = too_early.is_some_and(|at| at < step.state.next_calendar)
                 || retry_at.is_some_and(|at| at < step.state.next_due);
             if sooner {

@@ -25,7 +25,7 @@ pub(in crate::machine) fn edit(step: &mut Step<'_>, body: EditTask) -> Ruled<Tas
 pub(in crate::machine) fn update(step: &mut Step<'_>, body: UpdateTask) -> Ruled<TaskChanged> {
     step.principal()?;
     let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
-    // The description is stored under the id.
+    // The description is stored under the ID.
     if task.id != body.id {
         return Err(Refusal::NotFound {
             noun: Noun::Task,
@@ -44,7 +44,7 @@ pub(in crate::machine) fn update(step: &mut Step<'_>, body: UpdateTask) -> Ruled
 
 /// Points a task at the description that's stored under `name`, or at none, and deletes its old one.
 fn replace_description(step: &mut Step<'_>, task: &mut TaskRecord, name: Option<String>) {
-    // The step deletes texts after it has stored the new ones, so an unchanged text must not be deleted.
+    // A step deletes blobs after storing the new ones, so an unchanged description must not be deleted.
     if task.has_description == Some(true) && task.text != name {
         step.delete_blob("task", &task.id, task.description_name());
     }

@@ -1,4 +1,5 @@
-//! How claimed tasks end: alone, or several in one turn that also claims the next ones.
+//! Completes or fails claimed tasks, either one at a time or several in a `turn` request that also claims the next
+//! ones.
 
 use super::claimed::{changed, free, owned_by};
 use super::dependency::finish;
@@ -20,11 +21,11 @@ pub(in crate::machine) fn fail(step: &mut Step<'_>, body: FailTask) -> Ruled<Tas
     end(step, &acting, EndTask::Fail(body))?.map_err(Stop::Refused)
 }
 
-/// Ends tasks and claims the next ones. Claims nothing when every end was refused.
+/// Completes or fails tasks, and claims the next ones. If all of those were refused, it claims nothing.
 pub(in crate::machine) fn turn(step: &mut Step<'_>, body: TurnTasks) -> Ruled<Turned> {
     let acting = step.acting()?;
     let mut ends = Vec::with_capacity(body.ends.len());
-    // The blobs of the call are the results, in the order of the completions.
+    // The call's blobs are the results, in the same order as the completions.
     let mut blobs = 0;
     for one in body.ends {
         let has_blob = matches!(&one, EndTask::Complete(body) if body.has_result);
@@ -45,7 +46,8 @@ pub(in crate::machine) fn turn(step: &mut Step<'_>, body: TurnTasks) -> Ruled<Tu
     Ok(Turned { ends, claims })
 }
 
-/// Ends a claimed task. A refusal of this end alone is a value: nothing has changed by then.
+/// Completes or fails a claimed task. A refusal that only affects this task is returned as a value, since nothing has
+/// changed at that point.
 fn end(step: &mut Step<'_>, acting: &Acting, end: EndTask) -> Ruled<Result<TaskChanged, Refusal>> {
     let (key, task) = match task_to_end(step, acting, &end) {
         Ok(found) => found,
@@ -59,13 +61,13 @@ fn end(step: &mut Step<'_>, acting: &Acting, end: EndTask) -> Ruled<Result<TaskC
     Ok(Ok(changed(key, status)))
 }
 
-/// Finds the task that this end is about, if the acting session may end it. Changes nothing.
+/// Finds the task to complete or fail, provided that the acting session may do so. It doesn't change anything.
 fn task_to_end(step: &mut Step<'_>, acting: &Acting, end: &EndTask) -> Ruled<(String, TaskRecord)> {
     match end {
         EndTask::Fail(body) => owned_by(step, acting, &body.key, body.token),
         EndTask::Complete(body) => {
             let (key, task) = owned_by(step, acting, &body.key, body.token)?;
-            // The result is stored under the id.
+            // The result is stored under the ID.
             if task.id != body.id {
                 return Err(Refusal::NotFound {
                     noun: Noun::Task,
@@ -84,9 +86,9 @@ fn complete_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, body: &Co
     Ok(TaskStatus::Completed)
 }
 
-/// Lets a task rest and be tried again, if attempts are left and may help. Otherwise the failure ends it.
+/// Schedules a retry after a backoff if the failure is retryable and attempts remain. Otherwise the task is finished.
 fn fail_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, body: FailTask) -> Ruled<TaskStatus> {
-    // Before the claim ends, because the record names its agent.
+    // Do this before the claim ends, because the record names its agent.
     record_failure(step, key, &mut task, &body.reason, false)?;
     task.error = Some(body.reason);
     if body.retry && task.attempt < task.max_attempts {

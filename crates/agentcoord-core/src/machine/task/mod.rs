@@ -1,6 +1,6 @@
-//! Rules of the task queue: the life of a task. [`dispatch`] matches tasks and claims, [`choice`] finds the tasks that a
-//! claim takes, [`assign`] lets people decide about a claim, [`ends`] ends claimed tasks, [`retry`] handles lost attempts, and [`dependency`] handles tasks that wait
-//! for others.
+//! The rules for the task queue, covering a task's whole lifecycle. [`dispatch`] matches tasks with claims, [`choice`]
+//! picks the tasks that a claim takes, [`assign`] lets people reassign tasks, [`ends`] completes or fails them,
+//! [`retry`] handles lost attempts, and [`dependency`] handles tasks that wait for others.
 
 mod assign;
 mod choice;
@@ -57,7 +57,7 @@ fn create_one(step: &mut Step<'_>, new: NewTask, created_by: &str) -> Ruled<Crea
         ..new.into()
     };
     step.remember_key(idempotency, key.clone(), digest, limits::KEY_TTL)?;
-    // Before the task is stored, so that it cannot name itself: dependencies form no cycle.
+    // Link before storing the task, so that it can't depend on itself and dependencies never form a cycle.
     dependency::link(step, &key, &mut task, &depends_on)?;
     enqueue(step, &key, task)?;
     Ok(CreatedTask { key, duplicate: false })
@@ -89,7 +89,7 @@ pub(super) fn extend(step: &mut Step<'_>, body: ExtendTask) -> Ruled<TaskChanged
 pub(super) fn settle(step: &mut Step<'_>, body: SettleTask) -> Ruled<TaskChanged> {
     step.principal()?;
     let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
-    // A claimed task belongs to its agent, which completes it itself.
+    // A claimed task belongs to its agent, which has to complete it.
     if !matches!(
         task.status,
         TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending
@@ -115,7 +115,7 @@ pub(super) fn cancel(step: &mut Step<'_>, body: CancelTask) -> Ruled<TaskChanged
         Some(reason) => format!("cancelled by {by}: {reason}"),
         None => format!("cancelled by {by}"),
     });
-    // The end of the task clears both.
+    // Finishing the task clears both.
     let (ticket, offered) = (task.ticket.clone(), task.offer.is_some());
     finish(step, &key, task, TaskStatus::Cancelled)?;
     tell(step, ticket, offered)?;
@@ -125,7 +125,7 @@ pub(super) fn cancel(step: &mut Step<'_>, body: CancelTask) -> Ruled<TaskChanged
 pub(super) fn release(step: &mut Step<'_>, body: ReleaseTask) -> Ruled<TaskChanged> {
     let (key, mut task) = owned(step, &body.key, body.token)?;
     free(step, &key, &mut task)?;
-    // A worker that gives a task back has not failed, so the attempt does not count.
+    // A worker that gives a task back hasn't failed, so the attempt doesn't count.
     task.attempt = task.attempt.saturating_sub(1);
     ready(step, &key, task)?;
     Ok(changed(key, TaskStatus::Pending))
@@ -145,8 +145,8 @@ pub(super) fn snooze(step: &mut Step<'_>, body: SnoozeTask) -> Ruled<TaskChanged
     Ok(changed(key, status))
 }
 
-/// Handles a task that is due: the deadline of its claim or offer has passed, its start time has come, or it is still
-/// to be offered to further waiting claims.
+/// Handles a task that's due: its claim or offer has expired, its start time has arrived, or it still has to be offered
+/// to more waiting claims.
 pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     let Some(mut task) = step.get::<TaskRecord>(key)? else {
         return Ok(());
@@ -157,14 +157,14 @@ pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
     if task.status == TaskStatus::Scheduled {
         return enqueue(step, key, task).map(drop);
     }
-    // After a switch of the engine, the waiter may still be reconnecting.
+    // After a backend switch, the waiter may still be reconnecting.
     if let Some(until) = step.prolonged(task.offer) {
         task.offer = Some(until);
         return step.put(key, &task);
     }
     match task.ticket {
         Some(ticket) if task.offer.is_some() => miss(step, ticket.as_str())?,
-        // The holder is notified under the ticket of its claim.
+        // The holder is notified through its claim's ticket.
         Some(ticket) => step.wake(ticket.as_str()),
         None => {}
     }

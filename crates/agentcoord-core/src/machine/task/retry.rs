@@ -1,4 +1,4 @@
-//! Lost attempts, and tasks that are redriven. Each failed or lost attempt leaves a record of its reason.
+//! Lost attempts and manual retries. Each failed or lost attempt leaves a record of the reason.
 
 use super::claimed::{changed, free, wrong_state};
 use super::dependency::{drop_deleted_dependencies, finish, update_dependents};
@@ -30,11 +30,11 @@ pub(super) fn record_failure(
     step.put(&FailedAttemptRecord::key(key, number), &failed_attempt)
 }
 
-/// Handles a task that has lost its worker: it returns to its place in the queue at once, or is dead when that happened
-/// too often.
+/// Handles a task that has lost its worker. It goes straight back to its place in the queue, or becomes dead if this
+/// has happened too often.
 ///
-/// An offered task that was not confirmed has lost no worker, so this does not count as a crash. Neither does an
-/// eviction by a person, which says nothing about the task.
+/// An unconfirmed offer doesn't count as a crash, because no worker was lost. Neither does an eviction by a person,
+/// which says nothing about the task.
 pub(in crate::machine) fn crash(step: &mut Step<'_>, key: &str, why: &str, evicted: bool) -> Ruled<()> {
     let Some(mut task) = step.get::<TaskRecord>(key)? else {
         return Ok(());
@@ -43,9 +43,9 @@ pub(in crate::machine) fn crash(step: &mut Step<'_>, key: &str, why: &str, evict
         record_failure(step, key, &mut task, why, true)?;
         task.crashes += u32::from(!evicted);
     }
-    // A lost worker counts as a crash, which has a limit of its own, and not as an attempt.
+    // A lost worker counts as a crash, which has its own limit, rather than as an attempt.
     task.attempt = task.attempt.saturating_sub(1);
-    // A task that kills its workers would otherwise go from one to the next without end.
+    // Otherwise, a task that kills its workers would pass from one to the next forever.
     if task.offer.is_some() || task.crashes < limits::MAX_CRASHES {
         free(step, key, &mut task)?;
         return ready(step, key, task);
@@ -68,7 +68,7 @@ pub(in crate::machine) fn redrive(step: &mut Step<'_>, body: RedriveTask) -> Rul
     ) {
         return Err(wrong_state(&key, task.status, "failed, cancelled or dead"));
     }
-    // An ended task has no claim any more, but keeps the name of its last holder.
+    // A finished task no longer has a claim, but still has its last holder's name.
     free(step, &key, &mut task)?;
     task.attempt = 0;
     task.crashes = 0;
@@ -77,7 +77,7 @@ pub(in crate::machine) fn redrive(step: &mut Step<'_>, body: RedriveTask) -> Rul
     task.note = None;
     task.percent = None;
     let status = enqueue(step, &key, task)?;
-    // Those that had lost this dependency can wait for it again.
+    // Dependents that had lost this dependency can wait for it again.
     update_dependents(step, &key)?;
     Ok(changed(key, status))
 }
