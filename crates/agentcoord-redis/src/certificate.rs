@@ -1,5 +1,5 @@
-//! The certificate of a server: which one is accepted beside those that its authority has issued, and what to do about
-//! one that is not.
+//! Server certificates: which ones are accepted besides those issued by a trusted CA, and what to suggest when one is
+//! rejected.
 
 use std::sync::Arc;
 
@@ -8,10 +8,10 @@ use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVe
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::{CertificateError, DigitallySignedStruct, Error as TlsError, SignatureScheme};
 
-/// Accepts also a server that shows one of the authorities themselves, such as a self-signed certificate.
+/// A verifier that also accepts a server presenting one of the trusted CA certificates itself, such as a self-signed
+/// one.
 ///
-/// The owner of an authority's key can issue a certificate for any server, so it proves no more to ask whether this one
-/// is for this server.
+/// Whoever holds a CA's key can issue a certificate for any server, so checking the name would prove nothing more.
 #[derive(Debug)]
 pub(crate) struct OrAuthority {
     pub(crate) issued: Arc<WebPkiServerVerifier>,
@@ -31,7 +31,7 @@ impl ServerCertVerifier for OrAuthority {
             .issued
             .verify_server_cert(shown, intermediates, name, ocsp_response, now)
         {
-            // All other faults still count, such as a past date.
+            // Any other problem, such as an expired certificate, is still an error.
             Err(TlsError::InvalidCertificate(fault))
                 if is_for_others(&fault) && self.authorities.iter().any(|authority| authority == shown) =>
             {
@@ -64,7 +64,7 @@ impl ServerCertVerifier for OrAuthority {
     }
 }
 
-/// Returns whether a certificate is refused only because it is for other uses or names.
+/// Returns whether a certificate was rejected only because it was issued for another purpose or name.
 fn is_for_others(fault: &CertificateError) -> bool {
     matches!(
         fault,
@@ -79,18 +79,18 @@ fn cause(fault: &CertificateError) -> Option<&webpki::Error> {
     other.0.downcast_ref()
 }
 
-/// Returns why a certificate is refused, and what to do.
+/// Explains why a certificate was rejected, and how to fix it.
 pub(crate) fn refusal(fault: &CertificateError) -> String {
     match (fault, cause(fault)) {
         (CertificateError::UnknownIssuer, _) => {
-            "has a certificate of an unknown issuer: name the file of its authority with `?cacert=/path`".to_owned()
+            "has a certificate from an unknown issuer: specify the CA certificate with `?cacert=/path`".to_owned()
         }
         (_, Some(webpki::Error::CaUsedAsEndEntity)) => {
-            "has a self-signed certificate: name the file of this certificate with `?cacert=/path`".to_owned()
+            "has a self-signed certificate: trust it by passing its file as `?cacert=/path`".to_owned()
         }
         (_, Some(webpki::Error::UnsupportedCertVersion)) => {
-            "has a certificate of X.509 version 1, which names no server: issue one of version 3 for its host name, as \
-             `openssl x509 -req -extfile` does"
+            "has an X.509 version 1 certificate, which can't name a server: issue a version 3 certificate for its host \
+             name, for example with `openssl x509 -req -extfile`"
                 .to_owned()
         }
         _ => format!("has an invalid certificate: {fault}"),

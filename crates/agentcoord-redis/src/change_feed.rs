@@ -1,5 +1,5 @@
-//! Following the event log. A separate connection blocks until the log grows; events are read over the connection of
-//! the engine, which checks the epoch. Steps need no extra work for it.
+//! Follows the event log. A separate connection blocks until the log grows, and the events are then read over the
+//! backend's main connection, which checks the epoch. This adds no work to a step.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 use crate::engine::RedisEngine;
 use crate::names;
 
-/// Longest time that the server blocks a call while there are no events.
+/// How long a call blocks on the server while there are no events.
 const BLOCK: Duration = Duration::from_secs(5);
 
 /// The event log of one namespace in one epoch.
@@ -28,16 +28,16 @@ pub struct RedisFeed {
 }
 
 impl RedisFeed {
-    /// Creates the event log of an engine.
+    /// Creates a feed of `engine`'s event log.
     #[must_use]
     pub fn new(engine: Arc<RedisEngine>) -> Self {
         Self { engine }
     }
 
-    /// Starts to follow the log, with the state that a replica needs.
+    /// Starts following the log, including the state that a replica needs.
     ///
     /// # Errors
-    /// `Unavailable` when the server cannot be reached.
+    /// `Unavailable` if the server is unreachable.
     pub async fn follower(&self) -> Result<RedisFollower> {
         self.connect().await
     }
@@ -45,7 +45,7 @@ impl RedisFeed {
     #[boxed]
     async fn connect(&self) -> Result<RedisFollower> {
         let engine = Arc::clone(&self.engine);
-        // Finds the server that has the log.
+        // This locates the server that holds the log.
         engine.admit().await?;
         let (server, deadlines) = (engine.connection.server(), engine.connection.deadlines());
         let (host, port) = server.server();
@@ -59,7 +59,7 @@ impl RedisFeed {
         });
         let client = builder.build().map_err(unavailable)?;
         let connection = client.init().await.map_err(unavailable)?;
-        // The configuration of this client knows only the first 256 databases.
+        // `fred`'s configuration only supports the first 256 databases.
         if server.database() != 0 {
             let select = CustomCommand::new_static("SELECT", None, false);
             client
@@ -78,7 +78,7 @@ impl RedisFeed {
 
 fn unavailable(error: fred::error::Error) -> Error {
     Error::Unavailable {
-        reason: "the connection that waits for events broke".to_owned(),
+        reason: "lost the connection to the event log".to_owned(),
         source: Some(error.into()),
     }
 }
@@ -95,7 +95,7 @@ pub struct RedisFollower {
     engine: Arc<RedisEngine>,
     client: Client,
     connection: ConnectHandle,
-    /// The call that blocks. It outlives a caller that gives up, and then serves the next one.
+    /// The blocking call in progress. If its caller gives up, it keeps running and the next caller picks it up.
     growth: Option<JoinHandle<Result<()>>>,
 }
 
@@ -108,10 +108,10 @@ impl std::fmt::Debug for RedisFollower {
 }
 
 impl RedisFollower {
-    /// Does the same as [`Follower::next`], and returns the state after each event.
+    /// Like [`Follower::next`], but also returns the state after each event.
     ///
     /// # Errors
-    /// As [`Follower::next`].
+    /// Same as [`Follower::next`].
     pub async fn log(&mut self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
         let logged = self.engine.log(after, limit).await?;
         if !logged.is_empty() {
@@ -129,9 +129,9 @@ impl RedisFollower {
             let deadline = BLOCK + self.engine.connection.deadlines().call;
             tokio::spawn(async move {
                 let block = BLOCK.as_millis() as u64;
-                // Only tells that there are events. They are read over the other connection, which checks the epoch.
+                // This only signals new events. They're read over the main connection, which checks the epoch.
                 let grown = client.xread::<fred::types::Value, _, _>(Some(1), Some(block), events, after.to_string());
-                // Without an answer in time, the next read finds out whether the server is there.
+                // If this times out, the next read will find out whether the server is still up.
                 tokio::time::timeout(deadline, grown)
                     .await
                     .map_or(Ok(()), |grown| grown.map(drop).map_err(unavailable))

@@ -1,7 +1,7 @@
-//! The server's address, and the deadlines.
+//! The server's address and timeouts.
 //!
-//! The two client crates read different URL dialects; [`RedisUrl`] reads one and builds both configurations. `Debug`
-//! and `Display` never show a password.
+//! The two client crates accept different URL dialects, so [`RedisUrl`] parses the URL once and builds both
+//! configurations. `Debug` and `Display` never show a password.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -16,15 +16,15 @@ use url::Url;
 use crate::error::Fault;
 use crate::tls::{Certificates, PARAMETERS};
 
-/// The address of a Redis or Valkey server: `redis://`, `rediss://` or `unix://`, or that of its sentinels.
+/// The address of a Redis or Valkey server (`redis://`, `rediss://` or `unix://`), or of its sentinels.
 #[derive(Clone)]
 pub struct RedisUrl {
     info: ConnectionInfo,
-    /// None without TLS.
+    /// `None` without TLS.
     certificates: Option<Certificates>,
     sentinels: Option<Sentinels>,
     namespace: Option<String>,
-    /// The URL without its login.
+    /// The URL without its credentials.
     shown: String,
 }
 
@@ -32,22 +32,22 @@ pub struct RedisUrl {
 #[derive(Clone)]
 struct Sentinels {
     all: Vec<RedisUrl>,
-    /// The name under which they know the server.
+    /// The primary's name in the sentinels' configuration.
     primary: String,
 }
 
-/// The accepted forms, for messages.
+/// The accepted URL forms, for error messages.
 const FORMS: &str = "redis://[user:password@]host[:port][/db], rediss://..., unix:///path/to/socket or \
                      redis+sentinel://[user:password@]host[:port],host[:port]/name-of-the-primary[/db]";
 const SENTINEL_PORT: &str = ":26379";
-/// The characters that end a login when they are not encoded, for messages.
+/// The hint about characters that must be percent-encoded in credentials.
 const ENCODED: &str = "in the user and password, write / as %2F, # as %23, ? as %3F and % as %25";
 
 impl RedisUrl {
-    /// Reads a URL, and opens no connection.
+    /// Parses a URL without connecting to it.
     ///
     /// # Errors
-    /// `Invalid` when it is not one of the accepted forms; the message does not repeat a password.
+    /// `Invalid` if the URL isn't in one of the accepted forms. The message never includes the password.
     pub fn parse(text: &str) -> Result<Self> {
         let text = text.trim();
         let url = match text.split_once("+sentinel://") {
@@ -64,7 +64,7 @@ impl RedisUrl {
         })
     }
 
-    /// Reads the URL of one server; returns none for another form.
+    /// Parses the URL of a single server. Returns `None` for any other form.
     fn of_server(text: &str) -> Result<Option<Self>> {
         let Some(mut url) = redis::parse_redis_url(text) else {
             return Ok(None);
@@ -78,7 +78,7 @@ impl RedisUrl {
         let Ok(info) = url.clone().into_connection_info() else {
             return Ok(None);
         };
-        // RESP3 notifies a client that its connection is closed, before the client sends anything.
+        // With RESP3, a client learns that its connection has closed without having to send anything.
         let settings = info.redis_settings().clone().set_protocol(ProtocolVersion::RESP3);
         let info = info.set_redis_settings(settings);
         let db = info.redis_settings().db();
@@ -104,7 +104,7 @@ impl RedisUrl {
         }))
     }
 
-    /// Reads the part of a URL that follows `redis+sentinel://`; returns none for another form.
+    /// Parses what follows `redis+sentinel://` in a URL. Returns `None` if it's malformed.
     fn of_sentinels(scheme: &str, rest: &str) -> Result<Option<Self>> {
         let Some((authority, path)) = rest.split_once('/') else {
             return Ok(None);
@@ -130,7 +130,7 @@ impl RedisUrl {
             return Ok(None);
         };
         let addresses: Vec<String> = all.iter().map(|url| address(url.server().0, url.server().1)).collect();
-        // The path and the files are the same for all.
+        // Every sentinel has the same path and certificate files.
         let after = first
             .shown
             .split_once("://")
@@ -150,9 +150,9 @@ impl RedisUrl {
         }))
     }
 
-    /// Returns the URL of another server that is reached in the same way.
+    /// Returns the URL of another server, with the same credentials and options.
     pub(crate) fn at(&self, host: &str, port: u16) -> Self {
-        // A node of a cluster that does not know its own address names none.
+        // A cluster node that doesn't know its own address reports an empty host.
         let host = if host.is_empty() { self.server().0 } else { host };
         let info = self.info.clone().set_addr(ConnectionAddr::Tcp(host.to_owned(), port));
         let shown = format!("{}://{}", scheme(self.certificates.is_some()), address(host, port));
@@ -164,7 +164,7 @@ impl RedisUrl {
         }
     }
 
-    /// Returns the URL without user, password and database.
+    /// Returns the URL without the user, password and database.
     pub(crate) fn without_login(&self) -> Self {
         let settings = RedisConnectionInfo::default().set_protocol(ProtocolVersion::RESP3);
         Self {
@@ -173,32 +173,32 @@ impl RedisUrl {
         }
     }
 
-    /// Returns the sentinels, and the name of their primary; none for the address of a server.
+    /// Returns the sentinels and their primary's name, or `None` if the URL points directly at a server.
     pub(crate) fn sentinels(&self) -> Option<(Vec<Self>, &str)> {
         self.sentinels
             .as_ref()
             .map(|sentinels| (sentinels.all.clone(), sentinels.primary.as_str()))
     }
 
-    /// Returns whether this is the address of the server, in contrast to that of its sentinels.
+    /// Returns whether the URL points directly at the server rather than at its sentinels.
     #[must_use]
     pub fn names_the_server(&self) -> bool {
         self.sentinels.is_none()
     }
 
-    /// Returns the namespace that the URL names, as in `redis://host/0?namespace=shop`.
+    /// Returns the namespace given in the URL, as in `redis://host/0?namespace=shop`.
     #[must_use]
     pub fn namespace(&self) -> Option<&str> {
         self.namespace.as_deref()
     }
 
-    /// Returns whether the server listens on this machine: at a socket or a loopback address.
+    /// Returns whether the server is on this machine, at a Unix socket or a loopback address.
     #[must_use]
     pub fn is_local(&self) -> bool {
         let (host, _) = self.server();
         let is_loopback = |ip: IpAddr| ip.is_loopback();
         let is_here = host.is_empty() || host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(is_loopback);
-        // Sentinels of this machine can name a server of another one.
+        // Local sentinels may point to a remote server.
         is_here && self.sentinels.is_none()
     }
 
@@ -206,7 +206,7 @@ impl RedisUrl {
         &self.info
     }
 
-    /// Returns host and port of the server; empty for a socket.
+    /// Returns the server's host and port. The host is empty for a Unix socket.
     pub(crate) fn server(&self) -> (&str, u16) {
         match self.info.addr() {
             ConnectionAddr::Tcp(host, port) => (host, *port),
@@ -218,12 +218,13 @@ impl RedisUrl {
         self.certificates.as_ref()
     }
 
-    /// Returns the configuration for the crate `fred`, without the database: the crate knows only the first 256. Its
-    /// calls block a connection of their own. It finds the server at this address, or else by name.
+    /// Returns the configuration for `fred`, which makes the blocking calls on a dedicated connection. It connects to
+    /// `address` if one is given, and otherwise resolves the host name. The database is left out, because `fred` only
+    /// supports the first 256.
     pub(crate) fn for_blocking_calls(&self, address: Option<IpAddr>) -> Result<FredConfig, Fault> {
         let settings = self.info.redis_settings();
         let server = match (self.info.addr(), self.server()) {
-            // Elsewhere, the crate `redis` refuses such a URL.
+            // On other platforms, the `redis` crate rejects such a URL.
             #[cfg(unix)]
             (ConnectionAddr::Unix(path), _) => ServerConfig::Unix { path: path.clone() },
             (_, (host, port)) => {
@@ -249,8 +250,8 @@ impl RedisUrl {
     }
 }
 
-/// Returns whether the login of a URL has a character that ends it, so that a part of the password was read as the
-/// port.
+/// Returns whether an unencoded character cut the URL's credentials short, so that part of the password was parsed as
+/// the port.
 fn is_cut_login(url: &Url) -> bool {
     let in_query = url.query_pairs().any(|(name, _)| name.contains('@'));
     in_query
@@ -271,7 +272,7 @@ fn address(host: &str, port: u16) -> String {
     }
 }
 
-/// Returns the query of a URL with the names of certificate files only.
+/// Returns the URL's query string, keeping only the certificate file parameters.
 fn files(url: &Url) -> String {
     let is_file = |part: &&str| PARAMETERS.iter().any(|name| part.split('=').next() == Some(name));
     let files: Vec<&str> = url.query().unwrap_or_default().split('&').filter(is_file).collect();
@@ -294,12 +295,13 @@ impl fmt::Debug for RedisUrl {
     }
 }
 
-/// Longest waits for the server.
+/// Timeouts for talking to the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deadlines {
-    /// For a connection to open, which takes two to four round trips, and for each call that looks at the server.
+    /// The timeout for opening a connection, which takes two to four round trips, and for each call that inspects the
+    /// server.
     pub connect: Duration,
-    /// For the answer to one call.
+    /// The timeout for the reply to a single call.
     pub call: Duration,
 }
 

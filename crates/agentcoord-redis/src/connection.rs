@@ -1,6 +1,6 @@
-//! One multiplexed connection. It is checked (admitted) before its first operation, and replaced when it breaks.
+//! A multiplexed connection that's checked ("admitted") before its first operation and replaced when it breaks.
 //!
-//! The client's own reconnect is not used, because it would skip the admission. No command is sent twice.
+//! The client's built-in reconnect would skip the admission check, so it isn't used. No command is ever sent twice.
 
 use std::sync::Arc;
 
@@ -20,45 +20,45 @@ use crate::risk::Risk;
 use crate::wakes::Channels;
 use crate::wire::{Live, REFERRALS, convert, in_time, open};
 
-/// Properties that a server must have before any operation is sent to it.
+/// What a server must match before any operation is sent to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Admission {
-    /// Id of the server's run. A server that was restarted, perhaps with older data, has another one.
+    /// The server's run ID. It changes when the server restarts, possibly with older data.
     pub run_id: String,
-    /// Id of the namespace's founding.
+    /// The random ID that the namespace was given when it was created.
     pub instance: String,
     /// The epoch.
     pub epoch: Epoch,
-    /// The generation of keys that is valid.
+    /// The active generation of keys.
     pub generation: String,
     /// The state directory that owns the namespace.
     pub owner: String,
 }
 
 impl Admission {
-    /// Returns why a server does not have these properties; none when it has them.
+    /// Returns why a server doesn't match, or `None` if it does.
     fn refuses(&self, url: &RedisUrl, server_info: &ServerInfo) -> Option<Fault> {
         let refuse = |reason: String| Some(Fault::Unconnected(format!("{url} {reason}"), None));
         if server_info.role != Role::Primary {
-            return refuse("is a replica: use the address of the primary".to_owned());
+            return refuse("is a replica: use the primary's address".to_owned());
         }
         let Some(meta) = &server_info.meta else {
-            return refuse("does not have this namespace: its data was lost, or this is another server".to_owned());
+            return refuse("does not have this namespace: its data was lost, or this is a different server".to_owned());
         };
         if meta.schema > SCHEMA_AFTER_FIRST {
             return refuse(format!(
-                "has data of a newer version (schema {}): upgrade agentcoord",
+                "has data from a newer version (schema {}): upgrade agentcoord",
                 meta.schema
             ));
         }
         if meta.instance != self.instance || meta.generation != self.generation || meta.owner != self.owner {
-            return refuse("has another namespace of this name: check the URL and the namespace".to_owned());
+            return refuse("has a different namespace with the same name: check the URL and the namespace".to_owned());
         }
         if meta.epoch != self.epoch || meta.closed {
             let closed = if meta.closed { ", closed" } else { "" };
             return Some(Fault::Fenced(format!("{url} is in epoch {}{closed}", meta.epoch)));
         }
-        // After a restart, the reasons above say more, such as that the data are lost.
+        // Checked last, because after a restart the reasons above, such as lost data, are more informative.
         if server_info.run_id != self.run_id {
             return refuse("was restarted or replaced since this epoch began: a new epoch is needed".to_owned());
         }
@@ -66,22 +66,22 @@ impl Admission {
     }
 }
 
-/// An open connection. Once it is admitted, the risks of its server are known.
+/// An open connection. Its server's risky settings are known once it has been admitted.
 #[derive(Clone)]
 struct Link {
     live: Live,
     admitted: Arc<OnceCell<Vec<Risk>>>,
 }
 
-/// The connection of one engine.
+/// The backend's connection to Redis.
 pub(crate) struct Connection {
     url: RedisUrl,
     keys: Keys,
     admission: Admission,
     deadlines: Deadlines,
-    /// Concurrent callers open only one connection.
+    /// Shared, so that concurrent callers open only one connection.
     link: Mutex<Arc<OnceCell<Link>>>,
-    /// The node of a cluster to which another one has referred, for the next connection.
+    /// The cluster node that we were redirected to, used for the next connection.
     node: Mutex<Option<RedisUrl>>,
     channels: Channels,
 }
@@ -116,7 +116,7 @@ impl Connection {
         }
     }
 
-    /// Returns the address of the server to which the last connection was opened.
+    /// Returns the address of the most recently connected server.
     pub(crate) fn server(&self) -> RedisUrl {
         let link = self.link.lock();
         link.get()
@@ -141,13 +141,13 @@ impl Connection {
 
     #[boxed]
     pub(crate) async fn call(&self, command: &Cmd) -> Result<Value, Fault> {
-        // Unlike a read, a mutation must not reach a server before the admission: a wrong one would run it.
+        // Unlike a read, a mutation has to wait for the admission check, or the wrong server might run it.
         let live = self.admit().await?;
         live.judge(live.call(command).await)
     }
 
-    /// Sends the commands of a read at once and reads their answers. The first reads travel together with the
-    /// admission, which saves a round trip; their answers count only after it.
+    /// Sends a read's commands in one pipeline and returns the replies. On a new connection they go out along with the
+    /// admission check, which saves a round trip, and the replies are only used if the check passes.
     #[boxed]
     pub(crate) async fn read(&self, pipe: &redis::Pipeline) -> Result<Vec<Value>, Fault> {
         let send = |live: Live| async move { live.send_pipeline(pipe, self.deadlines.call).await.and_then(convert) };
@@ -155,10 +155,10 @@ impl Connection {
         live.judge(answer)
     }
 
-    /// Subscribes to a channel over this connection, and over each one that replaces it.
+    /// Subscribes to a channel on this connection and on any that replaces it.
     #[boxed]
     pub(crate) async fn subscribe(&self, channel: String) -> Result<(), Fault> {
-        // First, because the connection may be replaced at any time.
+        // Record the channel first, because the connection may be replaced at any time.
         self.channels.add(&channel);
         let live = self.admit().await?;
         live.judge(self.listen(&live, &[channel]).await)
@@ -171,13 +171,13 @@ impl Connection {
         live.judge(answer)
     }
 
-    /// Connects, unless there is an admitted connection.
+    /// Connects, unless there's already an admitted connection.
     #[boxed]
     pub(crate) async fn admit(&self) -> Result<Live, Fault> {
         Ok(self.admitted(|_| async {}).await?.0)
     }
 
-    /// Returns the admitted connection, and the result of an exchange that may run before the admission is over.
+    /// Returns the admitted connection and the result of `exchange`, which may run before the admission check finishes.
     async fn admitted<T, F: Future<Output = T>>(&self, exchange: impl Fn(Live) -> F) -> Result<(Live, T), Fault> {
         let mut referrals = 0;
         loop {
@@ -186,7 +186,7 @@ impl Connection {
             let Err(fault) = admitted else {
                 return Ok((link.live, result));
             };
-            // The next call connects anew, and may find another primary.
+            // The next call will reconnect, and may find a different primary.
             link.live.give_up();
             let Some(node) = link.live.other_node(&fault).filter(|_| referrals < REFERRALS) else {
                 return Err(self.unconnected(fault));
@@ -196,7 +196,7 @@ impl Connection {
         }
     }
 
-    /// Returns the open connection; opens a new one when there is none or it is broken.
+    /// Returns the open connection, or opens a new one if it's missing or broken.
     #[boxed]
     async fn link(&self) -> Result<Link, Fault> {
         let link = {
@@ -207,7 +207,7 @@ impl Connection {
             Arc::clone(&link)
         };
         let connect = || async {
-            // For one connection only, because the cluster may move the keys again.
+            // Follow a redirect for one connection only, because the cluster may move the keys again.
             let node = self.node.lock().take();
             let live = open(&self.url, node.as_ref(), self.deadlines, self.channels.sink()).await?;
             Ok(Link {
@@ -228,13 +228,14 @@ impl Connection {
             if let Some(refusal) = self.admission.refuses(&live.server, &server_info) {
                 return Err(refusal);
             }
-            // After the checks of the server, because a wrong server refuses commands for reasons of its own.
+            // Report this after checking the server, because the wrong server may refuse commands for unrelated
+            // reasons.
             permitted?;
             if state?.is_some_and(|state| formats::is_earlier(&state)) {
                 let reason = format!("{} has this workspace in the format of an earlier version", live.server);
                 return Err(Fault::Fenced(reason));
             }
-            // The server keeps no wake-ups for a client that is away, so all waiters look again.
+            // The server doesn't keep wake-ups for a disconnected client, so every waiter has to check again.
             let channels = self.channels.known();
             if !channels.is_empty() {
                 self.listen(live, &channels).await?;
@@ -246,24 +247,24 @@ impl Connection {
         link.admitted.get_or_try_init(check).await.map(drop)
     }
 
-    /// Waits until subscriptions are active. Without the permission there are no wake-ups, and waiting callers notice
-    /// changes at their next check.
+    /// Subscribes to `channels` and waits for confirmation. If the user isn't allowed to subscribe, there are no
+    /// wake-ups, and waiters notice changes the next time they poll.
     #[boxed]
     async fn listen(&self, live: &Live, channels: &[String]) -> Result<(), Fault> {
         let mut connection = live.connection.clone();
         match in_time(self.deadlines.call, connection.subscribe(channels)).await {
             Err(fault @ Fault::Unusable { policy: LOGIN, .. }) => {
-                tracing::debug!(%fault, "there will be no wake-ups");
+                tracing::debug!(%fault, "could not subscribe to wake-ups");
                 Ok(())
             }
             answer => answer,
         }
     }
 
-    /// Returns the fault of a connection over which only queries were sent.
+    /// Converts a fault on a connection that has only carried queries.
     fn unconnected(&self, fault: Fault) -> Fault {
         match fault {
-            // Nothing was sent that changes data, so the outcome is known.
+            // Nothing that changes data was sent, so the outcome is known.
             Fault::Lost(reason, source) => {
                 Fault::Unconnected(format!("no connection to {}: {reason}", self.url), source)
             }
@@ -275,8 +276,8 @@ impl Connection {
         live.look(redis::cmd("HGET").arg(self.keys.hot()).arg(STATE)).await
     }
 
-    /// Checks that the user may run every command of a step, because a script that is stopped half-way keeps its
-    /// writes.
+    /// Checks that the user may run every command that a step needs, because a script that fails halfway isn't rolled
+    /// back.
     async fn probe(&self, live: &Live) -> Result<(), Fault> {
         let mut command = redis::cmd("EVAL");
         command
@@ -287,14 +288,15 @@ impl Connection {
         let mut forbidden: Vec<String> = live.look(&command).await?;
         if let Some(at) = forbidden.iter().position(|c| c == "publish") {
             forbidden.remove(at);
-            tracing::warn!(url = %self.url, "this Redis user must not publish, so waiting clients notice changes late");
+            tracing::warn!(url = %self.url, "this Redis user can't publish, so waiters will be slow to notice changes");
         }
         if forbidden.is_empty() {
             return Ok(());
         }
         let (url, commands) = (&self.url, forbidden.join(", "));
         Err(Fault::login(format!(
-            "the Redis user at {url} must not run {commands} on the keys of agentcoord; docs/guides/redis.md lists the permissions"
+            "the Redis user at {url} is not allowed to run {commands} on agentcoord's keys; docs/guides/redis.md \
+             lists the required permissions"
         )))
     }
 }

@@ -1,4 +1,4 @@
-//! The engine on Redis: a step is one script call, a read is one round trip.
+//! The Redis backend. A step is one script call, and a read is one round trip.
 
 use std::sync::Arc;
 
@@ -21,12 +21,12 @@ use crate::keys::{FENCE_FIELDS, FREEZE_WALL, Keys, STATE};
 use crate::log_reader;
 use crate::risk::Risk;
 
-/// The engine of one namespace in one epoch. It connects at the first call.
+/// The Redis backend for one namespace in one epoch. It connects on first use.
 pub struct RedisEngine {
     pub(crate) connection: Connection,
     pub(crate) keys: Keys,
     clock: Arc<dyn Clock>,
-    /// Id of the connection, for scripts: answers over one connection arrive in order.
+    /// Identifies the connection to the scripts, which rely on a connection's replies arriving in order.
     link: String,
 }
 
@@ -39,11 +39,11 @@ impl std::fmt::Debug for RedisEngine {
 }
 
 impl RedisEngine {
-    /// Creates an engine for the server and namespace of `admission`. `clock` gives the boot clock; the wall clock is
-    /// the server's.
+    /// Creates a backend for the server and namespace that `admission` describes. `clock` provides the boot clock,
+    /// while wall-clock time comes from the server.
     ///
     /// # Errors
-    /// `Invalid` for an invalid name of a namespace. The connection is opened later.
+    /// `Invalid` if the namespace name is invalid. This doesn't connect yet.
     pub fn new(
         url: RedisUrl,
         namespace: &str,
@@ -53,7 +53,7 @@ impl RedisEngine {
     ) -> Result<Self> {
         let keys = Keys::new(namespace, &admission.generation)?;
         let connection = Connection::new(url, keys.clone(), admission, deadlines);
-        // Scripts remember which events they have sent over a link, so each engine has an id of its own.
+        // Scripts remember which events they've sent over a link, so each instance needs its own ID.
         Ok(Self {
             connection,
             keys,
@@ -62,7 +62,7 @@ impl RedisEngine {
         })
     }
 
-    /// Sets where the wake-ups go. They arrive over the connection of the commands.
+    /// Sets where wake-ups are delivered. They arrive on the same connection that carries commands.
     #[must_use]
     pub fn waking(self, sink: WakeSink) -> Self {
         Self {
@@ -74,20 +74,20 @@ impl RedisEngine {
     /// Connects and checks that the server is the one that `admission` describes.
     ///
     /// # Errors
-    /// `Unavailable` when the server cannot be reached or is another one; `Fenced` when the namespace is in another
-    /// epoch.
+    /// `Unavailable` if the server is unreachable or isn't the expected one, and `Fenced` if the namespace is in a
+    /// different epoch.
     pub async fn admit(&self) -> Result<()> {
         self.connection.admit().await.map(drop).map_err(self.read_error())
     }
 
-    /// Returns the settings with which the admitted server loses acknowledged changes.
+    /// Returns the admitted server's settings that can make it lose acknowledged changes.
     #[must_use]
     pub fn risks(&self) -> Vec<Risk> {
         self.connection.risks()
     }
 
-    /// Returns the function call of a step. `known` is the last event that the caller's host knows. With a link, the
-    /// answer brings the later events.
+    /// Builds the `FCALL` command for a step. `known` is the last event that the caller's machine has. If `link` isn't
+    /// empty, the reply includes the events after it.
     fn command(&self, script: &Script, call: &Call, known: Option<Csn>, link: &str) -> Cmd {
         let reading = self.clock.read();
         let (actor, actor_name) = match &call.actor {
@@ -123,10 +123,10 @@ impl RedisEngine {
     async fn run(&self, script: &Script, call: &Call, known: Option<Csn>, link: &str) -> Result<Value, Fault> {
         let command = self.command(script, call, known, link);
         match self.connection.call(&command).await {
-            // The server does not have the library, so it has run nothing.
+            // The server doesn't have the library yet, so nothing has run.
             Err(Fault::Server(reason)) if reason.contains("Function not found") => {
-                // Replacing is safe: the name of the library has a digest of its text, so this changes no other
-                // version.
+                // Replacing is safe: the library's name includes a digest of its source, so other versions aren't
+                // affected.
                 let mut load = redis::cmd("FUNCTION");
                 load.arg("LOAD").arg("REPLACE").arg(&library().source);
                 self.connection.call(&load).await?;
@@ -136,21 +136,21 @@ impl RedisEngine {
         }
     }
 
-    /// Does the same as [`Engine::step`], and returns the events after `known` that the answer may depend on.
+    /// Like [`Engine::step`], but also returns the events after `known` that the reply may depend on.
     ///
     /// # Errors
-    /// As [`Engine::step`].
+    /// Same as [`Engine::step`].
     ///
     /// # Cancel safety
-    /// Dropping the future leaves the outcome unknown. This engine does not return the events of the lost answer again.
+    /// Dropping the future leaves the outcome unknown, and the events in the lost reply won't be returned again.
     pub async fn step_with_log(&self, call: &Call, known: Csn) -> Result<Stepped> {
         self.step_after(call, Some(known), &self.link).await
     }
 
-    /// Does the same as [`Engine::step`], unless the server lacks an event that the caller's host knows.
+    /// Like [`Engine::step`], but does nothing if the server is missing an event that the caller's machine has.
     ///
     /// # Errors
-    /// As [`Engine::step`].
+    /// Same as [`Engine::step`].
     ///
     /// # Cancel safety
     /// Dropping the future leaves the outcome unknown.
@@ -169,7 +169,7 @@ impl RedisEngine {
         if let Some((after, events)) = log {
             return Ok(Stepped::Done(WithLog { answer, after, events }));
         }
-        // Each answer would otherwise be decoded only to find out whether it is one of these two.
+        // Compare prefixes, to avoid decoding every reply just to rule out these two cases.
         if answer.starts_with(FENCED) {
             let FencedAnswer { fenced } = decode(&answer, call.verb)?;
             if fenced.lost {
@@ -192,14 +192,14 @@ impl RedisEngine {
         move |fault| fault.of_read(epoch)
     }
 
-    /// Runs a read, and returns with it the events after `known` that the answer may depend on.
+    /// Runs a read, and also returns the events after `known` that the result may depend on.
     ///
-    /// Checks after the read that the namespace is still the admitted one. Without this check, a server that has lost
-    /// its data would answer over an open connection that nothing exists.
+    /// Afterwards, checks that the namespace is still the one that was admitted. Otherwise, a server that lost its data
+    /// while the connection stayed open would simply report that nothing exists.
     #[boxed]
     async fn read<T: FromRedisValue>(&self, mut pipe: Pipeline, known: Option<Csn>) -> Result<WithLog<T>, Fault> {
-        // Other clients can write between the commands of a pipeline. After the read, the meta record shows a flush
-        // that the read has met, and the log has every event that the read may reflect.
+        // Other clients can write between the commands of a pipeline, so these go last. That way the meta record
+        // reveals any flush that affected the read, and the log has every event that the read may reflect.
         pipe.cmd("HMGET").arg(self.keys.meta()).arg(&FENCE_FIELDS);
         if let Some(after) = known {
             log_reader::add_read(&mut pipe, &self.keys, after, log_reader::PAGE);
@@ -220,7 +220,7 @@ impl RedisEngine {
         })
     }
 
-    /// Fails when the data were read from another epoch or instance.
+    /// Fails if the data came from a different epoch or instance.
     fn check(&self, (epoch, instance, closed): (Option<u64>, Option<String>, Option<String>)) -> Result<(), Fault> {
         let admission = self.connection.admission();
         let found = Found {
@@ -237,7 +237,7 @@ impl RedisEngine {
         }
     }
 
-    /// Reads string keys. Uses GET, because MGET treats a key of another type as absent.
+    /// Reads string keys. Uses GET, because MGET treats a key of the wrong type as missing.
     #[boxed]
     async fn strings(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
         if names.is_empty() {
@@ -256,10 +256,10 @@ impl RedisEngine {
         })
     }
 
-    /// Does the same as [`Engine::fetch`], and returns the events after `known`.
+    /// Like [`Engine::fetch`], but also returns the events after `known`.
     ///
     /// # Errors
-    /// As [`Engine::fetch`].
+    /// Same as [`Engine::fetch`].
     pub async fn fetch_with_log(
         &self,
         table: Table,
@@ -282,21 +282,21 @@ impl RedisEngine {
         self.one(pipe, known).await
     }
 
-    /// Does the same as [`Engine::blobs`], and returns the events after `known`.
+    /// Like [`Engine::blobs`], but also returns the events after `known`.
     ///
     /// # Errors
-    /// As [`Engine::blobs`].
+    /// Same as [`Engine::blobs`].
     pub async fn blobs_with_log(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
         let names: Vec<String> = names.iter().map(|name| self.keys.blob(name)).collect();
         self.strings(&names, known).await
     }
 
-    /// Does the same as [`Engine::scan`], and returns the events after `known`.
+    /// Like [`Engine::scan`], but also returns the events after `known`.
     ///
     /// # Errors
-    /// As [`Engine::scan`].
+    /// Same as [`Engine::scan`].
     pub async fn scan_with_log(&self, range: &Range, limit: usize, known: Option<Csn>) -> Result<WithLog<Vec<Entry>>> {
-        // Redis includes a bound after `[`, and excludes one after `(`.
+        // In Redis, `[` marks an inclusive bound and `(` an exclusive one.
         let bound = |mark: u8, bytes: &[u8]| [&[mark], bytes].concat();
         let mut pipe = redis::pipe();
         pipe.cmd("ZRANGEBYLEX")
@@ -312,10 +312,10 @@ impl RedisEngine {
         })
     }
 
-    /// Does the same as [`Engine::state`], and returns the events after `known`.
+    /// Like [`Engine::state`], but also returns the events after `known`.
     ///
     /// # Errors
-    /// As [`Engine::state`].
+    /// Same as [`Engine::state`].
     pub async fn state_with_log(&self, known: Option<Csn>) -> Result<WithLog<(State, Reading)>> {
         let mut pipe = redis::pipe();
         pipe.hget(self.keys.meta(), FREEZE_WALL)
@@ -342,10 +342,10 @@ impl RedisEngine {
         })
     }
 
-    /// Returns at most `limit` events after a number, with the state that a replica needs.
+    /// Returns up to `limit` events following `after`, with the state that a replica needs.
     ///
     /// # Errors
-    /// `Unavailable`.
+    /// `Unavailable` if the request to Redis fails.
     pub async fn log(&self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
         let mut pipe = redis::pipe();
         log_reader::add_read(&mut pipe, &self.keys, after, limit);
@@ -353,7 +353,7 @@ impl RedisEngine {
         log_reader::entries(page).map_err(self.read_error())
     }
 
-    /// Runs a read of one command.
+    /// Runs a single-command read.
     async fn one<T: FromRedisValue>(&self, pipe: Pipeline, known: Option<Csn>) -> Result<WithLog<T>> {
         let reply = self.read::<(T,)>(pipe, known).await.map_err(self.read_error())?;
         Ok(WithLog {
@@ -364,21 +364,20 @@ impl RedisEngine {
     }
 }
 
-/// Result of [`RedisEngine::step_with_log`].
+/// The result of [`RedisEngine::step_with_log`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stepped {
-    /// The step has an answer.
+    /// The step ran and produced a reply.
     Done(WithLog<Vec<u8>>),
-    /// Nothing was executed: too many events are missing on the caller's host to be returned with an answer. Read the
-    /// log first.
+    /// Nothing ran, because the caller's machine is missing more events than fit in a reply. Read the log first.
     Behind,
-    /// Nothing was executed: the caller's host has events that the server lacks, so the server has lost data.
+    /// Nothing ran, because the server has lost data: it's missing events that the caller's machine has.
     Lost,
 }
 
-/// Start of a script's answer when the epoch of the call is not valid: a map with this one field.
+/// How a script's reply starts if the call has the wrong epoch: a map with this single field.
 const FENCED: &[u8] = b"\x81\xa6fenced";
-/// Start of a script's answer when too many events are missing on the caller's host.
+/// How a script's reply starts if the caller's machine is missing too many events.
 const BEHIND: &[u8] = b"\x81\xa6behind";
 
 #[derive(serde::Deserialize)]
@@ -401,7 +400,7 @@ fn fence(found: &Found, instance: &str) -> Fault {
         return Fault::Unconnected("Redis no longer has this namespace: its data was lost".to_owned(), None);
     }
     if found.instance != instance {
-        let reason = "Redis has another namespace of this name: check the URL and the namespace";
+        let reason = "Redis has a different namespace with the same name: check the URL and the namespace";
         return Fault::Unconnected(reason.to_owned(), None);
     }
     let closed = if found.closed { ", closed" } else { "" };
@@ -421,7 +420,7 @@ impl Engine for RedisEngine {
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
         match self.step_if_whole(&call, None).await? {
             Stepped::Done(reply) => Ok(reply.answer),
-            Stepped::Behind | Stepped::Lost => Err(Error::unavailable("an unexpected answer")),
+            Stepped::Behind | Stepped::Lost => Err(Error::unavailable("unexpected reply from Redis")),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Faults of the exchange with the server, and their conversion into public errors.
+//! What can go wrong when talking to the server, and how it maps to public errors.
 
 use std::error::Error as StdError;
 use std::fmt::Display;
@@ -12,33 +12,33 @@ use tokio_rustls::rustls::Error as TlsError;
 
 use crate::certificate;
 
-/// A failure of one exchange with the server.
+/// A failed exchange with the server.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Fault {
     /// There is no admitted connection, so nothing was sent.
     #[error("{0}")]
     Unconnected(String, #[source] Option<BoxError>),
-    /// The address, the server or the login is wrong, so nothing was run. Waiting does not help.
+    /// The address, server or credentials are wrong, so nothing ran. Retrying won't help.
     #[error("{reason}")]
     Unusable { policy: &'static str, reason: String },
-    /// The server reported that it did not run the command. It may do so later.
+    /// The server reported that it didn't run the command. A later attempt may succeed.
     #[error("the server refused: {code} {detail}")]
     Refused { code: String, detail: String },
-    /// The command was sent and no answer came.
-    #[error("no answer: {0}")]
+    /// The command was sent, but no reply arrived.
+    #[error("no reply: {0}")]
     Lost(String, #[source] Option<BoxError>),
-    /// The namespace is in another epoch, or closed.
+    /// The namespace is closed or in a different epoch.
     #[error("{0}")]
     Fenced(String),
-    /// The key does not hold a valid record of AgentCoord.
+    /// The key doesn't hold a valid AgentCoord record.
     #[error("{key}: {detail}")]
     Corrupt { key: String, detail: String },
-    /// The server failed in another way.
+    /// Any other server error.
     #[error("{0}")]
     Server(String),
 }
 
-/// Error codes of commands that were not run, for a reason that may pass.
+/// Error codes for commands that were refused for a reason that may be temporary.
 const REFUSALS: [&str; 11] = [
     "OOM",
     "READONLY",
@@ -53,18 +53,18 @@ const REFUSALS: [&str; 11] = [
     "ASK",
 ];
 
-/// The policy of a login that a server refuses.
+/// The policy name reported when the server rejects the credentials.
 pub(crate) const LOGIN: &str = "redis_login";
 
-/// The policy of a server that lacks what agentcoord needs.
+/// The policy name reported when the server doesn't meet AgentCoord's requirements.
 pub(crate) const SERVER: &str = "redis_server";
 
 impl Fault {
-    /// Returns the fault of a server that lacks what agentcoord needs.
+    /// Builds the fault for a server that doesn't meet AgentCoord's requirements.
     pub(crate) fn wrong_server(reason: impl Display) -> Self {
         Self::Unusable {
             policy: SERVER,
-            reason: format!("{reason}; Redis 7.0, Valkey, or newer is needed"),
+            reason: format!("{reason}; agentcoord requires Redis 7.0 or newer, or Valkey"),
         }
     }
 
@@ -75,7 +75,7 @@ impl Fault {
         }
     }
 
-    /// Returns the fault of an address at which something else is found.
+    /// Builds the fault for an address that points at the wrong thing.
     pub(crate) fn wrong_address(reason: String) -> Self {
         Self::Unusable {
             policy: "redis_address",
@@ -83,12 +83,12 @@ impl Fault {
         }
     }
 
-    /// Returns the fault of a user that the server does not admit, or that may not do what agents do.
+    /// Builds the fault for a user who can't log in or lacks the permissions that agents need.
     pub(crate) fn login(reason: String) -> Self {
         Self::Unusable { policy: LOGIN, reason }
     }
 
-    /// Converts the error of a failed attempt to connect. No operation was sent.
+    /// Converts a connection error. No operation has been sent at this point.
     pub(crate) fn connecting(url: &impl Display, error: RedisError) -> Self {
         if let Some(reason) = tls_error(&error).map(disagreement) {
             return Self::tls(format!("{url} {reason}"));
@@ -102,35 +102,34 @@ impl Fault {
             (_, Some("NOAUTH")) => {
                 return unusable(
                     LOGIN,
-                    "needs a password; put it into the URL: redis://:PASSWORD@HOST:PORT",
+                    "needs a password; add it to the URL: redis://:PASSWORD@HOST:PORT",
                 );
             }
             (ErrorKind::AuthenticationFailed, _) | (_, Some("WRONGPASS")) => {
-                let reason = "does not accept the user and password of the URL; a `%` in them is written as %25";
+                let reason = "rejected the user name or password in the URL; if either contains `%`, write it as %25";
                 return unusable(LOGIN, reason);
             }
             (_, Some("NOPROTO")) => {
-                let reason =
-                    "speaks only RESP2, and agentcoord needs RESP3: choose RESP3 in the settings of this database";
+                let reason = "only supports RESP2, but agentcoord needs RESP3: enable RESP3 in the database's settings";
                 return unusable(SERVER, reason);
             }
             (_, Some("DENIED")) => {
-                return unusable(LOGIN, "has no password, so it only answers clients of its own machine");
+                return unusable(LOGIN, "has no password, so it only accepts local connections");
             }
             (ErrorKind::Parse | ErrorKind::UnexpectedReturnType | ErrorKind::RESP3NotSupported, _) => {
-                return unusable(SERVER, "is not Redis 7.0, Valkey, or newer: check host and port");
+                return unusable(SERVER, "is not Redis 7.0 or newer, or Valkey: check the host and port");
             }
-            // A server with too many clients may have fewer soon.
+            // Hitting the client limit is usually temporary.
             (ErrorKind::Server(ServerErrorKind::ResponseError), _) if !detail.starts_with("max number of clients") => {
-                return unusable(SERVER, &format!("refuses: {detail}"));
+                return unusable(SERVER, &format!("rejected the connection: {detail}"));
             }
-            _ if error.is_connection_refusal() => "nothing listens there: start Redis, or check host and port",
-            _ => "check that the server runs and can be reached",
+            _ if error.is_connection_refusal() => "nothing is listening there: start Redis, or check the host and port",
+            _ => "check that the server is running and reachable",
         };
         Self::Unconnected(format!("no connection to {url}: {advice}"), Some(error.into()))
     }
 
-    /// Converts the error of a failed call over an open connection.
+    /// Converts an error from a call on an open connection.
     pub(crate) fn calling(error: RedisError) -> Self {
         let first = error
             .clone()
@@ -142,7 +141,7 @@ impl Fault {
                 server.details().unwrap_or_default().to_owned(),
             ),
             (None, Some(code)) => (code.to_owned(), error.detail().unwrap_or_default().to_owned()),
-            (None, None) => return Self::Lost("the connection broke".to_owned(), Some(error.into())),
+            (None, None) => return Self::Lost("the connection was lost".to_owned(), Some(error.into())),
         };
         match code.as_str() {
             code if REFUSALS.contains(&code) => Self::Refused {
@@ -150,7 +149,7 @@ impl Fault {
                 detail,
             },
             "NOPERM" | "NOAUTH" => Self::login(format!(
-                "this Redis user needs the permissions that docs/guides/redis.md lists ({code} {detail})"
+                "this Redis user needs the permissions listed in docs/guides/redis.md ({code} {detail})"
             )),
             "WRONGTYPE" | "CORRUPT" => Self::Corrupt {
                 key: key_in(&detail),
@@ -158,13 +157,13 @@ impl Fault {
             },
             _ if detail.starts_with("unknown command") => {
                 let command = detail.split(',').next().unwrap_or_default();
-                Self::wrong_server(format!("the server answers: {command}"))
+                Self::wrong_server(format!("the server replied: {command}"))
             }
             _ => Self::Server(format!("{code} {detail}")),
         }
     }
 
-    /// Returns whether the connection was refused, so nothing listens at the address.
+    /// Returns whether the connection was refused, meaning that nothing is listening at the address.
     pub(crate) fn is_connection_refused(&self) -> bool {
         let Self::Unconnected(_, Some(source)) = self else {
             return false;
@@ -186,29 +185,29 @@ impl Fault {
     pub(crate) fn breaks_connection(&self) -> bool {
         match self {
             Self::Lost(..) | Self::Unconnected(..) | Self::Unusable { .. } => true,
-            // The primary is elsewhere, or is not ready yet. A new connection looks for it.
+            // The primary has moved or isn't ready yet. Reconnecting looks it up again.
             Self::Refused { code, .. } => matches!(code.as_str(), "READONLY" | "MASTERDOWN" | "LOADING" | "MOVED"),
             Self::Fenced(_) | Self::Corrupt { .. } | Self::Server(_) => false,
         }
     }
 
-    /// Converts the fault of a read into a public error.
+    /// Converts a read's fault into a public error.
     pub(crate) fn of_read(self, epoch: Epoch) -> Error {
         match self {
             Self::Lost(reason, source) => Error::Unavailable {
-                reason: format!("Redis did not answer: {reason}"),
+                reason: format!("Redis did not respond: {reason}"),
                 source,
             },
             other => other.known(epoch),
         }
     }
 
-    /// Converts the fault of an exchange that belongs to no epoch into a public error.
+    /// Converts a fault that isn't tied to an epoch into a public error.
     pub(crate) fn without_epoch(self) -> Error {
         self.of_read(Epoch(0))
     }
 
-    /// Converts the fault of a mutation into a public error.
+    /// Converts a mutation's fault into a public error.
     pub(crate) fn of_step(self, epoch: Epoch, request: RequestNo) -> Error {
         match self {
             Self::Lost(reason, source) => Error::OutcomeUnknown {
@@ -222,36 +221,37 @@ impl Fault {
     fn known(self, epoch: Epoch) -> Error {
         match self {
             Self::Unconnected(reason, source) | Self::Lost(reason, source) => Error::Unavailable { reason, source },
-            Self::Refused { code, detail } => {
-                Error::unavailable(format!("Redis refused ({code} {detail}): {}", advice(&code)))
-            }
+            Self::Refused { code, detail } => Error::unavailable(format!(
+                "Redis refused the command ({code} {detail}): {}",
+                advice(&code)
+            )),
             Self::Unusable { policy, reason } => Error::Refused { policy, reason },
             Self::Fenced(reason) => Error::Fenced { epoch, reason },
             Self::Corrupt { key, detail } => Error::corrupt(key, detail),
-            Self::Server(reason) => Error::backend("Redis failed in a script or command", reason),
+            Self::Server(reason) => Error::backend("a Redis script or command failed", reason),
         }
     }
 }
 
-/// Returns the cause of a connection that broke because both sides do not agree on TLS.
+/// Returns the TLS error behind a connection failure, if there is one.
 fn tls_error(error: &RedisError) -> Option<&TlsError> {
-    // The crate `redis` shares the ownership of its sources.
+    // The `redis` crate wraps its error sources in an `Arc`.
     let source: &Arc<dyn StdError + Send + Sync> = error.source()?.downcast_ref()?;
     source.downcast_ref::<std::io::Error>()?.get_ref()?.downcast_ref()
 }
 
-/// Returns what is wrong with a server, or with the certificates for it.
+/// Describes a TLS error, which may lie with the server or with the configured certificates.
 fn disagreement(error: &TlsError) -> String {
     match error {
         TlsError::InvalidCertificate(fault) => certificate::refusal(fault),
         TlsError::AlertReceived(alert) => {
-            format!("refuses TLS ({alert:?}): name a client certificate with `?cert=/path&key=/path`")
+            format!("rejected the TLS handshake ({alert:?}): specify a client certificate with `?cert=/path&key=/path`")
         }
-        other => format!("does not agree on TLS: {other}"),
+        other => format!("failed the TLS handshake: {other}"),
     }
 }
 
-/// Returns the key that a script has put into its message, in brackets.
+/// Extracts the key that a script put in brackets in its error message.
 fn key_in(detail: &str) -> String {
     let inside = detail.split_once('[').and_then(|(_, rest)| rest.split_once(']'));
     inside.map_or("unknown key", |(key, _)| key).to_owned()
@@ -260,12 +260,12 @@ fn key_in(detail: &str) -> String {
 fn advice(code: &str) -> &'static str {
     match code {
         "OOM" => "raise maxmemory or delete other data",
-        "READONLY" => "this server is a replica: use the address of the primary",
-        "MISCONF" => "it cannot save to disk: free disk space there",
+        "READONLY" => "this server is a replica: use the primary's address",
+        "MISCONF" => "it cannot save to disk: free up disk space on the server",
         "NOREPLICAS" => "too few replicas are connected",
         "LOADING" => "it is still loading its data: wait a moment",
-        "BUSY" => "a slow script or function blocks it: wait, or end it with the KILL command that it names",
-        "MOVED" | "ASK" | "TRYAGAIN" => "the cluster moves this namespace to another node: wait a moment",
+        "BUSY" => "a slow script or function is blocking it: wait, or stop it with the suggested KILL command",
+        "MOVED" | "ASK" | "TRYAGAIN" => "the cluster is moving this namespace to another node: wait a moment",
         _ => "try again later",
     }
 }

@@ -1,5 +1,5 @@
-//! Writes a state back into Redis, into a generation that is not valid yet: first pages of records, then the changes
-//! made meanwhile, then the last changes while no engine serves.
+//! Writes the state back to Redis, into a generation that isn't active yet. Pages of records go first, then the changes
+//! made in the meantime, and finally the last few changes while neither backend is active.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,10 +17,10 @@ use crate::keys::{BEGUN, EVENT, Keys, STATE, all};
 use crate::purge::sweep;
 use crate::wire::{Live, call_server};
 
-/// A changed record: its new content, or none when it was deleted.
+/// A changed record and its new content, which is `None` if it was deleted.
 pub type Change = (Table, String, Option<Vec<u8>>);
 
-/// Returns a random number for a new generation, so that the number of a failed attempt is never used again.
+/// Returns a random number for a new generation, so that a failed attempt's number is never reused.
 #[must_use]
 pub fn new_generation() -> u64 {
     // Never 1, which is the number of a namespace's first generation.
@@ -36,11 +36,11 @@ pub struct FailbackWriter {
 }
 
 impl FailbackWriter {
-    /// Connects and begins the generation, which must be a new one. Writes a marker first; if a flush deletes it, the
-    /// generation is never opened.
+    /// Connects and starts the generation, which must be new. A marker is written first, and if a flush deletes it, the
+    /// generation will never be opened.
     ///
     /// # Errors
-    /// `Unavailable`; `Invalid` for an invalid name of a namespace.
+    /// `Unavailable` if the request to Redis fails, and `Invalid` if the namespace name is invalid.
     pub async fn begin(url: &RedisUrl, namespace: &str, generation: u64, deadlines: Deadlines) -> Result<Self> {
         let keys = Keys::new(namespace, &generation.to_string())?;
         let (_, live) =
@@ -52,10 +52,10 @@ impl FailbackWriter {
         })
     }
 
-    /// Writes records that do not exist there yet.
+    /// Writes records that aren't in this generation yet.
     ///
     /// # Errors
-    /// `Unavailable`; `Corrupt` for a record that cannot be decoded.
+    /// `Unavailable` if the request to Redis fails, and `Corrupt` if a record can't be decoded.
     pub async fn records(&self, table: Table, records: &[(String, Vec<u8>)]) -> Result<()> {
         let mut pipe = redis::pipe();
         let mut entered = Vec::new();
@@ -67,16 +67,16 @@ impl FailbackWriter {
         self.send(&pipe).await
     }
 
-    /// Writes changed records, whether they existed before or not. The last change of a record counts.
+    /// Writes changed records, whether or not they already exist. The last change to each record wins.
     ///
     /// # Errors
-    /// As [`FailbackWriter::records`].
+    /// Same as [`FailbackWriter::records`].
     pub async fn changes(&self, changes: &[Change]) -> Result<()> {
         let last: BTreeMap<(Table, &str), Option<&Vec<u8>>> = changes
             .iter()
             .map(|(table, key, bytes)| ((*table, key.as_str()), bytes.as_ref()))
             .collect();
-        // The index entries of the earlier content have to go, and only that content tells them.
+        // The old index entries have to be removed, and they can only be derived from the old content.
         let mut reads = redis::pipe();
         for (table, key) in last.keys() {
             if table.is_hot() {
@@ -116,10 +116,10 @@ impl FailbackWriter {
         self.send(&pipe).await
     }
 
-    /// Writes texts, also when they exist already.
+    /// Writes blobs, overwriting any that already exist.
     ///
     /// # Errors
-    /// `Unavailable`.
+    /// `Unavailable` if the request to Redis fails.
     pub async fn blobs(&self, blobs: &[(String, Vec<u8>)]) -> Result<()> {
         let mut pipe = redis::pipe();
         for (name, bytes) in blobs {
@@ -128,10 +128,10 @@ impl FailbackWriter {
         self.send(&pipe).await
     }
 
-    /// Deletes texts. Some may not exist.
+    /// Deletes blobs, ignoring any that don't exist.
     ///
     /// # Errors
-    /// `Unavailable`.
+    /// `Unavailable` if the request to Redis fails.
     pub async fn forget_blobs(&self, names: &[String]) -> Result<()> {
         let mut pipe = redis::pipe();
         for name in names {
@@ -140,10 +140,10 @@ impl FailbackWriter {
         self.send(&pipe).await
     }
 
-    /// Appends events to the log, for followers. The events need no state, because the files have it.
+    /// Appends events to the log for followers. They're written without state, which SQLite already has.
     ///
     /// # Errors
-    /// `Unavailable`.
+    /// `Unavailable` if the request to Redis fails.
     pub async fn log(&self, events: &[Event]) -> Result<()> {
         let mut pipe = redis::pipe();
         for event in events {
@@ -161,19 +161,20 @@ impl FailbackWriter {
     /// Writes the shared state. Call this last.
     ///
     /// # Errors
-    /// `Unavailable`.
+    /// `Unavailable` if the request to Redis fails.
     pub async fn state(&self, bytes: &[u8]) -> Result<()> {
         let mut pipe = redis::pipe();
         pipe.hset(self.keys.hot(), STATE, bytes).ignore();
         self.send(&pipe).await
     }
 
-    /// Deletes all other generations of the namespace, including those of interrupted switches. `are_left_over` is
-    /// called after keys were found and before they are deleted. The deletion stops when it returns false, because the
-    /// generations may be valid again.
+    /// Deletes the namespace's other generations, including those left by interrupted switches. `are_left_over` is
+    /// called between finding keys and deleting them. Deletion stops if it returns `false`, because one of those
+    /// generations may have become active.
     ///
     /// # Errors
-    /// `Unavailable`: some keys may be left. Errors of `are_left_over`.
+    /// `Unavailable` if the request to Redis fails, in which case some keys may remain, or any error from
+    /// `are_left_over`.
     pub async fn forget_others(&self, are_left_over: impl Fn() -> Result<bool>) -> Result<()> {
         let is_meant = |key: &str| self.keys.is_of_another_generation(key);
         sweep(&self.live, all(&self.namespace)?, is_meant, || async {
@@ -183,10 +184,10 @@ impl FailbackWriter {
         .map(drop)
     }
 
-    /// Deletes everything that was written, when this generation will not be opened.
+    /// Deletes everything written so far. Call this to abandon the generation.
     ///
     /// # Errors
-    /// `Unavailable`: some keys may be left.
+    /// `Unavailable` if the request to Redis fails. Some keys may remain.
     pub async fn forget(&self) -> Result<()> {
         sweep(&self.live, self.keys.pattern(), |_| true, || async { Ok(true) })
             .await

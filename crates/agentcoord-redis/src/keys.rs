@@ -1,6 +1,6 @@
-//! Names of all keys and channels. No other file contains one.
+//! The names of all keys and channels. No other file spells one out.
 //!
-//! All keys of a namespace carry one hash tag, `{namespace}`, so that every script is legal on a cluster.
+//! All of a namespace's keys share the hash tag `{namespace}`, so every script can run on a cluster.
 
 use agentcoord_core::engine::Channel;
 use agentcoord_core::table::Table;
@@ -9,22 +9,22 @@ use agentcoord_core::{Error, Result};
 /// The key names of one namespace in one generation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Keys {
-    /// What all keys of the namespace begin with.
+    /// The prefix of every key in the namespace.
     prefix: String,
-    /// What those of the generation begin with.
+    /// The prefix of every key in the generation.
     root: String,
 }
 
-/// The content of a key.
+/// What a key holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Stored {
-    /// A record, by the name of its table, which an earlier release may have named.
+    /// A record, by table name and key. The table name may come from an earlier release.
     Record(String, String),
     /// A blob, by name.
     Blob(String),
 }
 
-/// Returns a key that belongs to no generation.
+/// Returns a key that doesn't belong to any generation.
 fn key(namespace: &str, name: &str) -> Result<String> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     if namespace.is_empty() || namespace.len() > 128 || !namespace.chars().all(plain) {
@@ -37,7 +37,7 @@ fn key(namespace: &str, name: &str) -> Result<String> {
     Ok(format!("ac:{{{namespace}}}:{name}"))
 }
 
-/// Returns the key of the meta record, which names the valid generation.
+/// Returns the key of the meta record, which identifies the active generation.
 pub(crate) fn meta(namespace: &str) -> Result<String> {
     key(namespace, "meta")
 }
@@ -47,17 +47,17 @@ pub(crate) fn probe(namespace: &str) -> Result<String> {
     key(namespace, "probe")
 }
 
-/// Returns the key of the host that converts the namespace from the format of an earlier release.
+/// Returns the lock key that a machine holds while it converts the namespace from an earlier release's format.
 pub(crate) fn upgrade(namespace: &str) -> Result<String> {
     key(namespace, "upgrade")
 }
 
-/// Returns the key that names the run of a server that hides it, from the key of the meta record.
+/// Given the meta record's key, returns the key that stores a substitute run ID for a server that hides its own.
 pub(crate) fn run(meta: &str) -> String {
     format!("{}run", meta.trim_end_matches("meta"))
 }
 
-/// Returns the key that names the namespace of a repository's clones.
+/// Returns the key that records which namespace a repository's clones use.
 pub(crate) fn repository(first_commit: &str) -> Result<String> {
     key(first_commit, "namespace")
 }
@@ -66,7 +66,7 @@ pub(crate) fn repository_of(namespace: &str) -> Result<String> {
     key(namespace, "repository")
 }
 
-/// Returns a pattern that matches all keys of a namespace, of every generation.
+/// Returns a pattern that matches all of a namespace's keys, in every generation.
 pub(crate) fn all(namespace: &str) -> Result<String> {
     key(namespace, "*")
 }
@@ -83,7 +83,7 @@ impl Keys {
         format!("{}meta", self.prefix)
     }
 
-    /// Returns the key of the hash with the shared state, replay slots and pulses.
+    /// Returns the key of the hash that holds the shared state, replay slots and pulses.
     pub(crate) fn hot(&self) -> String {
         format!("{}:hot", self.root)
     }
@@ -96,7 +96,7 @@ impl Keys {
         format!("{}:events", self.root)
     }
 
-    /// Returns the keys that every script gets, in the order in which the prelude names them.
+    /// Returns the keys passed to every script, in the order that the prelude expects.
     pub(crate) fn of_script(&self) -> [String; 5] {
         [self.meta(), self.hot(), self.index(), self.events(), self.root.clone()]
     }
@@ -114,7 +114,7 @@ impl Keys {
         format!("{}:blob:{name}", self.root)
     }
 
-    /// Returns whether a key of the namespace belongs to another generation. Keys without a generation do not.
+    /// Returns whether one of the namespace's keys belongs to another generation. Keys without a generation don't.
     pub(crate) fn is_of_another_generation(&self, key: &str) -> bool {
         let rest = key.strip_prefix(&self.prefix);
         let generation = rest
@@ -136,13 +136,13 @@ impl Keys {
         }
     }
 
-    /// Parses a field of the hot hash; returns none for the shared state.
+    /// Parses a field name from the hot hash. Returns `None` for the shared state.
     pub(crate) fn parse_field(field: &str) -> Option<(String, String)> {
         let (table, key) = field.split_once('/')?;
         Some((table.to_owned(), key.to_owned()))
     }
 
-    /// Returns the prefix of wake-up channels, before the client or approval.
+    /// Returns the prefix of wake-up channels, to which the client or approval is appended.
     pub(crate) fn wake_prefix(&self) -> String {
         format!("{}wake:", self.prefix)
     }
@@ -154,7 +154,7 @@ impl Keys {
 
 /// The field of the hot hash that holds the shared state.
 pub(crate) const STATE: &str = "state";
-/// The field of the hot hash that marks a generation from its first write until it is valid.
+/// The field of the hot hash that marks a generation from its first write until it becomes active.
 pub(crate) const BEGUN: &str = "begun";
 /// The field of a stream entry that holds the event.
 pub(crate) const EVENT: &str = "e";
@@ -164,7 +164,7 @@ pub(crate) const EVENT_STATE: &str = "s";
 pub(crate) const META_FIELDS: [&str; 7] = ["epoch", "instance", "generation", "owner", "schema", "closed", "run"];
 /// The fields of the meta record that every call checks.
 pub(crate) const FENCE_FIELDS: [&str; 3] = ["epoch", "instance", "closed"];
-/// The field of the meta record by which tests stop the wall clock.
+/// The field of the meta record that tests use to freeze the wall clock.
 pub(crate) const FREEZE_WALL: &str = "freeze_wall";
 
 #[cfg(test)]

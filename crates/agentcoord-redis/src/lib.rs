@@ -1,8 +1,8 @@
-//! AgentCoord on Redis or Valkey: runs the Lua scripts of `agentcoord-core` and carries its reads.
+//! AgentCoord's backend for Redis and Valkey. It runs the Lua scripts from `agentcoord-core` and performs its reads.
 //!
-//! This crate decides nothing about locks, tasks or agents: it builds keys, calls a script and decodes the reply. It
-//! never repeats a mutation by itself. After an [`OutcomeUnknown`](agentcoord_core::Error::OutcomeUnknown) the caller
-//! can send the request again, under the same request number.
+//! This crate has no rules about locks, tasks or agents: it builds keys, calls a script and decodes the reply. It never
+//! retries a mutation on its own. After an [`OutcomeUnknown`](agentcoord_core::Error::OutcomeUnknown), the caller can
+//! resend the request with the same request number.
 
 mod certificate;
 mod change_feed;

@@ -1,4 +1,4 @@
-//! Reads the events of the log that are returned together with answers.
+//! Reads the log events that come back along with replies.
 
 use agentcoord_core::ids::Csn;
 use agentcoord_core::replica::Logged;
@@ -7,10 +7,10 @@ use redis::{Pipeline, Value, from_redis_value};
 use crate::error::Fault;
 use crate::keys::{EVENT, EVENT_STATE, Keys};
 
-/// Most events that are returned with a read. After a full page, the caller reads on.
+/// The maximum number of events returned with a read. After a full page, the caller fetches the rest.
 pub(crate) const PAGE: usize = 256;
 
-/// Adds a read of the log after a number to a pipeline.
+/// Adds a command to the pipeline that reads the events following `after`.
 pub(crate) fn add_read(pipe: &mut Pipeline, keys: &Keys, after: Csn, limit: usize) {
     pipe.cmd("XRANGE")
         .arg(keys.events())
@@ -51,10 +51,10 @@ fn logged((id, fields): (String, Vec<(String, Vec<u8>)>)) -> Result<Logged, Faul
     })
 }
 
-/// Events that were returned with an answer, and the number before them.
+/// The events returned with a reply, and the sequence number just before the first.
 type Tail = (Csn, Vec<Logged>);
 
-/// Decodes the answer of a script, and the events that were returned with it.
+/// Decodes a script's reply and the events returned with it.
 pub(crate) fn answer(value: Value) -> Result<(Vec<u8>, Option<Tail>), Fault> {
     let read = |value| from_redis_value::<Vec<u8>>(value).map_err(|e| Fault::calling(e.into()));
     let Value::Array(values) = value else {
@@ -65,7 +65,7 @@ pub(crate) fn answer(value: Value) -> Result<(Vec<u8>, Option<Tail>), Fault> {
     let after: u64 = from_redis_value(values.next().unwrap_or(Value::Nil)).map_err(|e| Fault::calling(e.into()))?;
     let (mut events, mut csn) = (Vec::new(), after);
     while let (Some(event), Some(state)) = (values.next(), values.next()) {
-        // The script sends no numbers, because these events have no gap.
+        // These events are consecutive, so the script doesn't send their numbers.
         csn += 1;
         events.push(Logged {
             csn: Csn(csn),

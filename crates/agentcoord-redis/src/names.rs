@@ -1,7 +1,7 @@
-//! Finds the addresses of host names as the system does, also in a static program.
+//! Resolves host names the way the system does, even in a statically linked binary.
 //!
-//! The C library of a static program reads only the hosts file and asks DNS. Most systems have more sources, such as
-//! mDNS for `nas.local`. The program `getent`, a part of the system, asks them all.
+//! A static binary's libc only consults the hosts file and DNS. Most systems have other sources too, such as mDNS for
+//! `nas.local`, and the system's `getent` command queries all of them.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -12,8 +12,8 @@ use redis::RedisFuture;
 use redis::io::AsyncDNSResolver;
 use tokio::net::{TcpStream, lookup_host};
 
-/// Returns the addresses of a host if this program is static and the system finds any. Otherwise the C library is to be
-/// asked.
+/// Resolves a host name through the system if this binary is statically linked. An empty result means that the caller
+/// should fall back to libc.
 #[must_use]
 pub fn by_system(host: &str) -> Vec<IpAddr> {
     if !needs_system(host) {
@@ -32,8 +32,7 @@ fn needs_system(host: &str) -> bool {
     cfg!(target_env = "musl") && host != "localhost" && host.parse::<IpAddr>().is_err()
 }
 
-/// Returns the addresses in what `getent ahosts` prints: lines such as `192.168.1.7 STREAM nas.local`, several for
-/// each.
+/// Parses the output of `getent ahosts`, which has several lines per address, such as `192.168.1.7 STREAM nas.local`.
 fn addresses_in(printed: &str) -> Vec<IpAddr> {
     let streams = printed.lines().filter(|line| line.contains("STREAM"));
     streams
@@ -46,7 +45,7 @@ pub(crate) async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     TcpStream::connect(addresses(host, port).await?.as_slice()).await
 }
 
-/// Returns the address at which a server answers, for a client that would ask only the C library.
+/// Returns the address where a server accepts connections, for a client that would only resolve names through libc.
 pub(crate) async fn answering(host: &str, port: u16) -> Option<IpAddr> {
     if !needs_system(host) {
         return None;
@@ -54,7 +53,7 @@ pub(crate) async fn answering(host: &str, port: u16) -> Option<IpAddr> {
     Some(connect(host, port).await.ok()?.peer_addr().ok()?.ip())
 }
 
-/// Finds addresses for the crate `redis`.
+/// The resolver used by the `redis` crate.
 pub(crate) struct Names;
 
 impl AsyncDNSResolver for Names {

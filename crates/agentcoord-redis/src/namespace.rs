@@ -1,6 +1,6 @@
-//! The meta record of a namespace: reading it, founding the namespace, and raising its epoch.
+//! A namespace's meta record: reading it, creating the namespace and raising its epoch.
 //!
-//! Each function opens a connection of its own and closes it. The caller decides which epoch and instance are valid.
+//! Each function opens and closes its own connection. The caller decides which epoch and instance are valid.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -18,35 +18,35 @@ use crate::keys::{self, BEGUN, Keys};
 use crate::risk::Risk;
 use crate::wire::{Live, in_time, with_server};
 
-/// Time to live of the key that [`probe_server`] writes.
+/// The TTL of the key that [`probe_server`] writes.
 const PROBE_TTL: Duration = Duration::from_secs(60);
 
-/// Replication role of a server.
+/// A server's replication role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// The server takes writes.
+    /// The server accepts writes.
     Primary,
-    /// The server follows another one.
+    /// The server replicates another one.
     Replica,
 }
 
-/// The server and the namespace at an address.
+/// What's known about the server at an address, and about the namespace on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerInfo {
-    /// Id of this run of the server; it changes with every start.
+    /// The server's run ID, which changes every time it starts.
     pub run_id: String,
     /// Primary or replica.
     pub role: Role,
-    /// Version, as reported by the server.
+    /// The version that the server reports.
     pub version: String,
-    /// Settings with which the server loses acknowledged changes.
+    /// Settings that can make the server lose acknowledged changes.
     pub risks: Vec<Risk>,
-    /// The namespace's meta record; none when the namespace does not exist there.
+    /// The namespace's meta record, or `None` if the namespace doesn't exist on this server.
     pub meta: Option<Meta>,
 }
 
 impl ServerInfo {
-    /// Returns the facts that decide which engine serves.
+    /// Returns the facts that determine the active backend.
     #[must_use]
     pub fn found(&self) -> Found {
         let meta = self.meta.as_ref().map(|meta| FoundMeta {
@@ -69,22 +69,22 @@ impl ServerInfo {
 pub struct Meta {
     /// The epoch.
     pub epoch: Epoch,
-    /// Random id that was written when the namespace was founded.
+    /// The random ID that the namespace was given when it was created.
     pub instance: String,
-    /// The generation of keys that is valid.
+    /// The active generation of keys.
     pub generation: String,
     /// The state directory that owns the namespace.
     pub owner: String,
-    /// Version of the persisted schema.
+    /// The version of the stored schema.
     pub schema: u32,
-    /// Whether the namespace is closed: no step runs in it.
+    /// Whether the namespace is closed, so that no step can run in it.
     pub closed: bool,
-    /// The run of the server in which the epoch began. Another run may have lost the last changes.
+    /// The server's run ID when the epoch began. If it has changed since, the latest changes may have been lost.
     pub run: String,
 }
 
 impl Meta {
-    /// Returns a meta record as this version founds it.
+    /// Builds the meta record that this version writes for a new namespace.
     pub fn new(
         epoch: Epoch,
         instance: impl Into<String>,
@@ -103,10 +103,10 @@ impl Meta {
         }
     }
 
-    /// Reads the fields in the order of [`keys::META_FIELDS`]; returns none when all of them are empty.
+    /// Parses fields given in [`keys::META_FIELDS`] order. Returns `None` if they're all empty.
     pub(crate) fn from_fields(key: &str, fields: &[Option<String>]) -> Result<Option<Self>, Fault> {
         let field = |at: usize| fields.get(at).cloned().flatten().unwrap_or_default();
-        // The server answers with empty fields when the key does not exist.
+        // The server returns empty fields if the key doesn't exist.
         if fields.iter().all(|f| f.as_deref().unwrap_or_default().is_empty()) {
             return Ok(None);
         }
@@ -126,28 +126,28 @@ impl Meta {
     }
 }
 
-/// Result of [`probe_server`].
+/// The result of [`probe_server`].
 #[derive(Debug)]
 pub enum ProbeResult {
-    /// Redis or Valkey answers and takes writes.
+    /// Redis or Valkey is responding and accepts writes.
     There(ServerInfo),
-    /// Nothing listens at the address.
+    /// Nothing is listening at the address.
     Gone(Error),
-    /// There was no answer in time, or the server takes no writes now: it loads its data, is full, or has another
-    /// fault. It is unknown for how long.
+    /// The server timed out or isn't accepting writes, for example because it's loading its data or out of memory.
+    /// There's no telling how long that will last.
     Away(Error),
-    /// The server follows another one. For a workspace that has used it, this is a failover, which passes. At the first
-    /// contact it is a wrong address.
+    /// The server is a replica. If the workspace has used it before, a Redis failover is under way and this is
+    /// temporary. On first contact, it means that the address is wrong.
     Replica(Error),
-    /// The address, the server or the login is wrong. Waiting does not help.
+    /// The address, server or credentials are wrong. Retrying won't help.
     Unusable(Error),
 }
 
 impl ProbeResult {
-    /// Returns the server if it takes writes, else the error.
+    /// Returns the server's details if it accepts writes.
     ///
     /// # Errors
-    /// That of the result. `Refused` when waiting does not help.
+    /// The error that the probe ran into, which is `Refused` if retrying won't help.
     pub fn server(self) -> Result<ServerInfo> {
         match self {
             Self::There(server) => Ok(server),
@@ -156,11 +156,11 @@ impl ProbeResult {
     }
 }
 
-/// Checks a server and a namespace, and distinguishes an absent server from an unusable one. Writes one small key,
-/// because a server that answers may still take no writes.
+/// Checks a server and a namespace, distinguishing a server that's down from one that's unusable. Writes one small key,
+/// because a server may respond and still refuse writes.
 ///
 /// # Errors
-/// `Invalid` for an invalid name of a namespace; `Corrupt` when the meta record is unreadable.
+/// `Invalid` if the namespace name is invalid, and `Corrupt` if the meta record is unreadable.
 pub async fn probe_server(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<ProbeResult> {
     let (meta, probe) = (keys::meta(namespace)?, keys::probe(namespace)?);
     let (meta, probe) = (&meta, &probe);
@@ -174,11 +174,11 @@ pub async fn probe_server(url: &RedisUrl, namespace: &str, deadlines: Deadlines)
     let found = with_server(url, deadlines, exchange).await;
     Ok(match found {
         Ok(server_info) if server_info.role == Role::Replica => replica(url),
-        // Some services hide the role of a server, and then only the trial write tells it.
+        // Some managed services hide the server's role, so only the test write reveals it.
         Err(Fault::Refused { code, .. }) if code == "READONLY" => replica(url),
         Ok(server_info) => ProbeResult::There(server_info),
         Err(fault) => {
-            // While sentinels choose another primary, the address of the old one refuses connections, too.
+            // During a Sentinel failover the old primary refuses connections, but that doesn't mean Redis is gone.
             let is_gone = url.sentinels().is_none() && fault.is_connection_refused();
             match fault.without_epoch() {
                 error @ Error::Corrupt { .. } => return Err(error),
@@ -191,8 +191,8 @@ pub async fn probe_server(url: &RedisUrl, namespace: &str, deadlines: Deadlines)
 }
 
 fn replica(url: &RedisUrl) -> ProbeResult {
-    let error = Error::unavailable(format!("{url} is a replica: use the address of the primary"));
-    // Sentinels name the new primary before it is one.
+    let error = Error::unavailable(format!("{url} is a replica: use the primary's address"));
+    // Sentinels announce the new primary before its promotion is complete.
     if url.sentinels().is_some() {
         ProbeResult::Away(error)
     } else {
@@ -203,7 +203,7 @@ fn replica(url: &RedisUrl) -> ProbeResult {
 /// Reads the state of a server and a namespace, without changing anything.
 ///
 /// # Errors
-/// `Unavailable` when the server cannot be reached or is not Redis 7.0, Valkey, or newer.
+/// `Unavailable` if the server is unreachable, and `Refused` if it isn't Redis 7.0 or newer, or Valkey.
 pub async fn server_info(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<ServerInfo> {
     let meta = &keys::meta(namespace)?;
     let exchange = |live| async move { inspect(&live, meta).await };
@@ -212,13 +212,13 @@ pub async fn server_info(url: &RedisUrl, namespace: &str, deadlines: Deadlines) 
         .map_err(Fault::without_epoch)
 }
 
-/// Does the work of [`server_info`] over an open connection.
+/// Implements [`server_info`] on an open connection.
 #[boxed]
 pub(crate) async fn inspect(live: &Live, meta: &str) -> Result<ServerInfo, Fault> {
     let (url, mut connection) = (&live.server, live.connection.clone());
     let mut pipe = redis::pipe();
     pipe.cmd("HELLO").cmd("HMGET").arg(meta).arg(&keys::META_FIELDS);
-    // Some servers accept only one section a call, and some hide sections.
+    // Some servers accept only one section per call, and some hide sections.
     for section in ["server", "memory", "persistence", "replication"] {
         pipe.cmd("INFO").arg(section);
     }
@@ -248,7 +248,7 @@ pub(crate) async fn inspect(live: &Live, meta: &str) -> Result<ServerInfo, Fault
         other => other,
     };
     let version = format!("{name} {version}");
-    // Steps are functions, which Redis has since 7.0.
+    // Steps run as Redis functions, which were added in 7.0.
     if major < 7 {
         return Err(Fault::wrong_server(format!("{url} is {version}")));
     }
@@ -263,7 +263,7 @@ pub(crate) async fn inspect(live: &Live, meta: &str) -> Result<ServerInfo, Fault
         },
         other => other,
     })?;
-    // Some services hide both. The trial write of [`probe_server`] then decides about the role.
+    // Some managed services hide the role. In that case, the test write in [`probe_server`] determines it.
     let role = if ["replica", "slave"].contains(&fact("role").as_str()) {
         Role::Replica
     } else {
@@ -288,8 +288,8 @@ pub(crate) async fn inspect(live: &Live, meta: &str) -> Result<ServerInfo, Fault
     })
 }
 
-/// Returns a name for the run of a server that hides its own: the hash of a script in its cache. A restart empties the
-/// cache, and a replica does not have it.
+/// Returns a substitute run ID for a server that hides its own: the hash of a script in its script cache. This works
+/// because a restart empties the cache, and replicas don't share it.
 async fn marked_run(live: &Live, meta: &str) -> Result<String, Fault> {
     let key = keys::run(meta);
     let known: Option<String> = live.look(redis::cmd("GET").arg(&key)).await?;
@@ -300,17 +300,17 @@ async fn marked_run(live: &Live, meta: &str) -> Result<String, Fault> {
     }
     let script = format!("return '{}'", Id::random());
     let mark: String = live.look(redis::cmd("SCRIPT").arg("LOAD").arg(script)).await?;
-    // Hosts that do this at the same time get one name.
+    // Machines that race to do this end up with the same ID.
     let mut agree = redis::cmd("EVAL");
     agree.arg(script::MARK).arg(1).arg(key).arg(known).arg(mark);
     live.look(&agree).await
 }
 
-/// Writes a small key, and calls a function that does not exist. A server without functions does not know that command.
+/// Writes a small key, then calls a nonexistent function to check that the server supports `FCALL` at all.
 #[boxed]
 async fn try_write(live: &Live, probe: &str, version: &str) -> Result<(), Fault> {
     let mut pipe = redis::pipe();
-    // With a time to live, so that nothing has to delete the key.
+    // The key expires, so nothing has to delete it.
     pipe.cmd("SET")
         .arg(probe)
         .arg(1)
@@ -331,11 +331,11 @@ async fn try_write(live: &Live, probe: &str, version: &str) -> Result<(), Fault>
     }
 }
 
-/// Founds a namespace if it does not exist, and returns its current meta record. Compare the instance to see whether
-/// the namespace is yours.
+/// Creates a namespace if it doesn't exist, and returns its current meta record. Compare the instance to find out
+/// whether the namespace is yours.
 ///
 /// # Errors
-/// `Unavailable` when it did not happen, or when no answer came. Repeating the call is harmless.
+/// `Unavailable` if the operation failed or no reply arrived. It's safe to retry.
 pub async fn found(url: &RedisUrl, namespace: &str, wanted: &Meta, deadlines: Deadlines) -> Result<Meta> {
     let Meta {
         epoch,
@@ -365,11 +365,11 @@ pub async fn found(url: &RedisUrl, namespace: &str, wanted: &Meta, deadlines: De
     .await
 }
 
-/// Raises the epoch of a namespace, and changes its generation and owner, if the namespace is still as it was `seen`,
-/// in the run of the server that is `wanted`. Returns the current meta record.
+/// Raises a namespace's epoch and sets its generation and owner, provided that the namespace still matches `seen` and
+/// the server's run ID matches `wanted`. Returns the current meta record.
 ///
 /// # Errors
-/// `Unavailable` when it did not happen, or when no answer came. Repeating the call is harmless.
+/// `Unavailable` if the operation failed or no reply arrived. It's safe to retry.
 pub async fn raise(url: &RedisUrl, namespace: &str, seen: &Meta, wanted: &Meta, deadlines: Deadlines) -> Result<Meta> {
     let Meta {
         epoch,
@@ -397,11 +397,11 @@ pub async fn raise(url: &RedisUrl, namespace: &str, seen: &Meta, wanted: &Meta, 
     .await
 }
 
-/// Closes a namespace, so that no step runs in it, if it is empty or was left by this owner in an earlier epoch.
-/// Returns the current meta record, which tells whether the namespace is closed.
+/// Closes a namespace so that no step can run in it, provided that it's empty or this owner left it in an earlier
+/// epoch. Returns the current meta record, which shows whether the namespace is closed.
 ///
 /// # Errors
-/// `Unavailable` when it did not happen, or when no answer came.
+/// `Unavailable` if the operation failed or no reply arrived.
 pub async fn close(url: &RedisUrl, namespace: &str, wanted: &Meta, attempt: u64, deadlines: Deadlines) -> Result<Meta> {
     let Meta {
         epoch,
@@ -428,12 +428,13 @@ pub async fn close(url: &RedisUrl, namespace: &str, wanted: &Meta, attempt: u64,
     .await
 }
 
-/// Opens a generation for steps. This needs a namespace that this attempt has closed, the same run of the server, and a
-/// generation of which nothing was flushed since its [`FailbackWriter`](crate::FailbackWriter) began. Returns the
-/// current meta record, which tells whether the namespace is open.
+/// Opens a generation so that steps can run in it. The namespace must have been closed by this attempt, the server must
+/// not have restarted, and nothing may have been flushed since the generation's
+/// [`FailbackWriter`](crate::FailbackWriter) started. Returns the current meta record, which shows whether the
+/// namespace is open.
 ///
 /// # Errors
-/// `Unavailable` when it did not happen, or when no answer came.
+/// `Unavailable` if the operation failed or no reply arrived.
 pub async fn reopen(
     url: &RedisUrl,
     namespace: &str,
@@ -463,11 +464,11 @@ pub async fn reopen(
     .await
 }
 
-/// Runs a script that takes the key of the meta record first and returns the record. With `run`, only in that run of the
-/// server; in another run, returns the record as it is.
+/// Runs a script that takes the meta record's key first and returns that record. If `run` is given and the server has a
+/// different run ID, skips the script and returns the record unchanged.
 ///
-/// A restart ends the connection, so it cannot happen in between. A script cannot check the run, because some servers
-/// hide it.
+/// The server can't restart between the check and the script, because that would drop the connection. The script can't
+/// do the check itself, because some servers hide the run ID.
 #[boxed]
 async fn eval(
     url: &RedisUrl,
@@ -481,12 +482,12 @@ async fn eval(
     let exchange = |live: Live| async move {
         if let Some(run) = run {
             let server = inspect(&live, meta).await?;
-            // Another run may have lost what this decision is based on.
+            // After a restart, the data behind this decision may be gone.
             if server.run_id != run {
                 return Ok(server.meta);
             }
         }
-        // Not a function, because the server may not have the library yet.
+        // Use EVAL, because the server may not have the function library yet.
         let fields: Vec<Option<String>> = live
             .call(redis::cmd("EVAL").arg(script).arg(keys.len()).arg(keys).arg(arguments))
             .await?;

@@ -1,6 +1,6 @@
-//! Deletes a namespace from Redis. The namespace is closed first, so that no step runs in it and no process reads a
-//! part as the whole. Then its keys are deleted, the meta record last. After an interruption, another call finishes the
-//! deletion.
+//! Deletes a namespace from Redis. The namespace is closed first, so that no step runs in it and no process mistakes
+//! partial data for the whole. Then its keys are deleted, ending with the meta record. If that's interrupted, another
+//! call finishes the job.
 
 use agentcoord_core::op::decode;
 use agentcoord_core::record::State;
@@ -13,23 +13,24 @@ use crate::namespace::Meta;
 use crate::snapshot::Cursor;
 use crate::wire::{Live, call_server, with_server};
 
-/// Result of [`retire`].
+/// The result of [`retire`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Closing {
-    /// The namespace is closed for good, by this call or an earlier interrupted one. This many keys were deleted.
+    /// The namespace was closed for good, by this call or an earlier, interrupted one. Holds the number of keys
+    /// deleted.
     Closed(u64),
-    /// The namespace is open, because this many sessions live in it according to its state.
+    /// The namespace is still open, because its state shows this many live sessions.
     Lived(i64),
-    /// The namespace is open, because it was written to or founded again after the state was read.
+    /// The namespace is still open, because it was written to or recreated after its state was read.
     Changed,
 }
 
-/// Closes a namespace for good, if it is still as it was `seen`. A namespace that serves is closed only when no session
-/// lives in it; any write since the check prevents the closing. A `copy`, which does not serve any more, is closed even
-/// when its state has sessions.
+/// Closes a namespace permanently, as long as it still matches `seen`. An active namespace is only closed if it has no
+/// live sessions and hasn't been written to since that was checked. A `copy` is no longer active, so it's closed even
+/// if its state lists sessions.
 ///
 /// # Errors
-/// `Unavailable` when it did not happen, or when no answer came. Repeating the call is harmless.
+/// `Unavailable` if the operation failed or no reply arrived. It's safe to retry.
 pub async fn retire(url: &RedisUrl, namespace: &str, seen: &Meta, copy: bool, deadlines: Deadlines) -> Result<Closing> {
     let keys = &Keys::new(namespace, &seen.generation)?;
     let attempt = |live: Live| async move {
@@ -51,7 +52,7 @@ pub async fn retire(url: &RedisUrl, namespace: &str, seen: &Meta, copy: bool, de
             .arg(keys.hot())
             .arg(keys.index())
             .arg(keys.events());
-        // The script compares the state, because a session may have begun since it was read.
+        // The script compares the state, because a session may have started since it was read.
         command.arg(&seen.instance).arg(u8::from(copy)).arg(bytes);
         let gone: i64 = live.call(&command).await?;
         Ok(u64::try_from(gone).map_or(Closing::Changed, Closing::Closed))
@@ -68,23 +69,24 @@ fn sessions(keys: &Keys, bytes: &[u8]) -> Result<i64, Fault> {
     Ok(state.map_err(corrupt)?.counts.sessions)
 }
 
-/// Deletes every key of a closed namespace, of all generations, and returns their number.
+/// Deletes all of a closed namespace's keys, in every generation, and returns how many there were.
 ///
 /// # Errors
-/// `Unavailable`: some keys may be left, and the namespace stays closed.
+/// `Unavailable` if the request to Redis fails. Some keys may remain, and the namespace stays closed.
 pub async fn purge(url: &RedisUrl, namespace: &str, instance: &str, deadlines: Deadlines) -> Result<u64> {
     let meta = &keys::meta(namespace)?;
-    // A node of a cluster lists only its own keys, so a command with a key comes first.
+    // A cluster node only lists its own keys, so send a keyed command first to get redirected to the right node.
     let (_, live) = call_server::<u64>(url, redis::cmd("EXISTS").arg(meta), deadlines).await?;
     // The meta record stays until the end, because it keeps the namespace closed.
     let gone = sweep(&live, keys::all(namespace)?, |key| key != meta, || async { Ok(true) }).await?;
-    // The script deletes the record only if it still is that of the closed namespace.
+    // The script only deletes the record if it still belongs to the closed namespace.
     let mut last = redis::cmd("EVAL");
     last.arg(script::REMOVE).arg(1).arg(meta).arg(instance);
     Ok(gone + live.call::<u64>(&last).await.map_err(Fault::without_epoch)?)
 }
 
-/// Deletes the keys that match a pattern and `is_meant`, as long as `may_go` returns true. Returns their number.
+/// Deletes the keys that match both `pattern` and `is_meant`, for as long as `may_go` returns `true`. Returns how many
+/// were deleted.
 pub(crate) async fn sweep<F: Future<Output = Result<bool>>>(
     live: &Live,
     pattern: String,
@@ -97,11 +99,11 @@ pub(crate) async fn sweep<F: Future<Output = Result<bool>>>(
         if names.is_empty() {
             continue;
         }
-        // Asked between finding and deleting: a generation may have become valid since.
+        // Check between finding and deleting, because a generation may have become active in the meantime.
         if !may_go().await? {
             break;
         }
-        // Unlike DEL, this frees the memory in the background, so that other clients do not wait.
+        // Unlike DEL, this frees memory in the background, so it doesn't block other clients.
         gone += live
             .call::<u64>(redis::cmd("UNLINK").arg(names))
             .await

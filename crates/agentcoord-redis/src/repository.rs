@@ -1,4 +1,4 @@
-//! Which namespace the clones of a repository use on a server: the first clone writes it, and the others find it.
+//! Records which namespace a repository's clones use on a server. The first clone writes it, and the others look it up.
 
 use agentcoord_core::{Result, boxed};
 
@@ -6,21 +6,22 @@ use crate::config::{Deadlines, RedisUrl};
 use crate::keys;
 use crate::wire::call_server;
 
-/// The first clone of a repository on a server.
+/// The first clone of a repository to use a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Founder {
     /// The namespace that it uses.
     pub namespace: String,
-    /// Name of its machine.
+    /// Its machine's name.
     pub host: String,
-    /// Id of its machine; empty when the machine has none.
+    /// Its machine's ID, or empty if the machine doesn't have one.
     pub machine: String,
-    /// Id of the boot of its machine.
+    /// Its machine's boot ID.
     pub boot: String,
 }
 
 impl Founder {
-    /// Returns whether both are on one machine. Containers of a machine share the boot, a reboot keeps the id.
+    /// Returns whether both clones are on the same machine. Either ID may match, because containers on one machine
+    /// share the boot ID, while the machine ID survives a reboot.
     #[must_use]
     pub fn is_beside(&self, other: &Self) -> bool {
         let same = |a: &str, b: &str| !a.is_empty() && a == b;
@@ -34,7 +35,7 @@ impl Founder {
             machine,
             boot,
         } = self;
-        // Blanks separate the fields.
+        // Fields are separated by spaces.
         [namespace, host, machine, boot]
             .map(|word| word.replace(char::is_whitespace, "_"))
             .join(" ")
@@ -52,10 +53,11 @@ impl Founder {
     }
 }
 
-/// Returns the founder of a repository, which is named by its first commit. The first call with `own` writes it.
+/// Returns the founder of a repository, which is identified by its first commit. If there's no founder yet and `own` is
+/// given, records `own`.
 ///
 /// # Errors
-/// `Unavailable` when the server does not answer.
+/// `Unavailable` if the server doesn't respond.
 pub async fn founder(
     url: &RedisUrl,
     repository: &str,
@@ -66,10 +68,11 @@ pub async fn founder(
     Ok(known.map(|text| Founder::parse(&text)))
 }
 
-/// Returns the first commit of the repository that a namespace belongs to. The first call with `own` writes it.
+/// Returns the first commit of the repository that a namespace belongs to. If none is recorded yet and `own` is given,
+/// records `own`.
 ///
 /// # Errors
-/// `Unavailable` when the server does not answer.
+/// `Unavailable` if the server doesn't respond.
 pub async fn repository_of(
     url: &RedisUrl,
     namespace: &str,
@@ -85,16 +88,16 @@ pub async fn repository_of(
     .await
 }
 
-/// Returns the text of a key, and writes it when there is none.
+/// Returns a key's value, setting it to `own` first if the key doesn't exist.
 #[boxed]
 async fn first(url: &RedisUrl, key: String, own: Option<String>, deadlines: Deadlines) -> Result<Option<String>> {
     let command = match &own {
-        // One command, so that two clones that come first agree.
+        // Use a single command, so that two clones racing to be first agree on the winner.
         Some(own) => redis::cmd("SET").arg(key).arg(own).arg("NX").arg("GET").take(),
         None => redis::cmd("GET").arg(key).take(),
     };
     let (earlier, _) = call_server::<Option<String>>(url, &command, deadlines).await?;
-    // Without an earlier text, this call has written its own.
+    // If there was no previous value, this call wrote its own.
     Ok(earlier.or(own))
 }
 

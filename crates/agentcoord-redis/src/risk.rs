@@ -1,30 +1,30 @@
-//! Settings of a server with which it loses acknowledged changes.
+//! Server settings that can lose acknowledged changes.
 
 use std::fmt;
 
-/// A setting of the server that puts locks and tasks at risk.
+/// A server setting that puts locks and tasks at risk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Risk {
-    /// The server deletes any keys when its memory is full.
+    /// The server may evict any key when it runs out of memory.
     Evicts,
-    /// The server writes no log of changes to its disk.
+    /// The server doesn't log changes to disk.
     Unsaved,
-    /// The server has replicas, and takes changes that none of them receives. A replica that is promoted meanwhile
-    /// gives the same locks to others.
+    /// The server has replicas, but accepts writes that none of them receives. If one is promoted in the meantime, it
+    /// may grant the same locks to other agents.
     Splits,
 }
 
 impl Risk {
-    /// Reads the risks from the answer to INFO. A fact that is missing is no risk.
+    /// Finds the risks in the output of INFO. A missing field doesn't count as a risk.
     pub(crate) fn of(info: &str) -> Vec<Self> {
         let has = |fact: &str| info.lines().any(|line| line.trim_end() == fact);
-        // MemoryDB has a log of its own, which its replicas share. ElastiCache has none, and no setting for one.
+        // MemoryDB has its own log, shared by its replicas. ElastiCache has no log, and no way to enable one.
         let (is_memory_db, is_elasticache) = (has("os:Amazon MemoryDB"), has("os:Amazon ElastiCache"));
         let is_unsaved = has("aof_enabled:0") && !is_memory_db && !is_elasticache;
-        // Other policies delete only keys that expire, and those of agentcoord do not.
+        // The other policies only evict keys with a TTL, which AgentCoord's data doesn't have.
         let evicts = info.contains("maxmemory_policy:allkeys-") && !has("maxmemory:0");
         let has_replicas = info.contains("connected_slaves:") && !has("connected_slaves:0");
-        // The server reports this number only with the setting.
+        // The server only reports this field if `min-replicas-to-write` is set.
         let splits = has_replicas && !info.contains("min_slaves_good_slaves:") && !is_memory_db;
         let risks = [
             (evicts, Self::Evicts),
@@ -37,7 +37,7 @@ impl Risk {
             .collect()
     }
 
-    /// Returns the setting that ends the risk.
+    /// Returns the setting that removes the risk.
     #[must_use]
     pub fn fix(self) -> &'static str {
         match self {
@@ -51,10 +51,10 @@ impl Risk {
 impl fmt::Display for Risk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Evicts => "this Redis deletes locks and tasks when its memory is full",
+            Self::Evicts => "this Redis deletes locks and tasks when it runs out of memory",
             Self::Unsaved => "this Redis loses locks and tasks when it restarts, because its append-only file is off",
             Self::Splits => {
-                "two agents can get one lock when this Redis loses its replicas and one of them is promoted"
+                "two agents can get the same lock if this Redis loses its replicas and one of them is promoted"
             }
         })
     }

@@ -1,7 +1,7 @@
-//! Copies the whole state of a generation out of Redis, for files that lack it. `failback_writer` copies in the other
-//! direction.
+//! Copies a generation's entire state out of Redis, for when SQLite doesn't have it. `failback_writer` copies in the
+//! other direction.
 //!
-//! SCAN is used only here and when keys are deleted, never on the path of an operation.
+//! SCAN is only used here and for deleting keys, never during a normal operation.
 
 use std::collections::BTreeMap;
 
@@ -17,14 +17,14 @@ use crate::error::Fault;
 use crate::keys::{Keys, STATE, Stored};
 use crate::wire::{Live, with_server};
 
-/// Number of keys that one SCAN reads, and of values that one pipeline carries.
+/// The number of keys per SCAN, and of values per pipeline.
 const PAGE: usize = 100;
 
-/// Returns everything that a generation holds, without the event log, in the present format. Raise the epoch first, so
-/// that no step writes meanwhile.
+/// Returns everything in a generation except the event log, in the current format. Raise the epoch first, so that no
+/// step can write in the meantime.
 ///
 /// # Errors
-/// `Unavailable`; `Corrupt` when the shared state cannot be decoded.
+/// `Unavailable` if the request to Redis fails, and `Corrupt` if the shared state can't be decoded.
 pub async fn read_snapshot(
     url: &RedisUrl,
     namespace: &str,
@@ -50,7 +50,7 @@ impl Raw {
     fn into_snapshot(self) -> Result<Snapshot> {
         let Self { state, records, blobs } = self;
         let snapshot = match state {
-            // A part of the generation was flushed or deleted.
+            // Part of the generation was flushed or deleted.
             None if !records.is_empty() => {
                 return Err(Error::Corrupt {
                     key: "shared state".to_owned(),
@@ -108,7 +108,7 @@ async fn read_all(live: &Live, keys: &Keys) -> Result<Raw, Fault> {
         }
         let values: Vec<Option<Vec<u8>>> = live.page(&pipe).await?;
         for ((_, stored), bytes) in stored.into_iter().zip(values) {
-            // It was deleted after SCAN had found it.
+            // The key was deleted after SCAN found it.
             let Some(bytes) = bytes else { continue };
             match stored {
                 Stored::Record(table, key) => drop(raw.records.insert((table, key), bytes)),
@@ -131,7 +131,7 @@ impl Cursor {
         Self { pattern, at: Some(0) }
     }
 
-    /// Returns the next names, which may be none; `None` at the end.
+    /// Returns the next batch of keys, which may be empty, or `None` once the scan is complete.
     pub(crate) async fn next(&mut self, live: &Live) -> Result<Option<Vec<String>>, Fault> {
         let Some(at) = self.at else { return Ok(None) };
         let mut command = redis::cmd("SCAN");

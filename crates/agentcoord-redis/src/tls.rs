@@ -1,4 +1,4 @@
-//! TLS: which certificates are trusted, and which one is sent. Both client crates get the same configuration.
+//! TLS configuration: which certificates to trust and which one to present. Both client crates share it.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -15,23 +15,23 @@ use url::Url;
 use crate::certificate::OrAuthority;
 use crate::error::Fault;
 
-/// The parameters of a URL that name certificate files. They are the options of redis-cli.
+/// The URL parameters that specify certificate files. They're named after redis-cli's options.
 pub(crate) const PARAMETERS: [&str; 3] = ["cacert", "cert", "key"];
 
-/// The authorities that this machine trusts.
+/// The CAs that this machine trusts.
 static SYSTEM: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
-    // A machine without them can still use a private authority.
+    // A machine without any can still use a private CA.
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     Arc::new(roots)
 });
 
-/// The certificate files of a URL.
+/// The certificate files given in a URL.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Certificates {
-    /// The authorities to trust instead of those of the system.
+    /// The CAs to trust instead of the system's.
     authorities: Option<PathBuf>,
-    /// The certificate of this client, and its key.
+    /// The client certificate and its key.
     own: Option<(PathBuf, PathBuf)>,
 }
 
@@ -43,7 +43,7 @@ impl Certificates {
                 .query_pairs()
                 .find(|(given, _)| given == name)
                 .map(|(_, path)| path.into_owned());
-            // The URL is remembered, and later commands run in other directories.
+            // The URL is saved, and later commands may run in other directories.
             let absolute = |path: String| match Path::new(&path) {
                 file if file.is_absolute() => Ok(file.to_owned()),
                 _ => Err(Error::invalid(
@@ -61,7 +61,7 @@ impl Certificates {
                 return Err(Error::invalid(
                     "redis url",
                     "only one of `cert` and `key`",
-                    "both, or none",
+                    "both or neither",
                 ));
             }
         };
@@ -71,9 +71,10 @@ impl Certificates {
         })
     }
 
-    /// Reads the files.
+    /// Loads the files and builds the client configuration.
     pub(crate) fn load(&self) -> Result<ClientConfig, Fault> {
-        let wrong = |error: &dyn Display| Fault::tls(format!("the certificates in the Redis URL do not work: {error}"));
+        let wrong =
+            |error: &dyn Display| Fault::tls(format!("could not use the certificates in the Redis URL: {error}"));
         let provider = Arc::new(ring::default_provider());
         let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
@@ -115,11 +116,11 @@ fn chain(file: &Path) -> Result<Vec<CertificateDer<'static>>, Fault> {
 fn unreadable(file: &Path, error: &pem::Error) -> Fault {
     let reason = match error {
         pem::Error::Io(error) => error.to_string(),
-        pem::Error::NoItemsFound => "it has none in PEM format".to_owned(),
+        pem::Error::NoItemsFound => "no certificate or key in PEM format was found".to_owned(),
         other => other.to_string(),
     };
     Fault::tls(format!(
-        "{}, which the Redis URL names for TLS, cannot be read: {reason}",
+        "could not read the TLS file {} from the Redis URL: {reason}",
         file.display()
     ))
 }

@@ -1,8 +1,8 @@
-//! Converts a namespace that an earlier release has written: into a new generation of keys, while no step runs.
-//! [`agentcoord_core::formats`] has the step itself.
+//! Converts a namespace written by an earlier release into a new generation of keys, while no steps are running. The
+//! conversion itself is in [`agentcoord_core::formats`].
 //!
-//! The old generation stays until [`forget_earlier`]. A host that is killed here leaves the namespace closed, and the
-//! next one that comes begins again.
+//! The old generation is kept until [`forget_earlier`]. If a process is killed midway, the namespace stays closed and
+//! the next one to connect starts over.
 
 use std::time::Duration;
 
@@ -21,19 +21,19 @@ use crate::purge::sweep;
 use crate::snapshot::read_snapshot;
 use crate::wire::{Live, call_server};
 
-/// Records and texts in one page.
+/// The number of records, and of blobs, per page.
 const PAGE: usize = 500;
 const TEXTS: usize = 16;
-/// After this time without a new page, another host may take the conversion for interrupted.
+/// If no page is written for this long, another machine may assume that the conversion was interrupted.
 const SILENCE: Duration = Duration::from_secs(10);
 
-/// Returns whether a namespace must be converted: an earlier release has written it, and no host has closed it to move
-/// it elsewhere.
+/// Returns whether a namespace needs converting: it was written by an earlier release, and no machine has closed it in
+/// order to move it elsewhere.
 ///
 /// # Errors
-/// `Unavailable`.
+/// `Unavailable` if the request to Redis fails.
 pub async fn is_earlier(url: &RedisUrl, namespace: &str, meta: &Meta, deadlines: Deadlines) -> Result<bool> {
-    // A conversion that was interrupted has closed it, too, but with this number.
+    // An interrupted conversion also leaves it closed, but with this schema number.
     if meta.closed && meta.schema != SCHEMA_AFTER_FIRST {
         return Ok(false);
     }
@@ -42,11 +42,11 @@ pub async fn is_earlier(url: &RedisUrl, namespace: &str, meta: &Meta, deadlines:
     Ok(state.is_some_and(|state| formats::is_earlier(&state)))
 }
 
-/// Converts a namespace to the present format in a new epoch, and returns its new meta record.
+/// Converts a namespace to the current format in a new epoch, and returns its new meta record.
 ///
 /// # Errors
-/// `Unavailable` when another host converts it, or when Redis has changed meanwhile; `Corrupt` when a record cannot be
-/// read. The old state is unchanged then.
+/// `Unavailable` if another machine is converting it or Redis changed in the meantime, and `Corrupt` if a record is
+/// unreadable. In both cases, the old state is left unchanged.
 pub async fn upgrade(url: &RedisUrl, namespace: &str, server: &ServerInfo, deadlines: Deadlines) -> Result<Meta> {
     let Some(seen) = &server.meta else {
         return Err(Error::unavailable("the namespace is gone"));
@@ -76,7 +76,7 @@ async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, seen: &Meta, tur
     // Only one attempt gets this epoch.
     let attempt = wanted.epoch.0;
     let closed = close(url, namespace, &wanted, attempt, deadlines).await?;
-    // Another host has closed it for an attempt of its own.
+    // Another machine has closed it for its own attempt.
     if !closed.closed || closed.epoch != wanted.epoch || closed.instance != wanted.instance {
         return Err(busy());
     }
@@ -113,13 +113,13 @@ async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, seen: &Meta, tur
     Ok(opened)
 }
 
-/// Deletes what a conversion has left: the generations of an open namespace that are not valid. Returns whether there
-/// was anything. The caller makes sure that this host does not write to one, which it does to return to Redis.
+/// Deletes a conversion's leftovers, namely the inactive generations of an open namespace. Returns whether there were
+/// any. The caller must ensure that this machine isn't writing to one, as it does during failback.
 ///
 /// # Errors
-/// `Unavailable`: some keys may be left.
+/// `Unavailable` if the request to Redis fails. Some keys may remain.
 pub async fn forget_earlier(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<bool> {
-    // No other host begins a conversion meanwhile.
+    // Keep other machines from starting a conversion in the meantime.
     let turn = Turn::take(url, namespace, deadlines).await?;
     let found = delete_invalid(url, namespace, &turn).await;
     turn.end().await;
@@ -139,10 +139,10 @@ async fn delete_invalid(url: &RedisUrl, namespace: &str, turn: &Turn) -> Result<
 }
 
 fn busy() -> Error {
-    Error::unavailable("another host converts this workspace from the format of an earlier version: wait a moment")
+    Error::unavailable("another machine is converting this workspace from an earlier version's format: wait a moment")
 }
 
-/// The right of one host to convert a namespace. It ends with [`Turn::end`], or when the host is silent.
+/// A machine's exclusive right to convert a namespace. It's released by [`Turn::end`], or expires if it isn't renewed.
 struct Turn {
     live: Live,
     key: String,
@@ -164,7 +164,7 @@ impl Turn {
     }
 
     async fn end(self) {
-        // Without an answer, the key ends with its time.
+        // If this fails, the key will expire anyway.
         drop(self.live.call::<Value>(redis::cmd("DEL").arg(&self.key)).await);
     }
 

@@ -1,7 +1,7 @@
-//! Wake-ups: messages that the server sends over the connection of the commands.
+//! Wake-ups: messages that the server pushes over the command connection.
 //!
-//! A wake-up says what to read; the state is in the store. Nothing arrives without a connection, so everything is read
-//! again when one ends, and when the next one is subscribed.
+//! A wake-up only says what to read, since the state itself is in Redis. Nothing arrives while disconnected, so
+//! everything is reread when a connection drops, and again once the next one has subscribed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use redis::aio::{AsyncPushSender, SendError};
 use redis::{Msg, PushInfo, PushKind};
 
-/// The channels of an engine. Each of its connections subscribes to them.
+/// The channels that each of the backend's connections subscribes to.
 #[derive(Default)]
 pub(crate) struct Channels {
     sink: Option<WakeSink>,
@@ -31,7 +31,7 @@ impl Channels {
         self.sink.clone()
     }
 
-    /// Adds a channel for later connections.
+    /// Adds a channel for future connections to subscribe to.
     pub(crate) fn add(&self, name: &str) {
         self.names.lock().insert(name.to_owned());
     }
@@ -52,11 +52,11 @@ impl Channels {
     }
 }
 
-/// Receives what a server sends without a request. It is dropped when its connection ends, for whatever reason.
+/// Receives the server's push messages. It's dropped when its connection closes, for whatever reason.
 pub(crate) struct Receiver {
     sink: Option<WakeSink>,
     is_subscribed: AtomicBool,
-    /// Set at the end.
+    /// Set on drop.
     has_ended: Arc<AtomicBool>,
 }
 
@@ -85,7 +85,7 @@ impl AsyncPushSender for Receiver {
 impl Drop for Receiver {
     fn drop(&mut self) {
         self.has_ended.store(true, Ordering::Release);
-        // Without a subscription, no task relies on wake-ups of this connection.
+        // Without a subscription, nothing relies on this connection's wake-ups.
         if let Some(sink) = self.sink.as_ref().filter(|_| *self.is_subscribed.get_mut()) {
             sink(Wake::Everything);
         }

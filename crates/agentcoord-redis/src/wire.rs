@@ -1,4 +1,4 @@
-//! Single exchanges with a server: finding it, opening a connection, and sending a command with a deadline.
+//! Low-level exchanges with a server: finding it, connecting, and sending a command with a timeout.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,14 +19,14 @@ use crate::scheme;
 use crate::tls::Certificates;
 use crate::wakes::Receiver;
 
-/// How often a cluster may refer to another node. More often, its nodes do not agree yet.
+/// The maximum number of cluster redirects to follow. Any more means that the nodes don't agree yet.
 pub(crate) const REFERRALS: usize = 3;
 
 /// An open connection to a server.
 #[derive(Clone, Debug)]
 pub(crate) struct Live {
     pub(crate) connection: MultiplexedConnection,
-    /// The address of the server itself: of the primary that sentinels have named, or of a node of a cluster.
+    /// The server's actual address: the primary that the sentinels reported, or a cluster node.
     pub(crate) server: RedisUrl,
     pub(crate) deadlines: Deadlines,
     /// Whether the connection is known to be broken.
@@ -34,17 +34,17 @@ pub(crate) struct Live {
 }
 
 impl Live {
-    /// Sends a command, with the deadline of a call.
+    /// Sends a command, using the call timeout.
     pub(crate) async fn call<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Fault> {
         convert(self.send(command, self.deadlines.call).await?)
     }
 
-    /// Sends a command that looks at the server, with the deadline of a connection that opens.
+    /// Sends a command that inspects the server, using the connect timeout.
     pub(crate) async fn look<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Fault> {
         convert(self.send(command, self.deadlines.connect).await?)
     }
 
-    /// Sends a pipeline. Its deadline is that of two calls, because it carries a whole page.
+    /// Sends a pipeline. It carries a whole page, so it gets twice the call timeout.
     pub(crate) async fn page<T: FromRedisValue>(&self, pipe: &Pipeline) -> Result<T, Fault> {
         convert(self.send_pipeline(pipe, 2 * self.deadlines.call).await?)
     }
@@ -71,7 +71,7 @@ impl Live {
         fault.moved_to().map(|(host, port)| self.server.at(host, port))
     }
 
-    /// Marks the connection as broken if the answer shows that it is.
+    /// Marks the connection as broken if the result shows that it is.
     pub(crate) fn judge<T>(&self, answer: Result<T, Fault>) -> Result<T, Fault> {
         if answer.as_ref().is_err_and(Fault::breaks_connection) {
             self.give_up();
@@ -85,9 +85,9 @@ pub(crate) fn convert<T: FromRedisValue>(reply: Value) -> Result<T, Fault> {
     redis::from_redis_value(reply).map_err(|error| Fault::calling(error.into()))
 }
 
-/// Runs an exchange over a new connection to the server that has its keys, without admission.
+/// Runs an exchange over a new connection to the server that holds its keys, skipping the admission check.
 ///
-/// A node of a cluster refers to the one that has them. The exchange is then run again as a whole.
+/// If a cluster node redirects to another one, the whole exchange is repeated there.
 pub(crate) async fn with_server<T, F>(
     url: &RedisUrl,
     deadlines: Deadlines,
@@ -112,7 +112,7 @@ where
     }
 }
 
-/// Sends one command over a new connection to the server that has its key. Returns the answer and the connection.
+/// Sends one command over a new connection to the server that holds its key. Returns the reply and the connection.
 #[boxed]
 pub(crate) async fn call_server<T: FromRedisValue>(
     url: &RedisUrl,
@@ -125,7 +125,7 @@ pub(crate) async fn call_server<T: FromRedisValue>(
         .map_err(Fault::without_epoch)
 }
 
-/// Returns the address of the primary. Asks all sentinels at once, because some may be away.
+/// Returns the primary's address. Queries all sentinels at once, because some may be down.
 async fn primary(url: &RedisUrl, deadlines: Deadlines) -> Result<RedisUrl, Fault> {
     let Some((sentinels, name)) = url.sentinels() else {
         return Ok(url.clone());
@@ -134,11 +134,11 @@ async fn primary(url: &RedisUrl, deadlines: Deadlines) -> Result<RedisUrl, Fault
     for sentinel in sentinels {
         asked.spawn(ask_sentinel(sentinel, name.to_owned(), deadlines));
     }
-    let mut failure = Fault::Unconnected(format!("no sentinel of {url} answers"), None);
+    let mut failure = Fault::Unconnected(format!("no sentinel at {url} responded"), None);
     while let Some(answer) = asked.join_next().await {
         match answer {
             Ok(Ok((host, port))) => return Ok(url.at(&host, port)),
-            // A mistake in the URL explains more than a sentinel that is away.
+            // A mistake in the URL is more useful to report than a sentinel that's down.
             Ok(Err(fault @ Fault::Unusable { .. })) => failure = fault,
             _ => {}
         }
@@ -147,7 +147,7 @@ async fn primary(url: &RedisUrl, deadlines: Deadlines) -> Result<RedisUrl, Fault
 }
 
 async fn ask_sentinel(sentinel: RedisUrl, name: String, deadlines: Deadlines) -> Result<(String, u16), Fault> {
-    // Most sentinels have no password, and they know neither the users nor the databases of the servers.
+    // Most sentinels have no password, and they don't know about the servers' users or databases.
     let live = match open_at(&sentinel.without_login(), deadlines, None).await {
         Err(Fault::Unusable { policy: LOGIN, .. }) => open_at(&sentinel, deadlines, None).await?,
         opened => opened?,
@@ -157,15 +157,15 @@ async fn ask_sentinel(sentinel: RedisUrl, name: String, deadlines: Deadlines) ->
     match live.look(&command).await {
         Ok(Some(address)) => Ok(address),
         Ok(None) => Err(Fault::wrong_address(format!(
-            "the sentinel {sentinel} knows no primary named {name}"
+            "the sentinel {sentinel} has no primary named {name}"
         ))),
         Err(Fault::Unusable { .. }) => Err(Fault::wrong_address(format!("{sentinel} is not a sentinel"))),
         Err(fault) => Err(fault),
     }
 }
 
-/// Opens a connection to a node of a cluster, or else to the primary of a URL, without admission. Its wake-ups go to
-/// `sink`.
+/// Connects to a cluster node if one is given, and otherwise to the URL's primary, skipping the admission check.
+/// Wake-ups go to `sink`.
 #[boxed]
 pub(crate) async fn open(
     url: &RedisUrl,
@@ -193,7 +193,7 @@ async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -
             let opening = async {
                 tokio::select! {
                     opened = open_encrypted(url, certificates, config) => opened,
-                    // After half of the time, so that there is an answer before the deadline.
+                    // Start probing halfway through, so that the result arrives before the timeout.
                     Some(fault) = scheme::has_no_tls(url, deadlines.connect / 2) => Err(fault),
                 }
             };
@@ -227,15 +227,16 @@ async fn open_encrypted(
     let broken = |error: std::io::Error| Fault::connecting(url, error.into());
     let connector = TlsConnector::from(Arc::new(certificates.load()?));
     let (host, port) = url.server();
-    let name = ServerName::try_from(host.to_owned()).map_err(|e| Fault::tls(format!("{url} has no host name: {e}")))?;
+    let name = ServerName::try_from(host.to_owned())
+        .map_err(|e| Fault::tls(format!("{url} has an invalid host name: {e}")))?;
     let socket = names::connect(host, port).await.map_err(broken)?;
-    // Otherwise the system holds back small requests while an earlier one has no answer.
+    // Otherwise, the OS holds back small requests until earlier ones are acknowledged.
     socket.set_nodelay(true).map_err(broken)?;
     let stream = connector.connect(name, socket).await.map_err(broken)?;
     let settings = url.for_commands().redis_settings();
     let opened = MultiplexedConnection::new_with_config(settings, stream, config).await;
     let (connection, driver) = opened.map_err(|e| Fault::connecting(url, e))?;
-    // Ends with the last clone of the connection.
+    // The driver exits when the last clone of the connection is dropped.
     drop(tokio::spawn(driver));
     Ok(connection)
 }
@@ -247,7 +248,7 @@ pub(crate) async fn in_time<T>(
     match tokio::time::timeout(deadline, answer).await {
         Ok(answer) => answer.map_err(Fault::calling),
         Err(elapsed) => Err(Fault::Lost(
-            format!("no answer within {} ms", deadline.as_millis()),
+            format!("timed out after {} ms", deadline.as_millis()),
             Some(elapsed.into()),
         )),
     }

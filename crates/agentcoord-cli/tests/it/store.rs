@@ -344,7 +344,7 @@ fn redis_that_wants_a_password_says_how_to_give_it() {
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     let said = terminal.run(&["status"]);
     assert!(
-        said.exit == 5 && said.stderr.contains("needs a password; put it into the URL"),
+        said.exit == 5 && said.stderr.contains("needs a password; add it to the URL"),
         "{}",
         said.stderr
     );

@@ -33,9 +33,9 @@ async fn only_the_agreed_server_namespace_and_epoch_are_admitted() {
     let reason = unavailable(first_call(&server, &desk, |a| a.run_id = "0".repeat(40)).await);
     assert!(reason.contains("restarted"), "{reason}");
     let reason = unavailable(first_call(&server, &desk, |a| a.instance = "another".into()).await);
-    assert!(reason.contains("another namespace"), "{reason}");
+    assert!(reason.contains("a different namespace"), "{reason}");
     let reason = unavailable(first_call(&server, &desk, |a| a.owner = "another".into()).await);
-    assert!(reason.contains("another namespace"), "{reason}");
+    assert!(reason.contains("a different namespace"), "{reason}");
     let error = first_call(&server, &desk, |a| a.epoch = Epoch(8)).await.unwrap_err();
     assert!(matches!(error, Error::Fenced { epoch: Epoch(8), .. }), "{error:?}");
     assert_eq!(server.digest().await, digest);

@@ -30,7 +30,7 @@ async fn wrong_password_is_no_outage() {
     drop(server.command(&["ACL", "SETUSER", "bob", "on", ">right", "~*", "&*", "+@all"]));
     refused(
         &format!("redis://bob:wrong@127.0.0.1:{}", server.port()),
-        "does not accept the user and password",
+        "rejected the user name or password",
     )
     .await;
     drop(server.command(&["CONFIG", "SET", "requirepass", "secret"]));
@@ -86,7 +86,7 @@ async fn user_that_may_not_write_is_no_outage() {
 async fn replica_is_a_wrong_address_at_the_first_contact() {
     let server = RedisServer::start();
     drop(server.command(&["REPLICAOF", "127.0.0.1", "1"]));
-    refused(&server.url(), "is a replica: use the address of the primary").await;
+    refused(&server.url(), "is a replica: use the primary's address").await;
 }
 
 #[tokio::test]
@@ -105,7 +105,7 @@ async fn server_without_functions_is_named_with_its_version() {
     let server = RedisServer::start_with(&RedisServer::binaries()[0], &["--rename-command", "FCALL", ""]);
     refused(
         &server.url(),
-        " without functions; Redis 7.0, Valkey, or newer is needed",
+        " without functions; agentcoord requires Redis 7.0 or newer, or Valkey",
     )
     .await;
 }
@@ -118,7 +118,7 @@ async fn database_that_speaks_only_resp2_is_named_with_the_setting_to_change() {
     proxy.edit_requests("HELLO\r\n$1\r\n3", "HELLO\r\n$1\r\n9");
     refused(
         &proxy.url(),
-        "speaks only RESP2, and agentcoord needs RESP3: choose RESP3 in the settings",
+        "only supports RESP2, but agentcoord needs RESP3: enable RESP3 in the database's settings",
     )
     .await;
 }
@@ -128,7 +128,7 @@ async fn url_with_tls_for_a_server_without_it_is_no_outage() {
     let server = RedisServer::start();
     refused(
         &format!("rediss://127.0.0.1:{}", server.port()),
-        "begin the URL with `redis`, not `rediss`",
+        "start the URL with `redis`, not `rediss`",
     )
     .await;
 }
@@ -142,5 +142,5 @@ async fn server_of_another_kind_is_no_outage() {
             drop((&socket).write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n"));
         }
     });
-    refused(&format!("redis://127.0.0.1:{port}"), "check host and port").await;
+    refused(&format!("redis://127.0.0.1:{port}"), "check the host and port").await;
 }

@@ -105,7 +105,7 @@ async fn wrong_addresses_of_sentinels_are_no_outage() {
     let (server, port) = (primary.port(), sentinel.port());
     refused(
         &format!("redis+sentinel://127.0.0.1:{port}/other"),
-        "knows no primary named other",
+        "has no primary named other",
     )
     .await;
     refused(

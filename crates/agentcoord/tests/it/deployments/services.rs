@@ -70,7 +70,7 @@ async fn replica_that_hides_its_role_is_found_by_a_write() {
     drop(server.command(&["REPLICAOF", "127.0.0.1", "1"]));
     let proxy = FaultProxy::start(server.port());
     proxy.edit_replies("replica\r\n", "unknown\r\n");
-    refused(&proxy.url(), "is a replica: use the address of the primary").await;
+    refused(&proxy.url(), "is a replica: use the primary's address").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -54,14 +54,14 @@ async fn certificates_that_do_not_fit_are_no_outage() {
     let (port, trusted) = (server.port(), authority.certificate());
     refused(
         &format!("rediss://localhost:{port}"),
-        "unknown issuer: name the file of its authority",
+        "unknown issuer: specify the CA certificate",
     )
     .await;
     let stranger = Authority::found();
     let url = format!("rediss://localhost:{port}/?cacert={}", stranger.certificate());
     refused(&url, "has an invalid certificate").await;
     drop(stranger);
-    refused(&url, "cannot be read: No such file").await;
+    refused(&url, "from the Redis URL: No such file").await;
     refused(
         &format!("rediss://127.0.0.1:{port}/?cacert={trusted}"),
         "not valid for name",
@@ -69,13 +69,13 @@ async fn certificates_that_do_not_fit_are_no_outage() {
     .await;
     refused(
         &format!("rediss://localhost:{port}/?cacert={trusted}"),
-        "name a client certificate",
+        "specify a client certificate",
     )
     .await;
     let (cert, _) = authority.issue("client");
     refused(
         &format!("rediss://localhost:{port}/?cacert={trusted}&cert={cert}&key={cert}"),
-        "none in PEM",
+        "no certificate or key in PEM",
     )
     .await;
 }
@@ -99,12 +99,12 @@ async fn self_signed_certificate_is_accepted_where_the_url_names_it() {
         .unwrap();
     refused(
         &format!("rediss://127.0.0.1:{port}"),
-        "self-signed certificate: name the file of this certificate",
+        "self-signed certificate: trust it by passing its file",
     )
     .await;
     let stranger = Authority::found();
     let url = format!("rediss://127.0.0.1:{port}/?cacert={}", stranger.certificate());
-    refused(&url, "name the file of this certificate").await;
+    refused(&url, "trust it by passing its file").await;
 }
 
 #[tokio::test]
@@ -116,7 +116,7 @@ async fn certificate_without_names_is_refused_with_the_way_to_a_better_one() {
         server.port(),
         authority.certificate()
     );
-    refused(&url, "X.509 version 1, which names no server").await;
+    refused(&url, "X.509 version 1 certificate, which can't name a server").await;
 }
 
 #[tokio::test]
@@ -128,7 +128,7 @@ async fn url_without_tls_for_a_server_that_expects_it_is_no_outage() {
     ] {
         refused(
             &format!("redis://localhost:{}", server.port()),
-            "begin the URL with `rediss`, not `redis`",
+            "start the URL with `rediss`, not `redis`",
         )
         .await;
     }
