@@ -16,8 +16,8 @@ use crate::wire::{Live, call_server, with_server};
 /// The result of [`retire`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Closing {
-    /// The namespace was closed for good, by this call or an earlier, interrupted one. Holds the number of keys
-    /// deleted.
+    /// The namespace was closed permanently, by this call or an earlier one that was interrupted. Holds the number of
+    /// keys deleted.
     Closed(u64),
     /// The namespace is still open, because its state shows this many live sessions.
     Lived(i64),
