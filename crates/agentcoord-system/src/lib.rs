@@ -1,16 +1,16 @@
-//! What AgentCoord asks of the operating system, in one form for Linux, macOS and Windows.
+//! The operating system services that AgentCoord needs, behind one interface for Linux, macOS and Windows.
 //!
-//! Each system has the same modules with the same items, so no other crate has a condition for a system:
+//! Every platform has the same modules with the same items, so no other crate needs platform-specific code:
 //!
-//! - [`files`]: how files are opened and told apart, and [`locks`] on them;
+//! - [`files`]: opening and identifying files, and taking [`locks`] on them;
 //! - [`watch`]: notifications about writes to a file;
-//! - [`machine`]: clocks, ids and the user;
-//! - [`programs`]: how they are named and found, and how to [`quote`] their arguments;
-//! - [`processes`]: which ones live, and [`signals`] that end them;
-//! - [`terminal`]: what a terminal or a pipe tells about its reader.
+//! - [`machine`]: clocks, IDs and the current user;
+//! - [`programs`]: naming and finding programs, and how to [`quote`] their arguments;
+//! - [`processes`]: which processes are running, and the [`signals`] that stop them;
+//! - [`terminal`]: reading keys, and detecting a closed pipe.
 //!
-//! `unix/` is for Linux and macOS. Where these two differ, it has a file for each. What Windows does in another way is
-//! in `docs/guides/windows.md`.
+//! `unix/` covers Linux and macOS, with a separate file for each where they differ. The differences on Windows are
+//! described in `docs/guides/windows.md`.
 
 #[cfg(unix)]
 #[path = "unix/mod.rs"]

@@ -1,14 +1,14 @@
-//! Which processes live.
+//! Inspects running processes.
 
 pub use crate::system::processes::{End, command_line, command_lines, cpu_time, end_of, ended, ends_within, is_gone};
 
 /// The state of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stat {
-    /// Whether it has ended, and its parent has not noticed that.
+    /// Whether it has exited but hasn't been reaped by its parent yet.
     pub ended: bool,
-    /// The number of its parent; 0 when it has none.
+    /// Its parent's PID, or 0 if it has no parent.
     pub parent: u32,
-    /// The time of its start, in units of the system.
+    /// Its start time, in platform-specific units.
     pub started: u64,
 }

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 pub use crate::system::watch::{Changes, Listener, Waker};
 
-/// Time between two looks at a file about which the system does not notify.
+/// How often to check a file when the system doesn't send notifications for it.
 pub(crate) const POLLING: Duration = Duration::from_millis(50);
 
-/// What a wait has noticed.
+/// What a wait noticed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Noticed {
-    /// Writes, or nothing.
+    /// The file may have been written to.
     Writes,
-    /// The file was removed: there will be no more notifications.
+    /// The file was removed, so there will be no more notifications.
     Removed,
 }

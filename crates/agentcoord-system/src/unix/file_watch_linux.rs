@@ -11,7 +11,7 @@ use rustix::io::Errno;
 use crate::files::{FileId, id};
 use crate::watch::Noticed;
 
-/// A watched file. Its descriptor is readable when there are notifications.
+/// A watched file. Its descriptor becomes readable when there are notifications.
 #[derive(Debug)]
 pub(super) struct FileWatch {
     inotify: OwnedFd,
@@ -23,7 +23,7 @@ impl FileWatch {
     pub(super) fn on(path: &Path) -> io::Result<Self> {
         let inotify = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?;
         let file = id(path)?;
-        // Processes keep the file open, so its removal shows as a change of its attributes.
+        // Processes keep the file open, so deleting it shows up as an attribute change.
         inotify::add_watch(
             &inotify,
             path,
@@ -36,7 +36,7 @@ impl FileWatch {
         })
     }
 
-    /// Takes all notifications.
+    /// Consumes all pending notifications.
     pub(super) fn drain(&self) -> Noticed {
         let mut buffer = [MaybeUninit::uninit(); 1024];
         let mut reader = inotify::Reader::new(&self.inotify, &mut buffer);
@@ -49,8 +49,8 @@ impl FileWatch {
         }
     }
 
-    /// Returns whether the file is gone from its place. Its attributes also change when it is touched, or linked by
-    /// a backup. After an overflow, such a notification may be lost.
+    /// Returns whether the file is no longer at its path. An attribute change isn't proof, since touching the file or
+    /// hard-linking it for a backup causes one too. After a queue overflow, the notification may have been lost.
     fn is_end(&self, events: ReadFlags) -> bool {
         let may_be_end = ReadFlags::ATTRIB | ReadFlags::MOVE_SELF | ReadFlags::QUEUE_OVERFLOW;
         events.contains(ReadFlags::IGNORED) || events.intersects(may_be_end) && id(&self.path).ok() != Some(self.file)

@@ -1,6 +1,6 @@
-//! Watches a file through a library that supports many systems. `file_watch_linux.rs` has the same items.
+//! Watches a file through a cross-platform library. `file_watch_linux.rs` has the same items.
 //!
-//! macOS uses this file. On Linux, the feature `portable` selects it for tests.
+//! macOS uses this file. On Linux, the `portable` feature selects it for testing.
 
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
@@ -12,10 +12,10 @@ use notify::{Event, RecommendedWatcher, RecursiveMode, Watcher};
 use crate::files::{FileId, id};
 use crate::watch::Noticed;
 
-/// A watched file. Its descriptor is readable when there are notifications.
+/// A watched file. Its descriptor becomes readable when there are notifications.
 #[derive(Debug)]
 pub(super) struct FileWatch {
-    /// Ends the thread of the watch on drop.
+    /// Dropping this stops the watcher's thread.
     _watcher: RecommendedWatcher,
     notified: UnixStream,
     path: PathBuf,
@@ -29,7 +29,8 @@ impl FileWatch {
         notifier.set_nonblocking(true)?;
         notified.set_nonblocking(true)?;
         let notify = move |event: notify::Result<Event>| {
-            // Every process that starts opens the file. A write fails only when there are notifications already.
+            // Every process opens the file at startup, so ignore accesses. The write only fails if notifications are
+            // already pending.
             if !event.is_ok_and(|event| event.kind.is_access()) {
                 drop((&notifier).write(&[0]));
             }
@@ -46,7 +47,7 @@ impl FileWatch {
         })
     }
 
-    /// Takes all notifications.
+    /// Consumes all pending notifications.
     pub(super) fn drain(&self) -> Noticed {
         while matches!((&self.notified).read(&mut [0; 1024]), Ok(1..)) {}
         if id(&self.path).ok() == Some(self.file) {

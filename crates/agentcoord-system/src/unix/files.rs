@@ -1,4 +1,4 @@
-//! How files are opened and told apart, and which users may use them.
+//! Opening and identifying files, and controlling who can access them.
 
 use std::fs::{DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io::Result;
@@ -17,14 +17,14 @@ pub const MOVES_WHILE_OPEN: bool = true;
 /// Permission bits that let other users write.
 const OTHERS_WRITE: u32 = 0o022;
 
-/// Opens a file, or fails on a symbolic link. A new file can be read by this user alone.
+/// Opens a file, failing if it's a symbolic link. A newly created file is only readable by the current user.
 ///
-/// Opening a pipe without a writer does not block. Child processes do not inherit the file.
+/// Opening a pipe that has no writer doesn't block. Child processes don't inherit the file.
 pub fn open_itself(options: &mut OpenOptions, path: &Path) -> Result<File> {
     open(options, OFlags::NOFOLLOW, path)
 }
 
-/// Opens the file to which a path leads; otherwise as [`open_itself`].
+/// Like [`open_itself`], but follows symbolic links.
 pub fn open_followed(options: &mut OpenOptions, path: &Path) -> Result<File> {
     open(options, OFlags::empty(), path)
 }
@@ -36,13 +36,13 @@ fn open(options: &mut OpenOptions, flags: OFlags, path: &Path) -> Result<File> {
         .open(path)
 }
 
-/// Returns whether [`open_itself`] has failed because of a symbolic link.
+/// Returns whether [`open_itself`] failed because of a symbolic link.
 #[must_use]
 pub fn is_link_refused(error: &std::io::Error) -> bool {
     Errno::from_io_error(error) == Some(Errno::LOOP)
 }
 
-/// Opens what locks a directory: the directory itself.
+/// Opens the file that's used to lock a directory, which on Unix is the directory itself.
 pub fn open_directory_lock(path: &Path) -> Result<File> {
     let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW;
     OpenOptions::new()
@@ -51,7 +51,7 @@ pub fn open_directory_lock(path: &Path) -> Result<File> {
         .open(path)
 }
 
-/// Writes the names in a directory to the disk.
+/// Flushes a directory's entries to disk.
 pub fn sync_directory(path: &Path) -> Result<()> {
     open_directory_lock(path)?.sync_all()
 }
@@ -61,17 +61,17 @@ pub fn create_private_directory(path: &Path) -> Result<()> {
     DirBuilder::new().mode(0o700).create(path)
 }
 
-/// Makes a file or directory appear in another place. Fails when something is there.
+/// Links a file or directory into another location. Fails if something is already there.
 pub fn link(original: &Path, link: &Path) -> Result<()> {
     symlink(original, link)
 }
 
-/// Keeps a path in a new file, for [`read_pointer`].
+/// Stores a path in a new file, for [`read_pointer`].
 pub fn write_pointer(target: &Path, pointer: &Path) -> Result<()> {
     symlink(target, pointer)
 }
 
-/// Returns the path that [`write_pointer`] has kept.
+/// Returns the path that [`write_pointer`] stored.
 pub fn read_pointer(pointer: &Path) -> Result<PathBuf> {
     pointer.read_link()
 }
@@ -79,18 +79,18 @@ pub fn read_pointer(pointer: &Path) -> Result<PathBuf> {
 /// Identifies a file on this machine: its device and inode.
 pub type FileId = (u64, u64);
 
-/// Returns the id of the file to which a path leads.
+/// Returns a file's ID, following symbolic links.
 pub fn id(path: &Path) -> Result<FileId> {
     path.metadata().map(|meta| (meta.dev(), meta.ino()))
 }
 
-/// Returns the absolute path of a file that exists, without links. If the file system ignores case, the names have the
-/// letters that are stored.
+/// Returns the absolute path of an existing file, with links resolved. On a case-insensitive file system, the names are
+/// spelled as they are on disk.
 pub fn real(path: &Path) -> Result<PathBuf> {
     std::fs::canonicalize(path)
 }
 
-/// Puts a file in the place of another one, in one step.
+/// Atomically replaces one file with another.
 pub fn replace(new: &Path, old: &Path) -> Result<()> {
     std::fs::rename(new, old)
 }
@@ -101,13 +101,13 @@ pub fn is_named(file: &File) -> bool {
     file.metadata().is_ok_and(|meta| meta.nlink() > 0)
 }
 
-/// Returns the path that has these bytes, as [`std::ffi::OsStr::as_encoded_bytes`] returns them.
+/// Converts bytes from [`std::ffi::OsStr::as_encoded_bytes`] back into a path.
 #[must_use]
 pub fn path_of(bytes: &[u8]) -> PathBuf {
     std::ffi::OsStr::from_bytes(bytes).into()
 }
 
-/// Returns the user that owns a file, as a number.
+/// Returns the user ID of a file's owner.
 #[must_use]
 pub fn owner(meta: &Metadata) -> u32 {
     meta.uid()
@@ -119,7 +119,7 @@ pub fn others_can_write(meta: &Metadata) -> bool {
     meta.mode() & OTHERS_WRITE != 0
 }
 
-/// Gives a file to the user and group of another one. A link is not followed.
+/// Gives a file the same owner and group as another. Doesn't follow symbolic links.
 pub fn give(path: &Path, like: &Metadata) -> Result<()> {
     std::os::unix::fs::lchown(path, Some(like.uid()), Some(like.gid()))
 }
@@ -129,7 +129,8 @@ pub fn check_writable(directory: &Path) -> Result<()> {
     Ok(access(directory, Access::READ_OK | Access::WRITE_OK | Access::EXEC_OK)?)
 }
 
-/// Returns the free bytes of the disk on which a path lies. A file system without a size has no limit.
+/// Returns the free space, in bytes, on the disk that holds `path`. A file system that reports no size counts as
+/// unlimited.
 pub fn free_space(path: &Path) -> Result<u64> {
     let disk = statvfs(path)?;
     Ok(if disk.f_blocks == 0 {
@@ -139,25 +140,25 @@ pub fn free_space(path: &Path) -> Result<u64> {
     })
 }
 
-/// Returns whether a file can be run as a program.
+/// Returns whether a file is executable.
 #[must_use]
 pub fn is_executable(meta: &Metadata) -> bool {
     meta.mode() & 0o111 != 0
 }
 
-/// Returns the permissions with these bits; none on a system without them.
+/// Returns the permissions for these mode bits, or `None` on a platform that has no mode bits.
 #[must_use]
 pub fn permissions(bits: u32) -> Option<Permissions> {
     Some(Permissions::from_mode(bits))
 }
 
-/// Returns when the content, the name or the permissions of a file changed last, in milliseconds since 1970.
+/// Returns when a file's contents, name or permissions last changed, in milliseconds since 1970.
 #[must_use]
 pub fn changed(meta: &Metadata) -> u64 {
     u64::try_from(meta.ctime() * 1_000 + meta.ctime_nsec() / 1_000_000).unwrap_or_default()
 }
 
-/// Creates a directory with its parents, unless it exists. Only this user can read new ones.
+/// Creates a directory and its parents if they don't exist. New directories are only readable by the current user.
 pub fn create_private_directories(path: &Path) -> Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)
 }

@@ -1,25 +1,25 @@
-//! Locks on files (flock). Other processes can read and write a locked file. A lock ends when its file is closed, and so with
-//! its process.
+//! Advisory file locks (flock). Other processes can still read and write a locked file. A lock is released when its
+//! file is closed, including when the process exits.
 
 use std::fs::{File, TryLockError};
 use std::io::Result;
 
-/// Waits until no other open file has a lock.
+/// Takes an exclusive lock, waiting until all other locks are released.
 pub fn lock(file: &File) -> Result<()> {
     file.lock()
 }
 
-/// Waits until only shared locks are left.
+/// Takes a shared lock, waiting until any exclusive lock is released.
 pub fn lock_shared(file: &File) -> Result<()> {
     file.lock_shared()
 }
 
-/// Locks a file unless it is locked.
+/// Takes an exclusive lock, unless the file is already locked.
 pub fn try_lock(file: &File) -> std::result::Result<(), TryLockError> {
     file.try_lock()
 }
 
-/// Shares the lock of a file unless it is locked alone.
+/// Takes a shared lock, unless the file is locked exclusively.
 pub fn try_lock_shared(file: &File) -> std::result::Result<(), TryLockError> {
     file.try_lock_shared()
 }

@@ -1,4 +1,4 @@
-//! Clocks, ids, file systems and the user of this machine.
+//! This machine's clocks, IDs, file systems and current user.
 
 #[cfg_attr(target_os = "linux", path = "machine_linux.rs")]
 #[cfg_attr(target_os = "macos", path = "machine_macos.rs")]
@@ -6,19 +6,19 @@ mod kernel;
 
 pub use self::kernel::*;
 
-/// The variable with the user's home directory.
+/// The environment variable that holds the user's home directory.
 pub const HOME: &str = "HOME";
 
-/// The variables that can have the user's name.
+/// The environment variables that may hold the user's name.
 pub const LOGIN: &[&str] = &["LOGNAME", "USER"];
 
-/// Returns the number of the user whose rights this process has.
+/// Returns this process's effective user ID.
 #[must_use]
 pub fn user() -> u32 {
     rustix::process::geteuid().as_raw()
 }
 
-/// Returns the name of this machine in its network.
+/// Returns this machine's hostname.
 #[must_use]
 pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()

@@ -1,4 +1,4 @@
-//! What only Linux says about its machine. `machine_macos.rs` has the same items.
+//! Linux-specific information about the machine. `machine_macos.rs` has the same items.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -8,16 +8,16 @@ use std::time::Duration;
 use rustix::fs::statfs;
 use rustix::time::{ClockId, clock_gettime};
 
-/// Inode of the initial time namespace, the same on every Linux.
+/// The inode of the initial time namespace, which is the same on every Linux system.
 const INITIAL_TIME_NAMESPACE: u64 = 0xEFFF_FFFA;
 
-/// Returns the time since the boot, including the time in which the machine slept.
+/// Returns the time since boot, including time spent asleep.
 pub fn boot_clock() -> Duration {
     clock_gettime(ClockId::Boottime).try_into().unwrap_or_default()
 }
 
-/// Returns the id of the origin of the boot clock. A container with a time namespace of its own has another origin in
-/// the same boot.
+/// Returns an ID for the boot clock's origin. A container with its own time namespace has a different origin, even
+/// within the same boot.
 pub fn boot_clock_id() -> String {
     match inode("/proc/self/ns/time") {
         0 | INITIAL_TIME_NAMESPACE => boot_id(),
@@ -25,29 +25,29 @@ pub fn boot_clock_id() -> String {
     }
 }
 
-/// Returns the kernel's id of this boot; empty when there is no /proc.
+/// Returns the kernel's ID for this boot, or an empty string if there's no /proc.
 pub fn boot_id() -> String {
     line("/proc/sys/kernel/random/boot_id")
 }
 
-/// Returns the id of this installation; empty when it has none.
+/// Returns this installation's ID, or an empty string if it has none.
 pub fn machine_id() -> String {
     line("/etc/machine-id")
 }
 
-/// Returns the id of the space in which process numbers are unique; 0 when it is unknown.
+/// Returns the ID of this process's PID namespace, or 0 if it's unknown.
 pub fn pid_namespace() -> u64 {
     inode("/proc/self/ns/pid")
 }
 
-/// Returns the size of the memory in bytes; 0 when it is unknown.
+/// Returns the total memory in bytes, or 0 if it's unknown.
 pub fn memory() -> u64 {
     let info = rustix::system::sysinfo();
     u64::from(info.mem_unit).saturating_mul(info.totalram as u64)
 }
 
-/// Returns the time as files are dated. A finer clock is ahead of this one by up to a tick, so a change right after a look
-/// at it would seem to be older.
+/// Returns the time on the clock that's used for file timestamps. A finer clock runs up to a tick ahead of this one, so
+/// a change made just after reading it would appear to have come first.
 pub fn file_clock() -> Duration {
     clock_gettime(ClockId::RealtimeCoarse).try_into().unwrap_or_default()
 }
@@ -65,12 +65,12 @@ fn inode(path: &str) -> u64 {
 /// File systems that other machines can use at the same time.
 const SHARED: [&str; 5] = ["NFS", "SMB", "AFS", "Ceph", "Lustre"];
 
-/// Returns the name of the file system on which a path lies, unless it is one for disks or memory of this machine.
+/// Returns the name of the file system that holds `path`, or `None` if it's a local disk or in-memory file system.
 ///
-/// In some containers, FUSE or 9p serves the whole disk, also its root directory. That is mounted once, so all
-/// processes see the same locks and memory.
+/// In some containers, FUSE or 9p provides the whole disk, including the root directory. That counts as local, because
+/// it's mounted only once, so all processes see the same locks and shared memory.
 pub fn foreign_file_system(path: &Path) -> io::Result<Option<String>> {
-    // Magic numbers have 32 bits; the field is wider and signed on some machines.
+    // Magic numbers are 32 bits wide, but the field is wider and signed on some architectures.
     let name = foreign_name(statfs(path)?.f_type as u32);
     let is_whole_disk = || Ok::<_, io::Error>(path.metadata()?.dev() == Path::new("/").metadata()?.dev());
     Ok(match name {
@@ -79,8 +79,8 @@ pub fn foreign_file_system(path: &Path) -> io::Result<Option<String>> {
     })
 }
 
-/// Returns the name of a file system, unless the kernel alone manages its files. Only then do file locks and shared
-/// memory reach all processes that see the files. The numbers are those of statfs(2).
+/// Returns a file system's name, or `None` if the kernel alone manages its files. Only then do file locks and shared
+/// memory work across all processes that can see the files. The magic numbers come from statfs(2).
 fn foreign_name(magic: u32) -> Option<String> {
     let name = match magic {
         // ext, xfs, btrfs, f2fs, zfs, bcachefs, jfs, reiserfs, nilfs, ubifs

@@ -1,4 +1,4 @@
-//! Which processes live.
+//! Inspects running processes.
 
 use std::io::Result;
 use std::os::fd::OwnedFd;
@@ -16,33 +16,33 @@ mod kernel;
 
 pub use self::kernel::{command_line, cpu_time, end_of};
 
-/// Returns all processes that this one may see, with the words of their command lines.
+/// Returns every process that's visible to this one, with its command-line arguments.
 #[must_use]
 pub fn command_lines() -> Vec<(u32, Vec<String>)> {
     kernel::pids().into_iter().map(|pid| (pid, command_line(pid))).collect()
 }
 
-/// Returns whether no process has a number. A system that hides the processes of other users looks the same as after
-/// the end of one, and a signal test tells the two apart.
+/// Returns whether no process has this PID. On a system that hides other users' processes, a hidden process looks like
+/// one that has exited, so this uses a null signal to tell them apart.
 #[must_use]
 pub fn is_gone(pid: u32) -> bool {
     super::signals::number(pid).is_none_or(|pid| test_kill_process(pid) == Err(Errno::SRCH))
 }
 
-/// Shows the end of a process: it becomes readable.
+/// A descriptor that becomes readable when a process exits.
 pub type End = OwnedFd;
 
-/// Waits for the end of a process, at most for some time. Returns whether it has ended.
+/// Waits up to `most` for a process to exit. Returns whether it did.
 #[must_use]
 pub fn ends_within(end: &End, most: Duration) -> bool {
     let most = Timespec::try_from(most).ok();
     poll(&mut [PollFd::new(end, PollFlags::IN)], most.as_ref()).is_ok_and(|ended| ended > 0)
 }
 
-/// Returns a future that resolves when a process ends.
+/// Returns a future that resolves when a process exits.
 ///
 /// # Errors
-/// When the runtime cannot watch it.
+/// Fails if the runtime can't watch the process.
 #[allow(
     deprecated,
     reason = "the successor is unsafe; an OwnedFd that is moved in meets all that it asks for"

@@ -1,4 +1,4 @@
-//! What /proc says about processes. `processes_portable.rs` has the same items.
+//! Reads process information from /proc. `processes_portable.rs` has the same items.
 
 use std::fs::File;
 use std::io::{ErrorKind, Read, Result};
@@ -15,7 +15,7 @@ use crate::signals::number;
 const CLOCK_TICK: Duration = Duration::from_millis(10);
 
 impl Stat {
-    /// Reads the state of a process; none when it has ended or is hidden.
+    /// Reads a process's state. Returns `None` if it's gone or hidden.
     #[must_use]
     pub fn read(pid: u32) -> Option<Self> {
         Self::parse(&String::from_utf8_lossy(&about(pid, "stat")?))
@@ -37,7 +37,7 @@ impl Stat {
     }
 }
 
-/// Returns the numbers of all processes that this one may see.
+/// Returns the PIDs of all processes that are visible to this one.
 pub(super) fn pids() -> Vec<u32> {
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     entries
@@ -45,8 +45,8 @@ pub(super) fn pids() -> Vec<u32> {
         .collect()
 }
 
-/// Reads what the kernel tells about a process. It names no size, so `std::fs::read` would need seven calls, and each command
-/// reads this of all its ancestors.
+/// Reads one of a process's files in /proc. These report no size, so `std::fs::read` would take seven system calls, and
+/// every command reads them for all its ancestors.
 fn about(pid: u32, what: &str) -> Option<Vec<u8>> {
     let mut text = Vec::with_capacity(4096);
     File::open(format!("/proc/{pid}/{what}"))
@@ -57,11 +57,11 @@ fn about(pid: u32, what: &str) -> Option<Vec<u8>> {
     Some(text)
 }
 
-/// Returns the words of the command line of a process; none when they are hidden.
+/// Returns a process's command-line arguments, unless they're hidden.
 #[must_use]
 pub fn command_line(pid: u32) -> Vec<String> {
     let command = about(pid, "cmdline").unwrap_or_default();
-    // Each word ends with a zero.
+    // Each argument is NUL-terminated.
     let words = command.strip_suffix(&[0]).unwrap_or(&command);
     words
         .split(|byte| *byte == 0)
@@ -82,10 +82,10 @@ fn parse_cpu_time(stat: &str) -> Option<Duration> {
     times.map(|ticks| Some(CLOCK_TICK * ticks.parse().ok()?)).sum()
 }
 
-/// Watches a process for its end.
+/// Starts watching for a process to exit.
 ///
 /// # Errors
-/// `NotFound` when there is none; another one where the system does not tell its end.
+/// `NotFound` if there's no such process, or another error if the system can't report its exit.
 pub fn end_of(pid: u32) -> Result<End> {
     let pid = number(pid).ok_or(ErrorKind::NotFound)?;
     pidfd_open(pid, PidfdFlags::empty()).map_err(|error| match error {

@@ -1,4 +1,5 @@
-//! What a library says about processes, on macOS. On Linux, the feature `portable` selects it for tests.
+//! Reads process information through a library, on macOS. On Linux, the `portable` feature selects this file for
+//! testing.
 
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use super::End;
 use crate::processes::Stat;
 
 impl Stat {
-    /// Reads the state of a process; none when it has ended or is hidden. macOS hides zombies.
+    /// Reads a process's state. Returns `None` if it's gone or hidden. macOS hides zombies.
     #[must_use]
     pub fn read(pid: u32) -> Option<Self> {
         process(pid, ProcessRefreshKind::nothing(), |process| Self {
@@ -16,12 +17,12 @@ impl Stat {
             parent: process.parent().map_or(0, sysinfo::Pid::as_u32),
             started: process.start_time(),
         })
-        // macOS tells only the name of a process of another user.
+        // For another user's process, macOS only reveals the name.
         .filter(|stat| stat.started > 0)
     }
 }
 
-/// Returns the numbers of all processes that this one may see.
+/// Returns the PIDs of all processes that are visible to this one.
 pub(super) fn pids() -> Vec<u32> {
     let mut system = System::new();
     system.refresh_processes_specifics(
@@ -32,7 +33,7 @@ pub(super) fn pids() -> Vec<u32> {
     system.processes().keys().map(|pid| pid.as_u32()).collect()
 }
 
-/// Returns the words of the command line of a process; none when they are hidden.
+/// Returns a process's command-line arguments, or an empty list if they're hidden.
 #[must_use]
 pub fn command_line(pid: u32) -> Vec<String> {
     let command = ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always);
@@ -59,7 +60,7 @@ fn process<T>(pid: u32, kind: ProcessRefreshKind, read: impl FnOnce(&Process) ->
     system.process(pid).map(read)
 }
 
-/// Fails, because what shows the end of a process is not portable. Callers then look at intervals.
+/// Always fails, because there's no portable way to watch for a process to exit. Callers poll instead.
 ///
 /// # Errors
 /// `Unsupported`.

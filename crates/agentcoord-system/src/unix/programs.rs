@@ -2,28 +2,28 @@
 
 use std::path::{Path, PathBuf};
 
-/// Whether the usual shell is PowerShell. Otherwise it is one that understands `sh`.
+/// Whether the default shell is PowerShell. If not, it's compatible with `sh`.
 pub const USES_POWERSHELL: bool = false;
 
-/// Returns the name of the program that a word of a command line starts.
+/// Returns the name of the program that a command word runs.
 #[must_use]
 pub fn name(word: &str) -> String {
     word.rsplit('/').next().unwrap_or_default().to_owned()
 }
 
-/// Returns the file of a program, if a directory has it.
+/// Returns the path of a program, if it's in `directory`.
 #[must_use]
 pub fn within(directory: &Path, name: &str) -> Option<PathBuf> {
     Some(directory.join(name)).filter(|file| file.is_file())
 }
 
-/// Returns what starts a program. The system itself searches the directories of `PATH`.
+/// Returns the path to spawn for a program. That's just its name, since the system searches `PATH` itself.
 #[must_use]
 pub fn startable(name: &str, _: &[PathBuf]) -> PathBuf {
     name.into()
 }
 
-/// Returns the path that a word of `sh` means.
+/// Converts a path as written in `sh` to a native path.
 #[must_use]
 pub fn path_in_sh(word: &str) -> PathBuf {
     word.into()

@@ -1,4 +1,4 @@
-//! Signals to processes, and those that this process gets.
+//! Sends signals to other processes, and catches those sent to this one.
 
 use std::io::Result;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -9,7 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 pub use rustix::process::Signal;
 
-/// The signals that ask a process to end.
+/// The signals that ask a process to exit.
 pub const ENDING: &[Signal] = &[Signal::INT, Signal::TERM, Signal::HUP];
 
 /// The signals that are forwarded to a command.
@@ -27,10 +27,10 @@ pub const FORWARDED: &[Signal] = &[
 pub struct Caught(Vec<(Signal, tokio::signal::unix::Signal)>);
 
 impl Caught {
-    /// Begins to catch signals.
+    /// Starts catching the given signals.
     ///
     /// # Errors
-    /// When the system refuses to catch one.
+    /// Fails if the system doesn't allow one of them to be caught.
     pub fn of(signals: &[Signal]) -> Result<Self> {
         let catch = |one: &Signal| Ok((*one, signal(SignalKind::from_raw(one.as_raw()))?));
         signals.iter().map(catch).collect::<Result<_>>().map(Self)
@@ -50,51 +50,52 @@ impl Caught {
     }
 }
 
-/// Returns the number of a process in the form of the system; none for one that no process can have.
+/// Converts a PID to the system's type. Returns `None` if no process could have it.
 pub(crate) fn number(pid: u32) -> Option<Pid> {
     i32::try_from(pid).ok().and_then(Pid::from_raw)
 }
 
-/// Sends a signal to a process. One that has ended needs none.
+/// Sends a signal to a process. Does nothing if it has already exited.
 pub fn send(pid: u32, signal: Signal) {
     if let Some(pid) = number(pid) {
         kill_process(pid, signal).unwrap_or_default();
     }
 }
 
-/// Sends a signal to a group of processes, which has the number of the one that [`apart`] has started. All of them may
-/// have ended.
+/// Sends a signal to a process group, given the PID of the process that was started with [`apart`]. Does nothing if
+/// they've all exited.
 pub fn send_to_group(pid: u32, signal: Signal) {
     if let Some(pid) = number(pid) {
         kill_process_group(pid, signal).unwrap_or_default();
     }
 }
 
-/// Stops the processes of this group, as Ctrl-Z does. Without a shell that could continue them, the system ignores it.
+/// Suspends this process group, as Ctrl-Z does. The system ignores this if there's no shell to resume it.
 pub fn suspend() {
     kill_current_process_group(Signal::TSTP).unwrap_or_default();
 }
 
-/// Lets a command run in a group of its own, which signals to the group of this process miss.
+/// Runs a command in its own process group, so that it doesn't get signals sent to this process's group.
 pub fn apart(command: &mut Command) -> &mut Command {
     std::os::unix::process::CommandExt::process_group(command, 0)
 }
 
-/// Does nothing: the processes that a command starts stay in its group.
+/// Does nothing on Unix, where a command's child processes stay in its group.
 pub fn hold_group(_: u32) {}
 
-/// Does nothing for a command that goes on after this process: it gets only the streams that it is given.
+/// Prepares a command that will outlive this process. Does nothing on Unix, where it only inherits the streams it's
+/// given.
 pub fn in_background(command: &mut Command) -> &mut Command {
     command
 }
 
-/// Leaves the terminal and the group of the process that has started this one, so that their signals miss it.
+/// Detaches from the parent's terminal and process group, so that their signals don't reach this process.
 pub fn leave_terminal() {
-    // It may lead a session already.
+    // This fails if the process is already a session leader.
     setsid().map(drop).unwrap_or_default();
 }
 
-/// Returns the signal that has ended a process.
+/// Returns the signal that killed a process, if any.
 #[must_use]
 pub fn that_ended(status: ExitStatus) -> Option<i32> {
     std::os::unix::process::ExitStatusExt::signal(&status)
@@ -130,7 +131,7 @@ impl GroupGuard {
 
     /// Stops guarding, and leaves the group running.
     pub fn release(mut self) {
-        // No process has this id, so dropping the guard only stops the watchdog.
+        // No process has this ID, so dropping the guard only stops the watchdog.
         self.group = 0;
     }
 }

@@ -1,4 +1,4 @@
-//! What a terminal or a pipe tells about its reader.
+//! Reads keys from the terminal, and detects when stdout is closed.
 
 use std::io::{stdin, stdout};
 
@@ -7,18 +7,19 @@ use rustix::io::Errno;
 use rustix::process::getpgrp;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr};
 
-/// Returns whether the keys of the terminal send their signals to this process group. None without a terminal.
+/// Returns whether this process group is in the foreground, and so gets keyboard signals. Returns `None` if there's no
+/// terminal.
 #[must_use]
 pub fn has_keys() -> Option<bool> {
     tcgetpgrp(stdin()).ok().map(|foreground| foreground == getpgrp())
 }
 
-/// Waits until the reader of stdout is gone. A command that only waits needs it, because it does not write. Returns
-/// false when that cannot be observed; the next write then reports the error.
+/// Waits until whatever is reading stdout goes away. A command that only waits needs this, because it never writes.
+/// Returns false if that can't be detected, in which case the next write will report the error.
 #[must_use]
 pub fn reader_gone() -> bool {
     loop {
-        // Without requested events, poll still reports errors and a closed pipe.
+        // Even with no events requested, poll still reports errors and a closed pipe.
         match poll(&mut [PollFd::new(&stdout(), PollFlags::empty())], None) {
             Ok(_) => return true,
             Err(Errno::INTR) => {}
@@ -27,14 +28,15 @@ pub fn reader_gone() -> bool {
     }
 }
 
-/// A terminal that passes on each key at once and does not show it. Dropping this restores the terminal.
+/// A terminal that delivers each key immediately, without echoing it. Dropping this restores the terminal.
 #[derive(Debug)]
 pub struct Keys {
     before: Termios,
 }
 
 impl Keys {
-    /// Returns none without a terminal, and in the background, where reading would stop the process.
+    /// Switches the terminal to this mode. Returns `None` if there's no terminal, or if the process is in the
+    /// background, where reading would suspend it.
     #[must_use]
     pub fn read_singly() -> Option<Self> {
         let before = tcgetattr(stdin()).ok()?;
@@ -50,7 +52,7 @@ impl Keys {
 
 impl Drop for Keys {
     fn drop(&mut self) {
-        // A terminal that is gone needs no restoring.
+        // If the terminal is gone, there's nothing to restore.
         tcsetattr(stdin(), OptionalActions::Now, &self.before).unwrap_or_default();
     }
 }

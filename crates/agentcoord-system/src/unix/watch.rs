@@ -16,31 +16,31 @@ use crate::watch::{Noticed, POLLING};
 #[cfg_attr(any(target_os = "macos", feature = "portable"), path = "file_watch_portable.rs")]
 mod file_watch;
 
-/// Waits for writes to a file, on a thread of its own.
+/// Waits for writes to a file, on a dedicated thread.
 #[derive(Debug)]
 pub struct Listener {
-    /// None: the file is checked every [`POLLING`].
+    /// If `None`, the file is checked every [`POLLING`].
     watch: Option<FileWatch>,
     woken: UnixStream,
 }
 
-/// Interrupts the wait of a [`Listener`], and ends the listener on drop.
+/// Interrupts a [`Listener`]'s wait. Dropping it stops the listener.
 #[derive(Debug)]
 pub struct Waker(UnixStream);
 
 impl Waker {
     /// Interrupts the wait.
     pub fn wake(&self) {
-        // This fails only when the buffer is full, and then the thread is notified already.
+        // This only fails if the buffer is full, in which case the thread has already been notified.
         drop((&self.0).write(&[0]));
     }
 }
 
 impl Listener {
-    /// Starts to watch a file.
+    /// Starts watching a file.
     ///
     /// # Errors
-    /// When the system has no more descriptors.
+    /// Fails if the system has run out of file descriptors.
     pub fn on(path: &Path) -> Result<(Waker, Self)> {
         let (waker, woken) = UnixStream::pair()?;
         waker.set_nonblocking(true)?;
@@ -54,7 +54,7 @@ impl Listener {
         ))
     }
 
-    /// Waits for a write, for the waker, or for `longest`. Returns none when the waker was dropped.
+    /// Waits for a write or the waker, for up to `longest`. Returns `None` if the waker was dropped.
     pub fn wait(&mut self, longest: Option<Duration>) -> Option<Noticed> {
         let longest = if self.watch.is_some() {
             longest
@@ -64,7 +64,7 @@ impl Listener {
         let longest = longest.and_then(|longest| Timespec::try_from(longest).ok());
         let mut fds = vec![PollFd::new(&self.woken, PollFlags::IN)];
         fds.extend(self.watch.iter().map(|watch| PollFd::new(watch, PollFlags::IN)));
-        // An interrupted wait only ends early.
+        // If the wait is interrupted, it just returns early.
         let _ = poll(&mut fds, longest.as_ref());
         if matches!(self.woken.read(&mut [0; 64]), Ok(0)) {
             return None;
@@ -77,7 +77,7 @@ impl Listener {
     }
 }
 
-/// Watches a file; returns none when the system allows no further watch. It limits their number.
+/// Watches a file. Returns `None` if that fails, as it does once the system's limit on watches is reached.
 fn watch(path: &Path) -> Option<FileWatch> {
     let watch = FileWatch::on(path);
     watch
@@ -85,28 +85,28 @@ fn watch(path: &Path) -> Option<FileWatch> {
         .ok()
 }
 
-/// Notifications about writes to a file, for a task.
+/// Notifies an async task about writes to a file.
 #[derive(Debug)]
 pub struct Changes {
-    /// None: the file is checked every [`POLLING`].
+    /// If `None`, the file is checked every [`POLLING`].
     watch: Option<AsyncFd<FileWatch>>,
 }
 
 impl Changes {
-    /// Starts to watch a file.
+    /// Starts watching a file.
     ///
     /// # Errors
-    /// When the runtime cannot wait for notifications.
+    /// Fails if the runtime can't wait for notifications.
     pub fn of(path: &Path) -> Result<Self> {
         Ok(Self {
             watch: watch(path).map(on_reactor).transpose()?,
         })
     }
 
-    /// Waits for a write. It can be dropped at any time.
+    /// Waits for a write. Cancel-safe.
     ///
     /// # Errors
-    /// When the runtime ends.
+    /// Fails if the runtime is shutting down.
     pub async fn next(&self) -> Result<Noticed> {
         let Some(watch) = &self.watch else {
             tokio::time::sleep(POLLING).await;

@@ -1,4 +1,4 @@
-//! The calls for which neither the standard library nor another one has a safe form.
+//! The system calls that have no safe wrapper in the standard library or another crate.
 #![allow(unsafe_code, reason = "each call gets only values that live until it returns")]
 
 use std::fs::File;
@@ -27,10 +27,11 @@ use windows_sys::Win32::System::Threading::{
 };
 use windows_sys::core::BOOL;
 
-/// The byte that locks cover, far behind the end of every file: other programs cannot read or write what is locked.
+/// The byte that locks cover. It's far beyond the end of any file, because other programs can't read or write a locked
+/// range.
 const LOCKED: u32 = 0x4000_0000;
 
-/// Returns the error of the last call if it has failed.
+/// Returns the last OS error if the call failed.
 fn checked(done: BOOL) -> Result<()> {
     if done == FALSE {
         Err(Error::last_os_error())
@@ -46,7 +47,7 @@ fn overlapped() -> OVERLAPPED {
 }
 
 pub(super) fn lock(file: &File, flags: u32) -> Result<()> {
-    // SAFETY: the file is open, and waits for the lock itself, so nothing uses `place` later.
+    // SAFETY: the file is open and the call is synchronous, so nothing uses the `OVERLAPPED` afterwards.
     checked(unsafe { LockFileEx(file.as_raw_handle(), flags, 0, 1, 0, &mut overlapped()) })
 }
 
@@ -55,7 +56,7 @@ pub(super) fn unlock(file: &File) -> Result<()> {
     checked(unsafe { UnlockFileEx(file.as_raw_handle(), 0, 1, 0, &mut overlapped()) })
 }
 
-/// Returns what tells a file apart.
+/// Returns the information that identifies a file.
 pub(super) fn information(file: &File) -> Result<BY_HANDLE_FILE_INFORMATION> {
     let mut found = BY_HANDLE_FILE_INFORMATION::default();
     // SAFETY: the file is open, and the call writes into `found`.
@@ -67,43 +68,43 @@ pub(super) fn information(file: &File) -> Result<BY_HANDLE_FILE_INFORMATION> {
 pub(super) fn is_deleted(file: &File) -> Result<bool> {
     let mut found = FILE_STANDARD_INFO::default();
     let size = u32::try_from(size_of_val(&found)).unwrap_or_default();
-    // SAFETY: the file is open, and the call writes as many bytes into `found` as that has.
+    // SAFETY: the file is open, and the call writes no more than the size of `found`.
     checked(unsafe {
         GetFileInformationByHandleEx(file.as_raw_handle(), FileStandardInfo, (&raw mut found).cast(), size)
     })?;
     Ok(found.DeletePending || found.NumberOfLinks == 0)
 }
 
-/// Returns the time since the boot, including the time in which the machine slept.
+/// Returns the time since boot, including time spent asleep.
 pub(super) fn uptime() -> Duration {
-    // SAFETY: it needs nothing.
+    // SAFETY: the call has no preconditions.
     Duration::from_millis(unsafe { GetTickCount64() })
 }
 
-/// Returns a text as Windows reads it.
+/// Encodes a path as NUL-terminated UTF-16.
 fn wide(path: &Path) -> Vec<u16> {
     path.as_os_str().encode_wide().chain([0]).collect()
 }
 
 pub(super) fn free_space(directory: &Path) -> Result<u64> {
     let mut free = 0;
-    // SAFETY: the path ends with a zero, and the call writes into `free`.
+    // SAFETY: the path is NUL-terminated, and the call writes into `free`.
     checked(unsafe { GetDiskFreeSpaceExW(wide(directory).as_ptr(), &mut free, null_mut(), null_mut()) })?;
     Ok(free)
 }
 
-/// Returns the kind of a drive, which is named by its root.
+/// Returns the type of the drive with this root directory.
 pub(super) fn drive_type(root: &Path) -> u32 {
-    // SAFETY: the path ends with a zero.
+    // SAFETY: the path is NUL-terminated.
     unsafe { GetDriveTypeW(wide(root).as_ptr()) }
 }
 
-/// Takes over a handle that a call has just returned.
+/// Takes ownership of a handle that a call has just returned.
 ///
 /// # Safety
 /// Nothing else may close it.
 unsafe fn owned(handle: HANDLE) -> Result<OwnedHandle> {
-    // SAFETY: the caller has promised it.
+    // SAFETY: the caller guarantees that nothing else closes the handle.
     if handle.is_null() {
         Err(Error::last_os_error())
     } else {
@@ -116,7 +117,7 @@ pub(super) fn open_process(pid: u32, rights: u32) -> Result<OwnedHandle> {
     unsafe { owned(OpenProcess(rights, FALSE, pid)) }
 }
 
-/// Returns the start of a process, in 100 ns since 1601.
+/// Returns a process's start time, in units of 100 ns since 1601.
 pub(super) fn started(process: &OwnedHandle) -> Result<u64> {
     let [mut start, mut end, mut kernel, mut user] = [FILETIME::default(); 4];
     // SAFETY: the process is open, and the call writes into the four times.
@@ -124,11 +125,11 @@ pub(super) fn started(process: &OwnedHandle) -> Result<u64> {
     Ok(u64::from(start.dwHighDateTime) << 32 | u64::from(start.dwLowDateTime))
 }
 
-/// Returns the number that the creator of a process had.
+/// Returns the PID that a process's creator had.
 pub(super) fn creator(process: &OwnedHandle) -> Option<u32> {
     let mut found = PROCESS_BASIC_INFORMATION::default();
     let (size, into) = (u32::try_from(size_of_val(&found)).ok()?, (&raw mut found).cast());
-    // SAFETY: the process is open, and the call writes as many bytes into `found` as that has.
+    // SAFETY: the process is open, and the call writes no more than the size of `found`.
     let status =
         unsafe { NtQueryInformationProcess(process.as_raw_handle(), ProcessBasicInformation, into, size, null_mut()) };
     u32::try_from(found.InheritedFromUniqueProcessId)
@@ -136,7 +137,7 @@ pub(super) fn creator(process: &OwnedHandle) -> Option<u32> {
         .filter(|_| status >= 0)
 }
 
-/// Waits for the end of a process, at most for some time. Returns whether it has ended.
+/// Waits up to `most` for a process to exit. Returns whether it did.
 #[must_use]
 pub fn ends_within(process: &OwnedHandle, most: Duration) -> bool {
     let most = u32::try_from(most.as_millis()).unwrap_or(INFINITE);
@@ -144,14 +145,14 @@ pub fn ends_within(process: &OwnedHandle, most: Duration) -> bool {
     unsafe { WaitForSingleObject(process.as_raw_handle(), most) == WAIT_OBJECT_0 }
 }
 
-/// Ends a process at once.
+/// Kills a process immediately.
 pub(super) fn terminate(pid: u32, code: u32) -> Result<()> {
     let process = open_process(pid, PROCESS_TERMINATE)?;
     // SAFETY: the process is open.
     checked(unsafe { TerminateProcess(process.as_raw_handle(), code) })
 }
 
-/// Puts a process into a new job, to which all processes that it starts belong too.
+/// Puts a process into a new job, which will also include every process it starts.
 pub(super) fn job_of(pid: u32) -> Result<OwnedHandle> {
     let process = open_process(pid, PROCESS_SET_QUOTA | PROCESS_TERMINATE)?;
     // SAFETY: a job needs neither attributes nor a name, and its handle is new.
@@ -166,13 +167,13 @@ pub(super) fn terminate_job(job: &OwnedHandle, code: u32) -> Result<()> {
     checked(unsafe { TerminateJobObject(job.as_raw_handle(), code) })
 }
 
-/// Keeps the handle with a number from the processes that this one starts.
+/// Prevents child processes from inheriting the handle with this value.
 pub(super) fn keep_from_children(handle: usize) {
-    // SAFETY: the call changes only this flag, and fails for a number that is no handle.
+    // SAFETY: the call only changes this flag, and fails if the value isn't a handle.
     let _ = unsafe { SetHandleInformation(without_provenance_mut(handle), HANDLE_FLAG_INHERIT, 0) };
 }
 
-/// Presses Ctrl-Break for a group of processes that has the same console.
+/// Sends Ctrl-Break to a process group on the same console.
 pub(super) fn press_break(group: u32) -> Result<()> {
     // SAFETY: the call takes no pointers.
     checked(unsafe { GenerateConsoleCtrlEvent(CTRL_BREAK_EVENT, group) })

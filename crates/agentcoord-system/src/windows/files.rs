@@ -1,6 +1,6 @@
-//! How files are opened and told apart, and which users may use them.
+//! Opening and identifying files, and controlling who can access them.
 //!
-//! A new file has the permissions of its directory, so this user alone can read what lies in the user's own folders.
+//! A new file inherits its directory's permissions, so files in the user's own folders are only readable by that user.
 
 use std::fs::{File, Metadata, OpenOptions, Permissions};
 use std::io::{Error, ErrorKind, Result};
@@ -19,15 +19,15 @@ use super::calls;
 /// Whether a directory can be renamed while a file in it is open.
 pub const MOVES_WHILE_OPEN: bool = false;
 
-/// How long another program may have a file open that is replaced, and the time between two attempts.
+/// How long to keep trying to replace a file that another program has open, and the delay between attempts.
 const PATIENCE: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Reads and writes at a place of a file.
+/// Reads and writes at a given offset in a file.
 pub trait FileExt {
-    /// Fills a buffer from a place.
+    /// Fills a buffer, starting at offset `at`.
     fn read_exact_at(&self, buffer: &mut [u8], at: u64) -> Result<()>;
-    /// Writes all bytes to a place.
+    /// Writes all the bytes, starting at offset `at`.
     fn write_all_at(&self, bytes: &[u8], at: u64) -> Result<()>;
 }
 
@@ -51,7 +51,7 @@ impl FileExt for File {
     }
 }
 
-/// The cause of an error when a symbolic link lies where a file is expected.
+/// The cause of the error when a symbolic link is found where a file was expected.
 #[derive(Debug)]
 struct IsLink;
 
@@ -63,7 +63,7 @@ impl std::fmt::Display for IsLink {
     }
 }
 
-/// Opens a file, or fails on a symbolic link.
+/// Opens a file, failing if it's a symbolic link.
 pub fn open_itself(options: &mut OpenOptions, path: &Path) -> Result<File> {
     let file = options.custom_flags(FILE_FLAG_OPEN_REPARSE_POINT).open(path)?;
     if file.metadata()?.is_symlink() {
@@ -73,18 +73,18 @@ pub fn open_itself(options: &mut OpenOptions, path: &Path) -> Result<File> {
     }
 }
 
-/// Returns whether [`open_itself`] has failed because of a symbolic link.
+/// Returns whether [`open_itself`] failed because of a symbolic link.
 #[must_use]
 pub fn is_link_refused(error: &Error) -> bool {
     error.get_ref().is_some_and(|cause| cause.is::<IsLink>())
 }
 
-/// Opens the file to which a path leads.
+/// Opens a file, following symbolic links.
 pub fn open_followed(options: &mut OpenOptions, path: &Path) -> Result<File> {
     options.open(path)
 }
 
-/// Opens what locks a directory: a file in it, because a directory cannot be locked.
+/// Opens the file that's used to lock a directory. It's a file inside it, because Windows can't lock directories.
 pub fn open_directory_lock(path: &Path) -> Result<File> {
     open_itself(
         OpenOptions::new().write(true).create(true).truncate(false),
@@ -92,7 +92,7 @@ pub fn open_directory_lock(path: &Path) -> Result<File> {
     )
 }
 
-/// Does nothing: Windows writes the names in a directory itself.
+/// Does nothing, because Windows flushes directory entries itself.
 pub fn sync_directory(_: &Path) -> Result<()> {
     Ok(())
 }
@@ -102,17 +102,18 @@ pub fn create_private_directory(path: &Path) -> Result<()> {
     std::fs::create_dir(path)
 }
 
-/// Creates a directory with its parents, unless it exists.
+/// Creates a directory and its parents if they don't exist.
 pub fn create_private_directories(path: &Path) -> Result<()> {
     std::fs::create_dir_all(path)
 }
 
-/// Makes a file or directory appear in another place. Fails when something is there, unless that is a file with another time or size.
+/// Links a file or directory into another location. Fails if something is already there, unless it's a file with a
+/// different timestamp or size.
 ///
-/// A symbolic link would need the developer mode. A directory gets a junction, and a file a second name, or a copy on
-/// another drive. These two keep the old content when the original is replaced or deleted.
+/// Symbolic links require Developer Mode, so a directory gets a junction, and a file gets a hard link, or a copy if
+/// it's on another drive. Hard links and copies keep the old contents when the original is replaced or deleted.
 pub fn link(original: &Path, link: &Path) -> Result<()> {
-    // A link that leads nowhere shows nothing.
+    // There's no point in creating a dangling link.
     let Ok(wanted) = original.metadata() else { return Ok(()) };
     let version = |file: &Metadata| (changed(file), file.len());
     match link.symlink_metadata() {
@@ -123,29 +124,29 @@ pub fn link(original: &Path, link: &Path) -> Result<()> {
     if !wanted.is_dir() {
         return std::fs::hard_link(original, link).or_else(|_| std::fs::copy(original, link).map(drop));
     }
-    // No junction leads to a network drive. The attempt leaves an empty directory.
+    // A junction can't point to a network drive, and the attempt leaves an empty directory behind.
     junction::create(original, link).or_else(|_| {
         drop(std::fs::remove_dir(link));
         std::os::windows::fs::symlink_dir(original, link)
     })
 }
 
-/// Keeps a path in a new file, for [`read_pointer`].
+/// Stores a path in a new file, for [`read_pointer`].
 pub fn write_pointer(target: &Path, pointer: &Path) -> Result<()> {
     std::fs::write(pointer, target.as_os_str().as_encoded_bytes())
 }
 
-/// Returns the path that [`write_pointer`] has kept. An earlier version has kept it in a link.
+/// Returns the path that [`write_pointer`] stored. An earlier version stored it as a link.
 pub fn read_pointer(pointer: &Path) -> Result<PathBuf> {
     pointer.read_link().or_else(|_| Ok(path_of(&std::fs::read(pointer)?)))
 }
 
-/// Identifies a file on this machine: its volume and its number there.
+/// Identifies a file on this machine: its volume and its index on that volume.
 pub type FileId = (u64, u64);
 
-/// Returns the id of the file to which a path leads.
+/// Returns a file's ID, following symbolic links.
 pub fn id(path: &Path) -> Result<FileId> {
-    // No access is asked for, so this works for files that other programs have open.
+    // No access rights are requested, so this works even if other programs have the file open.
     let file = OpenOptions::new()
         .access_mode(0)
         .custom_flags(FILE_FLAG_BACKUP_SEMANTICS)
@@ -155,11 +156,12 @@ pub fn id(path: &Path) -> Result<FileId> {
     Ok((found.dwVolumeSerialNumber.into(), number))
 }
 
-/// Returns the absolute path of a file that exists, without links. If the file system ignores case, the names have the
-/// letters that are stored.
+/// Returns the absolute path of an existing file, with links resolved. On a case-insensitive file system, the names are
+/// spelled as they are on disk.
 ///
-/// The path never begins with `\\?\`, however long it is. Git does not read that form, and a file in that form would not
-/// lie below a root in the other one. The standard library adds it where Windows needs it.
+/// The path never starts with `\\?\`, however long it is. Git doesn't understand that form, and a file written that way
+/// wouldn't appear to be under a root written the usual way. The standard library adds the prefix where Windows needs
+/// it.
 pub fn real(path: &Path) -> Result<PathBuf> {
     let found = path.canonicalize()?;
     let usual = match found.components().next() {
@@ -173,9 +175,9 @@ pub fn real(path: &Path) -> Result<PathBuf> {
     Ok(found.components().skip(1).fold(usual, |above, part| above.join(part)))
 }
 
-/// Puts a file in the place of another one, in one step.
+/// Atomically replaces one file with another.
 ///
-/// A virus scanner can have either of them open for a moment. Windows refuses the step then, so it is tried again.
+/// Windows refuses this while a virus scanner briefly has either file open, so it's retried.
 pub fn replace(new: &Path, old: &Path) -> Result<()> {
     let until = Instant::now() + PATIENCE;
     loop {
@@ -197,30 +199,30 @@ pub fn is_named(file: &File) -> bool {
     calls::is_deleted(file).is_ok_and(|is_deleted| !is_deleted)
 }
 
-/// Returns the path that has these bytes, as [`std::ffi::OsStr::as_encoded_bytes`] returns them.
+/// Converts bytes from [`std::ffi::OsStr::as_encoded_bytes`] back into a path.
 #[must_use]
 pub fn path_of(bytes: &[u8]) -> PathBuf {
     String::from_utf8_lossy(bytes).into_owned().into()
 }
 
-/// Returns 0 for every file: users have no numbers, and the permissions of the directory decide.
+/// Always returns 0. Windows has no numeric user IDs, and access depends on the directory's permissions.
 #[must_use]
 pub fn owner(_: &Metadata) -> u32 {
     0
 }
 
-/// Returns false: the permissions of the directory decide.
+/// Always returns false, because access depends on the directory's permissions.
 #[must_use]
 pub fn others_can_write(_: &Metadata) -> bool {
     false
 }
 
-/// Does nothing, because there is no `sudo` that leaves files of another user.
+/// Does nothing, because Windows has no `sudo` that would leave files owned by another user.
 pub fn give(_: &Path, _: &Metadata) -> Result<()> {
     Ok(())
 }
 
-/// Fails unless this user may create files in a directory. Only an attempt tells that.
+/// Fails unless this user may create files in a directory. The only way to find out is to try.
 pub fn check_writable(directory: &Path) -> Result<()> {
     static ATTEMPTS: AtomicU32 = AtomicU32::new(0);
     let attempt = ATTEMPTS.fetch_add(1, Ordering::Relaxed);
@@ -233,24 +235,24 @@ pub fn check_writable(directory: &Path) -> Result<()> {
         .map(drop)
 }
 
-/// Returns the free bytes of the disk on which a directory lies.
+/// Returns the free space, in bytes, on the disk that holds `directory`.
 pub fn free_space(directory: &Path) -> Result<u64> {
     calls::free_space(directory)
 }
 
-/// Returns true, because permissions do not say it: git runs every hook.
+/// Always returns true. Windows has no executable bit, and git runs every hook.
 #[must_use]
 pub fn is_executable(_: &Metadata) -> bool {
     true
 }
 
-/// Returns the permissions with these bits; none, because there are no such bits.
+/// Always returns `None`, because Windows has no mode bits.
 #[must_use]
 pub fn permissions(_: u32) -> Option<Permissions> {
     None
 }
 
-/// Returns when the content of a file changed last, in milliseconds since 1970.
+/// Returns when a file's contents last changed, in milliseconds since 1970.
 #[must_use]
 pub fn changed(meta: &Metadata) -> u64 {
     let since = meta
@@ -261,7 +263,7 @@ pub fn changed(meta: &Metadata) -> u64 {
     u64::try_from(since.as_millis()).unwrap_or_default()
 }
 
-/// Creates a link to `target`, which may be relative to the link. Without the developer mode, it works as [`link`] does.
+/// Creates a link to `target`, which may be relative to the link. Like [`link`], it doesn't need Developer Mode.
 pub fn copy_link(target: &Path, new: &Path) -> Result<()> {
     let original = new.parent().unwrap_or(new).join(target);
     if original.is_file() {

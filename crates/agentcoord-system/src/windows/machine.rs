@@ -1,4 +1,4 @@
-//! Clocks, ids, file systems and the user of this machine.
+//! This machine's clocks, IDs, file systems and current user.
 
 use std::io::Result;
 use std::path::{Component, Path, Prefix};
@@ -12,28 +12,29 @@ use winreg::enums::{HKEY_CURRENT_USER, HKEY_LOCAL_MACHINE, KEY_READ, KEY_WOW64_6
 
 use super::calls;
 
-/// The variable with the user's home directory. Only Git Bash sets `HOME`, and all shells must find the same files.
+/// The environment variable that holds the user's home directory. Only Git Bash sets `HOME`, and every shell must find
+/// the same files.
 pub const HOME: &str = "USERPROFILE";
 
-/// The variables that can have the user's name.
+/// The environment variables that may hold the user's name.
 pub const LOGIN: &[&str] = &["USERNAME"];
 
-/// Returns the time since the boot, including the time in which the machine slept.
+/// Returns the time since boot, including time spent asleep.
 #[must_use]
 pub fn boot_clock() -> Duration {
     calls::uptime()
 }
 
-/// Returns the id of the origin of the boot clock.
+/// Returns an ID for the boot clock's origin.
 #[must_use]
 pub fn boot_clock_id() -> String {
     boot_id()
 }
 
-/// Returns an id of this boot; empty when the registry cannot be written.
+/// Returns an ID for this boot, or an empty string if the registry isn't writable.
 ///
-/// Windows has none that every user can read. The first process makes a key that the next boot does not have. The time at
-/// which the key was made is the id.
+/// Windows has no boot ID that every user can read. Instead, the first process creates a volatile registry key, which
+/// doesn't survive a reboot, and the key's creation time is the ID.
 #[must_use]
 pub fn boot_id() -> String {
     let user = RegKey::predef(HKEY_CURRENT_USER);
@@ -46,7 +47,7 @@ pub fn boot_id() -> String {
     })
 }
 
-/// Returns the id of this installation; empty when it has none.
+/// Returns this installation's ID, or an empty string if it has none.
 #[must_use]
 pub fn machine_id() -> String {
     let machine = RegKey::predef(HKEY_LOCAL_MACHINE);
@@ -54,13 +55,13 @@ pub fn machine_id() -> String {
     key.and_then(|key| key.get_value("MachineGuid")).unwrap_or_default()
 }
 
-/// Returns the id of the space in which process numbers are unique. There is only one.
+/// Returns the ID of this process's PID namespace. Windows only has one.
 #[must_use]
 pub fn pid_namespace() -> u64 {
     0
 }
 
-/// Returns the size of the memory in bytes; 0 when it is unknown.
+/// Returns the total memory in bytes, or 0 if it's unknown.
 #[must_use]
 pub fn memory() -> u64 {
     let mut system = System::new();
@@ -68,26 +69,26 @@ pub fn memory() -> u64 {
     system.total_memory()
 }
 
-/// Returns the time as files are dated.
+/// Returns the time on the clock that's used for file timestamps.
 #[must_use]
 pub fn file_clock() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-/// Returns 0: users have no numbers.
+/// Always returns 0, because Windows has no numeric user IDs.
 #[must_use]
 pub fn user() -> u32 {
     0
 }
 
-/// Returns the name of this machine in its network.
+/// Returns this machine's hostname.
 #[must_use]
 pub fn host_name() -> String {
     System::host_name().unwrap_or_default()
 }
 
-/// Returns the name of the file system on which a path lies, unless it is one for disks of this machine. Only there do
-/// file locks and shared memory reach all processes that see the files.
+/// Returns the name of the file system that holds `path`, or `None` if it's a local disk. Only on a local disk do file
+/// locks and shared memory work across all processes that can see the files.
 pub fn foreign_file_system(path: &Path) -> Result<Option<String>> {
     let path = path.canonicalize()?;
     let Some(Component::Prefix(prefix)) = path.components().next() else {

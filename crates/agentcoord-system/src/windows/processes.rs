@@ -1,4 +1,4 @@
-//! Which processes live.
+//! Inspects running processes.
 
 use std::io::{ErrorKind, Result};
 use std::os::windows::io::OwnedHandle;
@@ -12,20 +12,20 @@ pub use super::calls::ends_within;
 use crate::processes::Stat;
 use crate::watch::POLLING;
 
-/// Windows counts this many units of time in a second, and began this many seconds before 1970.
+/// The number of Windows time units in a second, and the number of seconds from the Windows epoch to 1970.
 const UNITS: u64 = 10_000_000;
 const BEFORE_1970: u64 = 11_644_473_600;
 
-/// Shows the end of a process.
+/// A handle that's signaled when a process exits.
 pub type End = OwnedHandle;
 
 impl Stat {
-    /// Reads the state of a process; none when it has ended or is hidden.
+    /// Reads a process's state. Returns `None` if it's gone or hidden.
     #[must_use]
     pub fn read(pid: u32) -> Option<Self> {
         let process = end_of(pid).ok()?;
         let started = calls::started(&process).ok()?;
-        // An orphan keeps the number of its parent, and Windows soon gives that number to a stranger.
+        // An orphan keeps its parent's PID, and Windows soon reuses that PID for an unrelated process.
         let is_older = |pid: &u32| {
             end_of(*pid)
                 .and_then(|it| calls::started(&it))
@@ -39,7 +39,7 @@ impl Stat {
     }
 }
 
-/// Returns the words of the command line of a process; only its name when they are hidden.
+/// Returns a process's command-line arguments, or just its name if they're hidden.
 #[must_use]
 pub fn command_line(pid: u32) -> Vec<String> {
     read(ProcessesToUpdate::Some(&[Pid::from_u32(pid)]))
@@ -48,13 +48,13 @@ pub fn command_line(pid: u32) -> Vec<String> {
         .1
 }
 
-/// Returns all processes that this one may see, with the words of their command lines.
+/// Returns every process that's visible to this one, with its command-line arguments.
 #[must_use]
 pub fn command_lines() -> Vec<(u32, Vec<String>)> {
     read(ProcessesToUpdate::All)
 }
 
-/// Each call lists all processes of the machine, however few are wanted.
+/// Each call lists every process on the machine, however few are wanted.
 fn read(wanted: ProcessesToUpdate<'_>) -> Vec<(u32, Vec<String>)> {
     let mut system = System::new();
     system.refresh_processes_specifics(wanted, true, ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always));
@@ -80,16 +80,16 @@ pub fn cpu_time(pid: u32) -> Option<Duration> {
     Some(Duration::from_millis(system.process(pid)?.accumulated_cpu_time()))
 }
 
-/// Returns whether no process has a number.
+/// Returns whether no process has this PID.
 #[must_use]
 pub fn is_gone(pid: u32) -> bool {
     end_of(pid).is_err_and(|error| error.kind() == ErrorKind::NotFound)
 }
 
-/// Watches a process for its end.
+/// Starts watching for a process to exit.
 ///
 /// # Errors
-/// `NotFound` when there is none; another one when it belongs to another user.
+/// `NotFound` if there's no such process, or another error if it belongs to a different user.
 pub fn end_of(pid: u32) -> Result<End> {
     let process = calls::open_process(pid, PROCESS_QUERY_LIMITED_INFORMATION | PROCESS_SYNCHRONIZE);
     process.map_err(|error| {
@@ -101,7 +101,7 @@ pub fn end_of(pid: u32) -> Result<End> {
     })
 }
 
-/// Returns a future that resolves when a process ends.
+/// Returns a future that resolves when a process exits.
 pub fn ended(end: End) -> Result<impl Future<Output = ()> + Send + 'static> {
     Ok(async move {
         while !ends_within(&end, Duration::ZERO) {

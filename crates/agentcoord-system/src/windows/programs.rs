@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf, is_separator};
 
-/// Whether the usual shell is PowerShell. Otherwise it is one that understands `sh`.
+/// Whether the default shell is PowerShell. If not, it's compatible with `sh`.
 pub const USES_POWERSHELL: bool = true;
 
-/// What a shell adds to the name of a program, in its order.
+/// The extensions that a shell tries on a program's name, in order.
 const EXTENSIONS: [&str; 4] = [".com", ".exe", ".bat", ".cmd"];
 
-/// Returns the name of the program that a word of a command line starts: `git` for `C:\Git\cmd\Git.exe`.
+/// Returns the name of the program that a command word runs, such as `git` for `C:\Git\cmd\Git.exe`.
 #[must_use]
 pub fn name(word: &str) -> String {
     let file = word.rsplit(is_separator).next().unwrap_or_default().to_lowercase();
@@ -19,7 +19,8 @@ pub fn name(word: &str) -> String {
         .to_owned()
 }
 
-/// Returns the file of a program, if a directory has it. A file without an extension is a script for Git Bash.
+/// Returns the path of a program, if it's in `directory`. Files without an extension are skipped, since they're Git
+/// Bash scripts.
 #[must_use]
 pub fn within(directory: &Path, name: &str) -> Option<PathBuf> {
     EXTENSIONS
@@ -28,12 +29,12 @@ pub fn within(directory: &Path, name: &str) -> Option<PathBuf> {
         .find(|file| file.is_file())
 }
 
-/// Returns what starts a program; `path` has the directories of `PATH`. Windows itself finds only an `.exe` there, and
-/// `npm` is a `.cmd`.
+/// Returns the path to spawn for a program, given the directories in `PATH`. Windows itself only finds `.exe` files
+/// there, and `npm` is a `.cmd`.
 #[must_use]
 pub fn startable(name: &str, path: &[PathBuf]) -> PathBuf {
     let find = |name: &str| path.iter().find_map(|directory| within(directory, name));
-    // Git for Windows has `sh`, and puts only its folder `cmd` on the `PATH`.
+    // Git for Windows includes `sh`, but only puts its `cmd` folder on the `PATH`.
     let of_git = || {
         let git = find("git")?;
         git.ancestors()
@@ -49,7 +50,7 @@ pub fn startable(name: &str, path: &[PathBuf]) -> PathBuf {
     found.unwrap_or_else(|| name.into())
 }
 
-/// Returns the path that a word of `sh` means. Git Bash writes `C:\x` as `/c/x`.
+/// Converts a path as written in `sh` to a native path. Git Bash writes `C:\x` as `/c/x`.
 #[must_use]
 pub fn path_in_sh(word: &str) -> PathBuf {
     match word.as_bytes() {

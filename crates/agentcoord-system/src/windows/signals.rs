@@ -1,4 +1,4 @@
-//! What Windows has in the place of signals: the keys of a console, and the end of processes.
+//! The Windows equivalents of signals: console control events and process termination.
 
 use std::collections::BTreeMap;
 use std::io::Result;
@@ -14,16 +14,18 @@ use windows_sys::Win32::System::Threading::{CREATE_NEW_PROCESS_GROUP, CREATE_NO_
 
 use super::calls;
 
-/// A process that [`send`] has ended returns this code and the number of the signal.
+/// A process killed by [`send`] exits with this code plus the signal number.
 const ENDED: u32 = 0xE0AC_0000;
 
-/// Handles are multiples of 4, and Windows reuses small ones first. Those of a shell or a coding agent stay below this.
+/// Handles are multiples of 4, and Windows reuses small ones first. A shell's or coding agent's handles stay below
+/// this.
 const HANDLES: usize = 1 << 14;
 
-/// The jobs of the groups that this process has started and not yet killed; none where Windows has refused one.
+/// The jobs for the groups that this process has started and not yet killed. `None` means that Windows refused to
+/// create one.
 static JOBS: Mutex<BTreeMap<u32, Option<OwnedHandle>>> = Mutex::new(BTreeMap::new());
 
-/// A signal, with the number that it has on Linux.
+/// A signal, numbered as on Linux.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Signal(i32);
 
@@ -43,7 +45,7 @@ impl Signal {
     }
 }
 
-/// The signals that ask a process to end: Ctrl-C, Ctrl-Break, and the end of the console.
+/// The signals that ask a process to exit: Ctrl-C, Ctrl-Break, and closing the console.
 pub const ENDING: &[Signal] = &[Signal::INT, Signal::TERM, Signal::HUP];
 
 /// The signals that are forwarded to a command.
@@ -71,10 +73,10 @@ impl Source {
 }
 
 impl Caught {
-    /// Begins to catch signals. Those that Windows does not have never come.
+    /// Starts catching the given signals. Signals that don't exist on Windows never arrive.
     ///
     /// # Errors
-    /// When the system refuses to catch one.
+    /// Fails if the system doesn't allow one of them to be caught.
     pub fn of(signals: &[Signal]) -> Result<Self> {
         let mut caught = Vec::new();
         for signal in signals {
@@ -103,8 +105,8 @@ impl Caught {
     }
 }
 
-/// Ends a process. One that [`hold_group`] knows ends with all that it has started, because it gets no chance to end them
-/// itself. Only a group can be asked to end, and no process can be stopped for a while.
+/// Kills a process. If it was registered with [`hold_group`], everything it started is killed too, since it gets no
+/// chance to clean up. On Windows, only a group can be asked to exit, and no process can be suspended.
 pub fn send(pid: u32, signal: Signal) {
     if [Signal::TERM, Signal::KILL].contains(&signal) {
         let code = ENDED | signal.as_raw().cast_unsigned();
@@ -114,7 +116,8 @@ pub fn send(pid: u32, signal: Signal) {
     }
 }
 
-/// Asks a group that [`hold_group`] knows to end, or ends it. Any other number may be that of a stranger.
+/// Asks a group that was registered with [`hold_group`] to exit, or kills it. Other PIDs are ignored, since they may
+/// belong to unrelated processes.
 pub fn send_to_group(pid: u32, signal: Signal) {
     let is_ours = JOBS.lock().contains_key(&pid);
     if is_ours && (signal == Signal::KILL || calls::press_break(pid).is_err()) {
@@ -122,35 +125,35 @@ pub fn send_to_group(pid: u32, signal: Signal) {
     }
 }
 
-/// Keeps the processes that a command starts in its group, also after the command has ended. Call it at once: one that
-/// the command has started before stays outside.
+/// Keeps a command's child processes in its group, even after the command exits. Call this right after spawning,
+/// because any children that it has already started stay outside the group.
 pub fn hold_group(pid: u32) {
     JOBS.lock().insert(pid, calls::job_of(pid).ok());
 }
 
-/// Prepares a command that goes on after this process.
+/// Prepares a command that will outlive this process.
 ///
-/// A child inherits all pipes that this process has inherited, whatever its own streams are. A coding agent that reads the
-/// answer of a hook to its end would then wait for that child too.
+/// A child inherits every pipe that this process inherited, regardless of its own streams. A coding agent that reads a
+/// hook's output to the end would then be left waiting for that child too.
 pub fn in_background(command: &mut Command) -> &mut Command {
-    // Windows has no documented list of them, and a shell passes on more than the three streams.
+    // Windows has no documented way to list handles, and a shell passes on more than the three standard streams.
     (4..HANDLES).step_by(4).for_each(calls::keep_from_children);
-    // With a hidden console of its own, the programs that it starts open no windows.
+    // Give it its own hidden console, so that the programs it starts don't open windows.
     command.creation_flags(CREATE_NEW_PROCESS_GROUP | CREATE_NO_WINDOW)
 }
 
-/// Does nothing: a console has no way to continue a program.
+/// Does nothing, because a console has no way to resume a program.
 pub fn suspend() {}
 
-/// Lets a command run in a group of its own, which Ctrl-C misses.
+/// Runs a command in its own process group, so that it doesn't get Ctrl-C.
 pub fn apart(command: &mut Command) -> &mut Command {
     command.creation_flags(CREATE_NEW_PROCESS_GROUP)
 }
 
-/// Does nothing: [`in_background`] has given this process a console of its own.
+/// Does nothing, because [`in_background`] has already given this process its own console.
 pub fn leave_terminal() {}
 
-/// Returns the signal that has ended a process.
+/// Returns the signal that killed a process, if any.
 #[must_use]
 pub fn that_ended(status: ExitStatus) -> Option<i32> {
     let code = status.code()?;
@@ -174,7 +177,7 @@ impl GroupGuard {
 
     /// Stops guarding, and leaves the group running.
     pub fn release(mut self) {
-        // No group has this id.
+        // No group has this ID.
         self.0 = 0;
     }
 }

@@ -1,23 +1,24 @@
-//! What a console or a pipe tells about its reader.
+//! The Windows stand-ins for reading keys and detecting when stdout is closed.
 
-/// Returns whether the keys of the console reach this process.
+/// Returns whether this process gets the console's keyboard input.
 #[must_use]
 pub fn has_keys() -> Option<bool> {
     Some(true)
 }
 
-/// Returns false: Windows does not tell that the reader of stdout is gone. The next write reports it.
+/// Always returns false, because Windows doesn't report when stdout's reader goes away. The next write will.
 #[must_use]
 pub fn reader_gone() -> bool {
     false
 }
 
-/// A terminal that passes on each key at once. A console passes on whole lines.
+/// A terminal that delivers each key immediately. This isn't supported on Windows, where the console delivers whole
+/// lines.
 #[derive(Debug)]
 pub struct Keys;
 
 impl Keys {
-    /// Returns none.
+    /// Always returns `None`.
     #[must_use]
     pub fn read_singly() -> Option<Self> {
         None

@@ -1,6 +1,6 @@
-//! Waits until another process writes to a file, by a look at short intervals.
+//! Waits until another process writes to a file, by polling at short intervals.
 //!
-//! Windows notices a write to a file that stays open only when it writes the file to the disk.
+//! If a file stays open, Windows only reports a write once it's flushed to disk.
 
 use std::fs::File;
 use std::io::Result;
@@ -11,31 +11,31 @@ use std::time::Duration;
 use super::files::is_named;
 use crate::watch::{Noticed, POLLING};
 
-/// Waits for writes to a file, on a thread of its own.
+/// Waits for writes to a file, on a dedicated thread.
 #[derive(Debug)]
 pub struct Listener {
-    /// None after the file was removed.
+    /// `None` once the file has been removed.
     file: Option<File>,
     woken: Receiver<()>,
 }
 
-/// Interrupts the wait of a [`Listener`], and ends the listener on drop.
+/// Interrupts a [`Listener`]'s wait. Dropping it stops the listener.
 #[derive(Debug)]
 pub struct Waker(Sender<()>);
 
 impl Waker {
     /// Interrupts the wait.
     pub fn wake(&self) {
-        // The listener may have ended.
+        // The listener may already be gone.
         self.0.send(()).unwrap_or_default();
     }
 }
 
 impl Listener {
-    /// Starts to watch a file.
+    /// Starts watching a file.
     ///
     /// # Errors
-    /// When it cannot be opened.
+    /// Fails if the file can't be opened.
     pub fn on(path: &Path) -> Result<(Waker, Self)> {
         let (waker, woken) = channel();
         Ok((
@@ -47,7 +47,7 @@ impl Listener {
         ))
     }
 
-    /// Waits until there may be a write, or for the waker. Returns none when the waker was dropped.
+    /// Waits until there may have been a write, or for the waker. Returns `None` if the waker was dropped.
     pub fn wait(&mut self, _: Option<Duration>) -> Option<Noticed> {
         if self.woken.recv_timeout(POLLING) == Err(RecvTimeoutError::Disconnected) {
             return None;
@@ -58,17 +58,17 @@ impl Listener {
     }
 }
 
-/// Notifications about writes to a file, for a task.
+/// Notifies an async task about writes to a file.
 #[derive(Debug)]
 pub struct Changes;
 
 impl Changes {
-    /// Starts to watch a file.
+    /// Starts watching a file.
     pub fn of(_: &Path) -> Result<Self> {
         Ok(Self)
     }
 
-    /// Waits until there may be a write. It can be dropped at any time.
+    /// Waits until there may have been a write. Cancel-safe.
     pub async fn next(&self) -> Result<Noticed> {
         tokio::time::sleep(POLLING).await;
         Ok(Noticed::Writes)

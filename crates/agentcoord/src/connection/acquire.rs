@@ -1,4 +1,4 @@
-//! Acquires locks and claims tasks. What a caller does not get, because it was dropped, is given back.
+//! Acquires locks and claims tasks. If a caller is dropped before it receives them, they're given back.
 
 use std::time::{Duration, Instant};
 
@@ -15,25 +15,26 @@ use super::queued::queue;
 use super::{Cancellation, Connection};
 
 impl Connection {
-    /// Acquires locks; waits in the queue for at most `body.wait`.
+    /// Acquires locks, waiting in the queue for up to `body.wait`.
     ///
     /// # Errors
-    /// As [`Connection::run`].
+    /// The same as for [`Connection::run`].
     ///
     /// # Cancel safety
-    /// Cancel-safe: dropped, it leaves the queue or releases the locks.
+    /// Cancel-safe. Dropping the future leaves the queue or releases the locks.
     pub async fn acquire(&self, actor: &Actor, body: AcquireLock) -> Result<Acquire> {
         let (wait, blockers) = (body.wait, Blockers::Holders(body.paths.clone()));
         queue(self, actor, body, wait, &blockers).await
     }
 
-    /// Waits for at most `body.wait` until the locks are available, and acquires nothing: [`Acquire::Free`].
+    /// Waits up to `body.wait` for the locks to become available, without acquiring them. Returns [`Acquire::Free`]
+    /// once they are.
     ///
     /// # Errors
-    /// As [`Connection::run`].
+    /// The same as for [`Connection::run`].
     ///
     /// # Cancel safety
-    /// Cancel-safe: dropped, it leaves the queue.
+    /// Cancel-safe. Dropping the future leaves the queue.
     pub async fn wait_free(&self, actor: &Actor, mut body: WaitLock) -> Result<Acquire> {
         let give_up = body.wait.map(|wait| Instant::now() + Duration::from_millis(wait));
         let blockers = Blockers::Holders(body.paths.clone());
@@ -41,32 +42,33 @@ impl Connection {
             let outcome = queue(self, actor, body.clone(), body.wait, &blockers).await?;
             let left = give_up.map(|at| at.saturating_duration_since(Instant::now()));
             match outcome {
-                // The answer arrived while this process was suspended and may be outdated.
+                // The reply arrived while this process was suspended, so it may be out of date.
                 Acquire::Lapsed { .. } if left.is_none_or(|left| !left.is_zero()) => body.wait = left.map(millis),
                 outcome => return Ok(outcome),
             }
         }
     }
 
-    /// Claims a task; waits for at most `body.wait`.
+    /// Claims a task, waiting for up to `body.wait`.
     ///
     /// # Errors
-    /// As [`Connection::run`].
+    /// The same as for [`Connection::run`].
     ///
     /// # Cancel safety
-    /// Cancel-safe: dropped, it leaves the queue or puts the task back.
+    /// Cancel-safe. Dropping the future leaves the queue or puts the task back.
     pub async fn claim(&self, actor: &Actor, body: ClaimTask) -> Result<Claim> {
         let (wait, blockers) = (body.wait, Blockers::Workers(body.id.clone()));
         queue(self, actor, body, wait, &blockers).await
     }
 
-    /// Claims a task and reads it. The caller ends the task in a later call, as shell commands do.
+    /// Claims a task and reads it. The caller finishes the task in a later call, as shell commands do.
     ///
     /// # Errors
-    /// Those of the claim. A task that cannot be read is put back; `OutcomeUnknown` when that may have failed.
+    /// The same as for claiming. If the task can't be read, it's put back, and the error is `OutcomeUnknown` if that
+    /// may have failed too.
     ///
     /// # Cancel safety
-    /// Cancel-safe: dropped, it leaves the queue or puts the task back, with the next [`Connection::settle`].
+    /// Cancel-safe. If the future is dropped, the next [`Connection::settle`] leaves the queue or puts the task back.
     pub async fn claim_and_read(&self, actor: &Actor, body: ClaimTask) -> Result<Option<TaskDetail>> {
         let Claim::Claimed(claim) = self.claim(actor, body).await? else {
             return Ok(None);
@@ -74,7 +76,7 @@ impl Connection {
         let claimed = Claimed::new(self.clone(), actor.clone(), claim);
         let read = claimed.read().await;
         if read.is_err() {
-            // Waits for the answer. A command may have no session, and then no thread sends cancellations in the
+            // Wait for the reply. A command may have no session, and so no thread that sends cancellations in the
             // background.
             claimed.put_back().await?;
         }
@@ -82,25 +84,27 @@ impl Connection {
         read.map(Some)
     }
 
-    /// Ends tasks and claims the next ones in one step. Returns the answer to each end, and the claims.
+    /// Finishes tasks and claims the next ones in a single step. Returns the outcome for each finished task, and the
+    /// new claims.
     ///
     /// # Errors
-    /// As [`Connection::run`].
+    /// The same as for [`Connection::run`].
     ///
     /// # Cancel safety
-    /// Cancel-safe: dropped once the request is under way, the tasks end all the same, and nothing is claimed.
+    /// Cancel-safe. If the future is dropped while the request is in flight, the tasks still finish and nothing stays
+    /// claimed.
     #[boxed]
     pub(crate) async fn turn(&self, actor: &Actor, body: TurnTasks) -> Result<(Vec<Ended>, Vec<Claimed>)> {
         let request = self.next_number().await;
         let number = request.number;
-        // After a lost answer, only the same request under the same number tells which tasks it has claimed.
+        // If the reply is lost, the only way to learn what was claimed is to resend the request with the same number.
         let turn = Cancellation::Turn(actor.clone(), Box::new(body.clone()), request, self.fence);
         let mut flight = InFlight {
             cancellations: self.cancellations(),
             if_dropped: Some(turn),
         };
         let outcome = self.send(number, actor, body).await;
-        // With an answer, also a refusal, nothing is left to settle.
+        // Any reply, even a refusal, leaves nothing to clean up.
         if outcome
             .as_ref()
             .err()
@@ -159,7 +163,7 @@ impl Claimed {
             key: self.claim.key.clone(),
             token: self.claim.token,
         };
-        // Under a lock that has ended, the release would be `Stale`, which here means that the claim is over.
+        // Under a lost lock, the release would fail with `Stale`, which here would be mistaken for a claim that's over.
         match self.connection.unfenced().send(request.number, &self.actor, body).await {
             Ok(_) | Err(Error::Stale { .. }) => Ok(()),
             Err(error) => Err(Error::OutcomeUnknown {

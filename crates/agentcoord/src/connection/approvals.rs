@@ -1,4 +1,4 @@
-//! Votes of people: casting and verification. Votes that do not count are refused and written to the audit log.
+//! Casts and verifies people's votes. Votes that don't count are refused and recorded in the audit log.
 
 use std::time::SystemTime;
 
@@ -23,11 +23,11 @@ use crate::audit_entry::Entry;
 /// A person's vote, before it is cast.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ballot {
-    /// Yes or no.
+    /// Whether to approve or reject.
     pub verdict: Verdict,
-    /// The reason; required for a no.
+    /// The reason, which is required for a rejection.
     pub note: Option<String>,
-    /// The armored signature on [`crate::approver::statement`].
+    /// The armored signature over [`crate::approver::statement`].
     pub signature: Option<String>,
 }
 
@@ -66,14 +66,14 @@ impl Ballot {
 pub struct Asked {
     key: String,
     idempotency_key: Option<String>,
-    /// Digest of the request, if the requester knows it.
+    /// The request's digest, if the requester knows it.
     digest: Option<String>,
-    /// Terms of the request; none: they are read from the store and checked against the digest.
+    /// The request's terms. If `None`, they're read from the backend and checked against the digest.
     terms: Option<Terms>,
 }
 
 impl Asked {
-    /// Refers to an approval by its id, or by a prefix that `approve` accepts.
+    /// Refers to an approval by its ID, or by any prefix that `approve` accepts.
     #[must_use]
     pub fn known_as(id: impl Into<String>) -> Self {
         Self {
@@ -85,7 +85,7 @@ impl Asked {
     }
 
     fn of(request: RequestApproval, answer: ApprovalRef) -> Self {
-        // When the idempotency key was used before, the approval is an earlier record with its own terms.
+        // If the idempotency key was used before, the approval is an earlier record with its own terms.
         let terms = (!answer.duplicate).then(|| Terms::from(&request));
         Self {
             key: answer.key,
@@ -95,7 +95,7 @@ impl Asked {
         }
     }
 
-    /// Returns the short id, for `agentcoord approve`.
+    /// Returns the short ID to pass to `agentcoord approve`.
     #[must_use]
     pub fn id(&self) -> &str {
         &self.key
@@ -103,10 +103,10 @@ impl Asked {
 }
 
 impl Connection {
-    /// Requests an approval. With approvers configured, every vote on it must be signed.
+    /// Requests an approval. If approvers are configured, every vote on it must be signed.
     ///
     /// # Errors
-    /// As [`Connection::run`].
+    /// The same as for [`Connection::run`].
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn request_approval(&self, actor: &Actor, mut body: RequestApproval) -> Result<Asked> {
         body.signed |= self.config().approvers.is_some();
@@ -117,17 +117,17 @@ impl Connection {
 
     /// Casts a person's vote on an approval as it was shown to them, and writes it to the audit log.
     ///
-    /// With approvers configured, a vote that would not count is refused here: one that is unsigned, is signed with a
-    /// key that is not the person's, not valid now or revoked, or signs something else. A refused vote is written to
-    /// the audit log too.
+    /// If approvers are configured, a vote that wouldn't count is refused here. That includes a vote that's unsigned, a
+    /// signature over something else, and a key that's someone else's, not currently valid, or revoked. Refused votes
+    /// are written to the audit log too.
     ///
     /// # Errors
-    /// `Refused` with the reason why the vote does not count; `Invalid` for approvers that cannot be read; and as
-    /// [`Connection::run`].
+    /// `Refused`, with the reason, if the vote doesn't count. `Invalid` if the list of approvers can't be read.
+    /// Otherwise the same as for [`Connection::run`].
     pub async fn vote(&self, name: &str, approval: &Approval, ballot: Ballot) -> Result<ApprovalRef> {
         let actor = Actor::Human(name.to_owned());
         let cast = self.cast(&actor, name, approval, &ballot).await;
-        // The engine keeps nothing of a vote that was refused, so this entry is the only trace.
+        // The backend keeps no record of a refused vote, so this entry is the only trace.
         if let Err(Error::Refused { policy, reason }) = &cast {
             let what = format!("{}: {}", approval.action_type, approval.description);
             let mut entry = Entry::new(format!("human:{name}"), "vote_refused", what, reason);
@@ -208,11 +208,11 @@ impl Connection {
         .await
     }
 
-    /// Returns for each vote on an approval why it does not count, in order; none for a vote that counts. Returns none
-    /// at all when no approvers are configured.
+    /// Returns, for each vote on an approval in order, why it doesn't count, or `None` if it does. The outer `Option`
+    /// is `None` if no approvers are configured.
     ///
     /// # Errors
-    /// `Invalid` for approvers that cannot be read.
+    /// `Invalid` if the list of approvers can't be read.
     pub fn doubts(&self, approval: &Approval) -> Result<Option<Vec<Option<Doubt>>>> {
         let Some(approvers) = &self.config().approvers else {
             return Ok(None);
@@ -228,35 +228,36 @@ impl Connection {
         ))
     }
 
-    /// Waits for the verdict on an approval, at most until `deadline`, and consumes it if it is a yes.
+    /// Waits until `deadline` for the verdict on an approval, and consumes the approval if it's granted.
     ///
-    /// The answer is `Pending` when the deadline came first. With approvers configured, a verdict is returned only when
-    /// enough votes for it have valid signatures; the status in the store is not enough.
+    /// The result is `Pending` if the deadline comes first. If approvers are configured, the stored status isn't
+    /// enough: a verdict is only returned if enough votes for it have valid signatures.
     ///
     /// # Errors
-    /// `Refused` for an approval that another agent has requested, for a verdict without enough valid signatures, and
-    /// for content that was changed; and as [`Connection::run`].
+    /// `Refused` if another agent requested the approval, if the verdict lacks enough valid signatures, or if the
+    /// content was changed. Otherwise the same as for [`Connection::run`].
     ///
     /// # Cancel safety
-    /// Cancel-safe: the approval stays, so ask again. A yes that a dropped call has consumed is returned as consumed
-    /// before.
+    /// Cancel-safe. The approval remains, so you can call this again. If the dropped call consumed it, it's returned as
+    /// already consumed.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn verdict(&self, actor: &Actor, asked: &Asked, deadline: Option<Instant>) -> Result<Consumed> {
         let connection = self.waiting_until(deadline);
         let Some(approvers) = &self.config().approvers else {
             return connection.wait_for_decision(actor, asked, deadline).await;
         };
-        // Before the wait, which consumes the approval: after a refusal for changed content it is still unused.
+        // Check this before the wait consumes the approval, so that it stays unused if its content was changed.
         let terms = connection.terms(asked).await?;
         let answer = connection.wait_for_decision(actor, asked, deadline).await?;
-        // The keys are read after the wait, so that one revoked meanwhile does not count.
+        // The keys are read after the wait, so that a key revoked in the meantime doesn't count.
         connection
             .verify_votes(actor, &terms, &answer, &approvers.read()?)
             .await?;
         Ok(answer)
     }
 
-    /// Reads the terms from the store only if the requester does not know them, and checks their digest.
+    /// Returns the approval's terms. If the requester doesn't know them, they're read from the backend and checked
+    /// against the digest.
     #[boxed]
     async fn terms(&self, asked: &Asked) -> Result<Terms> {
         if let Some(terms) = &asked.terms {
@@ -279,7 +280,7 @@ impl Connection {
         Ok(Terms::from(&stored.approval))
     }
 
-    /// Verifies a verdict by its votes, and writes votes that do not count to the audit log.
+    /// Verifies a verdict against its votes, and records any votes that don't count in the audit log.
     #[boxed]
     async fn verify_votes(&self, actor: &Actor, terms: &Terms, answer: &Consumed, roll: &Roll) -> Result<()> {
         let needed = match answer.status {
@@ -287,8 +288,8 @@ impl Connection {
             ApprovalStatus::Rejected => terms.rejections,
             ApprovalStatus::Pending | ApprovalStatus::Expired | ApprovalStatus::Cancelled => return Ok(()),
         };
-        // Requesters cannot vote. A changed record could name another requester, so a person's own name is used
-        // instead.
+        // Requesters can't vote. A tampered record could name a different requester, so for a person, use their own
+        // name instead.
         let requester = match actor {
             Actor::Human(name) => format!("human:{name}"),
             Actor::Session(_) | Actor::System => answer.requested_by.clone(),
@@ -343,7 +344,7 @@ impl Connection {
 
     #[boxed]
     async fn wait_for_decision(&self, actor: &Actor, asked: &Asked, deadline: Option<Instant>) -> Result<Consumed> {
-        // An approval that is decided already needs no subscription.
+        // An approval that's already decided needs no subscription.
         let mut subscription = None;
         loop {
             let body = ConsumeApproval {
@@ -352,8 +353,8 @@ impl Connection {
             };
             let answer = self.run(actor, body).await?;
             if answer.status != ApprovalStatus::Pending || deadline.is_some_and(|at| at <= Instant::now()) {
-                // Each approval has a channel of its own. Without this, an agent would stay subscribed to all that it
-                // has requested.
+                // Each approval has its own channel. Without this, an agent would stay subscribed to every approval it
+                // ever requested.
                 if let Some(subscription) = subscription {
                     Subscription::end(subscription).await;
                 }

@@ -1,4 +1,4 @@
-//! Withdrawals of what dropped futures and guards of this client have left behind.
+//! Tracks what this client's dropped futures and guards have left behind, so that it can be withdrawn.
 
 use std::collections::VecDeque;
 
@@ -10,17 +10,17 @@ use tokio::sync::{Notify, watch};
 
 use super::requests::Unresolved;
 
-/// A request to be withdrawn, by its number.
+/// A request to withdraw, identified by its number.
 #[derive(Debug)]
 pub(crate) struct CancelledRequest {
     pub(super) request: RequestNo,
     pub(super) confirm: Option<RequestNo>,
-    /// Keeps the answer in the store until then: after a lost answer, only the stored copy names the lock.
+    /// Keeps the reply in the backend until the withdrawal. If the reply was lost, only that copy names the lock.
     _unresolved: Option<Unresolved>,
 }
 
 impl CancelledRequest {
-    /// The request is sent, and its answer is unknown.
+    /// The request has been sent, but its reply is unknown.
     pub(super) fn asked(request: Unresolved) -> Self {
         Self {
             request: request.number,
@@ -29,7 +29,8 @@ impl CancelledRequest {
         }
     }
 
-    /// The request is queued. Its ticket stays in the store; the answer to a confirm is kept only while it is unknown.
+    /// The request is queued. Its ticket stays in the backend, but the reply to a confirmation is only kept while it's
+    /// unknown.
     pub(super) fn waiting(request: RequestNo, confirm: Option<Unresolved>) -> Self {
         Self {
             request,
@@ -39,15 +40,15 @@ impl CancelledRequest {
     }
 }
 
-/// What a dropped future or guard leaves to be withdrawn.
+/// Something to withdraw on behalf of a dropped future or guard.
 #[derive(Debug)]
 pub(crate) enum Cancellation {
     Lock(Actor, CancelledRequest),
     Task(Actor, CancelledRequest),
     Release(Actor, Token),
     Unclaim(Actor, ReleaseTask),
-    /// A turn without a known answer: its tasks end, unless the lock on which they depend has ended, and its claims are
-    /// put back.
+    /// A turn whose reply is unknown. Its tasks are finished, unless the lock they depend on has been lost, and its
+    /// claims are put back.
     Turn(Actor, Box<TurnTasks>, Unresolved, Option<Token>),
 }
 
@@ -57,14 +58,14 @@ pub(crate) struct Cancellations {
     // Never held across an await.
     waiting: Mutex<VecDeque<Cancellation>>,
     ready: Notify,
-    /// Number of queued and running cancellations.
+    /// The number of queued and running cancellations.
     outstanding: watch::Sender<usize>,
 }
 
-/// A request under way. Dropped before it is settled, it leaves its cancellation to the background.
+/// A request in flight. If it's dropped before it's resolved, its cancellation is queued to run in the background.
 pub(super) struct InFlight<'a> {
     pub(super) cancellations: &'a Cancellations,
-    /// None once the request is settled.
+    /// `None` once the request is resolved.
     pub(super) if_dropped: Option<Cancellation>,
 }
 
@@ -76,8 +77,8 @@ impl Drop for InFlight<'_> {
     }
 }
 
-/// A running cancellation. Dropped before it is done, it goes back to its place in the queue: a task must not be put
-/// back before its result is recorded.
+/// A running cancellation. If it's dropped before it's done, it returns to its place in the queue, because a task
+/// mustn't be put back before its result is recorded.
 #[derive(Debug)]
 pub(crate) struct UnderWay<'a> {
     cancellations: &'a Cancellations,
@@ -94,13 +95,13 @@ impl Cancellations {
     }
 
     pub(crate) fn add(&self, cancellation: Cancellation) {
-        // Counted before it is in the queue: another thread may complete it at once, and counts down.
+        // Count it before queuing it, since another thread may complete it right away and decrement the count.
         self.outstanding.send_modify(|n| *n += 1);
         self.waiting.lock().push_back(cancellation);
         self.ready.notify_one();
     }
 
-    /// Resolves when a cancellation was added, or the queued ones are to be tried again.
+    /// Resolves when a cancellation is added, or when the queued ones should be retried.
     pub(crate) async fn ready(&self) {
         self.ready.notified().await;
     }
@@ -118,7 +119,7 @@ impl Cancellations {
     }
 
     pub(crate) async fn all_over(&self) {
-        // It fails only without a sender, and `self` is the sender.
+        // This only fails if there's no sender, and `self` is the sender.
         drop(self.outstanding.subscribe().wait_for(|n| *n == 0).await);
     }
 }

@@ -1,5 +1,5 @@
-//! What processes do in case there is no leader: end the sessions of dead processes that block a request, settle
-//! requests in doubt, and return the workspace to Redis.
+//! What processes do in case there's no leader: evict dead sessions that are blocking a request, resolve in-doubt
+//! requests, and fail back to Redis.
 
 use agentcoord_core::agent::{Agent, EvictAgent, ProcessIdentity};
 use agentcoord_core::ids::{Id, IdPrefix};
@@ -14,7 +14,7 @@ use crate::audit_entry::Entry;
 use crate::engine::Style;
 use crate::failover::failback::timing::is_due_for_command;
 
-/// Sessions that one waiting command ends: each costs it a round trip.
+/// The most sessions that one waiting command evicts, since each costs it a round trip.
 const MOST: usize = 4;
 
 /// The sessions that can block a request.
@@ -22,14 +22,15 @@ const MOST: usize = 4;
 pub(crate) enum Blockers {
     /// Holders of any of these paths.
     Holders(Vec<LockPath>),
-    /// The worker of this task; none: workers of all tasks.
+    /// The worker on this task, or the workers on all tasks if `None`.
     Workers(Option<String>),
 }
 
 impl Connection {
-    /// Settles the in-doubt requests of this process and, for a command, returns the workspace to Redis when that is
-    /// due and there is no leader. Failures are left to the next call. [`Connection::open`] does this too; long waits
-    /// of commands repeat it.
+    /// Resolves this process's in-doubt requests. In a command, it also fails back to Redis if that's due and there's
+    /// no leader. Anything that fails is left for the next call.
+    ///
+    /// [`Connection::open`] does this too, and commands repeat it during long waits.
     pub async fn housekeeping(&self) {
         self.settle_in_doubt().await;
         if self.engine().style() == Style::OneShot
@@ -39,7 +40,7 @@ impl Connection {
         }
     }
 
-    /// Settles the in-doubt requests of this process. Failures are left to the next call.
+    /// Resolves this process's in-doubt requests. Anything that fails is left for the next call.
     #[boxed]
     pub(crate) async fn settle_in_doubt(&self) {
         if let Err(error) = in_doubt::settle_own(self).await {
@@ -49,25 +50,25 @@ impl Connection {
 
     #[boxed]
     async fn fail_back_if_due(&self) -> Result<()> {
-        // Held until the end, so that no other process begins a failback of its own.
+        // Held throughout, so that no other process starts its own failback.
         if let Some(_leadership) = is_due_for_command(self.host()).await? {
             self.fail_back().await?;
         }
         Ok(())
     }
 
-    /// Ends the first few blocking sessions with a dead process. Returns their number.
+    /// Evicts the first few blocking sessions whose process has died. Returns how many it evicted.
     #[boxed]
     pub(super) async fn evict_dead(&self, blockers: &Blockers) -> usize {
         evict_blocking(self, blockers).await.unwrap_or_else(|error| {
-            // They also end by their time to live.
+            // They'll still expire when their TTL runs out.
             tracing::debug!(%error, "the owners that block this request could not be checked");
             0
         })
     }
 
-    /// Ends the sessions of agents that have lost their process. Returns whether there were any: whatever was read with
-    /// these agents is outdated then.
+    /// Evicts the agents whose process has died. Returns whether there were any, in which case anything that was read
+    /// along with these agents is out of date.
     pub async fn evict_ended(&self, agents: &[Agent]) -> bool {
         let mut any = false;
         for agent in agents.iter().filter(|agent| agent.ended.is_none()) {
@@ -76,18 +77,19 @@ impl Connection {
             };
             match self.evict(&agent.session, pid).await {
                 Ok(()) => any = true,
-                // It also ends by its time to live.
+                // It will still expire when its TTL runs out.
                 Err(error) => tracing::debug!(%error, "the session of a dead process cannot be ended"),
             }
         }
         any
     }
 
-    /// Returns the pid of a process that has certainly ended. When that is unknown, the session's time to live decides.
+    /// Returns the process's PID if it has definitely exited. If that can't be determined, the session is left to its
+    /// TTL.
     fn dead(&self, session: &Id, process: Option<&ProcessIdentity>) -> Option<u32> {
         let process = process?;
         let liveness = match process::is_alive(process) {
-            // In another container, the pid means nothing here, but the lock file of the session does.
+            // A PID from another container means nothing here, but the session's lock file does.
             Liveness::Unknown => sessions::liveness(self.host().namespace(), session),
             known => known,
         };
@@ -106,11 +108,11 @@ impl Connection {
         };
         match self.run(&Actor::System, body).await {
             Ok(_) => tracing::info!(%session, pid, "a session's process has ended"),
-            // The session has ended by itself, or another process has ended it.
+            // The session is already over, or another process evicted it first.
             Err(Error::WrongState { .. } | Error::NotFound { .. }) => {}
             Err(error) => return Err(error),
         }
-        // Last: without this file, other processes could not tell that the process has ended.
+        // Do this last, because other processes need the file to tell that the process has exited.
         sessions::forget(self.host().namespace(), session);
         Ok(())
     }

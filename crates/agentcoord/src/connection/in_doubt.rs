@@ -1,5 +1,5 @@
-//! Settles in-doubt requests: those of dead processes and those that callers have given up. A packet that arrives late
-//! then has no effect, and journals need not keep the request.
+//! Resolves in-doubt requests, which belong to dead processes or were abandoned by their callers. After that, a packet
+//! that arrives late has no effect, and the journals no longer need to keep the request.
 
 use agentcoord_core::ids::{Csn, Epoch};
 use agentcoord_core::op::Actor;
@@ -10,10 +10,10 @@ use agentcoord_fs::journal::InDoubtRequest;
 
 use super::Connection;
 
-/// Settles the in-doubt requests of all dead processes and of this process. The leader calls this periodically.
+/// Resolves the in-doubt requests of this process and all dead ones. The leader calls this periodically.
 ///
 /// # Errors
-/// The first failure; the other requests are retried next time.
+/// Returns the first failure. The remaining requests are retried next time.
 #[boxed]
 pub(crate) async fn settle_all(link: &Connection) -> Result<()> {
     settle_own(link).await?;
@@ -32,13 +32,13 @@ pub(crate) async fn settle_all(link: &Connection) -> Result<()> {
     Ok(())
 }
 
-/// Settles the in-doubt requests in this process' journal, including those of the process that used the same slot
-/// before. Commands and sessions call this for themselves.
+/// Resolves the in-doubt requests in this process's journal, including any left by the previous process in the same
+/// slot. Commands and sessions call this for themselves.
 ///
 /// # Errors
-/// The first failure.
+/// Returns the first failure.
 pub(super) async fn settle_own(link: &Connection) -> Result<()> {
-    // Usually there are none, and then no engine is opened.
+    // There usually aren't any, so avoid opening the backend.
     if link
         .host()
         .journal_if_open()
@@ -54,20 +54,20 @@ pub(super) async fn settle_own(link: &Connection) -> Result<()> {
     journal.settled(&in_doubt, csn)
 }
 
-/// Returns the epoch in which Redis serves and this process' journal; none when its answers are not journaled.
+/// Returns the current Redis epoch and this process's journal, or `None` if replies aren't being journaled.
 async fn journal(link: &Connection) -> Result<Option<(Epoch, Journal)>> {
     let opened = link.opened().await?;
     let journal = opened.journaled().and_then(|_| link.host().journal_if_open());
     Ok(journal.map(|journal| (opened.epoch, journal)))
 }
 
-/// Voids the requests that have not been executed. Returns the end of the log afterwards.
+/// Voids the requests that haven't run. Returns the position of the end of the log afterwards.
 #[boxed]
 async fn void_all(link: &Connection, in_doubt: &[InDoubtRequest]) -> Result<Csn> {
     for request in in_doubt {
         void(link, request).await?;
     }
-    // Read last: what any of these requests has changed is not after this event, so a journal may forget them once the
+    // Read this last. None of these requests changed anything after this event, so a journal may forget them once the
     // replica has it.
     Ok(link.store().await?.state().await?.csn)
 }

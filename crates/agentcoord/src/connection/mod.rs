@@ -1,8 +1,8 @@
-//! Connection of a process to the engine that serves the workspace. Requests have numbers and are repeated until their
-//! outcome is known.
+//! A process's connection to the workspace's active backend. Requests are numbered, and retried until their outcome is
+//! known.
 //!
-//! Here is how a connection opens and sends a mutation. Its other methods are in [`acquire`] (locks and tasks),
-//! [`approvals`], [`reads`], [`switching`] (the engine) and [`housekeeping`].
+//! This file covers opening a connection and sending a mutation. The other methods are in [`acquire`] (locks and
+//! tasks), [`approvals`], [`reads`], [`switching`] (backends) and [`housekeeping`].
 
 mod acquire;
 mod approvals;
@@ -48,19 +48,19 @@ use crate::engine::notifications::Notifications;
 use crate::engine::{ActiveEngine, Opened, Style};
 use crate::host::Host;
 
-/// Period of the check behind every wake-up: the longest delay that a lost wake-up can cause.
+/// The interval of the check that covers for lost wake-ups, and so the longest delay that losing one can cause.
 pub(crate) const SAFETY: Duration = Duration::from_secs(5);
 
 /// Decodes and keeps the reply to a call. A trait object, so that the retry loop isn't compiled for every verb.
 type DecodeReply<'a> = &'a mut (dyn FnMut(&[u8]) -> Result<()> + Send);
 
-/// A connection of this process to its workspace. Clones share it.
+/// This process's connection to its workspace. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Connection {
     inner: Arc<Inner>,
     /// The lock that its writes depend on.
     fence: Option<Token>,
-    /// Calls are repeated at least until then; none: without limit.
+    /// Calls are retried at least until this time, or forever if `None`.
     retries_until: Option<Instant>,
 }
 
@@ -69,7 +69,7 @@ struct Inner {
     engine: ActiveEngine,
     shared: Arc<Shared>,
     notifications: Notifications,
-    /// The open engine; replaced when the epoch or the connection has changed.
+    /// The open backend. It's replaced when the epoch or the underlying connection changes.
     opened: AsyncMutex<Option<Arc<Opened>>>,
     subscribed: AsyncMutex<Option<u64>>,
     task_follower: SharedFollower,
@@ -98,24 +98,24 @@ impl Shared {
 }
 
 impl Connection {
-    /// Opens a workspace: finds the engine that serves it, or chooses one if there is none yet.
+    /// Opens a workspace on its active backend, choosing one if there isn't one yet.
     ///
     /// # Errors
-    /// `Invalid` for a state directory that cannot be used; and as [`Connection::ready`].
+    /// `Invalid` if the state directory is unusable. Otherwise the same as for [`Connection::ready`].
     pub async fn open(config: Config, style: Style) -> Result<Self> {
         let connection = Self::unopened(config, style)?;
         connection.ready().await?;
         Ok(connection)
     }
 
-    /// Opens the engine that serves, if that has not happened.
+    /// Opens the active backend, unless it's already open.
     ///
     /// # Errors
-    /// `Unavailable` when the engine that serves the workspace cannot be reached; `Refused` when it is not the one that
-    /// `config.backend` demands.
+    /// `Unavailable` if the active backend is unreachable. `Refused` if it isn't the one that `config.backend`
+    /// requires.
     pub async fn ready(&self) -> Result<()> {
         let store = self.store().await?;
-        // Opening an engine need not reach it.
+        // Opening a backend doesn't necessarily contact it.
         if self.retries_until.is_none_or(|until| until > Instant::now()) {
             store.now().await?;
         }
@@ -123,18 +123,19 @@ impl Connection {
         Ok(())
     }
 
-    /// Creates a connection without opening an engine: to complete a switch in which no engine serves, or to wait for
-    /// the engine.
+    /// Creates a connection without opening a backend. Use this to complete a switch during which neither backend is
+    /// active, or to wait for the backend.
     ///
     /// # Errors
-    /// `Invalid` for a state directory that cannot be used.
+    /// `Invalid` if the state directory is unusable.
     pub fn unopened(config: Config, style: Style) -> Result<Self> {
         let engine = ActiveEngine::new(config, style)?;
         let shared = Arc::new(Shared::new(engine.host()));
         Ok(Self::with(engine, shared, Notifications::default()))
     }
 
-    /// Creates a connection of the same client for another runtime: same request numbers, own link to the engine.
+    /// Creates a connection for the same client on another runtime. It shares the request numbers, but has its own link
+    /// to the backend.
     pub(crate) fn sibling(&self) -> Self {
         Self::with(
             self.inner.engine.clone(),
@@ -144,7 +145,7 @@ impl Connection {
     }
 
     fn with(engine: ActiveEngine, shared: Arc<Shared>, notifications: Notifications) -> Self {
-        // With a limit that is over already, only the configured patience counts.
+        // The retry deadline starts out in the past, so only the configured patience applies.
         let inner = Inner {
             engine,
             shared,
@@ -160,9 +161,9 @@ impl Connection {
         }
     }
 
-    /// Returns a connection for writes under a lock: once the lock has ended, writes of tasks, threads, approvals
-    /// and audit entries through it are refused as stale. Requests about locks and sessions, and cancellations, are not
-    /// affected.
+    /// Returns a connection whose writes depend on a lock. Once the lock expires or is released, its writes to tasks,
+    /// threads, approvals and the audit log are refused as stale. Lock requests, session requests and cancellations
+    /// aren't affected.
     #[must_use]
     pub fn under(&self, lock: Token) -> Self {
         Self {
@@ -171,8 +172,8 @@ impl Connection {
         }
     }
 
-    /// Returns a connection for a wait: in an outage of the engine, its calls are repeated until the wait's own
-    /// deadline (none: without limit), and never for less time than other calls.
+    /// Returns a connection for waiting. During a backend outage, its calls are retried until `deadline`, or forever if
+    /// that's `None`, and always for at least as long as other calls.
     #[must_use]
     pub fn waiting_until(&self, deadline: Option<tokio::time::Instant>) -> Self {
         let later = |known: Instant| deadline.map(|at| known.max(at.into_std()));
@@ -182,7 +183,7 @@ impl Connection {
         }
     }
 
-    /// Creates a connection of a new client of the same workspace, with its own link.
+    /// Creates a connection for a new client of the same workspace, with its own link to the backend.
     pub(crate) fn with_new_client(&self) -> Self {
         Self::with(
             self.inner.engine.clone(),
@@ -211,20 +212,19 @@ impl Connection {
         self.host().shown_url()
     }
 
-    /// Returns the name of the namespace, also when the configuration names none.
+    /// Returns the namespace's name, even if the configuration doesn't specify one.
     #[must_use]
     pub fn namespace(&self) -> &str {
         self.host().namespace().name()
     }
 
-    /// Returns the random id under which this process numbers its requests. Clones share it.
+    /// Returns the random client ID under which this process numbers its requests. Clones share it.
     #[must_use]
     pub fn client(&self) -> &Id {
         self.inner.shared.requests.client()
     }
 
-    /// Opens the engine that serves, unless it is open. Does not repeat a failed attempt, as [`Connection::store`]
-    /// does.
+    /// Opens the active backend, unless it's already open. Unlike [`Connection::store`], this doesn't retry on failure.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn opened(&self) -> Result<Arc<Opened>> {
         self.open_if_needed().await
@@ -232,7 +232,7 @@ impl Connection {
 
     #[boxed]
     async fn open_if_needed(&self) -> Result<Arc<Opened>> {
-        // Locked until the engine is open: tasks that come meanwhile share this opening.
+        // Hold the lock until the backend is open, so that tasks arriving in the meantime share it.
         let mut opened = self.inner.opened.lock().await;
         if let Some(opened) = opened.as_ref().filter(|opened| !self.has_moved_on(opened)) {
             return Ok(Arc::clone(opened));
@@ -242,21 +242,21 @@ impl Connection {
         Ok(fresh)
     }
 
-    /// Returns the original of this state directory if this opening has found it to be a copy. The copy begins as a
-    /// workspace of its own.
+    /// If this state directory turned out to be a copy when it was opened, returns the path of the original. The copy
+    /// starts out as a separate workspace.
     #[must_use]
     pub fn copied_from(&self) -> Option<&std::path::Path> {
         self.host().state_dir().copied_from()
     }
 
-    /// Returns whether the disk of the state directory has space for changes. Without it, files can be read only.
+    /// Returns whether the state directory's disk has room for changes. If it doesn't, SQLite is read-only.
     #[must_use]
     pub fn has_space(&self) -> bool {
         self.host().state_dir().has_space()
     }
 
-    /// Returns what people and agents should know when the repository lies on a file system that other machines may use
-    /// too, and its state does not; none when all that use the repository see the same state.
+    /// Returns a warning for people and agents if the repository is on a file system that other machines may use, but
+    /// its state isn't. Returns `None` if everyone who uses the repository sees the same state.
     #[must_use]
     pub fn unseen(&self) -> Option<&'static str> {
         self.host().is_alone().then_some(
@@ -265,27 +265,27 @@ impl Connection {
         )
     }
 
-    /// Runs one mutation and returns its outcome. Repeats the request under the same number while the outcome is
-    /// unknown, and waits out short outages of the engine.
+    /// Runs one mutation and returns its outcome. Retries the request with the same number while the outcome is
+    /// unknown, and waits out short backend outages.
     ///
     /// # Errors
-    /// Those of the verb. `Unavailable`: it did not happen. `OutcomeUnknown`: repeating the request gave no answer in
-    /// time.
+    /// Any error that the verb can return. `Unavailable` means that the mutation didn't happen, and `OutcomeUnknown`
+    /// means that the retries got no reply in time.
     ///
     /// # Cancel safety
-    /// Dropped before the answer, the mutation may or may not happen.
+    /// If the future is dropped before the reply arrives, the mutation may or may not happen.
     pub async fn run<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
         let number = self.next_number().await;
         self.send(number.number, actor, body).await
     }
 
-    /// Runs a heartbeat or a cancellation as [`Connection::run`] does, but never waits for other requests.
+    /// Runs a heartbeat or cancellation like [`Connection::run`], but never waits for other requests.
     pub(crate) async fn keep_up<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
         let number = self.inner.shared.requests.next_for_upkeep().await;
         self.unfenced().send(number.number, actor, body).await
     }
 
-    /// Drops the fence, for requests that must succeed after the lock has ended.
+    /// Drops the fence, for requests that must succeed even after the lock is gone.
     pub(crate) fn unfenced(&self) -> Self {
         Self {
             fence: None,
@@ -298,7 +298,8 @@ impl Connection {
         self.send_call::<V>(call).await
     }
 
-    /// Repeats a request that had no answer, under its number. A refusal now is also valid for the first copy.
+    /// Resends a request that got no reply, with its original number. If it's refused now, the refusal also applies to
+    /// the first copy.
     pub(crate) async fn send_again<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
         let call = Call {
             again: true,
@@ -309,7 +310,7 @@ impl Connection {
 
     fn call<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<Call> {
         Call::encode(&Op {
-            // Each attempt sets the epoch that serves then.
+            // Each attempt fills in the current epoch.
             epoch: Epoch(0),
             client: self.client().clone(),
             request: number,
@@ -327,15 +328,15 @@ impl Connection {
         Ok(reply.expect("a call only succeeds once its reply has been decoded"))
     }
 
-    /// Repeats a call until the engine answers or the retry limit is reached. Once a copy may have been executed, every
-    /// failure other than an answer means that the outcome is unknown.
+    /// Retries a call until the backend replies or the retry limit is reached. Once a copy may have run, any failure
+    /// other than a reply means that the outcome is unknown.
     #[boxed]
     async fn repeat_until_answered<'a>(&'a self, mut call: Call, decode: DecodeReply<'a>) -> Result<()> {
         let mut retries = self.retry_limit();
         loop {
             let error = match self.send_once(&call).await {
                 Ok(bytes) => match decode(&bytes) {
-                    // The engine has answered, so the request may have happened.
+                    // The backend did reply, so the request may have run.
                     Err(error @ Error::Corrupt { .. }) => {
                         call.again = true;
                         error
@@ -344,7 +345,8 @@ impl Connection {
                 },
                 Err(error) => error,
             };
-            // A copy may still be on its way. The engine keeps the answer to a repeated request for it, even a refusal.
+            // A copy may still be in flight. To cover it, the backend stores the reply to a retry, even if it's a
+            // refusal.
             call.again |= matches!(error, Error::OutcomeUnknown { .. });
             if let Err(error) = retries.wait_or_fail(error).await {
                 let unknown = |error: BoxError| Error::OutcomeUnknown {
@@ -374,17 +376,17 @@ impl Connection {
         outcome
     }
 
-    /// Reports a failure on this engine of a call begun at `begun`. The engine is opened again for the next call,
-    /// unless that has happened already.
+    /// Reports that a call that started at `begun` failed on this backend. The backend will be reopened for the next
+    /// call, unless it already has been.
     #[boxed]
     pub(crate) async fn has_failed(&self, failed: &Arc<Opened>, error: &Error, begun: Instant) {
-        // Another opening would get the same answer.
+        // Reopening would give the same result.
         if error.disposition() == Disposition::Permanent {
             return;
         }
         self.inner.engine.has_failed(failed, error, begun);
         let mut opened = self.inner.opened.lock().await;
-        // Another task may have opened the engine anew. That connection has not failed.
+        // Another task may have reopened the backend already, and that connection hasn't failed.
         if opened.as_ref().is_some_and(|current| Arc::ptr_eq(current, failed)) {
             *opened = None;
         }
@@ -394,8 +396,8 @@ impl Connection {
         RetryLimit::new(self.config().patience, self.retries_until)
     }
 
-    /// Returns whether another engine or epoch serves by now. Without a readable mode word it may, so the row is read
-    /// again.
+    /// Returns whether the backend or epoch has changed. If the mode word is unreadable, either may have, so this
+    /// returns true and the row is read again.
     pub(crate) fn has_moved_on(&self, opened: &Opened) -> bool {
         let engine = match opened.serving.engine {
             EngineKind::Redis => ModeEngine::Redis,
@@ -412,7 +414,7 @@ impl Connection {
         self.inner.shared.requests.next().await
     }
 
-    /// Returns the counter of this client's waits: each wait holds a clone.
+    /// Returns the counter for this client's waits. Each wait holds a clone of it.
     pub(crate) fn waits(&self) -> &Arc<()> {
         &self.inner.shared.waits
     }
@@ -425,18 +427,19 @@ impl Connection {
         &self.inner.notifications
     }
 
-    /// Returns the serial number of the opening on which this client's tickets are subscribed.
+    /// Returns the serial number of the opened backend on which this client's tickets are subscribed.
     pub(crate) fn subscribed(&self) -> Option<u64> {
-        // While another task still subscribes, wake-ups can be missed.
+        // Wake-ups can be missed while another task is still subscribing.
         self.inner.subscribed.try_lock().ok().and_then(|subscribed| *subscribed)
     }
 
-    /// Subscribes to this client's tickets. Returns the serial number of the engine's opening.
+    /// Subscribes to this client's tickets. Returns the serial number of the opened backend.
     #[boxed]
     pub(crate) async fn subscribe_to_tickets(&self) -> Result<u64> {
         let begun = Instant::now();
         let opened = self.opened().await?;
-        // Locked until the engine has confirmed it. A wait that relied on it earlier would sleep through its wake-up.
+        // Hold the lock until the backend confirms. A wait that relied on the subscription any sooner would miss its
+        // wake-up.
         let mut subscribed = self.inner.subscribed.lock().await;
         if *subscribed != Some(opened.serial) {
             if let Err(error) = opened.wakes.subscribe(&Channel::Client(self.client().clone())).await {
@@ -464,11 +467,11 @@ impl Connection {
     /// Withdraws what dropped futures and guards have left behind.
     ///
     /// # Errors
-    /// The first failure. A cancellation without an answer is kept: it is repeated once the engine is back, or ends
-    /// with the session.
+    /// Returns the first failure. A cancellation that gets no reply is kept, and is retried once the backend is back,
+    /// unless the session is over by then.
     ///
     /// # Cancel safety
-    /// Cancel-safe: outstanding cancellations are kept.
+    /// Cancel-safe. Outstanding cancellations are kept.
     pub async fn settle(&self) -> Result<()> {
         while let Some(under_way) = self.cancellations().begin() {
             under_way.run(self).await?;
@@ -477,9 +480,9 @@ impl Connection {
     }
 }
 
-/// Returns whether a verb is refused once the lock of its connection has ended.
+/// Returns whether a verb is refused once its connection's lock is gone.
 fn is_fenced(verb: &str) -> bool {
-    // A lock must be releasable, and its session must go on, after the lock has ended.
+    // Even after a lock is gone, releasing it must work and its session must be able to continue.
     let about_leases = verb.starts_with("lock/") || verb.starts_with("agent/");
     let upkeep = verb.ends_with("/withdraw") || verb == "audit/seal";
     !about_leases && !upkeep

@@ -1,4 +1,4 @@
-//! News about a lock or a claim: what makes its holder ask the store again.
+//! The events that prompt the holder of a lock or claim to check with the backend again.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ pub(crate) struct News {
 }
 
 impl News {
-    /// Returns the news about a ticket from now on; without a ticket, only switches of the engine.
+    /// Starts listening for news about a ticket. Without a ticket, the only news is a backend switch.
     pub(crate) fn about(ticket: Option<&Ticket>, connection: &Connection) -> Self {
         let topic = ticket.map_or("", Ticket::as_str);
         Self {
@@ -25,7 +25,7 @@ impl News {
         }
     }
 
-    /// Waits for a wake-up or a switch of the engine, at most for `pause`, because a wake-up can be lost.
+    /// Waits for a wake-up or a backend switch, but no longer than `pause`, because wake-ups can be lost.
     pub(crate) async fn next(&mut self, pause: Duration) {
         tokio::select! {
             () = self.interest.changed() => {}

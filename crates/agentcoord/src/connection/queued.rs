@@ -1,8 +1,8 @@
-//! Waiting without polling. A queued request has a ticket in the store; after a wake-up, or when the next deadline is
-//! due, the client confirms it. A request that is dropped is withdrawn by its request number.
+//! Waiting without polling. A queued request has a ticket in the backend, which the client confirms after a wake-up or
+//! when the next deadline is due. A dropped request is withdrawn by its request number.
 //!
-//! A wake-up does not contain the lock. Otherwise an agent would start before its host has journaled the lock, and another
-//! agent could get the same one when Redis fails.
+//! A wake-up doesn't carry the lock itself. If it did, an agent could start working before its host had journaled the
+//! lock, and another agent could be granted the same lock if Redis failed.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,18 +18,18 @@ use super::housekeeping::Blockers;
 use super::{Connection, SAFETY};
 use crate::engine::Style;
 
-/// Upper limit of [`SAFETY`] for a client with many waits.
+/// The most that [`SAFETY`] is stretched to for a client with many waits.
 const SAFETY_OF_MANY: Duration = Duration::from_secs(30);
-/// Pause between the checks of one client, as long as the upper limit permits it.
+/// The spacing between one client's checks, as far as the upper limit allows.
 const CHECKS_APART: Duration = Duration::from_millis(500);
 
-/// The outcome of a request that can queue. It tells the queue: that of locks, or that of claims.
+/// The outcome of a request that can be queued. Its type determines whether the queue is for locks or claims.
 pub(crate) trait QueuedReply: Sized {
     type Confirm: Verb<Reply = Self>;
     fn confirm(ticket: Ticket) -> Self::Confirm;
-    /// Returns the ticket and the time until the next deadline, in milliseconds, when the request waits.
+    /// If the request is waiting, returns its ticket and the milliseconds until the next deadline.
     fn queued(&self) -> Option<(Ticket, Option<u64>)>;
-    /// Returns whether holders are in the way of a request that does not wait.
+    /// Returns whether a request that isn't waiting was blocked by current holders.
     fn is_blocked(&self) -> bool;
     fn cancellation(actor: Actor, left: CancelledRequest) -> Cancellation;
 }
@@ -82,10 +82,10 @@ impl QueuedReply for Claim {
     }
 }
 
-/// Returns the period of the check for a client with this number of waits.
+/// Returns the check interval for a client with this many waits.
 fn safety(blockers: &Blockers, waits: usize) -> Duration {
     match blockers {
-        // A check of a lock can grant it or find a deadlock without any wake-up.
+        // Checking on a lock can grant it or detect a deadlock, without any wake-up.
         Blockers::Holders(_) => SAFETY,
         Blockers::Workers(_) => {
             let turns = u32::try_from(waits).unwrap_or(u32::MAX);
@@ -94,10 +94,10 @@ fn safety(blockers: &Blockers, waits: usize) -> Duration {
     }
 }
 
-/// Sends a request, and waits for its turn. `wait` is the limit that the request names, in milliseconds.
+/// Sends a request and waits for its turn. `wait` is the request's own time limit, in milliseconds.
 ///
-/// There may be no leader that ends the sessions of dead processes. So a command ends those that block its request, and
-/// asks once more.
+/// There may be no leader to evict the sessions of dead processes, so a command evicts any that are blocking its
+/// request and then tries once more.
 #[boxed]
 pub(super) async fn queue<V: Verb<Reply: QueuedReply> + Clone>(
     connection: &Connection,
@@ -126,13 +126,13 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
     wait: Option<u64>,
     blockers: &Blockers,
 ) -> Result<V::Reply> {
-    // An outage of the engine ends the wait no earlier than its own limit.
+    // A backend outage doesn't cut the wait short of its own limit.
     let deadline = wait.map(|wait| Instant::now() + Duration::from_millis(wait));
     let connection = &connection.waiting_until(deadline.map(Into::into));
     let request = connection.next_number().await;
     let number = request.number;
     let ticket = Ticket::of(connection.client(), number);
-    // Before the request is sent, because a wake-up can overtake the answer.
+    // Subscribe before sending the request, because a wake-up can arrive ahead of the reply.
     let interest = connection.notifications().subscribe(ticket.as_str());
     // Wake-ups sent before this client subscribes are missed.
     let mut subscribed_on = connection.subscribed();
@@ -162,18 +162,18 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
             flight.if_dropped = None;
             return Ok(reply);
         };
-        // The ticket names the request from here on. Its number is given back, because a wait can outlast the window of
-        // 256 requests.
+        // From here on, the ticket identifies the request. Its number is released, because a wait can outlast the
+        // window of 256 requests.
         flight.if_dropped = withdraw(CancelledRequest::waiting(number, None));
         is_queued = true;
         let switches = switches.get_or_insert_with(|| connection.engine().switches());
         let subscribed = match connection.subscribe_to_tickets().await {
             Ok(opening) => {
                 subscribe_retries = None;
-                // After a new subscription, the request is confirmed without a pause: its wake-up may have come before.
+                // After a new subscription, confirm immediately, because the wake-up may already have been sent.
                 subscribed_on.replace(opening) == Some(opening)
             }
-            // No wake-ups for a moment. The next check also finds out which engine serves.
+            // Wake-ups are unavailable for the moment. The next check also finds out which backend is active.
             Err(error) => {
                 subscribe_retries
                     .get_or_insert_with(|| connection.retry_limit())
@@ -182,8 +182,8 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
                 false
             }
         };
-        // A command checks for dead sessions before it waits. Other processes check when no wake-up came, in case
-        // the leader is suspended or missing.
+        // A command checks for dead sessions before it waits. Other processes check if no wake-up arrives, in case the
+        // leader is suspended or missing.
         if checks_blockers {
             connection.evict_dead(blockers).await;
         }
@@ -193,14 +193,14 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
             let pause = tick_in.map_or(safety, |ms| Duration::from_millis(ms.saturating_add(1)).min(safety));
             tokio::select! {
                 () = interest.changed() => {}
-                // Another engine serves and has the ticket too.
+                // The backend has changed, and the new one has the ticket too.
                 _ = switches.changed() => {}
                 () = tokio::time::sleep(pause) => checks_blockers = matches!(blockers, Blockers::Holders(_)),
             }
         }
         let confirm = connection.next_number().await;
         let confirm_number = confirm.number;
-        // Noted before it is sent: if the answer is lost, only the stored copy names the lock that was granted.
+        // Record this before sending. If the reply is lost, only the stored copy names the lock that was granted.
         flight.if_dropped = withdraw(CancelledRequest::waiting(number, Some(confirm)));
         outcome = connection.send(confirm_number, actor, V::Reply::confirm(ticket)).await;
     }

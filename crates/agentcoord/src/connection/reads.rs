@@ -1,4 +1,4 @@
-//! Reads that always go to the engine that serves, and wait out short outages; and messages, for which they wait.
+//! Reads that always go to the active backend and wait out short outages, and reads that wait for messages.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -17,7 +17,7 @@ use tokio::time::Instant as Deadline;
 use super::Connection;
 use super::subscription::Subscription;
 
-/// An engine that forwards each read to the one that serves at that time. `kind` and `epoch` stay those of the first.
+/// Forwards each read to whichever backend is active at the time. `kind` and `epoch` keep their initial values.
 #[derive(Debug)]
 struct ActiveReads {
     connection: Connection,
@@ -49,8 +49,8 @@ impl ActiveReads {
 }
 
 impl Connection {
-    /// Opens the six components for reads. Each read goes to the engine that serves at that time, and waits out short
-    /// outages, as this call does.
+    /// Returns a `Store` for reading the six components. Each read goes to whichever backend is active at the time, and
+    /// waits out short outages, as this call does.
     pub async fn store(&self) -> Result<Store> {
         let mut retries = self.retry_limit();
         let opened = loop {
@@ -67,14 +67,14 @@ impl Connection {
         Ok(Store::new(Arc::new(reads)))
     }
 
-    /// Returns a page of an inbox. While it is empty, waits for a message until `deadline` (none: without limit).
+    /// Returns a page of an inbox. If it's empty, waits for a message until `deadline`, or forever if that's `None`.
     ///
     /// # Errors
-    /// `Unavailable` when the engine is unreachable at the deadline, and has been for longer than the connection's
+    /// `Unavailable` if the backend is unreachable at the deadline, and has been for longer than the connection's
     /// patience.
     ///
     /// # Cancel safety
-    /// Cancel-safe: reading changes nothing.
+    /// Cancel-safe, because reading changes nothing.
     pub async fn inbox(&self, reader: &str, limit: usize, deadline: Option<Deadline>) -> Result<Inbox> {
         let connection = self.waiting_until(deadline);
         let mut subscription = None;
@@ -95,7 +95,7 @@ impl Connection {
         }
     }
 
-    /// Returns the messages of a thread after a number; waits while there are none.
+    /// Returns a thread's messages after number `after`, waiting until there's at least one.
     #[boxed]
     pub(crate) async fn messages_after(&self, key: &str, after: u64, limit: usize) -> Result<Vec<Message>> {
         let id = IdPrefix::parse("thread", key)?;
@@ -123,7 +123,7 @@ impl Engine for ActiveReads {
         self.epoch
     }
 
-    /// Mutations do not come this way; they use [`Connection::run`].
+    /// Mutations go through [`Connection::run`] instead of here.
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
         self.connection.opened().await?.store.engine().step(call).await
     }

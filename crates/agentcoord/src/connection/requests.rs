@@ -1,4 +1,5 @@
-//! Request numbers: every mutation of a process has one. A number is handed out only when its replay slot is free.
+//! Request numbers. Each of a process's mutations gets one, and a number is only handed out when its replay slot is
+//! free.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,7 +10,7 @@ use agentcoord_core::limits::REPLAY_WINDOW;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Slots reserved for upkeep, so that requests that free slots never wait for one.
+/// Slots reserved for upkeep, so that the requests that free up slots never have to wait for one.
 const SPARE: usize = 8;
 
 /// The request numbers of one client. Clones share them.
@@ -20,7 +21,7 @@ pub(crate) struct Requests {
     spare: Arc<Semaphore>,
 }
 
-/// Callback with a client and one of its numbers.
+/// A callback that receives a client and one of its request numbers.
 type Over = dyn Fn(&Id, RequestNo) + Send + Sync;
 
 struct Shared {
@@ -47,7 +48,7 @@ struct Window {
     taken: BTreeSet<u64>,
 }
 
-/// A number that was handed out. Dropping it says that its outcome is known, or will never be asked for.
+/// A number that has been handed out. Dropping it signals that its outcome is known, or will never be needed.
 #[derive(Debug)]
 pub(crate) struct Unresolved {
     pub(crate) number: RequestNo,
@@ -57,7 +58,7 @@ pub(crate) struct Unresolved {
 }
 
 impl Requests {
-    /// Creates the numbers of a new client. `over` is called for each number when its outcome is no longer needed.
+    /// Starts numbering for a new client. `over` is called for each number once its outcome is no longer needed.
     pub(crate) fn new(over: impl Fn(&Id, RequestNo) + Send + Sync + 'static) -> Self {
         let slots = usize::try_from(REPLAY_WINDOW).unwrap_or(usize::MAX);
         Self {
@@ -75,12 +76,12 @@ impl Requests {
         &self.shared.client
     }
 
-    /// Returns the next number with a free slot; waits while all slots are taken.
+    /// Returns the next number with a free slot, waiting if all slots are taken.
     pub(crate) async fn next(&self) -> Unresolved {
         self.take(&self.common).await
     }
 
-    /// Returns a number for a cancellation or a heartbeat; does not wait for other requests.
+    /// Returns a number for a cancellation or heartbeat, without waiting for other requests.
     pub(crate) async fn next_for_upkeep(&self) -> Unresolved {
         self.take(&self.spare).await
     }
@@ -105,7 +106,7 @@ impl Window {
     /// Returns the next number with a free slot. The caller has a permit, so there is one.
     fn take(&mut self) -> u64 {
         self.last += 1;
-        // In the slot of a number without a known outcome, a request would displace the answer.
+        // Skip the slots of unresolved numbers, or the new request would overwrite their reply.
         while !self.taken.insert(slot(self.last)) {
             self.last += 1;
         }

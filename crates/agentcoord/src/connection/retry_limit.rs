@@ -1,28 +1,29 @@
-//! How long a call is repeated while the engine does not answer.
+//! How long to retry a call while the backend isn't responding.
 
 use std::time::{Duration, Instant};
 
 use agentcoord_core::{Disposition, Error, Result, boxed};
 use agentcoord_fs::is_disk_full;
 
-/// Pause between two tries while the engine is unreachable.
+/// The delay between retries while the backend is unreachable.
 const RETRY: Duration = Duration::from_millis(50);
-/// This pause in an outage that has lasted longer than the configured patience.
+/// The delay between retries once an outage has outlasted the configured patience.
 const RETRY_OF_LONG: Duration = Duration::from_millis(500);
 
-/// Limit for the time that an engine may be unreachable.
+/// A limit on how long the backend may be unreachable.
 #[derive(Debug)]
 pub(crate) struct RetryLimit {
-    /// An outage is long from then on: only waits go on.
+    /// After this, the outage counts as long, and only waits keep retrying.
     warn_at: Instant,
-    /// None: without limit.
+    /// `None` means never.
     give_up_at: Option<Instant>,
-    /// Pause before the next try.
+    /// The delay before the next retry.
     pause: Duration,
 }
 
 impl RetryLimit {
-    /// Sets a limit that is reached after `patience`, or at `until` if that is later (none: never).
+    /// Sets a limit that's reached after `patience`, or at `until` if that's later. If `until` is `None`, there's no
+    /// limit.
     pub(super) fn new(patience: Duration, until: Option<Instant>) -> Self {
         let warn_at = Instant::now() + patience;
         Self {
@@ -32,10 +33,10 @@ impl RetryLimit {
         }
     }
 
-    /// Returns when a call may be tried again: at once after the first failure, because the engine is looked up anew.
+    /// Waits until the call may be retried. The first retry is immediate, because it looks up the backend again.
     ///
     /// # Errors
-    /// The failure itself, when another try would not help, or the time is over.
+    /// Returns `error` if retrying wouldn't help or time is up.
     #[boxed]
     pub(crate) async fn wait_or_fail(&mut self, error: Error) -> Result<()> {
         let now = Instant::now();

@@ -1,5 +1,5 @@
-//! Waits for changes by others: read, wait for a wake-up, read again. Nothing is registered in the store, so there is
-//! nothing to withdraw.
+//! Waits for other processes' changes by reading, waiting for a wake-up, and reading again. Nothing is registered in
+//! the backend, so there's nothing to withdraw.
 
 use agentcoord_core::engine::Channel;
 use agentcoord_core::{Result, boxed};
@@ -16,7 +16,7 @@ pub(crate) struct Subscription<'a> {
     connection: &'a Connection,
     channels: Vec<Channel>,
     interests: Vec<Interest>,
-    /// Serial number of the engine's opening on which the channels are subscribed.
+    /// The serial number of the opened backend on which the channels are subscribed.
     subscribed: Option<u64>,
     switches: watch::Receiver<u64>,
 }
@@ -37,8 +37,9 @@ impl<'a> Subscription<'a> {
         }
     }
 
-    /// Waits for a wake-up after a read without result, at most until `deadline` or until the next periodic check. The
-    /// first wait on an engine returns at once, because changes before the subscription must be read first.
+    /// Waits for a wake-up after a read came back empty, but no longer than until `deadline` or the next periodic
+    /// check. The first wait on a backend returns immediately, so that changes from before the subscription are read
+    /// first.
     #[boxed]
     pub(crate) async fn wait(&mut self, deadline: Option<Instant>) -> Result<()> {
         let mut retries = self.connection.retry_limit();
@@ -58,9 +59,9 @@ impl<'a> Subscription<'a> {
         Ok(())
     }
 
-    /// Ends the subscription on the engine, for channels that no other task of this process uses.
+    /// Unsubscribes from the channels that no other task in this process is using.
     pub(crate) async fn end(self) {
-        // A subscription that is left over does no harm.
+        // A leftover subscription does no harm.
         let Ok(opened) = self.connection.opened().await else {
             return;
         };
@@ -71,7 +72,7 @@ impl<'a> Subscription<'a> {
         }
     }
 
-    /// Subscribes on the engine that serves. Returns true for a new subscription.
+    /// Subscribes on the active backend. Returns true if the subscription is new.
     async fn subscribe(&mut self) -> Result<bool> {
         let begun = std::time::Instant::now();
         let opened = self.connection.opened().await?;

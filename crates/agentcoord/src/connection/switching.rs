@@ -1,4 +1,4 @@
-//! Switches of the engine, on request of a person or when Redis is healthy again, with their audit entries.
+//! Switches backends, at a person's request or when Redis is healthy again, and records that in the audit log.
 
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::engine::EngineKind;
@@ -12,22 +12,23 @@ use crate::failover::{condition, failback};
 use crate::host::{clones, on_own_thread};
 
 impl Connection {
-    /// Returns the state of the workspace, also while no engine serves. None before an engine was chosen.
+    /// Returns the workspace's status, even while neither backend is active. Returns `None` if no backend has been
+    /// chosen yet.
     ///
     /// # Errors
-    /// `Unavailable` when the state directory cannot be read.
+    /// `Unavailable` if the state directory can't be read.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn condition(&self) -> Result<Option<Condition>> {
         condition::condition(self.host()).await
     }
 
-    /// Moves the workspace with all its data to another engine, while agents work, and writes that to the audit log.
-    /// `by` names the person that requests it, as `human:<name>`. A workspace moved to files by hand stays there until
-    /// it is moved back.
+    /// Moves the workspace and all its data to another backend while agents keep working, and records that in the audit
+    /// log. `by` is the person requesting it, as `human:<name>`. A workspace that's manually moved to SQLite stays
+    /// there until it's moved back.
     ///
     /// # Errors
-    /// `Unavailable` when an engine cannot be reached, and then nothing has moved; `Refused` when Redis holds the state
-    /// of another workspace, or, for a workspace on Redis alone, while a session lives.
+    /// `Unavailable` if a backend is unreachable, in which case nothing has moved. `Refused` if Redis holds another
+    /// workspace's state, or if the workspace is Redis-only and has a live session.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
         *self.inner.opened.lock().await = None;
@@ -37,49 +38,49 @@ impl Connection {
         Ok(done)
     }
 
-    /// Founds a workspace anew after its database was lost, with tokens above all earlier ones, and writes that to the
-    /// audit log. Data in Redis are used again. `by` names the person that requests it, as `human:<name>`.
+    /// Recreates a workspace whose database was lost, with tokens higher than any earlier ones, and records that in the
+    /// audit log. Any data in Redis is reused. `by` is the person requesting it, as `human:<name>`.
     ///
     /// # Errors
-    /// `Refused` when nothing is lost; `Unavailable` when Redis served last and cannot be reached.
+    /// `Refused` if nothing was lost. `Unavailable` if Redis was last active and is unreachable.
     pub async fn recover(&self, by: &str) -> Result<()> {
         let (active, by) = (self.engine().clone(), by.to_owned());
         on_own_thread(move || async move { engine::recover(&active, &by).await }).await
     }
 
-    /// Deletes the copies that an update or a loss of Redis has left. Returns whether there was one.
+    /// Deletes the copies left behind by an upgrade or by data loss in Redis. Returns whether there were any.
     ///
     /// # Errors
-    /// `Unavailable`: a part of it may be left.
+    /// `Unavailable` on failure, in which case some of the data may remain.
     pub async fn forget_earlier(&self) -> Result<bool> {
         let host = self.host().clone();
         on_own_thread(move || async move { engine::forget_earlier(&host).await }).await
     }
 
-    /// Returns the namespace that the clones of this repository share in Redis, and the host that has founded it. None
-    /// when there is none yet.
+    /// Returns the namespace that this repository's clones share in Redis and the host that created it, or `None` if
+    /// there isn't one yet.
     ///
     /// # Errors
-    /// `Unavailable` when Redis does not answer; `Invalid` without a URL.
+    /// `Unavailable` if Redis doesn't respond. `Invalid` if no Redis URL is set.
     pub async fn of_clones(&self) -> Result<Option<(String, String)>> {
         Ok(clones::founder(self.host())
             .await?
             .map(|founder| (founder.namespace, founder.host)))
     }
 
-    /// Returns the first commit of another repository that has founded this namespace in Redis. It has the same name by
-    /// mistake, such as a variable in a shell's profile.
+    /// If a different repository created this namespace in Redis, returns that repository's first commit. The two then
+    /// share a name by mistake, for example because of a variable set in a shell profile.
     ///
     /// # Errors
-    /// `Unavailable` when Redis does not answer.
+    /// `Unavailable` if Redis doesn't respond.
     pub async fn other_repository(&self) -> Result<Option<String>> {
         clones::other_repository(self.host()).await
     }
 
-    /// Makes a namespace the one that all processes of this state directory use when they name none.
+    /// Makes `namespace` the default for every process that uses this state directory.
     ///
     /// # Errors
-    /// `Refused` while a session lives in the present one.
+    /// `Refused` if the current namespace has a live session.
     pub async fn join(&self, namespace: &str) -> Result<()> {
         if let Some(row) = self.host().namespace().row()? {
             engine::no_session_lives(self.engine(), &row).await?;
@@ -87,20 +88,20 @@ impl Connection {
         self.host().state_dir().use_namespace(namespace)
     }
 
-    /// Opens the workspace in Redis for other hosts, and writes that to the audit log. Its files no longer take over.
-    /// `by` names the person that requests it, as `human:<name>`.
+    /// Opens the Redis workspace to other hosts, and records that in the audit log. It will no longer fail over to
+    /// SQLite. `by` is the person requesting it, as `human:<name>`.
     ///
     /// # Errors
-    /// `Refused` while files serve; `Unavailable` when Redis does not answer.
+    /// `Refused` if SQLite is active. `Unavailable` if Redis doesn't respond.
     pub async fn share(&self, by: &str) -> Result<()> {
         let (active, by) = (self.engine().clone(), by.to_owned());
         on_own_thread(move || async move { engine::share(&active, &by).await }).await
     }
 
-    /// Returns the workspace to Redis with all its data, because Redis was healthy for long enough.
+    /// Moves the workspace and all its data back to Redis, once Redis has been healthy for long enough.
     ///
     /// # Errors
-    /// `Unavailable` when the failback has failed; the files go on serving.
+    /// `Unavailable` if the failback fails, in which case SQLite stays active.
     #[boxed]
     pub(crate) async fn fail_back(&self) -> Result<Switched> {
         let host = self.host().clone();
@@ -122,7 +123,7 @@ impl Connection {
             Err(error) => Err(error),
         };
         if let Err(error) = noted {
-            // The switch is done, so this is no error of the switch.
+            // The switch itself succeeded, so only warn.
             tracing::warn!(%error, "the switch of the engine could not be recorded in the audit log");
         }
     }

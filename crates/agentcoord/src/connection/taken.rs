@@ -21,7 +21,7 @@ pub(crate) struct Taken {
     locks: Arc<Mutex<Locks>>,
 }
 
-/// Entry of a held lock; removed when dropped.
+/// The entry for a held lock. Dropping it removes the entry.
 #[derive(Debug)]
 pub(crate) struct TakenHere {
     taken: Taken,

@@ -35,7 +35,7 @@ impl Cancellation {
                         .claims
                         .iter()
                         .for_each(|claim| connection.unclaim_later(actor, claim)),
-                    // The turn was refused as a whole, and has claimed nothing.
+                    // The whole turn was refused, so it claimed nothing.
                     Err(error) if error.disposition() == Disposition::Permanent => {}
                     Err(error) => return Err(error),
                 }
@@ -57,8 +57,8 @@ impl Cancellation {
     }
 }
 
-/// Counts a release as done when the lock or claim was over already: released, cancelled, expired, or ended with its
-/// session.
+/// Treats a release as successful if the lock or claim was already gone, because it was released, was cancelled,
+/// expired, or was dropped along with its session.
 fn done_if_stale<T>(outcome: Result<T>) -> Result<()> {
     match outcome {
         Ok(_) | Err(Error::Stale { .. }) => Ok(()),
@@ -67,7 +67,7 @@ fn done_if_stale<T>(outcome: Result<T>) -> Result<()> {
 }
 
 impl UnderWay<'_> {
-    /// Sends the cancellation. Without an answer from the engine, it goes back to the queue.
+    /// Sends the cancellation. If the backend doesn't reply, it goes back in the queue.
     pub(crate) async fn run(mut self, connection: &Connection) -> Result<()> {
         let Some(cancellation) = &self.cancellation else {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The engine that serves a workspace: opened as the mode row describes it, and followed when another one takes over.
+//! A workspace's active backend. It's opened as the mode row describes, and replaced when another one takes over.
 
 pub(crate) mod notifications;
 mod purge;
@@ -39,54 +39,55 @@ pub(crate) use switch::{no_session_lives, switch};
 /// How long this process is expected to live.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
-    /// A single command: starts threads only for waiting.
+    /// A single command, which only starts threads in order to wait.
     OneShot,
     /// An agent, or another long-running process.
     LongRunning,
 }
 
-/// The engine that serves the workspace, for display.
+/// The workspace's active backend, for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Serving {
-    /// The engine.
+    /// The backend.
     pub engine: EngineKind,
-    /// The epoch of the decision.
+    /// The epoch in which it was chosen.
     pub epoch: Epoch,
-    /// True when Redis was asked for, or has served before, and files serve.
+    /// Whether SQLite is active even though Redis is configured or was active before.
     pub degraded: bool,
-    /// True when Redis serves and its loss would lose no data, because files would take over with everything.
+    /// Whether Redis is active and could fail without any data being lost, because SQLite would take over with all of
+    /// it.
     pub protected: bool,
-    /// Why files serve instead of Redis.
+    /// Why SQLite is active instead of Redis.
     pub reason: Option<String>,
-    /// The person that moved the workspace to files by hand; it stays there until it is moved back by hand.
+    /// The person who manually moved the workspace to SQLite, where it stays until it's moved back manually.
     pub by_hand: Option<String>,
-    /// The Redis URL without its secrets, when Redis serves or was asked for.
+    /// The Redis URL without its secrets, if Redis is active or configured.
     pub redis: Option<String>,
 }
 
-/// An open engine with its source of wake-ups.
+/// An open backend and its source of wake-ups.
 #[derive(Debug)]
 pub struct Opened {
-    /// The six components.
+    /// Access to the backend's six components.
     pub store: Store,
-    /// The engine that serves, for display.
+    /// The active backend, for display.
     pub serving: Serving,
     pub(crate) epoch: Epoch,
     pub(crate) wakes: Arc<dyn Wakes>,
     pub(crate) feed: Arc<dyn Feed>,
-    /// The Redis engine, if it serves.
+    /// The Redis backend, if it's active.
     redis: Option<Arc<RedisEngine>>,
-    /// Serial number of this opening.
+    /// A serial number that increases each time a backend is opened.
     pub(crate) serial: u64,
 }
 
 impl Opened {
-    /// Returns the Redis engine only if this host journals its answers.
+    /// Returns the Redis backend, but only if this host journals its replies.
     pub(crate) fn journaled(&self) -> Option<&Arc<RedisEngine>> {
         self.redis.as_ref().filter(|_| self.serving.protected)
     }
 
-    /// Runs a mutation of AgentCoord itself on this engine, and does not repeat it.
+    /// Runs one of AgentCoord's own mutations on this backend, without retrying.
     async fn run_once(&self, client: Id, request: RequestNo, body: impl Verb) -> Result<()> {
         let op = Op {
             epoch: self.epoch,
@@ -99,7 +100,8 @@ impl Opened {
         self.store.run(&op).await.map(drop)
     }
 
-    /// Returns the settings with which Redis loses what it has acknowledged. They are known once it has answered.
+    /// Returns the settings that could make Redis lose acknowledged changes. They aren't known until Redis has
+    /// responded.
     #[must_use]
     pub fn risks(&self) -> Vec<Risk> {
         let found = self.redis.as_ref().map(|redis| redis.risks()).unwrap_or_default();
@@ -107,7 +109,7 @@ impl Opened {
     }
 }
 
-/// Opens the active engine of a workspace. Clones share the same state.
+/// Opens a workspace's active backend. Clones share the same state.
 #[derive(Clone, Debug)]
 pub(crate) struct ActiveEngine {
     inner: Arc<Inner>,
@@ -118,7 +120,7 @@ struct Inner {
     host: Host,
     style: Style,
     serial: AtomicU64,
-    /// Notifies waiting tasks when another engine serves.
+    /// Notifies waiting tasks when the backend changes.
     switches: watch::Sender<u64>,
     /// The thread that listens for switches. The first subscription starts it.
     mode_watch: OnceLock<Option<ModeWatch>>,
@@ -145,7 +147,7 @@ impl ActiveEngine {
         self.inner.style
     }
 
-    /// Returns a receiver that changes when another engine or epoch serves.
+    /// Returns a receiver that's notified when the backend or epoch changes.
     pub(crate) fn switches(&self) -> watch::Receiver<u64> {
         self.inner.mode_watch.get_or_init(|| {
             let changed = self.inner.switches.clone();
@@ -158,7 +160,7 @@ impl ActiveEngine {
         self.inner.switches.subscribe()
     }
 
-    /// Reports a failed call on Redis that was begun at `begun`.
+    /// Reports a failed Redis call that started at `begun`.
     pub(crate) fn has_failed(&self, opened: &Opened, error: &Error, begun: Instant) {
         let is_away = matches!(error, Error::Unavailable { .. } | Error::OutcomeUnknown { .. });
         if is_away && opened.serving.engine == EngineKind::Redis {
@@ -170,8 +172,8 @@ impl ActiveEngine {
         }
     }
 
-    /// Reports an answer from Redis. Only verbs that a full Redis refuses count: others succeed on a server that
-    /// accepts no writes.
+    /// Reports a reply from Redis. Only verbs that a full Redis would refuse count, because the others succeed even on
+    /// a server that accepts no writes.
     pub(crate) fn has_answered(&self, opened: &Opened, verb: &str) {
         let is_write = Script::of(verb).is_some_and(|script| !script.allow_oom);
         let detector = self.host().detector();
@@ -180,7 +182,7 @@ impl ActiveEngine {
         }
     }
 
-    /// Opens the engine that serves. Its wake-ups go to `notifications`.
+    /// Opens the active backend. Its wake-ups go to `notifications`.
     #[boxed]
     pub(crate) async fn open(&self, notifications: &Notifications) -> Result<Opened> {
         let row = mode::selected(self.host()).await?;
@@ -192,7 +194,7 @@ impl ActiveEngine {
 
     fn open_files(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
         let (host, config, choice) = (self.host(), self.host().config(), self.host().choice());
-        // Agents that are to meet those of other hosts must not work alone without a word.
+        // Agents that are meant to coordinate with other hosts mustn't silently work in isolation.
         if config.backend == BackendChoice::Redis || choice == BackendChoice::Redis && row.instance.is_none() {
             let reason = format!(
                 "this workspace uses files, and you ask for {}, which other hosts may share; `agentcoord store use \
@@ -224,7 +226,7 @@ impl ActiveEngine {
         Ok(self.opened(engine, wakes, Arc::new(feed), serving, None))
     }
 
-    /// Opens Redis as the row describes it. If Redis does not match the row, finds out why, which can lead to a
+    /// Opens Redis as the row describes it. If Redis doesn't match the row, this finds out why, which can trigger a
     /// failover.
     async fn open_redis(&self, row: ModeRow, notifications: &Notifications) -> Result<Opened> {
         let host = self.host();
@@ -237,12 +239,11 @@ impl ActiveEngine {
         let engine = host.redis_engine(&row)?.waking(notifications.sink());
         let is_first = self.inner.serial.load(Ordering::Relaxed) == 0;
         let is_command = self.style() == Style::OneShot && !row.is_journaled();
-        // A server that has lost changes but not restarted would be admitted again. Only the check below finds the
-        // loss.
+        // A server that lost changes without restarting would be admitted again. Only the check below detects the loss.
         let admitted = if host.detector().is_suspected(row.epoch) {
             None
         } else if is_first && is_command && host.url()?.names_the_server() {
-            // The first read of a command travels with the admission. If that fails, the engine is opened anew.
+            // The admission is sent along with the command's first read. If it fails, the backend is reopened.
             Some(Ok(()))
         } else {
             Some(engine.admit().await)
@@ -258,7 +259,7 @@ impl ActiveEngine {
             ModeEngine::Files => self.open_files(&found, notifications),
             ModeEngine::Redis if row.is_journaled() => self.admitted(&found, notifications).await,
             ModeEngine::Redis => {
-                // Another epoch can also begin without a loss, such as when a person shares the workspace.
+                // A new epoch can also begin without data loss, such as when a person shares the workspace.
                 let has_lost = found.run_id != row.run_id || host.detector().has_found_loss(row.epoch);
                 host.detector().clear(row.epoch);
                 let opened = self.admitted(&found, notifications).await?;

@@ -1,4 +1,4 @@
-//! Delivers wake-ups from the engine to the waiting tasks of this process.
+//! Delivers wake-ups from the backend to this process's waiting tasks.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -9,16 +9,17 @@ use agentcoord_fs::FsWakes;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// The waiting tasks of this process, by topic (a ticket, or `approval/<key>`). Clones share them.
+/// This process's waiting tasks, by topic (a ticket, or `approval/<key>`). Clones share them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Notifications {
-    // Engines deliver here from any thread, and it is never held across an await.
+    // Backends deliver here from any thread. The lock is never held across an await.
     topics: Arc<Mutex<HashMap<String, Waiting>>>,
-    /// Shared by all links of this process, because it has a thread. Redis sends wake-ups over each link.
+    /// Shared by all of this process's connections, because it needs a thread. Redis sends wake-ups over each
+    /// connection instead.
     files: Arc<Mutex<Option<OfFiles>>>,
 }
 
-/// The source of the files' wake-ups in an epoch.
+/// The source of SQLite wake-ups for an epoch.
 type OfFiles = (Epoch, Weak<FsWakes>);
 
 #[derive(Debug, Default)]
@@ -27,7 +28,7 @@ struct Waiting {
     listeners: usize,
 }
 
-/// A registered interest; ends when dropped.
+/// A registered interest in a topic. Dropping it unregisters it.
 #[derive(Debug)]
 pub(crate) struct Interest {
     topic: String,
@@ -37,7 +38,7 @@ pub(crate) struct Interest {
 
 impl Notifications {
     pub(crate) fn sink(&self) -> WakeSink {
-        // Only the topics, else the source would keep itself alive.
+        // Share only the topics, or the source would keep itself alive.
         let topics = Self {
             topics: Arc::clone(&self.topics),
             files: Arc::default(),
@@ -45,7 +46,7 @@ impl Notifications {
         Arc::new(move |wake| topics.deliver(&wake))
     }
 
-    /// Returns the source of the files' wake-ups in an epoch: an open one, or a new one that delivers here.
+    /// Returns the source of SQLite wake-ups for an epoch, reusing the open one or creating one that delivers here.
     pub(crate) fn of_files(&self, epoch: Epoch, open: impl FnOnce(WakeSink) -> FsWakes) -> Arc<FsWakes> {
         let mut files = self.files.lock();
         let known = files.as_ref().filter(|(known, _)| *known == epoch);
@@ -57,7 +58,7 @@ impl Notifications {
         wakes
     }
 
-    /// Registers an interest; no later wake-up is missed.
+    /// Registers an interest in a topic. No wake-up after this call is missed.
     pub(crate) fn subscribe(&self, topic: &str) -> Interest {
         let mut topics = self.topics.lock();
         let waiting = topics.entry(topic.to_owned()).or_default();
@@ -85,7 +86,7 @@ impl Notifications {
 impl Waiting {
     /// Wakes all waiting tasks, and leaves a permit for one that is about to wait.
     fn notify(&self) {
-        // Several tasks can wait for one topic, such as a thread of the board.
+        // Several tasks can wait on the same topic, such as a board thread.
         self.notify.notify_waiters();
         self.notify.notify_one();
     }

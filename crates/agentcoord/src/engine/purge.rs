@@ -1,5 +1,6 @@
-//! Deletes a namespace with all its data, under the mode lock: first in Redis, then the directory. The next purge
-//! completes one that was interrupted. Also deletes the copy that a conversion from an earlier format has left.
+//! Deletes a namespace and all its data, under the mode lock: first the keys in Redis, then the directory. If a purge
+//! is interrupted, the next one completes it. This module also deletes the copy left behind by a conversion from an
+//! older format.
 
 use std::path::PathBuf;
 
@@ -18,7 +19,7 @@ use crate::config::{BackendChoice, Config};
 use crate::host::Host;
 use crate::mode;
 
-/// Attempts to close a namespace in Redis while other processes write to it.
+/// How many times to try closing a Redis namespace while other processes are writing to it.
 const TRIES: usize = 16;
 
 /// A namespace that can be deleted.
@@ -27,12 +28,12 @@ pub struct Purge {
     engine: ActiveEngine,
 }
 
-/// The content of a namespace, to be shown before it is deleted.
+/// The contents of a namespace, to show before deleting it.
 #[derive(Clone, Debug)]
 pub struct Extent {
-    /// The engine that serves it.
+    /// Its active backend.
     pub engine: EngineKind,
-    /// The Redis URL without secrets, when Redis serves.
+    /// The Redis URL without secrets, if Redis is active.
     pub redis: Option<String>,
     /// Counts of its records.
     pub counts: Counts,
@@ -40,24 +41,24 @@ pub struct Extent {
     pub directory: PathBuf,
 }
 
-/// Result of a purge.
+/// The result of a purge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Purged {
-    /// The name.
+    /// The name of the deleted namespace.
     pub namespace: String,
-    /// Number of keys deleted in Redis.
+    /// The number of keys deleted from Redis.
     pub keys: u64,
-    /// The Redis URL without secrets, when keys were deleted there.
+    /// The Redis URL without secrets, if any keys were deleted there.
     pub redis: Option<String>,
     /// The directory that was deleted.
     pub directory: PathBuf,
 }
 
 impl Purge {
-    /// Selects the namespace that `config` names. Creates and changes nothing.
+    /// Selects the namespace that `config` names, without creating or changing anything.
     ///
     /// # Errors
-    /// `Invalid` when `config` names no namespace, or one that the state directory does not have.
+    /// `Invalid` if `config` doesn't name a namespace, or names one that isn't in the state directory.
     pub fn of(config: Config) -> Result<Self> {
         let known = StateDir::open(&config.state_dir)?.namespaces()?;
         let given = config.namespace.as_deref().unwrap_or_default();
@@ -73,7 +74,7 @@ impl Purge {
                 format!("one of this state directory: {known}"),
             ));
         }
-        // The namespace is deleted whichever engine serves it.
+        // The namespace is deleted no matter which backend is active.
         let config = Config {
             backend: BackendChoice::Fallback,
             ..config
@@ -86,7 +87,7 @@ impl Purge {
     /// Returns what would be deleted.
     ///
     /// # Errors
-    /// `Unavailable` when the engine cannot be reached.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn extent(&self) -> Result<Extent> {
         let opened = self.engine.open(&Notifications::default()).await?;
         let (counts, _) = opened.store.now().await?;
@@ -100,14 +101,15 @@ impl Purge {
         })
     }
 
-    /// Deletes the namespace: its directory and every key in Redis, including a copy left there by a switch to files.
-    /// If a purge was interrupted, no engine serves until the next purge completes it.
+    /// Deletes the namespace's directory and all its keys in Redis, including any copy left there by a switch to
+    /// SQLite. If a purge is interrupted, neither backend is active until the next purge completes it.
     ///
     /// # Errors
-    /// `Refused` while a session lives, or during a switch of the engine; `Unavailable` when Redis is needed and away.
+    /// `Refused` if any session is live or a backend switch is in progress. `Unavailable` if Redis is needed but
+    /// unreachable.
     pub async fn run(self) -> Result<Purged> {
-        // If Redis was restarted, this begins a new epoch. A failure is ignored: the purge reports it, or completes an
-        // interrupted one.
+        // If Redis was restarted, this begins a new epoch. A failure is safe to ignore, because the purge will either
+        // report it or complete an interrupted purge.
         drop(self.engine.open(&Notifications::default()).await);
         let purged = self.delete().await?;
         if !MOVES_WHILE_OPEN {
@@ -128,11 +130,11 @@ impl Purge {
         let on_files = row.as_ref().is_some_and(|row| row.engine == ModeEngine::Files);
         let keys = match &row {
             Some(row) => {
-                // In Redis, the script that closes the namespace makes sure that no session lives in it.
+                // With Redis, the script that closes the namespace checks for live sessions.
                 if on_files {
                     no_session_lives(&self.engine, row).await?;
                 }
-                // Before the directory, by which the next purge finds one that was interrupted.
+                // Redis goes first, because the next purge needs the directory to find an interrupted one.
                 self.purge_redis(&lock, row).await?
             }
             None => 0,
@@ -149,7 +151,7 @@ impl Purge {
         })
     }
 
-    /// Deletes the keys of the namespace in Redis and returns their number.
+    /// Deletes the namespace's keys from Redis and returns how many there were.
     async fn purge_redis(&self, lock: &ModeLock, row: &ModeRow) -> Result<u64> {
         let host = self.engine.host();
         if row.instance.is_none() && host.url().is_err() {
@@ -174,12 +176,12 @@ impl Purge {
         match server.meta {
             Some(meta) if row.instance.as_ref() == Some(&meta.instance) || (!serves && meta.owner == host_id) => {
                 let first = self.close(row, &meta, serves).await?;
-                // The files of this host must not take over and restore what is deleted in Redis.
+                // SQLite mustn't take over on this host and restore what's being deleted from Redis.
                 mode::reach_under(host, lock, Goal::Retire).await?;
                 let (url, name) = (host.url()?, host.namespace().name());
                 Ok(first + agentcoord_redis::purge(&url, name, &meta.instance, Deadlines::default()).await?)
             }
-            // Redis holds a foreign namespace, or an interrupted purge has deleted this one.
+            // Redis holds an unrelated namespace, or an interrupted purge already deleted this one.
             _ if !serves => Ok(0),
             None if same_run => Ok(0),
             _ => Err(Error::unavailable(format!(
@@ -189,7 +191,7 @@ impl Purge {
         }
     }
 
-    /// Closes the namespace in Redis for good, unless sessions live in it. Returns the number of deleted keys.
+    /// Permanently closes the namespace in Redis, unless it has live sessions. Returns the number of keys deleted.
     async fn close(&self, row: &ModeRow, meta: &Meta, serves: bool) -> Result<u64> {
         let host = self.engine.host();
         for _ in 0..TRIES {
@@ -207,10 +209,10 @@ impl Purge {
     }
 }
 
-/// Deletes the copies that an update or a loss of Redis has left. Returns whether there was one.
+/// Deletes the copies left behind by an upgrade or by data loss in Redis. Returns whether there were any.
 ///
 /// # Errors
-/// `Unavailable`: a part of it may be left.
+/// `Unavailable` on failure, in which case some of the data may remain.
 #[boxed]
 pub(crate) async fn forget_earlier(host: &Host) -> Result<bool> {
     let (lock, namespace) = (host.lock_mode().await?, host.namespace());

@@ -1,5 +1,5 @@
-//! New epochs by request or by loss, with their audit entries: founding a workspace anew after its database was lost,
-//! opening it for other hosts, and restarts of Redis.
+//! Starts new epochs, on request or after data loss, and records them in the audit log. This covers recreating a
+//! workspace whose database was lost, sharing a workspace with other hosts, and Redis restarts.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use super::{ActiveEngine, Opened};
 use crate::audit_entry::Entry;
 use crate::mode;
 
-/// Founds the workspace anew in an epoch above every earlier one. If Redis served last, its data are used again.
+/// Recreates the workspace in an epoch higher than any earlier one. If Redis was last active, its data is reused.
 ///
 /// # Errors
-/// `Refused` when nothing is lost; `Unavailable` when Redis served last and cannot be reached.
+/// `Refused` if nothing was lost. `Unavailable` if Redis was last active and is unreachable.
 #[boxed]
 pub(crate) async fn recover(engine: &ActiveEngine, by: &str) -> Result<()> {
     let lock = engine.host().lock_mode().await?;
@@ -29,7 +29,7 @@ pub(crate) async fn recover(engine: &ActiveEngine, by: &str) -> Result<()> {
         });
     }
     let row = mode::reach_under(engine.host(), &lock, Goal::Recover).await?;
-    // Opening the engine may need the lock itself.
+    // Opening the backend may need the lock too.
     drop(lock);
     let opened = engine.open(&Notifications::default()).await?;
     let reason = "the database was lost, with all data that was only there";
@@ -41,10 +41,10 @@ pub(crate) async fn recover(engine: &ActiveEngine, by: &str) -> Result<()> {
     .await
 }
 
-/// Opens the workspace in Redis for other hosts.
+/// Opens the Redis workspace to other hosts.
 ///
 /// # Errors
-/// `Refused` on files; `Unavailable` when Redis does not answer, or does not have the workspace.
+/// `Refused` if SQLite is active. `Unavailable` if Redis doesn't respond or doesn't have the workspace.
 #[boxed]
 pub(crate) async fn share(engine: &ActiveEngine, by: &str) -> Result<()> {
     let row = mode::reach(engine.host(), Goal::Share).await?;
@@ -59,12 +59,12 @@ pub(crate) async fn share(engine: &ActiveEngine, by: &str) -> Result<()> {
 }
 
 impl Opened {
-    /// Writes a new epoch of Redis to the audit log. A failure is only logged.
+    /// Records a new Redis epoch in the audit log. A failure is only logged.
     ///
-    /// Every host that enters the epoch does so as the same client, named after the instance: the log then has one
-    /// entry, even if the first host ends before it has written it.
+    /// Every host that enters the epoch does this as the same client, named after the instance. That way the log gets
+    /// exactly one entry, even if the first host dies before writing it.
     pub(super) async fn note_restart(&self, before: &ModeRow, after: &ModeRow) {
-        // The store forgets requests after a time, and a host may come back later.
+        // The backend forgets requests after a while, and a host may come back later than that.
         let is_known = mode::age(after.epoch) < Duration::from_millis(limits::REPLAY_TTL);
         let Some(instance) = after
             .instance
@@ -83,14 +83,14 @@ impl Opened {
         };
         let entry = Entry::new("system", "engine_restart", format!("epoch {}", after.epoch), reason);
         match log(self, instance, entry).await {
-            // Refused: another host has written its entry.
+            // `Refused` means that another host has already written the entry.
             Ok(()) | Err(Error::Refused { .. }) => {}
             Err(error) => tracing::warn!(%error, "the restart of Redis could not be recorded in the audit log"),
         }
     }
 }
 
-/// Writes an entry about a new epoch to the audit log. A client can write one in each epoch.
+/// Writes an audit entry about a new epoch. Each client can write one per epoch.
 async fn log(opened: &Opened, client: Id, entry: Entry) -> Result<()> {
     opened
         .run_once(

@@ -1,4 +1,4 @@
-//! Moves a workspace to another engine on request of a person.
+//! Moves a workspace to another backend at a person's request.
 
 use agentcoord_core::agent::Tick;
 use agentcoord_core::engine::EngineKind;
@@ -11,10 +11,10 @@ use super::notifications::Notifications;
 use crate::failover::{Switched, failback};
 use crate::mode;
 
-/// Moves the workspace with all its data to another engine. Agents can go on working if this host journals the
-/// answers of Redis; else a switch from Redis to files requires that no session lives.
+/// Moves the workspace and all its data to another backend. Agents can keep working if this host journals Redis's
+/// replies. Otherwise, switching from Redis to SQLite requires that there are no live sessions.
 ///
-/// If a switch was interrupted, the next one completes it or undoes it.
+/// If a switch is interrupted, the next one completes or undoes it.
 #[boxed]
 pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> Result<Switched> {
     let host = engine.host();
@@ -23,7 +23,7 @@ pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> R
     let before = lock.publish()?.ok_or_else(none)?;
     if to == EngineKind::Redis {
         let row = mode::reach_under(host, &lock, Goal::Serve).await?;
-        // A failback copies most of the state without the lock, so that other processes go on.
+        // A failback copies most of the state without the lock, so that other processes can keep working.
         drop(lock);
         return match row.engine {
             ModeEngine::Files => failback::fail_back(host).await,
@@ -36,7 +36,7 @@ pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> R
         };
     }
     if before.engine == ModeEngine::Redis && !before.is_journaled() {
-        // Agents of other hosts could not follow to the files of this one.
+        // Agents on other hosts couldn't follow the workspace to this host's SQLite database.
         no_session_lives(engine, &before).await?;
     }
     let row = mode::reach_under(host, &lock, Goal::UseFiles(by.to_owned())).await?;
@@ -56,14 +56,14 @@ pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> R
     })
 }
 
-/// Refuses a change while sessions live that it would cut off.
+/// Fails if there are live sessions, which the caller's change would cut off.
 #[boxed]
 pub(crate) async fn no_session_lives(engine: &ActiveEngine, row: &ModeRow) -> Result<()> {
     let opened = match row.engine {
         ModeEngine::Files => engine.open_files(row, &Notifications::default())?,
         ModeEngine::Redis => engine.admitted(row, &Notifications::default()).await?,
     };
-    // Expired sessions do not count: settle them first.
+    // Expired sessions don't count, so clear them out first.
     opened.run_once(Id::random(), RequestNo(1), Tick { most: 64 }).await?;
     let (counts, _) = opened.store.now().await?;
     if counts.sessions > 0 {

@@ -1,5 +1,5 @@
-//! Redis without journals on this host. Each request names the last change that the host has seen, so a server that has
-//! lost changes answers no request, even when its restart was hidden by a proxy.
+//! Redis without a journal on this host. Each request names the last change that the host has seen, so a server that
+//! has lost changes won't run any request, even if a proxy hid its restart.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use serde::de::IgnoredAny;
 
 use crate::host::Host;
 
-/// Engine of a namespace that several hosts share.
+/// The backend for a namespace that several hosts share.
 #[derive(Debug)]
 pub(super) struct WitnessedEngine {
     redis: Arc<RedisEngine>,

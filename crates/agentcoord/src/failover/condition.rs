@@ -1,4 +1,4 @@
-//! State of a workspace between its two engines, for display.
+//! The status of a workspace's two backends, for display.
 
 use agentcoord_core::ids::{Csn, Epoch};
 use agentcoord_core::mode::{Finding, Loss, ModeEngine, ModeRow, Phase};
@@ -11,58 +11,60 @@ use crate::host::outage_report::reporting_process;
 use crate::host::{Host, clones, reason_of, risks};
 use crate::mode::may_fail_back;
 
-/// The engine that serves, and whether the other one is ready.
+/// Which backend is active, and whether the other one is ready.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Condition {
     /// `redis` or `files`.
     pub engine: &'static str,
-    /// The epoch of the decision.
+    /// The epoch in which this backend was chosen.
     pub epoch: Epoch,
-    /// `serving`, or the phase of a switch.
+    /// `serving`, or the phase of a switch in progress.
     pub phase: &'static str,
-    /// True when Redis was asked for, or has served before, and files serve.
+    /// Whether SQLite is active even though Redis is configured or was active before.
     pub degraded: bool,
-    /// True when Redis serves and its loss would lose no data.
+    /// Whether Redis is active and could fail without any data being lost.
     pub protected: bool,
-    /// True when Redis serves several hosts: no files take over.
+    /// Whether Redis is shared by several hosts, in which case SQLite never takes over.
     pub shared: bool,
-    /// Why files serve.
+    /// Why SQLite is active.
     pub reason: Option<String>,
-    /// The process that reported the outage of Redis, or the person that moved the workspace by hand.
+    /// The process that reported the Redis outage, or the person who moved the workspace manually.
     pub reported_by: Option<String>,
-    /// True when a person has moved the workspace to the local file store, where it then stays.
+    /// Whether a person moved the workspace to SQLite, where it stays until it's moved back manually.
     pub by_hand: bool,
-    /// State of Redis.
+    /// The status of Redis.
     pub redis: RedisNow,
-    /// Settings with which the Redis that serves loses acknowledged changes.
+    /// The active Redis server's settings that could make it lose acknowledged changes.
     pub risks: Vec<Risk>,
-    /// Last change that this host knows of, and last change in the files; none when files serve or cannot take over.
+    /// The last change that this host knows about, and the last change in the SQLite replica. `None` if SQLite is
+    /// active or can't take over.
     pub replica: Option<(Csn, Csn)>,
-    /// Size of all journals in bytes.
+    /// The total size of the journals, in bytes.
     pub journal_bytes: u64,
-    /// Number of journals, one for each process.
+    /// The number of journals. Each process has its own.
     pub journals: usize,
 }
 
-/// State of Redis as a workspace sees it.
+/// The status of Redis from a workspace's point of view.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RedisNow {
     /// Redis is not configured for this workspace.
     NotAsked,
-    /// It serves.
+    /// Redis is the active backend.
     Serves,
-    /// It is healthy, and the workspace can return to it.
+    /// Redis is healthy, and the workspace can move back to it.
     Ready,
-    /// It answers but cannot serve this workspace; the text says why.
+    /// Redis responds, but this workspace can't use it, for the given reason.
     Other(String),
-    /// It does not answer, or accepts no writes.
+    /// Redis isn't responding, or isn't accepting writes.
     Away(String),
 }
 
-/// Returns the state of the workspace, also while no engine serves. None before an engine was chosen.
+/// Returns the workspace's status, even while neither backend is active. Returns `None` if no backend has been chosen
+/// yet.
 ///
 /// # Errors
-/// `Unavailable` when the state directory cannot be read.
+/// `Unavailable` if the state directory can't be read.
 #[boxed]
 pub(crate) async fn condition(host: &Host) -> Result<Option<Condition>> {
     let Some(row) = host.namespace().row()? else {

@@ -1,5 +1,5 @@
-//! Redis with a journal on this host. Each answer, and every change that it may reflect, is written to this process'
-//! journal before the caller gets it. An answer is returned only while the mode says that Redis serves.
+//! Redis with a journal on this host. Each reply, and every change that it may reflect, is written to this process's
+//! journal before the caller gets it. A reply is only returned while the mode says that Redis is active.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,14 +22,15 @@ use tokio::sync::{Mutex, Notify};
 use super::replicate;
 use crate::host::Host;
 
-/// Events that are read at once.
+/// How many events are read at a time.
 const PAGE: usize = 256;
-/// How long an answer waits for earlier changes, which are usually being written by other tasks of this process.
+/// How long a reply waits for earlier changes, which other tasks in this process are usually in the middle of
+/// journaling.
 const WAIT_FOR_OTHERS: Duration = Duration::from_millis(2);
-/// Pause between two checks whether the replica is behind.
+/// The delay between checks for whether the replica is behind.
 const REPLICA_PAUSE: Duration = Duration::from_millis(200);
 
-/// Engine of a namespace on Redis that this host may take over.
+/// The backend for a Redis namespace that this host may take over.
 #[derive(Debug)]
 pub(crate) struct JournaledEngine {
     redis: Arc<RedisEngine>,
@@ -42,7 +43,7 @@ pub(crate) struct JournaledEngine {
 }
 
 impl JournaledEngine {
-    /// Creates the engine. The journal must have begun the engine's epoch.
+    /// Creates the backend. The journal must already have begun its epoch.
     pub(crate) fn new(redis: Arc<RedisEngine>, host: Host, journal: Journal) -> Self {
         Self {
             redis,
@@ -53,8 +54,7 @@ impl JournaledEngine {
         }
     }
 
-    /// Returns an error when Redis no longer serves. Called before a request is sent and after its answer was
-    /// journaled.
+    /// Fails if Redis is no longer active. Called before sending a request and after journaling its reply.
     fn serving(&self) -> Result<()> {
         let epoch = self.epoch();
         if self
@@ -71,7 +71,7 @@ impl JournaledEngine {
         })
     }
 
-    /// Journals an answer and returns it when it is safe to act on.
+    /// Journals a reply and returns it once it's safe to act on.
     async fn journal_answer<T>(&self, answered: Option<(&Id, RequestNo)>, reply: WithLog<T>) -> Result<T> {
         let epoch = self.epoch();
         let WithLog { answer, after, events } = reply;
@@ -86,21 +86,21 @@ impl JournaledEngine {
             },
         )? {
             Noted::Kept => self.advanced.notify_waiters(),
-            // Answers can overtake each other. Without the events before it, a failover could not apply this one.
+            // Replies can arrive out of order, and a failover couldn't apply this one without the earlier events.
             Noted::Early(_) => self.wait_for_journal(last).await?,
             Noted::Over => self.serving()?,
         }
         failpoint::reached("request/noted");
         self.journal.sync(epoch)?;
-        // A failover changes the mode word before it reads the journals. So while the word still names Redis, no
-        // failover can miss this answer.
+        // A failover changes the mode word before it reads the journals. So as long as the word still names Redis, no
+        // failover can miss this reply.
         self.serving()?;
         failpoint::reached("request/confirmed");
         self.advance_replica();
         Ok(answer)
     }
 
-    /// Advances the replica in the background when the journal is large, in case there is no leader.
+    /// Advances the replica in the background if the journal is large, in case there's no leader.
     fn advance_replica(&self) {
         if !self.journal.holds_much() {
             return;
@@ -113,7 +113,7 @@ impl JournaledEngine {
             if let Err(error) = replicate::up_to(&host, &redis, known).await {
                 tracing::debug!(%error, "the replica is behind");
             }
-            // The turn is kept, because each answer comes here while the journal is large.
+            // Hold the lock a little longer, because every reply ends up here while the journal is large.
             tokio::time::sleep(REPLICA_PAUSE).await;
             drop(turn);
         });
@@ -124,7 +124,7 @@ impl JournaledEngine {
     async fn wait_for_journal(&self, last: Csn) -> Result<()> {
         let deadline = tokio::time::Instant::now() + WAIT_FOR_OTHERS;
         loop {
-            // Before the check, so that no progress in between is missed.
+            // Register before checking, so that no progress is missed in between.
             let advanced = self.advanced.notified();
             if self.known() >= last {
                 return Ok(());
@@ -146,13 +146,13 @@ impl JournaledEngine {
         }
     }
 
-    /// Reports that Redis has lost acknowledged changes. Waiting does not bring them back.
+    /// Reports that Redis has lost acknowledged changes. Waiting won't bring them back.
     fn has_lost(&self) -> Error {
         self.host.detector().has_lost(self.epoch());
         Error::unavailable("Redis has lost changes that it had acknowledged")
     }
 
-    /// Reads the log up to its end.
+    /// Reads the log to the end.
     #[boxed]
     async fn catch_up(&self) -> Result<()> {
         loop {
@@ -189,13 +189,13 @@ impl JournaledEngine {
         self.journal.known(self.epoch())
     }
 
-    /// Journals the answer of a read, with the changes that it may reflect.
+    /// Journals the reply to a read, along with the changes that it may reflect.
     async fn journal_read<T>(&self, reply: Result<WithLog<T>>) -> Result<T> {
         let reply = reply?;
         let is_all = reply.events.len() < PAGE;
         without_gap(reply.after, &reply.events)?;
         let answer = self.journal_answer(None, reply).await?;
-        // The read may reflect changes after those of a full page.
+        // If the page was full, the read may also reflect changes beyond it.
         if !is_all {
             self.catch_up().await?;
             self.serving()?;
@@ -204,7 +204,7 @@ impl JournaledEngine {
     }
 }
 
-/// Returns an error when the log no longer contains changes that this host has not seen.
+/// Fails if the log has dropped changes that this host hasn't seen yet.
 fn without_gap(after: Csn, events: &[Logged]) -> Result<()> {
     match events.first() {
         Some(first) if first.csn.0 > after.0 + 1 => {
@@ -234,7 +234,7 @@ impl Engine for JournaledEngine {
 
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
         self.serving()?;
-        // Should Redis run the request and be lost, the files need its texts. The log has only their names.
+        // If Redis runs the request and then fails, SQLite will need its texts, and the log only has their names.
         self.journal
             .intend(call.epoch, &call.client, call.request, &call.blobs)?;
         failpoint::reached("request/intended");
@@ -243,7 +243,7 @@ impl Engine for JournaledEngine {
             match self.redis.step_with_log(&call, known).await? {
                 Stepped::Done(reply) => {
                     failpoint::reached("request/answered");
-                    // The request was executed; if the journal fails, asking again finds the outcome.
+                    // The request has run. If journaling fails, a retry will find out its outcome.
                     let request = call.request;
                     let unknown = |error: Error| Error::OutcomeUnknown {
                         request,
@@ -254,8 +254,8 @@ impl Engine for JournaledEngine {
                         .await
                         .map_err(unknown);
                 }
-                // Redis has counted a later change. A log that lacks it has lost it, and would be read again without
-                // end.
+                // Redis has counted a later change. If the log doesn't have it, it's lost, and reading again would loop
+                // forever.
                 Stepped::Behind => self.catch_up_to(Csn(known.0 + 1)).await?,
                 Stepped::Lost => return Err(self.has_lost()),
             }
@@ -297,7 +297,7 @@ impl Engine for JournaledEngine {
     }
 }
 
-/// The event log, delivered only as far as this host has journaled it: an event is never taken back.
+/// The event log, delivered only as far as this host has journaled it, so that an event is never taken back.
 #[derive(Debug)]
 pub(crate) struct JournaledFeed {
     journaled: Arc<JournaledEngine>,

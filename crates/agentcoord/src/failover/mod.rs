@@ -1,8 +1,8 @@
-//! Failover between Redis and files without loss of data; the protocol is in `docs/internals/failover.md`.
+//! Lossless failover between Redis and SQLite. The protocol is described in `docs/internals/failover.md`.
 //!
-//! [`journaled`] journals the answers of Redis on this host before callers get them. [`replicate`] applies the log of
-//! Redis to the files. [`failback`] copies the files back to Redis, and [`resync`] data from Redis that the files lack.
-//! [`condition`] reports the state. The decisions, and the failover, are in `mode/`.
+//! [`journaled`] journals Redis's replies on this host before callers get them, and [`replicate`] applies the Redis log
+//! to SQLite. [`failback`] copies the state from SQLite back to Redis, [`resync`] fetches data that SQLite is missing,
+//! and [`condition`] reports the status. The decisions, and the failover itself, are in `mode/`.
 
 pub(crate) mod condition;
 pub(crate) mod failback;
@@ -13,15 +13,15 @@ pub(crate) mod resync;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::Epoch;
 
-/// Result of a switch of the engine.
+/// The result of switching backends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Switched {
-    /// The engine before.
+    /// The previous backend.
     pub from: EngineKind,
-    /// The engine now.
+    /// The backend that's active now.
     pub to: EngineKind,
-    /// The epoch now.
+    /// The current epoch.
     pub epoch: Epoch,
-    /// Number of records carried over; `0` when the engine did not change.
+    /// The number of records carried over, or `0` if the backend didn't change.
     pub records: usize,
 }

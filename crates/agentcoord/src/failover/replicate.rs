@@ -1,5 +1,5 @@
-//! Applies the log of Redis to the files. The leader does this continuously; without a leader, commands and processes
-//! with a large journal do it.
+//! Applies the Redis log to the SQLite replica. The leader does this continuously. If there's no leader, it falls to
+//! commands and to processes with a large journal.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,19 +14,19 @@ use agentcoord_redis::{RedisEngine, RedisFeed};
 
 use crate::host::Host;
 
-/// Events in one transaction.
+/// The number of events per transaction.
 const PAGE: usize = 500;
 /// With fewer events than this, wait for more.
 const FEW: usize = 100;
 /// How long to wait for more events.
 const GATHER: Duration = Duration::from_millis(25);
-/// Lag of the replica, in changes, that commands tolerate.
+/// How many changes the replica may lag behind before a command advances it.
 const TOLERATED_LAG: u64 = 32;
 
-/// Follows the log of Redis and applies it to the files, until `is_over` returns true.
+/// Follows the Redis log and applies it to SQLite until `is_over` returns true.
 ///
 /// # Errors
-/// `Unavailable` when the epoch is over, and when Redis or the files cannot be used.
+/// `Unavailable` once the epoch is over, or if Redis or SQLite can't be used.
 pub(crate) async fn follow(host: &Host, redis: &Arc<RedisEngine>, is_over: impl Fn() -> bool) -> Result<()> {
     let mut replica = open(host).await?;
     let mut csn = host.namespace().csn()?;
@@ -35,7 +35,7 @@ pub(crate) async fn follow(host: &Host, redis: &Arc<RedisEngine>, is_over: impl 
         let events = follower.log(csn, PAGE).await?;
         failpoint::reached("replica/read");
         if events.is_empty() {
-            // A failover does not reach Redis, so the log itself does not tell that the epoch is over.
+            // A failover never touches Redis, so the log alone can't show that the epoch is over.
             if is_over() {
                 return Err(Error::unavailable("another engine or epoch is now in use"));
             }
@@ -49,7 +49,7 @@ pub(crate) async fn follow(host: &Host, redis: &Arc<RedisEngine>, is_over: impl 
     }
 }
 
-/// Advances the replica by one page when it lags. Commands call this when there is no leader.
+/// Advances the replica by one page if it's lagging. Commands call this when there's no leader.
 pub(crate) async fn advance_if_behind(host: &Host, redis: &RedisEngine, known: Csn, replica: Csn) -> Result<()> {
     if known.0.saturating_sub(replica.0) < TOLERATED_LAG {
         return Ok(());
@@ -57,7 +57,7 @@ pub(crate) async fn advance_if_behind(host: &Host, redis: &RedisEngine, known: C
     up_to(host, redis, known.min(Csn(replica.0 + PAGE as u64))).await
 }
 
-/// Brings the replica up to `known`. This can run beside the leader: applying an event twice has no effect.
+/// Brings the replica up to `known`. This can run alongside the leader, because applying an event twice has no effect.
 #[boxed]
 pub(crate) async fn up_to(host: &Host, redis: &RedisEngine, known: Csn) -> Result<()> {
     if host.namespace().csn()? >= known {
@@ -68,7 +68,7 @@ pub(crate) async fn up_to(host: &Host, redis: &RedisEngine, known: Csn) -> Resul
         .map(drop)
 }
 
-/// Applies the log up to `last`, or to its end. The row of the files is still of `epoch`.
+/// Applies the log up to `last`, or to the end if that comes first. The mode row in SQLite is still at `epoch`.
 #[boxed]
 pub(super) async fn apply_log(
     host: &Host,
@@ -99,7 +99,7 @@ async fn apply(mut replica: Replica, redis: &RedisEngine, epoch: Epoch, events: 
     for logged in &events {
         names.extend(logged.event()?.texts);
     }
-    // Events hold only the names of texts. A text that is missing was deleted by a later event.
+    // Events only hold the names of texts. If a text is missing, a later event deleted it.
     let found = redis.blobs(&names).await?;
     let blobs: HashMap<String, Vec<u8>> = names
         .into_iter()

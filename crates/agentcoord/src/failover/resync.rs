@@ -1,5 +1,5 @@
-//! Fills the files of a host that lacks data of Redis, because it joined a namespace with data or lost its files. Until
-//! then this host may not take over.
+//! Refills the SQLite replica on a host that's missing data, because it joined a namespace that already had some or it
+//! lost its database. Until that's done, the host may not take over.
 
 use agentcoord_core::ids::Csn;
 use agentcoord_core::mode::{Goal, ModeEngine, ModeRow, next_epoch};
@@ -10,16 +10,16 @@ use super::replicate;
 use crate::host::{Host, mode_is_gone};
 use crate::mode;
 
-/// Beyond the end of every log.
+/// A position beyond the end of any log.
 const ALL: Csn = Csn(u64::MAX);
 
-/// Copies everything that the files lack from Redis; afterwards this host may take over.
+/// Copies everything that SQLite is missing from Redis, after which this host may take over.
 ///
-/// Most of the data is copied while Redis serves. The rest is copied after the epoch was raised, when no process
-/// writes.
+/// Most of the data is copied while Redis is active. The rest is copied after raising the epoch, while no process is
+/// writing.
 ///
 /// # Errors
-/// `Unavailable` on failure: Redis goes on serving, usually in the same epoch.
+/// `Unavailable` on failure. Redis stays active, usually in the same epoch.
 #[boxed]
 pub(crate) async fn resync(host: &Host) -> Result<()> {
     let row = host.namespace().row()?.ok_or_else(mode_is_gone)?;
@@ -30,7 +30,7 @@ pub(crate) async fn resync(host: &Host) -> Result<()> {
     let snapshot =
         agentcoord_redis::read_snapshot(&url, name, &row.generation.to_string(), host.deadlines_of_pages()).await?;
     let mut replica = Replica::open(host.namespace(), host.config().durability)?;
-    // Before the epoch is raised: a full disk must not stop the agents, which go on in Redis.
+    // Do this before raising the epoch, so that a full disk can't stop the agents, which carry on in Redis.
     replica.begin_anew(row.epoch, snapshot)?;
     let replica = replicate::apply_log(host, replica, &host.redis_engine(&row)?, row.epoch, ALL).await?;
     let next = ModeRow {

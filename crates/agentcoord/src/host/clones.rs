@@ -1,6 +1,6 @@
-//! Which workspace the clones of a repository share in a Redis. The first commit names the repository.
+//! Determines which workspace a repository's clones share in Redis. A repository is identified by its first commit.
 //!
-//! The name is public, so it gives no access: a person joins a workspace that another clone has founded.
+//! That commit is public, so it grants no access: it takes a person to join a workspace that another clone created.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -12,8 +12,8 @@ use agentcoord_redis::{Deadlines, Founder};
 use super::{Host, SHARED, machine_name};
 use crate::config::BackendChoice;
 
-/// Returns an error when the agents of this workspace would miss those of other clones in Redis. Call this before its
-/// state is written there for the first time.
+/// Fails if this workspace's agents wouldn't see the agents of other clones in Redis. Call this before writing its
+/// state there for the first time.
 #[boxed]
 pub(crate) async fn settle(host: &Host) -> Result<()> {
     let (is_named, choice) = (host.config().namespace.is_some(), host.choice());
@@ -49,14 +49,15 @@ pub(crate) async fn settle(host: &Host) -> Result<()> {
             reason,
         });
     }
-    // Clones on one machine are workspaces of their own, as with files.
+    // Clones on the same machine are separate workspaces, just as they are with SQLite.
     if choice == BackendChoice::Fallback && founder.is_beside(&own) {
         return Ok(());
     }
     Err(owned_elsewhere(host, &founder.host))
 }
 
-/// Returns the first clone of this repository on the server; none without a first commit, or when no clone was there.
+/// Returns the first clone of this repository to use the server, or `None` if there isn't one or the repository has no
+/// first commit.
 #[boxed]
 pub(crate) async fn founder(host: &Host) -> Result<Option<Founder>> {
     match first_commit(host).await {
@@ -65,7 +66,7 @@ pub(crate) async fn founder(host: &Host) -> Result<Option<Founder>> {
     }
 }
 
-/// Returns the first commit of another repository that this namespace in Redis belongs to.
+/// If this Redis namespace belongs to a different repository, returns that repository's first commit.
 #[boxed]
 pub(crate) async fn other_repository(host: &Host) -> Result<Option<String>> {
     let Some(own) = first_commit(host).await else {
@@ -76,7 +77,7 @@ pub(crate) async fn other_repository(host: &Host) -> Result<Option<String>> {
     Ok(known.filter(|known| *known != own))
 }
 
-/// Returns the error for a namespace that the files of another host may take over.
+/// Builds the error for a namespace that can fail over to SQLite on another host.
 pub(crate) fn owned_elsewhere(host: &Host, owner: &str) -> Error {
     let reason = format!(
         "{owner} uses this workspace in {} alone, with files as fallback; a person can open it for other hosts with \
@@ -109,15 +110,16 @@ async fn first_commit(host: &Host) -> Option<String> {
         .flatten()
 }
 
-/// Returns the first commit of a repository by first parents; none in a shallow clone, which lacks it.
+/// Returns a repository's first commit, following first parents. Returns `None` in a shallow clone, which doesn't have
+/// it.
 fn read_first_commit(root: &Path) -> Option<String> {
     let git = |words: &[&str]| {
         let mut command = Command::new("git");
-        // In a hook of git, they name the repository of the hook.
+        // Inside a git hook, these point to the hook's repository.
         for name in ["GIT_DIR", "GIT_COMMON_DIR", "GIT_OBJECT_DIRECTORY", "GIT_WORK_TREE"] {
             command.env_remove(name);
         }
-        // A clone can replace objects for itself alone, and would then find another first commit.
+        // Replacement objects are local to a clone, and could give it a different first commit.
         command
             .env("GIT_NO_REPLACE_OBJECTS", "1")
             .arg("-C")

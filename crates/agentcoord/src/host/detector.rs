@@ -1,4 +1,4 @@
-//! Failure detector: distinguishes an outage of Redis from a short interruption.
+//! The failure detector, which tells a Redis outage from a brief interruption.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,7 @@ use agentcoord_core::ids::Epoch;
 use agentcoord_core::replica::Gap;
 use parking_lot::Mutex;
 
-/// State of the failure detector for one epoch.
+/// The failure detector's state for one epoch.
 #[derive(Debug, Default)]
 pub(crate) struct FailureDetector {
     // Never held across an await.
@@ -16,21 +16,22 @@ pub(crate) struct FailureDetector {
 #[derive(Clone, Copy, Debug)]
 struct Suspicion {
     epoch: Epoch,
-    /// Start of the earliest call that failed.
+    /// When the earliest failed call started.
     since: Instant,
-    /// Failed looks since then.
+    /// The number of failed probes since then.
     looks: u32,
     /// Whether Redis has lost acknowledged changes.
     has_lost: bool,
-    /// Changes that this host cannot read any more.
+    /// Changes that this host can no longer read.
     missing: Option<Gap>,
 }
 
-/// Failed looks required besides the time: a suspended process wakes up with the whole window elapsed.
+/// How many probes must fail. Time alone isn't enough, because a suspended process wakes up to find the whole window
+/// elapsed.
 const LOOKS: u32 = 2;
 
 impl FailureDetector {
-    /// Records a failed call that was begun at `begun`.
+    /// Records a failed call that started at `begun`.
     pub(crate) fn suspect(&self, epoch: Epoch, begun: Instant) {
         let mut suspicion = self.suspicion.lock();
         match &mut *suspicion {
@@ -55,7 +56,7 @@ impl FailureDetector {
         }
     }
 
-    /// Records changes that Redis has dropped before this host read them.
+    /// Records changes that Redis dropped before this host could read them.
     pub(crate) fn misses(&self, epoch: Epoch, gap: Gap) {
         if let Some(suspicion) = self
             .suspicion
@@ -67,7 +68,7 @@ impl FailureDetector {
         }
     }
 
-    /// Returns the changes in the log of this epoch that this host cannot read any more.
+    /// Returns the changes in this epoch's log that this host can no longer read.
     pub(crate) fn missing(&self, epoch: Epoch) -> Option<Gap> {
         self.suspicion
             .lock()
@@ -88,16 +89,16 @@ impl FailureDetector {
         self.suspicion.lock().is_some_and(|suspicion| suspicion.epoch == epoch)
     }
 
-    /// Returns whether Redis has lost changes although it seems to be the same instance.
+    /// Returns whether Redis has lost changes even though it appears to be the same instance.
     pub(crate) fn has_found_loss(&self, epoch: Epoch) -> bool {
         self.suspicion
             .lock()
             .is_some_and(|suspicion| suspicion.epoch == epoch && suspicion.has_lost)
     }
 
-    /// Records a failed look. Returns whether the failures have lasted long enough for an outage.
+    /// Records a failed probe. Returns whether the failures have lasted long enough to count as an outage.
     pub(crate) fn confirm(&self, epoch: Epoch, window: Duration) -> bool {
-        // A command may begin with a probe, without a failed call before it.
+        // A command may start with a probe, without any failed call before it.
         self.suspect(epoch, Instant::now());
         let mut suspicion = self.suspicion.lock();
         let Some(suspicion) = &mut *suspicion else { return false };

@@ -1,6 +1,6 @@
-//! A workspace as this host sees it: its settings, its state directory, and the Redis at its URL.
+//! A workspace as this host sees it: its settings, its state directory and its Redis server.
 //!
-//! Both engines can be reached from here, whichever serves. Nothing here decides which one does.
+//! Both backends are accessible from here, whichever is active. Nothing here chooses between them.
 
 pub(crate) mod clones;
 mod detector;
@@ -21,7 +21,7 @@ use detector::FailureDetector;
 pub(crate) use own_thread::on_own_thread;
 use parking_lot::Mutex;
 
-/// Owner name of a namespace that several state directories share; none of them has a fallback.
+/// The owner name for a namespace that several state directories share. None of them has a fallback.
 pub(crate) const SHARED: &str = "shared";
 
 /// Access to a workspace on this host. Clones share the same state.
@@ -37,20 +37,20 @@ struct Inner {
     namespace: Namespace,
     clock: Arc<dyn Clock>,
     detector: FailureDetector,
-    /// Name under which this process reports an outage of Redis.
+    /// The name under which this process reports a Redis outage.
     reporter: String,
     journal: Mutex<Option<Journal>>,
 }
 
 impl Host {
-    /// Opens the state directory of a workspace, or creates it.
+    /// Opens a workspace's state directory, creating it if needed.
     ///
     /// # Errors
-    /// `Invalid` for a state directory or a Redis URL that cannot be used, and for a URL that names another namespace
-    /// than the settings.
+    /// `Invalid` if the state directory or Redis URL is unusable, or if the URL and the settings name different
+    /// namespaces.
     pub(crate) fn new(mut config: Config) -> Result<Self> {
         let url = match config.redis_url.as_deref().map(RedisUrl::parse).transpose() {
-            // A wrong URL in the environment must not stop a workspace that never uses it.
+            // A bad URL in the environment mustn't break a workspace that never uses it.
             Err(_) if config.backend == BackendChoice::Files => None,
             url => url?,
         };
@@ -67,7 +67,7 @@ impl Host {
                     format!("`{named}`, which the Redis URL names"),
                 ));
             }
-            // Processes without the URL use the same namespace.
+            // Record it, so that processes without the URL use the same namespace.
             state_dir.own_namespace(Some(named))?;
             config.namespace = Some(named.to_owned());
         }
@@ -100,7 +100,7 @@ impl Host {
         &self.inner.state_dir
     }
 
-    /// Returns whether other machines use the repository, and cannot see its state.
+    /// Returns whether other machines use the repository but can't see its state.
     pub(crate) fn is_alone(&self) -> bool {
         let beside = relocation::beside(self.state_dir().path());
         beside.is_some_and(|beside| relocation::is_foreign(&beside)) && self.choice() != BackendChoice::Redis
@@ -122,7 +122,7 @@ impl Host {
         &self.inner.reporter
     }
 
-    /// Returns this process' journal; the first call opens it.
+    /// Returns this process's journal, opening it on the first call.
     pub(crate) fn journal(&self) -> Result<Journal> {
         let mut journal = self.inner.journal.lock();
         match &*journal {
@@ -137,7 +137,7 @@ impl Host {
         self.inner.journal.lock().clone()
     }
 
-    /// Gives up a request when its outcome is no longer needed: the journal stops waiting for the answer.
+    /// Abandons a request whose outcome is no longer needed, so that the journal stops waiting for its reply.
     pub(crate) fn is_over(&self, client: &Id, request: RequestNo) {
         if let Some(journal) = self.journal_if_open() {
             journal.give_up(client, request);
@@ -152,7 +152,7 @@ impl Host {
         waited.map_err(|e| Error::backend("the wait for the mode lock was interrupted", e))?
     }
 
-    /// Returns the configured URL, else that of the Redis that has served before.
+    /// Returns the configured Redis URL, or else the one that was used before.
     pub(crate) fn url(&self) -> Result<RedisUrl> {
         if let Some(url) = &self.config().redis_url {
             return RedisUrl::parse(url);
@@ -167,13 +167,13 @@ impl Host {
         }
     }
 
-    /// Keeps the URL for processes that are given none.
+    /// Saves the URL for processes that aren't given one.
     pub(crate) fn keep_url(&self) -> Result<()> {
         self.namespace().keep_redis_url(&self.url()?.to_string())
     }
 
-    /// Returns which engines serve this workspace, never [`BackendChoice::Auto`]: the decision of its founder, before
-    /// that the settings.
+    /// Returns which backends this workspace uses, which is never [`BackendChoice::Auto`]. The settings apply until the
+    /// workspace has been created in Redis, and from then on its creator's choice does.
     pub(crate) fn choice(&self) -> BackendChoice {
         let bound = self
             .namespace()
@@ -200,20 +200,20 @@ impl Host {
             .map_or_else(|_| "an unreadable Redis URL".to_owned(), |url| url.to_string())
     }
 
-    /// Looks at Redis without joining the namespace there.
+    /// Probes Redis without joining the namespace.
     #[boxed]
     pub(crate) async fn probe(&self) -> Result<ProbeResult> {
         agentcoord_redis::probe_server(&self.url()?, self.namespace().name(), self.deadlines()).await
     }
 
-    /// Looks at Redis and returns an error unless it is a primary that accepts writes.
+    /// Probes Redis, and fails unless it's a primary that accepts writes.
     #[boxed]
     pub(crate) async fn primary(&self) -> Result<ServerInfo> {
         self.probe().await?.server()
     }
 
-    /// Returns the timeouts for Redis. If files may take over, a call times out after half of the detection window, so
-    /// that it can be repeated. With a slow connection to Redis, use a longer window.
+    /// Returns the timeouts for Redis. If SQLite may take over, a call times out after half the detection window, to
+    /// leave time for a retry. A slow connection to Redis therefore needs a longer window.
     pub(crate) fn deadlines(&self) -> Deadlines {
         let usual = Deadlines::default();
         if self.choice() != BackendChoice::Fallback {
@@ -226,7 +226,7 @@ impl Host {
         }
     }
 
-    /// Returns the timeouts for copying a whole state: a page takes longer than a call.
+    /// Returns the timeouts for copying the entire state, where a page takes longer than an ordinary call.
     pub(crate) fn deadlines_of_pages(&self) -> Deadlines {
         let Deadlines { connect, call } = self.deadlines();
         Deadlines {
@@ -253,25 +253,25 @@ impl Host {
     }
 }
 
-/// Returns the risks of a server that concern a workspace. When this host journals the answers, it has what the server
-/// loses, and it alone takes over.
+/// Returns the server's risks that matter to a workspace. Most don't if this host journals the replies, because it then
+/// has whatever the server loses, and it's the only host that takes over.
 pub(crate) fn risks(is_journaled: bool, mut found: Vec<Risk>) -> Vec<Risk> {
     found.retain(|risk| *risk == Risk::Evicts || !is_journaled);
     found
 }
 
-/// Returns the host name of this machine, which need not be unique.
+/// Returns this machine's hostname, which isn't necessarily unique.
 #[must_use]
 pub fn machine_name() -> String {
     agentcoord_system::machine::host_name()
 }
 
-/// Returns the owner of the namespace as it is stored in Redis.
+/// Returns the namespace's owner as it's stored in Redis.
 pub(crate) fn owner_of(row: &ModeRow) -> String {
     row.owner.as_ref().map_or_else(|| SHARED.to_owned(), Id::to_string)
 }
 
-/// Returns the reason of an error without its kind.
+/// Returns an error's message without the `unavailable:` prefix.
 pub(crate) fn reason_of(error: &Error) -> String {
     match error {
         Error::Unavailable { reason, .. } => reason.clone(),

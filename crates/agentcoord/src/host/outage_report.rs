@@ -1,4 +1,4 @@
-//! The name under which a process reports an outage of Redis in the mode row. It contains the identity of the process.
+//! The name under which a process reports a Redis outage in the mode row. It includes the process's identity.
 
 use agentcoord_core::agent::ProcessIdentity;
 use agentcoord_core::ids::Id;
@@ -14,7 +14,7 @@ pub(super) fn reporter() -> String {
     format!("process {pid} {started} {boot_id} {pid_namespace} {}", Id::random())
 }
 
-/// Returns the process that a reporter names; none for a person.
+/// Returns the process that a reporter name refers to, or `None` if the reporter is a person.
 pub(crate) fn reporting_process(reporter: &str) -> Option<ProcessIdentity> {
     let words: Vec<&str> = reporter.split(' ').collect();
     let ["process", pid, started, boot_id, namespace, ..] = words[..] else {

@@ -4,15 +4,15 @@ use agentcoord_core::{Error, Result, boxed};
 use futures_util::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 
-/// Runs a decision about the engine on its own thread and runtime. The decision may hold the mode lock across awaits,
-/// so an agent that blocks its executor, or stops polling a future, must not delay the whole host.
+/// Runs a backend decision on its own thread and runtime. The decision may hold the mode lock across awaits, and an
+/// agent that blocks its executor or stops polling a future mustn't hold up the whole host.
 pub(crate) async fn on_own_thread<T, F>(work: impl FnOnce() -> F + Send + 'static) -> Result<T>
 where
     T: Send + 'static,
     F: Future<Output = Result<T>> + 'static,
 {
     let (done, outcome) = oneshot::channel();
-    // The caller may have been dropped; the decision holds.
+    // The caller may have been dropped, but the decision still stands.
     run_job(Box::new(move || Box::pin(async move { drop(done.send(work().await)) }))).await?;
     outcome.await.unwrap_or_else(|_| Err(interrupted()))
 }

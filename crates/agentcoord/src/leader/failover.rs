@@ -1,5 +1,5 @@
-//! The leader's part in failover: keeps the replica up to date, fills incomplete files, settles in-doubt requests of
-//! dead processes, and returns the workspace to Redis.
+//! The leader's role in failover: it keeps the replica up to date, refills an incomplete one, resolves the in-doubt
+//! requests of dead processes, and fails back to Redis.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::failover::{replicate, resync};
 use crate::host::on_own_thread;
 use crate::mode;
 
-/// Pause after the replica could not be updated.
+/// The delay after a failed attempt to update the replica.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// Does this work for as long as it is polled.
+/// Runs the failover checks for as long as it's polled.
 #[boxed]
 pub(crate) async fn run(link: &Connection) {
     let mut switches = link.engine().switches();
@@ -28,17 +28,18 @@ pub(crate) async fn run(link: &Connection) {
             SAFETY
         });
         tokio::select! {
-            // Another engine serves, so there is other work to do.
+            // The backend has changed, so there's different work to do.
             _ = switches.changed() => {}
             () = tokio::time::sleep(pause) => {}
         }
     }
 }
 
-/// Does the work that is due and returns the pause until the next check.
+/// Does any work that's due and returns the delay until the next check.
 async fn check(link: &Connection, timer: &mut FailbackTimer) -> Result<Duration> {
     let host = link.host();
-    // If a process ended between writing the row and the word, all others go on by the word; only the row shows it.
+    // If a process died between writing the row and the word, the others still follow the word. Only the row reveals
+    // it.
     mode::selected(host).await?;
     if link.opened().await?.serving.engine == EngineKind::Redis {
         resync::resync(host).await?;
@@ -62,7 +63,8 @@ pub(super) async fn replicate(link: &Connection) {
             _ = switches.changed() => continue,
         };
         match followed {
-            // Nothing to follow: files serve, or this host may not take over. Notifications of a switch may be missed.
+            // There's nothing to follow, because SQLite is active or this host may not take over. The timeout covers a
+            // missed switch notification.
             Ok(()) => drop(tokio::time::timeout(SAFETY, switches.changed()).await),
             Err(error) => {
                 tracing::debug!(%error, "the replica could not be updated");

@@ -13,7 +13,7 @@ use super::retention;
 use crate::connection::Connection;
 use crate::{audit, cache_file, duration};
 
-/// The time between two prunes, unless the last one left something to do.
+/// The time between two prunes, unless the last one left work to do.
 pub(super) const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
 /// The time between two rounds of upkeep when there's no leader.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);

@@ -1,9 +1,9 @@
-//! The leader: one elected process per host and namespace. It ends the sessions of dead processes,
-//! settles what is due, seals the audit log, keeps the replica up to date, and returns the workspace to Redis.
+//! The leader, one elected process per host and namespace. It evicts the sessions of dead processes, processes
+//! deadlines that are due, seals the audit log, keeps the replica up to date, and fails back to Redis.
 //!
-//! Every process with a session waits for the leader's lock on a thread; when the leader dies, the kernel gives the
-//! lock to the next one. The leader decides nothing: it reports to the engine which processes have ended, and the
-//! engine applies its rules.
+//! Every process with a session has a thread waiting for the leader lock. When the leader dies, the kernel hands the
+//! lock to the next one. The leader makes no decisions itself: it reports which processes have exited, and the backend
+//! applies its rules.
 
 mod failover;
 mod history;
@@ -20,13 +20,13 @@ use tokio::sync::watch;
 
 use crate::connection::Connection;
 
-/// Period of checks behind wake-ups, and the pause after a failure.
+/// The interval of the checks that cover for lost wake-ups, and the delay after a failure.
 const SAFETY: Duration = Duration::from_secs(2);
 
-/// Number of candidacies in this process, by leader file. Each entry has one candidate thread.
+/// The number of candidacies in this process, by leader file. Each entry has one candidate thread.
 static CANDIDACIES: Mutex<BTreeMap<PathBuf, watch::Sender<usize>>> = Mutex::new(BTreeMap::new());
 
-/// A session's part in the election. A process without a candidacy gives up the leader's lock.
+/// A session's entry in the election. A process gives up the leader lock when it has no candidacies left.
 #[derive(Debug)]
 pub(crate) struct Candidacy {
     file: PathBuf,
@@ -40,8 +40,10 @@ impl Drop for Candidacy {
     }
 }
 
-/// Makes this process a candidate. One thread serves all candidacies of a namespace. Returns none when it cannot be
-/// started: another process may be the leader, and every session has its time to live.
+/// Makes this process a candidate. All candidacies for a namespace share one thread.
+///
+/// Returns `None` if that thread can't be started. That's safe, because another process may be the leader, and every
+/// session has a TTL.
 pub(crate) fn join(connection: &Connection) -> Option<Candidacy> {
     retention::record_raised_limits(connection);
 
@@ -54,7 +56,7 @@ pub(crate) fn join(connection: &Connection) -> Option<Candidacy> {
         .ok()
 }
 
-/// Adds a candidacy. The first one starts the thread, which gets the number of candidacies.
+/// Adds a candidacy. The first one starts the thread, which watches the number of candidacies.
 fn register(
     file: PathBuf,
     start: impl FnOnce(watch::Receiver<usize>) -> std::io::Result<()>,
@@ -71,7 +73,7 @@ fn register(
     Ok(Candidacy { file })
 }
 
-/// Waits for the leader's lock, again and again while this process has a session.
+/// Waits for the leader lock and leads, repeating for as long as this process has a session.
 fn candidate(link: &Connection, members: &watch::Receiver<usize>) {
     let namespace = link.host().namespace();
     loop {
@@ -80,7 +82,7 @@ fn candidate(link: &Connection, members: &watch::Receiver<usize>) {
             .ok();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         if let (Some(_), Ok(runtime)) = (&leadership, &runtime) {
-            // Side by side, so that a long copy does not delay the end of a dead process' session.
+            // These run concurrently, so that a long copy doesn't delay evicting a dead process's session.
             let (upkeep, replica, failover) = (link.sibling(), link.sibling(), link.sibling());
             runtime.block_on(async {
                 tokio::select! {
@@ -93,7 +95,7 @@ fn candidate(link: &Connection, members: &watch::Receiver<usize>) {
             std::thread::sleep(SAFETY);
         }
         drop(leadership);
-        // Locked for both steps: a session that joins meanwhile either keeps this thread or starts another one.
+        // Hold the lock for both steps, so that a session joining now either keeps this thread or starts a new one.
         let mut candidacies = CANDIDACIES.lock();
         if *members.borrow() == 0 {
             candidacies.remove(LeaderLock::path(namespace));

@@ -1,5 +1,5 @@
-//! The leader's upkeep: ends the sessions of dead processes, settles what is due, deletes old records, and seals the
-//! audit log.
+//! The leader's upkeep: it evicts the sessions of dead processes, processes deadlines that are due, deletes old
+//! records, and seals the audit log.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -21,14 +21,14 @@ use super::SAFETY;
 use super::history::{PRUNE_INTERVAL, prune_step, seal_batch};
 use crate::connection::Connection;
 
-/// Pause when more is due than one check settles.
+/// The delay when there's more work due than one check can handle.
 const BREATH: Duration = Duration::from_millis(5);
-/// Pause between two steps of a prune.
+/// The delay between the steps of a prune.
 const PRUNE_PORTION: Duration = Duration::from_millis(50);
-/// Ticks in one check.
+/// The maximum number of ticks per check.
 const TICKS: usize = 16;
 
-/// A session with a watched process; the watch ends when this is dropped.
+/// A session whose process is being watched. Dropping this stops the watch.
 struct Watched {
     task: JoinHandle<()>,
 }
@@ -43,12 +43,12 @@ struct Leader<'a> {
     link: &'a Connection,
     watched: HashMap<Id, Watched>,
     ended: mpsc::UnboundedSender<(Id, u32)>,
-    /// Serial number of the engine's opening on which wake-ups are subscribed.
+    /// The serial number of the opened backend on which wake-ups are subscribed.
     subscribed: Option<u64>,
-    /// Time of the next check for outdated records.
+    /// When to next check for outdated records.
     prune_at: Instant,
-    /// Time of the next read of all sessions. Each session has deadlines, so a read at each of them would cost the square
-    /// of their number.
+    /// When to next read all the sessions. Every session has deadlines, so reading them all at each deadline would take
+    /// quadratic time.
     sessions_at: Instant,
 }
 
@@ -89,11 +89,11 @@ pub(super) async fn run(link: &Connection, mut members: watch::Receiver<usize>) 
 }
 
 impl Leader<'_> {
-    /// Watches new sessions, ends those of dead processes, and settles what is due. Returns the pause until the next
-    /// check.
+    /// Watches new sessions, evicts those whose process has died, and processes deadlines that are due. Returns the
+    /// delay until the next check.
     async fn check(&mut self, first: bool) -> Result<Duration> {
         let opened = self.link.opened().await?;
-        // Before the sessions are read, because the engine announces those that begin later.
+        // Subscribe before reading the sessions, so that the backend announces any that start later.
         if self.subscribed != Some(opened.serial) {
             opened.wakes.subscribe(&Channel::Leader).await?;
             (self.subscribed, self.sessions_at) = (Some(opened.serial), Instant::now());
@@ -116,7 +116,7 @@ impl Leader<'_> {
         self.watched.retain(|session, _| sessions.contains_key(session));
         let own = own_identity();
         for (session, record) in sessions {
-            // The next leader notices the end of this process.
+            // When this process exits, the next leader will notice.
             let Some(process) = record.process.as_ref().filter(|process| **process != own) else {
                 continue;
             };
@@ -126,7 +126,7 @@ impl Leader<'_> {
             match process::watch(process) {
                 Sight::Watched(end) => self.watch(session, process.pid, end),
                 Sight::Ended => report(self.link.evict(session, process.pid).await),
-                // For example in another container. Its lock file tells, but has to be checked at intervals.
+                // It may be in another container. Its lock file shows whether it's alive, but has to be polled.
                 Sight::Unseen => {
                     if sessions::liveness(self.link.host().namespace(), session) == Liveness::Dead {
                         report(self.link.evict(session, process.pid).await);
@@ -137,7 +137,7 @@ impl Leader<'_> {
     }
 
     fn watch(&mut self, session: &Id, pid: u32, end: End) {
-        // If the end cannot be watched, the next check notices it.
+        // If the exit can't be watched for, the next check will notice it.
         let Ok(ends) = processes::ended(end) else { return };
         let (ended, id) = (self.ended.clone(), session.clone());
         let task = tokio::spawn(async move {
@@ -147,7 +147,7 @@ impl Leader<'_> {
         self.watched.insert(session.clone(), Watched { task });
     }
 
-    /// Removes the lock files of processes that ended while there was no leader.
+    /// Removes the lock files of processes that exited while there was no leader.
     fn tidy(&self, live: &HashMap<Id, SessionRecord>) {
         let namespace = self.link.host().namespace();
         for session in sessions::locked_sessions(namespace) {
@@ -157,7 +157,7 @@ impl Leader<'_> {
         }
     }
 
-    /// Deletes a portion of outdated records when it is time to. Returns the pause until the next portion.
+    /// Deletes a batch of outdated records, if that's due. Returns the delay until the next batch.
     async fn prune(&mut self) -> Duration {
         if self.prune_at <= Instant::now() {
             let pruned = prune_step(self.link).await;
@@ -170,7 +170,7 @@ impl Leader<'_> {
 
     async fn settle(&self) -> Result<Duration> {
         let store = self.link.store().await?;
-        // Bounded, so that ends of processes are noticed in between.
+        // The loop is bounded so that process exits are noticed in between.
         for _ in 0..TICKS {
             let state = store.state().await?;
             if state.next_due > state.clock.now && state.next_calendar > state.clock.wall {
@@ -194,7 +194,7 @@ impl Leader<'_> {
     }
 }
 
-/// Logs a failed eviction; the next check tries again.
+/// Logs a failed eviction. The next check will retry it.
 fn report(outcome: Result<()>) {
     if let Err(error) = outcome {
         tracing::warn!(%error, "a session could not be ended");

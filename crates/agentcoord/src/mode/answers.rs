@@ -1,5 +1,4 @@
-//! The answers to the questions of a decision: what a host asks Redis, and what it carries from one engine to the
-//! other.
+//! Answers the questions that a decision asks, by querying Redis or moving data from one backend to the other.
 
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::{Csn, Epoch, Id};
@@ -49,7 +48,7 @@ impl Decision<'_> {
         self.known.row.as_ref().ok_or_else(mode_is_gone)
     }
 
-    /// Returns where the namespace is, and the server and the meta record that have answered last.
+    /// Returns the namespace's URL and name, and the server info and meta record from the latest reply.
     fn found_meta(&self) -> Result<(RedisUrl, &str, &ServerInfo, &Meta)> {
         let server = self.server.as_ref();
         let meta = server.and_then(|server| Some((server, server.meta.as_ref()?)));
@@ -84,7 +83,7 @@ impl Decision<'_> {
         let meta = agentcoord_redis::found(&url, name, &wanted, Deadlines::default()).await?;
         failpoint::reached("mode/founded");
         if meta.instance == wanted.instance {
-            // The content of the files belongs to a namespace that is gone.
+            // What's in SQLite belongs to a namespace that no longer exists.
             self.host.namespace().begin_anew()?;
             self.known.has_founded = true;
         }
@@ -110,7 +109,7 @@ impl Decision<'_> {
             run: server.run_id.clone(),
             ..meta.clone()
         };
-        // Others wait while the files are completed.
+        // Other processes are waiting while the replica is completed.
         let is_urgent = matches!(self.goal, Goal::Protect(_));
         let limits = if is_urgent {
             self.host.deadlines()
@@ -122,7 +121,7 @@ impl Decision<'_> {
         Ok(())
     }
 
-    /// Empties the files if the namespace in Redis has no change.
+    /// Empties SQLite if the namespace in Redis has never been written to.
     async fn clear(&mut self) -> Result<()> {
         let Some(Probed::There(Found { meta: Some(meta), .. })) = &self.known.redis else {
             return Err(errors::changed("Redis"));
@@ -135,8 +134,8 @@ impl Decision<'_> {
         Ok(())
     }
 
-    /// Lets the files serve with everything that the journals have beyond them. Notes a gap, if there is one: then an
-    /// acknowledged change would be lost.
+    /// Activates SQLite after applying every journaled change that it lacks. If the journals have a gap, this only
+    /// records the gap, because taking over would lose an acknowledged change.
     fn install(&mut self) -> Result<()> {
         let row = self.row()?;
         let found = journal::read_all(self.host.namespace(), row.epoch_taken_over().ok_or_else(mode_is_gone)?)?;
@@ -158,8 +157,8 @@ impl Decision<'_> {
         Ok(())
     }
 
-    /// Lets the files serve with the changes before a gap. The others are lost: after a power cut the disk may lack the
-    /// last ones.
+    /// Activates SQLite with only the changes before a gap, and loses the rest. A gap can be left by a power cut, when
+    /// the latest changes hadn't reached the disk.
     fn install_part(&mut self) -> Result<()> {
         let (row, Some(gap), Goal::UseFiles(by)) = (self.row()?, self.gap, &self.goal) else {
             return Err(mode_is_gone());
@@ -181,15 +180,15 @@ impl Decision<'_> {
         Ok(())
     }
 
-    /// Copies the state of Redis into the files, if Redis has all that this host knows of.
+    /// Copies the state from Redis into SQLite, provided that Redis has every change this host knows about.
     async fn fetch(&mut self) -> Result<()> {
         let snapshot = self.held_by_redis().await?;
         self.known.was_fetched = snapshot.is_some();
         snapshot.map_or(Ok(()), |snapshot| self.host.namespace().write_snapshot(snapshot))
     }
 
-    /// Fences Redis against late writers and returns a snapshot of this workspace. Returns none when Redis does not
-    /// have the workspace, or has less than this host knows of.
+    /// Fences Redis against late writers and returns a snapshot of this workspace. Returns `None` if Redis doesn't have
+    /// the workspace, or lacks changes that this host knows about.
     async fn held_by_redis(&mut self) -> Result<Option<Snapshot>> {
         let (host, row) = (self.host, self.row()?);
         let server = host.primary().await?;
@@ -202,7 +201,7 @@ impl Decision<'_> {
         };
         let (url, name, limits) = (host.url()?, host.namespace().name(), host.deadlines_of_pages());
         let fenced = if meta.epoch >= row.epoch {
-            // An attempt that was interrupted has raised the epoch already.
+            // An interrupted attempt has already raised the epoch.
             meta.clone()
         } else if row.owner.is_some() {
             let wanted = Meta {
@@ -212,7 +211,7 @@ impl Decision<'_> {
             };
             agentcoord_redis::raise(&url, name, meta, &wanted, limits).await?
         } else {
-            // Other state directories would go on in a raised epoch, so the namespace is closed.
+            // Other state directories would just carry on in the new epoch, so close the namespace instead.
             let closing = Meta {
                 epoch: row.epoch,
                 ..meta.clone()
@@ -233,7 +232,7 @@ impl Decision<'_> {
         Ok((snapshot.state.csn >= self.known_changes()?).then_some(snapshot))
     }
 
-    /// Returns the last change that this host knows of when it takes over from Redis, else 0.
+    /// Returns the last change that this host knows about, or 0 if it isn't taking over from Redis.
     fn known_changes(&self) -> Result<Csn> {
         let Some(epoch) = self.row()?.epoch_taken_over() else {
             return Ok(Csn(0));
@@ -288,7 +287,7 @@ impl Decision<'_> {
     }
 }
 
-/// Returns the audit entry of a failover. It is written in the step that completes the failover.
+/// Builds the audit entry for a failover, which is written in the step that completes it.
 fn note(row: &ModeRow) -> Result<String> {
     let context = format!("redis to files, epoch {}", row.epoch);
     let why = row.reason.as_deref().unwrap_or("Redis was not reachable");

@@ -1,4 +1,4 @@
-//! Errors of questions and probes.
+//! Errors from probing Redis and carrying out a decision.
 
 use agentcoord_core::Error;
 use agentcoord_core::mode::ModeRow;
@@ -21,7 +21,7 @@ pub(crate) fn not_ours(host: &Host) -> Error {
     }
 }
 
-/// Returns the error while it is not known yet whether an outage lasts.
+/// Builds the error for a failure that may still turn out to be a brief interruption.
 pub(super) fn unconfirmed(row: &Option<ModeRow>, error: Error) -> Error {
     let why = reason_of(&error);
     let reason = match row {

@@ -1,5 +1,8 @@
-//! Carries out the decision which engine serves: asks, writes the row, and calls [`decide`] again, until it has no more
-//! to do. Only this module changes the row, under the mode lock, and always the row before the word.
+//! Chooses the active backend. It calls [`decide`] in a loop, answering its questions and writing the mode row, until
+//! there's nothing left to do.
+//!
+//! This is the only module that changes the row. It holds the mode lock, and always writes the row before the mode
+//! word.
 
 mod answers;
 mod errors;
@@ -20,13 +23,13 @@ use refusals::refused;
 use crate::config::BackendChoice;
 use crate::host::{Host, mode_is_gone, on_own_thread, reason_of};
 
-/// After a longer wait for the mode lock, Redis is probed again.
+/// If waiting for the mode lock takes longer than this, Redis is probed again.
 const FRESH: Duration = Duration::from_millis(50);
-/// Pause between two probes of a Redis that does not answer.
+/// The delay between probes while Redis isn't responding.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Returns the row in force. Takes the mode lock only when there is something to do, such as a switch that was
-/// interrupted.
+/// Returns the current mode row. Only takes the mode lock if there's work to do, such as finishing an interrupted
+/// switch.
 pub(crate) async fn selected(host: &Host) -> Result<ModeRow> {
     let word = host.namespace().word();
     match host.namespace().row()? {
@@ -38,11 +41,11 @@ pub(crate) async fn selected(host: &Host) -> Result<ModeRow> {
     }
 }
 
-/// Finds out why Redis does not answer as this row says, and returns the row in force afterwards.
+/// Finds out why Redis isn't responding the way `row` says it should, and returns the resulting mode row.
 ///
 /// # Errors
-/// `Unavailable` while an outage is not confirmed yet, or when files may not take over; `Refused` when Redis has the state
-/// of another workspace, or a later one.
+/// `Unavailable` if the outage isn't confirmed yet or SQLite isn't allowed to take over. `Refused` if Redis holds
+/// another workspace's state, or a newer state of this one.
 #[boxed]
 pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
     let goal = Goal::CheckRedis(row.epoch);
@@ -50,8 +53,8 @@ pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
         row: Some(row.clone()),
         ..known(host, Some(row))?
     };
-    // Redis may take long to answer. Other processes need not wait for that, so the first probe is made without the
-    // lock.
+    // Redis may be slow to respond. The first probe runs without the lock, so that other processes don't have to wait
+    // for it.
     let (probed, server) = probe(host, &goal, &known).await?;
     let probed_at = Instant::now();
     let known = Known {
@@ -62,10 +65,10 @@ pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
         host.detector().clear(row.epoch);
         return Ok(row.clone());
     }
-    // Even a refusal is checked again: other processes may have left Redis and returned since this row was read.
+    // Recheck even a refusal: other processes may have failed over and back since this row was read.
     let lock = host.lock_mode().await?;
     let mut decision = Decision::begin(host, &lock, goal)?;
-    // Another probe of a Redis that hangs would double the time of a failover.
+    // Probing a hung Redis a second time would double the failover time.
     if probed_at.elapsed() <= FRESH {
         decision.known.redis = known.redis;
         decision.note_server(server);
@@ -73,26 +76,26 @@ pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
     decision.run().await
 }
 
-/// Marks the files as incomplete, because they lack changes that neither Redis nor the journals have any more. They are
-/// used again when they have been filled anew. Returns the row in force.
+/// Marks the SQLite replica as incomplete, because it lacks changes that neither Redis nor the journals still have. It
+/// won't be used until it has been refilled. Returns the current mode row.
 ///
 /// # Errors
-/// `Unavailable` when the mode cannot be read or written.
+/// `Unavailable` if the mode can't be read or written.
 pub(crate) async fn lacks(host: &Host, gap: Gap) -> Result<ModeRow> {
     let lock = host.lock_mode().await?;
     let mut decision = Decision::begin(host, &lock, Goal::Refill)?;
-    // Another process may have updated the files since.
+    // Another process may have updated the replica in the meantime.
     decision.known.is_behind = host.namespace().csn()? < gap.from;
     decision.run().await
 }
 
-/// Takes the mode lock, and all steps to a goal. Returns the row in force afterwards.
+/// Takes the mode lock and runs every step needed to reach `goal`. Returns the resulting mode row.
 pub(crate) async fn reach(host: &Host, goal: Goal) -> Result<ModeRow> {
     let lock = host.lock_mode().await?;
     reach_under(host, &lock, goal).await
 }
 
-/// Takes all steps to a goal, under a mode lock that the caller holds.
+/// Like [`reach`], for a caller that already holds the mode lock.
 pub(crate) async fn reach_under(host: &Host, lock: &ModeLock, goal: Goal) -> Result<ModeRow> {
     Decision::begin(host, lock, goal)?.run().await
 }
@@ -113,17 +116,17 @@ pub(crate) async fn reach_with_copy(
     .await
 }
 
-/// Returns whether the state of the files may replace what Redis has.
+/// Returns whether the state in SQLite may replace what's in Redis.
 pub(crate) fn may_fail_back(host: &Host, row: &ModeRow, server: &ServerInfo) -> bool {
     row.may_replace(&server.found(), engines(host), host.state_dir().host_id())
 }
 
 pub(crate) fn age(epoch: Epoch) -> Duration {
-    // An epoch is named after the second in which it begins.
+    // An epoch's number is the second in which it began.
     Duration::from_secs(seconds().saturating_sub(epoch.0))
 }
 
-/// Returns the seconds since 2025.
+/// Returns the number of seconds since the start of 2025.
 fn seconds() -> u64 {
     let now = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)
@@ -140,11 +143,11 @@ fn engines(host: &Host) -> Engines {
     }
 }
 
-/// Returns what is known before anything was asked, except for the row.
+/// Returns what's known before any question is asked, leaving out the row.
 fn known(host: &Host, row: Option<&ModeRow>) -> Result<Known> {
     let (epoch, detector) = (row.map_or(Epoch(0), |row| row.epoch), host.detector());
     let is_behind = match detector.missing(epoch) {
-        // Another process may have updated the files since.
+        // Another process may have updated the replica in the meantime.
         Some(gap) => host.namespace().csn()? < gap.from,
         None => false,
     };
@@ -170,17 +173,17 @@ fn known(host: &Host, row: Option<&ModeRow>) -> Result<Known> {
     })
 }
 
-/// A decision on its way, under the mode lock.
+/// A decision in progress. The mode lock is held throughout.
 struct Decision<'a> {
     host: &'a Host,
     lock: &'a ModeLock,
     goal: Goal,
     known: Known,
-    /// The server that has answered last.
+    /// The server that responded most recently.
     server: Option<ServerInfo>,
-    /// What is missing in the journals.
+    /// The changes that are missing from the journals.
     gap: Option<Gap>,
-    /// Why a question has failed, or Redis is away.
+    /// Why a question failed, or why Redis is unavailable.
     failure: Option<Error>,
     /// Answers `Question::CopyRest`, which a decision asks at most once.
     copy_rest: Option<BoxFuture<'a, Result<()>>>,
@@ -221,7 +224,7 @@ impl<'a> Decision<'a> {
                 Next::Refuse(refusal) => return Err(refused(self.host, &self.goal, refusal, self.failure.take())),
                 Next::Ask(question) => match self.ask(&question).await {
                     Ok(()) => self.known.answered.push(question),
-                    // The files go on serving.
+                    // SQLite stays active.
                     Err(error) if self.known.row.as_ref().is_some_and(|row| row.phase == Phase::Returning) => {
                         (self.known.has_failed, self.failure) = (true, Some(error));
                     }
@@ -242,7 +245,7 @@ impl<'a> Decision<'a> {
         let (before, epoch) = (self.known.row.as_ref().map(|row| row.phase), row.epoch);
         let is_redis = row.engine == ModeEngine::Redis;
         if is_redis || row.phase == Phase::Returning {
-            // Processes that are given no URL find it there.
+            // Save the URL for processes that aren't given one.
             self.host.keep_url()?;
         }
         self.lock.write(&row)?;
@@ -263,12 +266,12 @@ impl<'a> Decision<'a> {
     }
 }
 
-/// Probes Redis until it answers or is known to be gone: a slow server may have this workspace. Returns the server, or
-/// the error with which it does not answer.
+/// Probes Redis until it responds or is known to be down, since a server that's merely slow may still have this
+/// workspace. Returns the server's info, or the error from the last probe.
 #[boxed]
 async fn probe(host: &Host, goal: &Goal, known: &Known) -> Result<(Probed, Result<ServerInfo>)> {
     let give_up = Instant::now() + host.config().patience;
-    // Files may serve in its place, once the outage has lasted.
+    // Whether SQLite may stand in for Redis once the outage has lasted long enough.
     let replaceable = match &known.row {
         None => Some(Epoch(0)),
         Some(row) => (matches!(goal, Goal::CheckRedis(_)) && row.is_journaled()).then_some(row.epoch),
@@ -278,7 +281,7 @@ async fn probe(host: &Host, goal: &Goal, known: &Known) -> Result<(Probed, Resul
             ProbeResult::There(server) => return Ok((Probed::There(server.found()), Ok(server))),
             ProbeResult::Gone(error) => return Ok((Probed::Gone(reason_of(&error)), Err(error))),
             ProbeResult::Unusable(error) => return Err(error),
-            // No failover is under way that could explain it.
+            // There's no failover in progress that could explain a replica.
             ProbeResult::Replica(error) if known.row.is_none() => {
                 return Err(Error::Refused {
                     policy: "redis_replica",

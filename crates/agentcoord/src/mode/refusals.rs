@@ -1,4 +1,4 @@
-//! What a refusal of a decision says to people.
+//! Turns a decision's refusals into error messages.
 
 use agentcoord_core::Error;
 use agentcoord_core::mode::{Goal, Refusal};
@@ -6,7 +6,7 @@ use agentcoord_core::mode::{Goal, Refusal};
 use super::errors::{changed, not_ours};
 use crate::host::{Host, clones, closed, mode_is_gone};
 
-/// Returns the error for a refusal. `cause` is the last failure of a question or a probe.
+/// Builds the error for a refusal. `cause` is the most recent failure of a question or probe.
 pub(super) fn refused(host: &Host, goal: &Goal, refusal: Refusal, cause: Option<Error>) -> Error {
     let (url, name) = (host.shown_url(), host.namespace().name());
     let (policy, reason) = match refusal {

@@ -23,7 +23,7 @@ pub(super) struct WatchId(pub(super) u64);
 pub(crate) enum TaskState {
     Stored(Arc<TaskRecord>),
     Pruned,
-    /// It's blocked by this direct or indirect dependency, which ended without completing.
+    /// It's blocked by this direct or indirect dependency, which finished without completing.
     Unreachable(String),
 }
 
@@ -81,7 +81,7 @@ impl Graph {
         self.stale.extend(self.nodes.keys().cloned());
     }
 
-    /// Reports that a task has ended, or has been pruned if there's no record.
+    /// Reports that a task has finished, or has been pruned if there's no record.
     pub(super) fn end(&mut self, key: &str, record: Option<Arc<TaskRecord>>) {
         let is_completed = record
             .as_ref()
@@ -94,14 +94,15 @@ impl Graph {
         }
     }
 
-    /// Reads the stale tasks, one generation of ancestors at a time, and reports the ones that have ended.
+    /// Reads the stale tasks, one generation of ancestors at a time, and reports the ones that have finished.
     #[boxed]
     pub(super) async fn refresh(&mut self, store: &Store) -> Result<()> {
         while !self.stale.is_empty() {
             let keys = Vec::from_iter(std::mem::take(&mut self.stale));
             let records = store.task_records(&keys).await?;
 
-            // Endings come first: a task that was cancelled along with its dependency is cancelled, not unreachable.
+            // Report finished tasks first: one that was cancelled along with its dependency is cancelled, not
+            // unreachable.
             let mut blocked = Vec::new();
             for (key, record) in keys.into_iter().zip(records) {
                 match record {

@@ -1,5 +1,5 @@
-//! Tells waits when their tasks end. All the waits on a connection share one follower of the event log, which starts
-//! with the first wait and stops with the last.
+//! Notifies waits when their tasks finish. All the waits on a connection share one follower of the event log, which
+//! starts with the first wait and stops with the last.
 //!
 //! Workers don't notify anyone when they finish a task, but every change is in the event log. An event only says which
 //! task to look at again. The exception is a completion, which can't be undone and so needs no second look.
@@ -134,7 +134,7 @@ async fn forward_endings(
     Err(Error::unavailable("the event stream has ended"))
 }
 
-/// Returns what to do about a changed record, if it's a task that has ended.
+/// Returns what to do about a changed record, if it's a task that has finished.
 fn ending_in(image: Image) -> Option<Command> {
     if image.table != Table::Task {
         return None;
@@ -167,7 +167,7 @@ async fn serve(store: &Store, graph: &mut Graph, inbox: &mut UnboundedReceiver<C
     }
 }
 
-/// One wait's interest in some tasks. Each task is reported once, when it has ended or become unreachable.
+/// One wait's interest in some tasks. Each task is reported once, when it has finished or become unreachable.
 #[derive(Debug)]
 pub(crate) struct TaskWatch {
     follower: Arc<Follower>,
@@ -190,7 +190,7 @@ impl TaskWatch {
         }
     }
 
-    /// Waits until at least one more task has ended. Cancel-safe.
+    /// Waits until at least one more task has finished. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Result<Vec<Report>> {
         let mut reports = Vec::new();
         if self.reports.recv_many(&mut reports, usize::MAX).await > 0 {
@@ -216,7 +216,7 @@ impl Drop for TaskWatch {
     }
 }
 
-/// Reads which of these tasks have ended or are unreachable right now, without following the log.
+/// Reads which of these tasks are finished or unreachable right now, without following the log.
 pub(crate) async fn ended_tasks(store: &Store, keys: Vec<String>) -> Result<Vec<Report>> {
     let (sender, mut reports) = unbounded_channel();
     let mut graph = Graph::default();

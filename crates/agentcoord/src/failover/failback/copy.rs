@@ -1,4 +1,4 @@
-//! Copies the whole state of the files to a new generation in Redis, while agents go on writing to the files.
+//! Copies the entire state from SQLite to a new generation in Redis, while agents keep writing to SQLite.
 
 use std::collections::BTreeSet;
 
@@ -12,24 +12,24 @@ use agentcoord_redis::{Change, FailbackWriter, new_generation};
 
 use crate::host::Host;
 
-/// Records or events in one page; texts are longer, so their pages are smaller.
+/// The number of records or events per page. Texts are longer, so their pages are smaller.
 const PAGE: usize = 500;
 const TEXTS: usize = 16;
-/// Number of past events that are copied too.
+/// How many past events are copied along with the state.
 const LOG: u64 = 5_000;
 
 pub(super) struct StateCopy {
     files: Reader,
     pub(super) writer: FailbackWriter,
     pub(super) generation: u64,
-    /// Last change that the copy contains.
+    /// The last change that the copy contains.
     csn: Csn,
     pub(super) records: usize,
-    /// Whether everything was copied, while no engine served.
+    /// Whether the copy was completed, which happens while neither backend is active.
     pub(super) is_whole: bool,
-    /// Records that have changed while pages were copied.
+    /// Records that changed while the pages were being copied.
     changed: BTreeSet<(Table, String)>,
-    /// Texts that were written or deleted meanwhile.
+    /// Texts that were written or deleted during that time.
     texts: BTreeSet<String>,
 }
 
@@ -38,7 +38,7 @@ impl StateCopy {
         let (url, name, generation) = (host.url()?, host.namespace().name(), new_generation());
         let writer = FailbackWriter::begin(&url, name, generation, host.deadlines_of_pages()).await?;
         let files = host.namespace().open_reader()?;
-        // Read before the first page: the events after it have every change that a page may lack.
+        // Read this before the first page, so that the events after it cover every change a page might miss.
         let csn = files.state()?.csn;
         let (changed, texts) = (BTreeSet::new(), BTreeSet::new());
         Ok(Self {
@@ -60,9 +60,10 @@ impl StateCopy {
         }
     }
 
-    /// Copies everything page by page. Later pages may be newer than earlier ones; the events make up for that.
+    /// Copies everything, page by page. Later pages may be newer than earlier ones, and the events make up the
+    /// difference.
     pub(super) async fn everything(&mut self) -> Result<()> {
-        // Followers of the log find their place again.
+        // Copy recent events too, so that followers of the log can resume where they left off.
         let mut read = Csn(self.csn.0.saturating_sub(LOG));
         loop {
             let events = self.files.events(read, PAGE)?;
@@ -87,7 +88,7 @@ impl StateCopy {
         self.carry_changed().await
     }
 
-    /// Notes the changes made meanwhile, before they drop out of the log. They are copied after all pages.
+    /// Records what has changed so far, before it drops out of the log. These changes are copied after the last page.
     async fn note_changes(&mut self) -> Result<()> {
         loop {
             let events = self.next_events()?;
@@ -104,7 +105,7 @@ impl StateCopy {
         }
     }
 
-    /// Copies the current state of the noted records. Later changes are copied with their events.
+    /// Copies the current state of the changed records. Later changes are copied with their events.
     async fn carry_changed(&mut self) -> Result<()> {
         let changed: Vec<(Table, String)> = std::mem::take(&mut self.changed).into_iter().collect();
         for keys in changed.chunks(PAGE) {
@@ -124,8 +125,8 @@ impl StateCopy {
         );
     }
 
-    /// Copies the noted texts as the files have them. What the events say is not enough: a text can be deleted, and then
-    /// written again under the same name.
+    /// Copies the changed texts as they currently are in SQLite. The events alone aren't enough, because a text can be
+    /// deleted and then written again under the same name.
     async fn carry_texts(&mut self) -> Result<()> {
         let mut gone = Vec::new();
         for name in std::mem::take(&mut self.texts) {
@@ -137,7 +138,7 @@ impl StateCopy {
         self.writer.forget_blobs(&gone).await
     }
 
-    /// Reads a page of events. Fails when the log has a gap.
+    /// Reads a page of events. Fails if the log has a gap.
     fn next_events(&self) -> Result<Vec<Event>> {
         let events = self.files.events(self.csn, PAGE)?;
         if events.first().is_some_and(|first| first.csn.0 != self.csn.0 + 1) {
@@ -148,7 +149,7 @@ impl StateCopy {
         Ok(events)
     }
 
-    /// Copies the changes of one page of events. Returns the number of events.
+    /// Copies the changes from one page of events. Returns the number of events.
     #[boxed]
     pub(super) async fn catch_up(&mut self) -> Result<usize> {
         let events = self.next_events()?;
@@ -171,10 +172,10 @@ impl StateCopy {
         Ok(events.len())
     }
 
-    /// Copies the last changes while no engine serves. Redis is complete afterwards, but still closed.
+    /// Copies the last changes while neither backend is active. Afterwards, Redis is complete but still closed.
     pub(super) async fn rest(&mut self) -> Result<()> {
         while self.catch_up().await? > 0 {}
-        // Heartbeats are in no event, so they are copied last.
+        // Heartbeats don't produce events, so they're copied last.
         self.table(Table::Pulse).await?;
         let state = self.files.state()?;
         if state.csn != self.csn {
@@ -195,7 +196,7 @@ impl StateCopy {
         loop {
             let page = self.files.records_after(table, &after, PAGE)?;
             self.writer.records(table, &page).await?;
-            // Heartbeats do not count as records, and are copied when the files are closed and cannot change.
+            // Heartbeats don't count as records. They're copied once SQLite is closed and they can't change.
             if table != Table::Pulse {
                 self.records += page.len();
                 self.note_changes().await?;

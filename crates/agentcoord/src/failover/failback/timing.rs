@@ -1,4 +1,4 @@
-//! When to return to Redis: it must have been healthy for a while.
+//! Decides when to fail back to Redis, which must have been healthy for a while.
 
 use std::time::{Duration, Instant};
 
@@ -16,27 +16,28 @@ use crate::host::Host;
 use crate::host::outage_report::reporting_process;
 use crate::mode;
 
-/// Largest database, in bytes, that a command copies back.
+/// The largest database that a command will copy back, in bytes.
 const SMALL: u64 = 64 << 20;
-/// Factor for the hold-off while the process that reported the outage is alive.
+/// The hold-off is multiplied by this while the process that reported the outage is alive.
 const PATIENCE: u32 = 6;
-/// The hold-off doubles at most this often.
+/// The hold-off doubles at most this many times.
 const DOUBLINGS: u32 = 6;
 
-/// The leader's record of the health of Redis while files serve.
+/// The leader's record of Redis's health while SQLite is active.
 #[derive(Debug, Default)]
 pub(crate) struct FailbackTimer {
     healthy_since: Option<Instant>,
-    /// Time of the last failback, and how often the hold-off was doubled because failbacks followed each other quickly.
+    /// The time of the last failback, and how many times the hold-off has doubled because failbacks came in quick
+    /// succession.
     last: Option<Instant>,
     doubled: u32,
 }
 
 impl FailbackTimer {
-    /// Probes Redis, and returns whether it is time for a failback.
+    /// Probes Redis and returns whether it's time to fail back.
     ///
     /// # Errors
-    /// When the mode cannot be read.
+    /// Fails if the mode can't be read.
     pub(crate) async fn is_due(&mut self, host: &Host) -> Result<bool> {
         let Some(row) = waits_for_redis(host)? else {
             self.healthy_since = None;
@@ -51,12 +52,12 @@ impl FailbackTimer {
         Ok(hold_off.is_some_and(|hold_off| since.elapsed() >= hold_off))
     }
 
-    /// Records a failed return: Redis must be healthy for the whole hold-off again.
+    /// Records a failed failback. Redis must then stay healthy for the whole hold-off again.
     pub(crate) fn has_failed(&mut self) {
         self.healthy_since = None;
     }
 
-    /// Records a failback. The hold-off doubles when the previous failback was recent, else it is reset.
+    /// Records a failback. The hold-off doubles if the previous failback was recent, and is reset otherwise.
     pub(crate) fn has_failed_back(&mut self, host: &Host) {
         let calm = host.config().return_after * 10;
         let flaps = self.last.is_some_and(|last| last.elapsed() < calm);
@@ -66,11 +67,11 @@ impl FailbackTimer {
     }
 }
 
-/// Returns the leadership when a command is to return the workspace to Redis: there is no leader, Redis was healthy for
-/// long enough, and the database is small. Probes Redis only once in a while.
+/// Returns the leader lock if this command should fail back to Redis, which is when there's no leader, Redis has been
+/// healthy for long enough, and the database is small. Only probes Redis occasionally.
 ///
 /// # Errors
-/// When the mode cannot be read.
+/// Fails if the mode can't be read.
 pub(crate) async fn is_due_for_command(host: &Host) -> Result<Option<LeaderLock>> {
     let (namespace, now) = (host.namespace(), host.clock().read());
     let Some(row) = waits_for_redis(host)? else {
@@ -81,11 +82,11 @@ pub(crate) async fn is_due_for_command(host: &Host) -> Result<Option<LeaderLock>
     };
     let before = RedisHealth::read(namespace, &now);
     let pause = millis(probe_interval(host.config().return_after));
-    // Commands can follow each other quickly, and each probe costs a round trip.
+    // Commands can run in quick succession, and each probe costs a round trip.
     if before.is_some_and(|before| now.boot < before.looked.saturating_add(pause)) {
         return Ok(None);
     }
-    // A leader returns the workspace itself.
+    // If there's a leader, it handles the failback.
     let Some(leadership) = LeaderLock::take_if_free(namespace) else {
         return Ok(None);
     };
@@ -100,10 +101,10 @@ pub(crate) async fn is_due_for_command(host: &Host) -> Result<Option<LeaderLock>
     Ok((is_time && namespace.size() <= SMALL).then_some(leadership))
 }
 
-/// Withdraws the outage report of this process when it sees Redis healthy, so that a failback need not wait for it.
+/// Withdraws this process's outage report if Redis looks healthy again, so that the report doesn't delay a failback.
 ///
 /// # Errors
-/// When the mode cannot be read or written.
+/// Fails if the mode can't be read or written.
 #[boxed]
 pub(crate) async fn withdraw_outage_report(host: &Host) -> Result<()> {
     let is_own = |row: &ModeRow| row.reported_by.as_deref() == Some(host.reporter());
@@ -118,10 +119,10 @@ pub(crate) async fn withdraw_outage_report(host: &Host) -> Result<()> {
         .map(drop)
 }
 
-/// Returns the row when files serve in place of a Redis that this host uses alone.
+/// Returns the mode row if SQLite is standing in for a Redis that only this host uses.
 ///
 /// # Errors
-/// When the row cannot be read.
+/// Fails if the row can't be read.
 fn waits_for_redis(host: &Host) -> Result<Option<ModeRow>> {
     let Some(row) = host.namespace().row()? else {
         return Ok(None);
@@ -130,8 +131,8 @@ fn waits_for_redis(host: &Host) -> Result<Option<ModeRow>> {
     Ok((serves && host.choice() == BackendChoice::Fallback).then_some(row))
 }
 
-/// Returns how long Redis must be healthy before the failback; none after a manual switch, which only a person
-/// reverts. Waits longer while the process that reported the outage is alive and has not confirmed the recovery.
+/// Returns how long Redis must be healthy before a failback, or `None` after a manual switch, which only a person can
+/// undo. The wait is longer while the process that reported the outage is alive and hasn't confirmed the recovery.
 fn hold_off(host: &Host, row: &ModeRow) -> Option<Duration> {
     let usual = host.config().return_after;
     let Some(who) = row.reported_by.as_deref() else {
@@ -142,12 +143,12 @@ fn hold_off(host: &Host, row: &ModeRow) -> Option<Duration> {
     Some(if has_recovered { usual } else { usual * PATIENCE })
 }
 
-/// Returns whether a process of this host has ended, also by a reboot.
+/// Returns whether a process on this host has exited, including because of a reboot.
 fn has_ended(process: &ProcessIdentity) -> bool {
     process.boot_id != process::own_identity().boot_id || process::is_alive(process) == Liveness::Dead
 }
 
-/// Returns how often Redis is probed while files serve.
+/// Returns how often Redis is probed while SQLite is active.
 pub(crate) fn probe_interval(return_after: Duration) -> Duration {
     (return_after / 10).clamp(Duration::from_millis(20), Duration::from_secs(1))
 }
